@@ -50,7 +50,7 @@ pub mod internal {
         pub use crate::ops::error::OperationError as Error;
         pub use crate::ops::rollback::RollbackRequest;
         pub use crate::ops::seen::Seen;
-        pub use crate::ops::summary::summary;
+        pub use crate::ops::summary::{service_health, summary};
     }
 
     /// Objects that the deletion guard holds.

@@ -1,6 +1,7 @@
 //! Keeping `status.services` up to date.
 
 use object::Value;
+use runtime::internal::resync_after;
 
 use super::Controller;
 use super::pass::Pass;
@@ -10,10 +11,22 @@ use crate::api::status::Status;
 use crate::dispatch::Dispatcher;
 use crate::health::Basis;
 use crate::health::observe::Service;
+use crate::health::survey::{self, Unready};
 use crate::policy::placement::{self, Placement};
 use crate::workflow::execute::Executor;
 
 impl Controller {
+    /// Records which objects have failed, and returns all that are not ready.
+    pub(super) async fn diagnose<'a>(&self, pass: &mut Pass<'_>, dispatcher: &'a Dispatcher<'_>) -> Vec<Unready<'a>> {
+        let unready = survey::unready(dispatcher, &pass.status).await;
+        survey::record(&unready, &mut pass.status);
+        if let Some(delay) = survey::next_poll(&unready, self.now()) {
+            pass.is_unfinished = true;
+            pass.wait(resync_after(delay));
+        }
+        unready
+    }
+
     /// Assesses the services of the status again, except for the `fresh` ones. Returns whether all are healthy.
     pub(super) async fn assess(
         &self,

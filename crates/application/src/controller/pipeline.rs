@@ -107,7 +107,8 @@ impl Controller {
             pass.state.rest();
         }
         let is_healthy = self.maintain(pass, declared, &fresh, dispatcher).await;
-        let pods = Box::pin(self.assess_releases(application, dispatcher, &mut pass.status)).await;
+        let unready = Box::pin(self.diagnose(pass, dispatcher)).await;
+        let pods = self.assess_releases(application, dispatcher, &unready, &mut pass.status);
         let is_healthy = is_healthy && pods != Pods::Failing;
         pass.is_unfinished |= pods != Pods::Ready;
         pass.status.phase(app_phase(run.phase, is_healthy));

@@ -13,6 +13,7 @@ use crate::api::revision::Revision;
 use crate::api::spec::text;
 use crate::api::status::Status;
 use crate::dispatch::{self, Dispatcher};
+use crate::health::survey::Unready;
 use crate::helm::{self, Start, Terms};
 use crate::version::publish_version;
 use crate::workflow::{Run, RunPhase};
@@ -81,16 +82,17 @@ impl Controller {
     }
 
     /// Marks the services of releases with failing Pods as unhealthy.
-    pub(super) async fn assess_releases(
+    pub(super) fn assess_releases(
         &self,
         application: &Value,
         dispatcher: &Dispatcher<'_>,
+        unready: &[Unready<'_>],
         status: &mut Status,
     ) -> Pods {
         if !dispatcher.trackers.current.as_ref().is_some_and(helm::has_releases) {
             return Pods::Ready;
         }
-        let unready = helm::unready_workloads(dispatcher).await;
+        let unready = helm::unready_workloads(unready);
         if let Some(Value::Array(services)) = status.fields.get_mut("services") {
             for service in services.iter_mut().filter(|it| it.get("healthy") == Some(&Value::Bool(true))) {
                 let [name, cluster, namespace] = ["name", "cluster", "namespace"].map(|key| text(service, key));

@@ -1,6 +1,9 @@
 //! Whether an object does what it is there for.
 
+pub(crate) mod diagnosis;
 pub mod observe;
+pub(crate) mod pods;
+pub(crate) mod survey;
 
 use object::Value;
 use runtime::status::is_deleted;

@@ -370,7 +370,7 @@ impl<'a> Part<'a> {
 }
 
 /// Kinds whose objects say nothing of their own health.
-fn has_status(object: &Value) -> bool {
+pub(super) fn has_status(object: &Value) -> bool {
     let kind = object.str_at(&["kind"]).unwrap_or_default();
     !matches!(
         kind,

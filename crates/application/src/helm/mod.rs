@@ -17,6 +17,7 @@ mod error;
 mod gatekeeper;
 mod gateway;
 mod health;
+pub(crate) mod history;
 mod input;
 mod inventory;
 mod masking;

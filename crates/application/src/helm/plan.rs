@@ -8,7 +8,7 @@ use super::sha256;
 use super::versions::{Deployed, Failure};
 use crate::api::spec::{list, text};
 
-const DESCRIPTION: &str = "Stanchion sha256:";
+pub(super) const DESCRIPTION: &str = "Stanchion sha256:";
 /// How often one run of the workflow attempts an operation that writes and then meets an outage.
 const MAX_ATTEMPTS: u64 = 3;
 

@@ -4,19 +4,20 @@ use std::sync::Arc;
 
 use client::{Client, ListParams};
 use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use object::{Value, map};
 
-use super::clusters::{Clusters, LOCAL, reported};
+use super::clusters::{Clusters, LOCAL, Unreadable, cluster_name, in_time, part, reported};
 use super::compare::{self, Rendered};
 use super::forecast::Forecast;
 use super::rollback::{self, RollbackRequest};
 use super::seen::Seen;
 use super::workflow::{self, Control};
-use super::{Error, OperationError, diff, get, held, history, resources, status};
+use super::{Error, OperationError, diff, get, held, history, pod, resources, status};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::revision::Revision;
 use crate::api::suggestion::did_you_mean;
+use crate::helm;
 use crate::multicluster::{Connector, Fleet};
 use crate::tracker::Trackers;
 
@@ -47,6 +48,40 @@ impl Applications {
     /// Creates the operations. `cluster_namespace` has the Secrets of member clusters, which `connector` connects to.
     pub fn new(client: Client, connector: Arc<dyn Connector>, cluster_namespace: &str) -> Self {
         Applications { client, connector, cluster_namespace: cluster_namespace.to_owned() }
+    }
+
+    /// Returns the same operations with another client for the local cluster.
+    #[must_use]
+    pub fn with_client(self, client: Client) -> Self {
+        Applications { client, ..self }
+    }
+
+    /// Returns the Events and the last log lines of a Pod.
+    pub fn pod<'a>(&'a self, cluster: &'a str, namespace: &'a str, name: &'a str) -> Outcome<'a> {
+        Box::pin(async move {
+            let connected = self.connect(cluster != LOCAL).await?;
+            match connected.clusters().client(cluster) {
+                Ok(client) => Ok(pod::read(&client, namespace, name).await?),
+                Err(Unreadable::NotVisible(why) | Unreadable::Failed(why)) => Err(OperationError::rejected(why)),
+            }
+        })
+    }
+
+    /// Returns the Helm releases of an Application with their revisions.
+    pub fn releases<'a>(&'a self, namespace: &'a str, name: &'a str) -> Outcome<'a> {
+        Box::pin(async move {
+            let (_, trackers, connected) = self.deployed(namespace, name).await?;
+            let clusters = connected.clusters();
+            let describe = |[cluster, namespace, name]: [String; 3]| async move {
+                let revisions = in_time(async {
+                    let client = clusters.client(&cluster)?;
+                    Ok(helm::history::revisions(&client, &namespace, &name).await?)
+                });
+                let revisions = part(revisions.await);
+                named(&namespace, &name, map! { "cluster" => cluster_name(&cluster), "revisions" => revisions }.into())
+            };
+            Ok(join_all(helm::history::releases(&trackers).into_iter().map(describe)).await.into())
+        })
     }
 
     /// Returns the workflow, the tree of clusters, components, objects and Pods, the drift and the held objects.
@@ -188,7 +223,7 @@ impl Applications {
         let namespace = &self.cluster_namespace;
         match Fleet::read(&self.client, self.connector.clone(), namespace).await {
             Err(error) if error.is_forbidden() => {
-                Ok(local(Some(format!("reading member clusters requires permission to list Secrets in {namespace}"))))
+                Ok(local(Some(format!("reading managed clusters requires permission to list Secrets in {namespace}"))))
             }
             fleet => Ok(Connected { fleet: fleet?, denial: None }),
         }

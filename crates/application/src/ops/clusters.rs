@@ -64,6 +64,14 @@ impl<'a> Clusters<'a> {
         self.denial.filter(|_| cluster_name(cluster) != LOCAL)
     }
 
+    /// Returns a client for a cluster that is visible.
+    pub fn client(self, cluster: &str) -> Result<Client, Unreadable> {
+        match self.hides(cluster) {
+            Some(why) => Err(Unreadable::NotVisible(why.to_owned())),
+            None => Ok(self.fleet.client_as(if cluster == LOCAL { "" } else { cluster }, None)?),
+        }
+    }
+
     /// Reads the live object of an entry, or returns `None` if it does not exist.
     pub async fn read(self, entry: &Entry) -> Result<Option<Value>, Unreadable> {
         if let Some(why) = self.hides(&entry.cluster) {
@@ -83,6 +91,17 @@ impl<'a> Clusters<'a> {
     pub fn directory(self, application: &'a Value) -> Placements<'a> {
         Placements::new(self.denial.is_none().then_some(self.fleet), application)
     }
+}
+
+/// Returns `{visible, reason, items}`, so that a list which cannot be read is never shown as empty.
+pub(super) fn part(items: Result<Vec<Value>, Unreadable>) -> Value {
+    match items {
+        Ok(items) => map! { "visible" => true, "reason" => Value::Null, "items" => items },
+        Err(Unreadable::NotVisible(why) | Unreadable::Failed(why)) => {
+            map! { "visible" => false, "reason" => why, "items" => Value::Null }
+        }
+    }
+    .into()
 }
 
 /// Limits the duration of a read.

@@ -18,6 +18,7 @@ mod history;
 mod mask;
 mod messages;
 mod namespaced;
+mod pod;
 pub mod resources;
 pub(crate) mod review;
 pub mod rollback;

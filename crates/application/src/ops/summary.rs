@@ -8,50 +8,13 @@ use runtime::status::is_deleted;
 use super::{clusters, count, history, messages, workflow};
 use crate::api::spec::{list, text};
 use crate::api::status;
-use crate::health;
+use crate::health::diagnosis::{OBJECT_FAILED, State, reported_message};
 use crate::version::publish_version;
 
 /// The most characters of a message.
 const MAX_MESSAGE: usize = 200;
 /// The message of an Application whose status describes an earlier spec.
 const UNPROCESSED: &str = "the manager has not processed the latest spec yet";
-
-/// The health of a part of an Application, from best to worst.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum State {
-    Healthy,
-    NotVisible,
-    Progressing,
-    Unknown,
-    Missing,
-    Unhealthy,
-}
-
-impl State {
-    /// Returns the state of an item of `status.services`, or of one of its traits.
-    pub fn reported(service: &Value) -> State {
-        let is_set = |key| service.get(key) == Some(&Value::Bool(true));
-        match health::Basis::stored(service) {
-            _ if is_set("healthy") => State::Healthy,
-            _ if is_set("pending") => State::Progressing,
-            health::Basis::Unknown => State::Unknown,
-            _ => State::Unhealthy,
-        }
-    }
-}
-
-impl From<State> for Value {
-    fn from(state: State) -> Value {
-        Value::from(match state {
-            State::Healthy => "healthy",
-            State::NotVisible => "notVisible",
-            State::Progressing => "progressing",
-            State::Unknown => "unknown",
-            State::Missing => "missing",
-            State::Unhealthy => "unhealthy",
-        })
-    }
-}
 
 /// The live health of a component or a cluster, which may be worse than the manager has reported.
 pub(super) struct Finding {
@@ -64,6 +27,11 @@ pub(super) struct Finding {
 /// Returns the summary of an Application. It contains no properties.
 pub fn summary(application: &Value) -> Value {
     with_findings(application, &[])
+}
+
+/// Returns the health of an item of `status.services` or of one of its traits, and the message that explains it.
+pub fn service_health<'a>(application: &Value, service: &'a Value) -> (&'static str, &'a str) {
+    (State::reported(application, service).name(), reported_message(service))
 }
 
 /// Returns the summary of an Application whose objects have been read.
@@ -83,7 +51,7 @@ pub(super) fn with_findings(application: &Value, findings: &[Finding]) -> Value 
     if let Some(worst) = worst.filter(|worst| worst.state > state || worst.state == State::Unhealthy) {
         state = worst.state;
         if is_unprocessed(application) {
-            message = format!("{UNPROCESSED}; {}", worst.message);
+            message = format!("{UNPROCESSED}; {}", worst.message).trim_end_matches([';', ' ']).to_owned();
         } else if !worst.message.is_empty() {
             message.clone_from(&worst.message);
         }
@@ -124,7 +92,11 @@ fn components<'a>(application: &'a Value, phase: &str) -> BTreeMap<&'a str, Opti
         declared.filter_map(|it| Some((it.str_at(&["name"])?, None))).collect();
     for service in list(application, &["status", "services"]) {
         let state = components.entry(service.str_at(&["name"]).unwrap_or_default()).or_default();
-        *state = (*state).max(Some(if phase == "deleting" { State::Progressing } else { State::reported(service) }));
+        *state = (*state).max(Some(if phase == "deleting" {
+            State::Progressing
+        } else {
+            State::reported(application, service)
+        }));
     }
     // A finished workflow may have left out a component.
     let is_finished = matches!(phase, "running" | "unhealthy") && !is_unprocessed(application);
@@ -138,11 +110,12 @@ fn reported(application: &Value, phase: &str, worst: Option<State>) -> (State, S
         "deleting" => State::Progressing,
         _ if is_unprocessed(application) => return (State::Progressing, UNPROCESSED.to_owned()),
         "" => State::Unknown,
-        "running" => State::Healthy,
+        _ if status::condition(application, OBJECT_FAILED).is_some() => State::Unhealthy,
+        "running" => worst.unwrap_or(State::Healthy),
         "unhealthy" if worst == Some(State::Unknown) => State::Unknown,
         "unhealthy" => State::Unhealthy,
         _ if status::failure(application).is_some() => State::Unhealthy,
-        _ => State::Progressing,
+        _ => worst.map_or(State::Progressing, |worst| worst.max(State::Progressing)),
     };
     (state, message(application, phase).unwrap_or_default())
 }
@@ -151,7 +124,7 @@ fn reported(application: &Value, phase: &str, worst: Option<State>) -> (State, S
 fn message(application: &Value, phase: &str) -> Option<String> {
     let ready = status::condition(application, "Ready").filter(|it| it.str_at(&["status"]) == Some("False"));
     let ready = || ready.map(|it| text(it, "message"));
-    if matches!(phase, "running" | "deleting") {
+    if phase == "deleting" {
         return ready();
     }
     let run = application.at(&["status", "workflow"]).unwrap_or(&Value::Null);
@@ -161,12 +134,20 @@ fn message(application: &Value, phase: &str) -> Option<String> {
         workflow::can_resume(application).then(|| format!("suspended{place}"))
     };
     let named = |part: &Value| Some(format!("{}: {}", part.str_at(&["name"])?, part.str_at(&["message"])?));
-    let service = || {
-        let services = list(application, &["status", "services"]).iter();
-        services.filter(|it| State::reported(it) != State::Healthy).find_map(named)
+    let object = || status::condition(application, OBJECT_FAILED).map(|it| text(it, "message"));
+    let service = |state: State| {
+        let mut services = list(application, &["status", "services"]).iter();
+        let found =
+            services.find(|it| State::reported(application, it) == state && !reported_message(it).is_empty())?;
+        Some(format!("{}: {}", text(found, "name"), reported_message(found)))
     };
-    let step = || list(run, &["steps"]).iter().filter(|it| it.str_at(&["phase"]) != Some("succeeded")).find_map(named);
-    status::failure(application).or_else(suspension).or_else(service).or_else(step).or_else(ready)
+    let step = || {
+        let steps = list(run, &["steps"]).iter().filter(|_| phase != "running");
+        steps.filter(|it| it.str_at(&["phase"]) != Some("succeeded")).find_map(named)
+    };
+    let failure = status::failure(application).or_else(object).or_else(|| service(State::Unhealthy));
+    let wait = || service(State::Unknown).or_else(suspension).or_else(|| service(State::Progressing));
+    failure.or_else(wait).or_else(step).or_else(ready)
 }
 
 fn shortened(message: &str) -> String {
@@ -204,6 +185,19 @@ mod tests {
                 "progressing 0/2 suspended at s",
             ),
             (&failed, &cut),
+            (
+                "status: runningWorkflow, conditions: [{type: ObjectFailed, message: no node}],
+                 services: [{name: a, message: 'Ready:0/1', details: {stanchion.dev/failure: no node}}]",
+                "unhealthy 0/2 no node",
+            ),
+            (
+                "status: runningWorkflow, services: [{name: a, message: m}, {name: b, message: 'failed to apply: denied'}]",
+                "unhealthy 0/2 b: failed to apply: denied",
+            ),
+            (
+                "status: running, services: [{name: a, healthy: true, details: {stanchion.dev/waiting: starting}}]",
+                "progressing 0/1 a: starting",
+            ),
             ("status: running, observedGeneration: 3, services: [{name: a, healthy: true}]", "healthy 1/1 "),
             (
                 "status: running, observedGeneration: 2, services: [{name: a, healthy: true}]",

@@ -222,7 +222,7 @@ enum Action {
         /// Name of the Application
         name: String,
     },
-    /// List the objects that the deletion guard holds, or decide about them
+    /// List, delete or release the objects that the deletion guard holds
     Prune {
         /// Name of the Application
         name: String,

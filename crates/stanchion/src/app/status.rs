@@ -32,7 +32,12 @@ impl Session {
         match (shown, document) {
             (Shown::Summary, Some(document)) => print(&document.one(application)),
             (Shown::Summary, None) => {
-                print(&(view::status(&application) + &pods_section(&self.unready_pods(&application).await)))
+                let mut live = Value::Null;
+                if text(&summary(&application), &["health"]) != "healthy" {
+                    live = self.live_status(&application).await;
+                }
+                let summary = live.get("summary").cloned().unwrap_or_else(|| summary(&application));
+                print(&(view::status(&application, &summary) + &pods_section(&unready_pods(&live))));
             }
             (Shown::Endpoints, _) => {
                 let trackers = resources::trackers(&self.client, &application).await?;
@@ -59,8 +64,8 @@ impl Session {
                 Some(object) if text(object, &["health"]) == "notVisible" => {
                     format!("not visible: {}", text(object, &["message"]))
                 }
-                Some(object) if !text(object, &["uid"]).is_empty() && !text(object, &["reason"]).is_empty() => {
-                    format!("{plain} ({})", text(object, &["reason"]))
+                Some(object) if !text(object, &["uid"]).is_empty() && text(object, &["health"]) != "healthy" => {
+                    format!("{} {}", text(object, &["health"]), cause(object))
                 }
                 _ => plain,
             }
@@ -75,21 +80,27 @@ impl Session {
 
     /// Returns a line for each Pod that is not ready, and for each workload that cannot create its Pods.
     pub async fn unready_pods(&self, application: &Value) -> Vec<String> {
-        if text(&summary(application), &["health"]) == "healthy" {
-            return Vec::new();
-        }
-        let status = self.applications().status(application.namespace(), application.name()).await;
-        let status = printable(
-            &status.inspect_err(|error| note!("warning: failed to read the Pods: {error}")).unwrap_or_default(),
-        );
-        let blocked = objects(&status)
-            .filter(|it| text(it, &["key", "kind"]) == "Pod" || text(it, &["reason"]) == "FailedCreate");
-        let mut unready: Vec<&Value> =
-            blocked.chain(objects(&status).flat_map(|object| list(object, &["pods"]))).collect();
-        unready.retain(|it| matches!(text(it, &["health"]), "unhealthy" | "progressing"));
-        unready.sort_by_key(|it| text(it, &["health"]) != "unhealthy");
-        unready.into_iter().map(|it| format!("{}: {}", object_name(it, "key"), cause(it))).collect()
+        unready_pods(&self.live_status(application).await)
     }
+
+    /// Returns the complete status, or null if it cannot be read.
+    async fn live_status(&self, application: &Value) -> Value {
+        let status = self.applications().status(application.namespace(), application.name()).await;
+        status.inspect_err(|error| note!("warning: failed to read the objects: {error}")).unwrap_or_default()
+    }
+}
+
+fn unready_pods(status: &Value) -> Vec<String> {
+    if text(status, &["summary", "health"]) == "healthy" {
+        return Vec::new();
+    }
+    let status = printable(status);
+    let blocked =
+        objects(&status).filter(|it| text(it, &["key", "kind"]) == "Pod" || text(it, &["reason"]) == "FailedCreate");
+    let mut unready: Vec<&Value> = blocked.chain(objects(&status).flat_map(|object| list(object, &["pods"]))).collect();
+    unready.retain(|it| matches!(text(it, &["health"]), "unhealthy" | "progressing"));
+    unready.sort_by_key(|it| text(it, &["health"]) != "unhealthy");
+    unready.into_iter().map(|it| format!("{}: {}", object_name(it, "key"), cause(it))).collect()
 }
 
 fn objects(status: &Value) -> impl Iterator<Item = &Value> {

@@ -3,6 +3,7 @@
 use crate::terminal::{Document, printable, table};
 use application::api::{names, status};
 use application::health;
+use application::internal::operations::service_health;
 use application::ops::endpoints::Endpoint;
 use application::tracker::{Entry, Tracker, Trackers};
 use object::{Map, Value, map};
@@ -60,8 +61,8 @@ pub fn applications(all: &[Value], wide: bool) -> String {
                 text(component, &["type"]).to_owned(),
                 traits.join(","),
                 text(application, &["status", "status"]).to_owned(),
-                overall(&services),
-                status::failure(application).unwrap_or_else(|| messages(&services)),
+                overall(application, &services),
+                status::failure(application).unwrap_or_else(|| messages(application, &services)),
                 application.meta_str("creationTimestamp").to_owned(),
             ];
             if wide {
@@ -94,27 +95,28 @@ pub fn applications(all: &[Value], wide: bool) -> String {
     table(if wide { &head } else { &head[..9] }, &rows)
 }
 
-/// How a component is in all its places.
-fn overall(services: &[&Value]) -> String {
-    let healthy = services.iter().filter(|service| state(service) == "healthy").count();
+/// Returns the health of a component in all its placements.
+fn overall(application: &Value, services: &[&Value]) -> String {
+    let healthy = services.iter().filter(|service| service_health(application, service).0 == "healthy").count();
     match services {
         [] => String::new(),
-        [one] => state(one).to_owned(),
+        [one] => service_health(application, one).0.to_owned(),
         all if healthy == all.len() => "healthy".to_owned(),
         all => format!("{healthy}/{} healthy", all.len()),
     }
 }
 
 /// What a component says: of several places, those that say something other than the rest are named.
-fn messages(services: &[&Value]) -> String {
-    let mut all: Vec<&str> = services.iter().map(|service| text(service, &["message"])).collect();
+fn messages(application: &Value, services: &[&Value]) -> String {
+    let mut all: Vec<&str> = services.iter().map(|service| service_health(application, service).1).collect();
     all.dedup();
     match all.as_slice() {
         [] => String::new(),
         [one] => (*one).to_owned(),
         _ => {
-            let said = services.iter().filter(|service| !text(service, &["message"]).is_empty());
-            let said = said.map(|s| format!("{}/{}: {}", cluster(s), text(s, &["namespace"]), text(s, &["message"])));
+            let said = services.iter().filter(|service| !service_health(application, service).1.is_empty());
+            let said = said
+                .map(|s| format!("{}/{}: {}", cluster(s), text(s, &["namespace"]), service_health(application, s).1));
             said.collect::<Vec<String>>().join("; ")
         }
     }
@@ -125,16 +127,18 @@ fn cluster(service: &Value) -> &str {
     Some(text(service, &["cluster"])).filter(|name| !name.is_empty()).unwrap_or("local")
 }
 
-/// What one application has come to.
-pub fn status(application: &Value) -> String {
+/// Returns the status of an Application, with the health from its summary.
+pub fn status(application: &Value, summary: &Value) -> String {
     let application = &printable(application);
     let mut out = format!(
-        "About:\n\n  Name:      {}\n  Namespace: {}\n  Created:   {}\n  Phase:     {}\n  Revision:  {}\n",
+        "About:\n\n  Name:      {}\n  Namespace: {}\n  Created:   {}\n  Phase:     {}\n  Revision:  {}\n  Health:    {}{}\n",
         application.name(),
         application.namespace(),
         application.meta_str("creationTimestamp"),
         text(application, &["status", "status"]),
         text(application, &["status", "latestRevision", "name"]),
+        text(summary, &["health"]),
+        after_colon(text(&printable(summary), &["message"])),
     );
     for condition in list(application, &["status", "conditions"]) {
         if text(condition, &["status"]) == "False" {
@@ -172,26 +176,32 @@ pub fn status(application: &Value) -> String {
             text(service, &["name"]),
             cluster(service),
             text(service, &["namespace"]),
-            state(service),
-            said(service),
+            service_health(application, service).0,
+            after_colon(service_health(application, service).1),
         );
-        for (key, detail) in service.get("details").and_then(Value::as_object).into_iter().flat_map(Map::iter) {
+        let details = service.get("details").and_then(Value::as_object).into_iter().flat_map(Map::iter);
+        // The line above has the diagnosis that the manager records here.
+        for (key, detail) in details.filter(|(key, _)| !key.starts_with("stanchion.dev/")) {
             out += &format!("    {key}: {}\n", detail.as_str().unwrap_or_default());
         }
         for attached in list(service, &["traits"]) {
             let state = match attached.get("pending").and_then(Value::as_bool) {
                 Some(true) => "pending",
-                _ => state(attached),
+                _ => service_health(application, attached).0,
             };
-            out += &format!("    trait {} {state}{}\n", text(attached, &["type"]), said(attached));
+            out += &format!(
+                "    trait {} {state}{}\n",
+                text(attached, &["type"]),
+                after_colon(service_health(application, attached).1)
+            );
         }
     }
     out
 }
 
-/// What a service or a trait says, after a colon.
-fn said(service: &Value) -> String {
-    Some(text(service, &["message"])).filter(|m| !m.is_empty()).map_or_else(String::new, |m| format!(": {m}"))
+/// Returns a message as the end of a line.
+fn after_colon(message: &str) -> String {
+    if message.is_empty() { String::new() } else { format!(": {message}") }
 }
 
 /// The step that waits for somebody to let it go on.
@@ -242,7 +252,8 @@ pub fn progress(application: &Value) -> String {
         .iter()
         .find(|step| !["succeeded", "skipped"].contains(&text(step, &["phase"])))
         .filter(|_| !["starting", "rendering"].contains(&phase));
-    let service = || list(application, &["status", "services"]).iter().find(|service| state(service) != "healthy");
+    let service =
+        || list(application, &["status", "services"]).iter().find(|it| it.get("healthy") != Some(&Value::Bool(true)));
     let condition = || {
         let is_bad = |condition: &&Value| text(condition, &["status"]) == "False";
         let mut bad = list(application, &["status", "conditions"]).iter().filter(is_bad);
@@ -259,7 +270,9 @@ pub fn progress(application: &Value) -> String {
             .trim_end_matches([':', ' '])
             .to_owned(),
         (None, "unhealthy") => match service() {
-            Some(service) => format!("{phase}: {}{}", text(service, &["name"]), said(service)),
+            Some(service) => {
+                format!("{phase}: {}{}", text(service, &["name"]), after_colon(service_health(application, service).1))
+            }
             None => phase.to_owned(),
         },
         (None, "starting" | "rendering") => {
@@ -279,15 +292,6 @@ pub fn detail(live: Result<Option<Value>, String>) -> String {
             let state = if health.healthy { "healthy" } else { "unhealthy" };
             format!("{state} {}", health.message).trim_end().to_owned()
         }
-    }
-}
-
-/// How a service is, in a word.
-fn state(service: &Value) -> &'static str {
-    match service.get("healthy").and_then(Value::as_bool) {
-        Some(true) => "healthy",
-        _ if text(service, &["message"]).starts_with(health::UNKNOWN) => "unknown",
-        _ => "unhealthy",
     }
 }
 
@@ -418,8 +422,9 @@ mod tests {
             "services":[{"name":"web","namespace":"n","healthy":false,"message":"Ready:0/1"}]}}"#,
         )
         .unwrap_or_default();
-        let told = status(&application);
+        let told = status(&application, &::application::internal::operations::summary(&application));
         for line in [
+            "  Health:    unhealthy: web: Ready:0/1\n",
             "  Ready: no\n",
             "  - web (apply-component) running: Wait: wait healthy\n",
             "  - web (local/n) unhealthy: Ready:0/1\n",

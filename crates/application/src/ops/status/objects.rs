@@ -7,23 +7,18 @@ use object::{Value, map};
 use runtime::status::is_deleted;
 
 use super::drift;
-use super::pods::{self, Diagnosis, Pods};
+use super::pods::{self, Pods};
 use crate::api::names;
-use crate::api::spec::{list, text};
 use crate::dispatch::{located, side_by_side};
-use crate::health;
-use crate::merge::normalize::is_core;
+use crate::health::diagnosis::{Diagnosis, State, TERMINATING, diagnose};
 use crate::ops::change::{Action, Change, Effect};
 use crate::ops::clusters::{Clusters, Unreadable, key};
-use crate::ops::summary::State;
 use crate::ops::{count, diff};
 use crate::render::AUXILIARY;
 use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 
 /// The reason of an object that runs once and no longer exists.
 const FINISHED: &str = "Deleted";
-/// The reason of an object that is being deleted.
-const TERMINATING: &str = "Terminating";
 
 /// An object with what was read about it.
 pub(super) struct Inspected<'a> {
@@ -106,7 +101,7 @@ async fn read<'a>(
         None => unread(Diagnosis::new(State::Missing, "NotFound", "")),
         Some(live) => {
             let pods = pods::of(clusters, entry, live).await;
-            let mut object = unread(diagnose(live, pods.as_ref()));
+            let mut object = unread(diagnose(live, pods.as_ref().and_then(|pods| pods.worst.as_ref())));
             if object.component.is_empty() {
                 object.component = live.label(names::COMPONENT).unwrap_or_default().to_owned();
             }
@@ -126,38 +121,6 @@ async fn read<'a>(
     object
 }
 
-/// Returns the health of a live object. A workload that is not ready is progressing unless something has failed.
-fn diagnose(live: &Value, pods: Option<&Pods>) -> Diagnosis {
-    if is_deleted(live) {
-        let message = match live.meta_list("finalizers").join(", ") {
-            finalizers if finalizers.is_empty() => "is being deleted".to_owned(),
-            finalizers => format!("is being deleted, and waits for the finalizers {finalizers}"),
-        };
-        return Diagnosis::new(State::Unhealthy, TERMINATING, message);
-    }
-    let health = health::of(live);
-    if health.healthy {
-        return Diagnosis::new(State::Healthy, "", health.message);
-    }
-    if is_core(live, "Pod") {
-        return pods::diagnose(live);
-    }
-    let has_failed = |condition: &&Value| {
-        let (kind, status) = (text(condition, "type"), text(condition, "status"));
-        matches!((&*kind, &*status), ("ReplicaFailure" | "Failed", "True") | ("Progressing", "False"))
-    };
-    let failure = list(live, &["status", "conditions"]).iter().find(has_failed);
-    match (pods.and_then(|pods| pods.worst.as_ref()), failure) {
-        (Some(pod), _) if pod.state == State::Unhealthy => {
-            Diagnosis::new(State::Unhealthy, &pod.reason, health.message)
-        }
-        (_, Some(condition)) => Diagnosis::from_fields(State::Unhealthy, condition),
-        (Some(pod), None) if pod.state == State::Progressing => Diagnosis::new(pod.state, &pod.reason, health.message),
-        _ if pods.is_some_and(|pods| pods.message.is_empty()) => Diagnosis::new(State::Progressing, "", health.message),
-        _ => Diagnosis::new(State::Unhealthy, "", health.message),
-    }
-}
-
 impl Inspected<'_> {
     /// Returns whether it ran once and no longer exists, which is not a problem.
     pub fn has_finished(&self) -> bool {
@@ -166,12 +129,7 @@ impl Inspected<'_> {
 
     /// Returns the name of the object with the cause of its health.
     pub fn cause(&self) -> String {
-        let Diagnosis { state, reason, message } = &self.diagnosis;
-        if *state == State::Missing {
-            return format!("{} is missing", located(self.entry));
-        }
-        let parts = [&located(self.entry), reason, message].map(String::clone);
-        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
+        self.diagnosis.cause(self.entry)
     }
 
     /// Marks an existing object of an Application that is being deleted.

@@ -1,40 +1,16 @@
 //! The Pods of a workload, and the reasons why they are not ready.
 
-use client::ListParams;
 use client::resources::PODS;
 use object::{Value, map};
-use runtime::status::is_deleted;
 
-use crate::api::spec::{list, text};
+use crate::api::spec::list;
+use crate::health::diagnosis::Diagnosis;
+use crate::health::pods::{MAX_READ, belongs_to, diagnose, selection, worst};
 use crate::ops::clusters::{Clusters, Unreadable, in_time, key};
-use crate::ops::summary::State;
 use crate::tracker::Entry;
 
-/// The most Pods that are read for one workload.
-const MAX_READ: u32 = 500;
 /// The most Pods that a result has for one workload.
 const MAX_SHOWN: usize = 50;
-/// The reasons for which a container waits during a normal start.
-const STARTING: [&str; 2] = ["ContainerCreating", "PodInitializing"];
-
-/// A health with its cause.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Diagnosis {
-    pub state: State,
-    pub reason: String,
-    pub message: String,
-}
-
-impl Diagnosis {
-    pub fn new(state: State, reason: &str, message: impl Into<String>) -> Self {
-        Diagnosis { state, reason: reason.to_owned(), message: message.into() }
-    }
-
-    /// Returns a state with the reason and the message of a condition or a status.
-    pub fn from_fields(state: State, fields: &Value) -> Self {
-        Diagnosis { state, reason: text(fields, "reason"), message: text(fields, "message") }
-    }
-}
 
 /// The Pods of one workload.
 #[derive(Default)]
@@ -43,7 +19,7 @@ pub(super) struct Pods {
     pub shown: Vec<Value>,
     /// The number of further Pods.
     pub omitted: usize,
-    /// The diagnosis of the first Pod.
+    /// The diagnosis of the least healthy Pod.
     pub worst: Option<Diagnosis>,
     /// The reason why the list is incomplete.
     pub message: String,
@@ -51,7 +27,7 @@ pub(super) struct Pods {
 
 /// Lists the Pods of a live object. Returns `None` if it is no workload.
 pub(super) async fn of(clusters: Clusters<'_>, entry: &Entry, workload: &Value) -> Option<Pods> {
-    let params = ListParams { label_selector: selector(workload)?, limit: MAX_READ, ..ListParams::default() };
+    let params = selection(workload)?;
     let listed = in_time(async {
         let client = clusters.fleet.client_as(&entry.cluster, None)?;
         Ok(client.api(&PODS).list(workload.namespace(), &params).await?)
@@ -69,81 +45,9 @@ pub(super) async fn of(clusters: Clusters<'_>, entry: &Entry, workload: &Value) 
     Some(Pods {
         shown: all.iter().take(MAX_SHOWN).map(|(diagnosis, pod)| describe(entry, pod, diagnosis)).collect(),
         omitted: all.len().saturating_sub(MAX_SHOWN),
-        worst: all.first().map(|(diagnosis, _)| diagnosis.clone()),
+        worst: worst(all.iter().map(|(_, pod)| *pod)),
         message: if is_complete { String::new() } else { format!("only the first {MAX_READ} Pods were read") },
     })
-}
-
-/// Returns a label selector that matches at least the Pods of a workload.
-fn selector(workload: &Value) -> Option<String> {
-    let (template, mut terms) = match workload.at(&["spec", "jobTemplate", "spec", "template"]) {
-        Some(template) => (template, vec!["job-name".to_owned()]),
-        None => {
-            (workload.at(&["spec", "template"]).filter(|_| workload.at(&["spec", "selector"]).is_some())?, Vec::new())
-        }
-    };
-    template.at(&["spec", "containers"]).filter(|_| !workload.namespace().is_empty())?;
-    let labels = workload.at(&["spec", "selector", "matchLabels"]).and_then(Value::as_object);
-    terms.extend(
-        labels.iter().flat_map(|it| it.iter()).filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?))),
-    );
-    Some(terms.join(","))
-}
-
-/// Returns whether a workload owns a Pod directly, or through a ReplicaSet or Job that is named after it.
-fn belongs_to(pod: &Value, workload: &Value) -> bool {
-    list(pod, &["metadata", "ownerReferences"]).iter().any(|owner| {
-        let name = text(owner, "name");
-        let is_named_after = name.rsplit_once('-').is_some_and(|(prefix, _)| prefix == workload.name());
-        let intermediate = match workload.str_at(&["kind"]) {
-            Some("CronJob") => "Job",
-            Some("ReplicaSet" | "StatefulSet" | "DaemonSet" | "Job") => "",
-            _ => "ReplicaSet",
-        };
-        text(owner, "uid") == workload.meta_str("uid") || is_named_after && text(owner, "kind") == intermediate
-    })
-}
-
-/// Returns the health of a Pod, with the reason that `kubectl get pods` or `describe` would show.
-pub(super) fn diagnose(pod: &Value) -> Diagnosis {
-    let status = pod.get("status").unwrap_or(&Value::Null);
-    let condition = |kind: &str| list(status, &["conditions"]).iter().find(|it| text(it, "type") == kind);
-    let unmet = |kind: &str| condition(kind).filter(|it| text(it, "status") == "False");
-    let containers = || ["initContainerStatuses", "containerStatuses"].into_iter().flat_map(|key| list(status, &[key]));
-    let failure = containers().find_map(container_failure);
-    match status.str_at(&["phase"]) {
-        _ if is_deleted(pod) => Diagnosis::new(State::Progressing, "Terminating", ""),
-        Some("Succeeded") => Diagnosis::new(State::Healthy, "Completed", ""),
-        Some("Failed") if status.get("reason").is_some() => Diagnosis::from_fields(State::Unhealthy, status),
-        Some("Failed") => failure.unwrap_or_else(|| Diagnosis::new(State::Unhealthy, "Failed", "")),
-        _ if condition("Ready").is_some_and(|it| text(it, "status") == "True") => {
-            Diagnosis::new(State::Healthy, "", "")
-        }
-        _ => {
-            let unscheduled = unmet("PodScheduled").map(|it| {
-                let is_gated = text(it, "reason") == "SchedulingGated";
-                Diagnosis::from_fields(if is_gated { State::Progressing } else { State::Unhealthy }, it)
-            });
-            let waiting = containers().find_map(|it| it.at(&["state", "waiting"])).or(unmet("Ready"));
-            let waiting = waiting.map(|it| Diagnosis::from_fields(State::Progressing, it));
-            unscheduled.or(failure).or(waiting).unwrap_or_else(|| Diagnosis::new(State::Progressing, "Pending", ""))
-        }
-    }
-}
-
-fn container_failure(container: &Value) -> Option<Diagnosis> {
-    let exit_code = |state: &Value| state.get("exitCode").and_then(Value::as_int).filter(|code| *code != 0);
-    let waiting = container
-        .at(&["state", "waiting"])
-        .filter(|it| it.str_at(&["reason"]).is_some_and(|it| !STARTING.contains(&it)));
-    let terminated = container.at(&["state", "terminated"]).filter(|it| exit_code(it).is_some());
-    let state = waiting.or(terminated)?;
-    let exit = terminated.or(container.at(&["lastState", "terminated"]));
-    let exit = exit
-        .and_then(|it| Some(format!("exit code {} ({})", exit_code(it)?, it.str_at(&["reason"]).unwrap_or("Error"))));
-    let details = [Some(format!("container {}", text(container, "name"))), exit, waiting.map(|it| text(it, "message"))];
-    let message = details.into_iter().flatten().filter(|it| !it.is_empty()).collect::<Vec<_>>().join(": ");
-    Some(Diagnosis::new(State::Unhealthy, state.str_at(&["reason"]).unwrap_or("Error"), message))
 }
 
 fn describe(workload: &Entry, pod: &Value, diagnosis: &Diagnosis) -> Value {
@@ -164,75 +68,4 @@ fn describe(workload: &Entry, pod: &Value, diagnosis: &Diagnosis) -> Value {
         "created" => pod.meta_str("creationTimestamp"),
     }
     .into()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use State::{Healthy, Progressing, Unhealthy};
-
-    fn parse(text: &str) -> Value {
-        object::yaml::parse(text.as_bytes()).unwrap()
-    }
-
-    #[test]
-    fn the_reason_of_a_pod_is_its_most_specific_one() {
-        for (status, state, reason, message) in [
-            ("phase: Running, conditions: [{type: Ready, status: 'True'}]", Healthy, "", ""),
-            ("phase: Succeeded", Healthy, "Completed", ""),
-            ("phase: Pending", Progressing, "Pending", ""),
-            ("phase: Failed, reason: Evicted, message: disk", Unhealthy, "Evicted", "disk"),
-            (
-                "conditions: [{type: PodScheduled, status: 'False', reason: Unschedulable, message: m}]",
-                Unhealthy,
-                "Unschedulable",
-                "m",
-            ),
-            (
-                "conditions: [{type: Ready, status: 'False', reason: ContainersNotReady}]",
-                Progressing,
-                "ContainersNotReady",
-                "",
-            ),
-            (
-                "containerStatuses: [{state: {waiting: {reason: ContainerCreating}}}]",
-                Progressing,
-                "ContainerCreating",
-                "",
-            ),
-            (
-                "initContainerStatuses: [{state: {terminated: {exitCode: 0}}}, {name: b, state: {terminated: {exitCode: 2}}}]",
-                Unhealthy,
-                "Error",
-                "container b: exit code 2 (Error)",
-            ),
-            (
-                "containerStatuses: [{name: a, state: {waiting: {reason: CrashLoopBackOff, message: m}},
-                  lastState: {terminated: {exitCode: 137, reason: OOMKilled}}}]",
-                Unhealthy,
-                "CrashLoopBackOff",
-                "container a: exit code 137 (OOMKilled): m",
-            ),
-        ] {
-            assert_eq!(diagnose(&parse(&format!("{{status: {{{status}}}}}"))), Diagnosis::new(state, reason, message));
-        }
-    }
-
-    #[test]
-    fn a_shared_selector_does_not_claim_the_pods_of_another_workload() {
-        for (kind, owner, expected) in [
-            ("Deployment", "kind: ReplicaSet, name: web-5d4f", true),
-            ("Deployment", "kind: ReplicaSet, name: web-canary-5d4f", false),
-            ("StatefulSet", "kind: StatefulSet, name: web, uid: u", true),
-            ("StatefulSet", "kind: ReplicaSet, name: web-5d4f", false),
-            ("CronJob", "kind: Job, name: web-2911", true),
-        ] {
-            let workload = parse(&format!("{{kind: {kind}, metadata: {{name: web, uid: u}}}}"));
-            assert_eq!(
-                belongs_to(&parse(&format!("{{metadata: {{ownerReferences: [{{{owner}}}]}}}}")), &workload),
-                expected,
-                "{owner}"
-            );
-        }
-    }
 }

@@ -7,12 +7,13 @@ use runtime::status::is_deleted;
 
 use super::objects::Inspected;
 use crate::api::spec::{list, text};
+use crate::health::diagnosis::{State, reported_message};
 use crate::ops::clusters::{Clusters, LOCAL, cluster_name, cluster_of};
-use crate::ops::summary::{Finding, State};
+use crate::ops::summary::Finding;
 
 /// A component in one cluster.
-#[derive(Default)]
 struct Component<'a> {
+    application: &'a Value,
     /// The items of `status.services`, one for each namespace.
     services: Vec<&'a Value>,
     objects: Vec<&'a Inspected<'a>>,
@@ -28,14 +29,15 @@ pub(super) fn describe(
     objects: &[Inspected<'_>],
 ) -> (Vec<Value>, Vec<Finding>) {
     let mut tree: BTreeMap<&str, BTreeMap<&str, Component<'_>>> = BTreeMap::new();
+    let empty = || Component { application, services: Vec::new(), objects: Vec::new() };
     // The manager no longer checks the components of an Application that it is deleting.
     for service in list(application, &["status", "services"]).iter().filter(|_| !is_deleted(application)) {
         let name = service.str_at(&["name"]).unwrap_or_default();
-        tree.entry(cluster_of(service)).or_default().entry(name).or_default().services.push(service);
+        tree.entry(cluster_of(service)).or_default().entry(name).or_insert_with(empty).services.push(service);
     }
     for object in objects {
         let components = tree.entry(cluster_name(&object.entry.cluster)).or_default();
-        components.entry(&object.component).or_default().objects.push(object);
+        components.entry(&object.component).or_insert_with(empty).objects.push(object);
     }
     let mut tree = Vec::from_iter(tree);
     tree.sort_by_key(|(name, _)| *name != LOCAL);
@@ -53,11 +55,8 @@ fn findings(clusters: Clusters<'_>, name: &str, components: &BTreeMap<&str, Comp
     let finding = |(name, component): (&&str, &Component<'_>)| {
         let (state, message) = match &trouble {
             Some(why) => (State::Unknown, why.clone()),
-            None => {
-                (component.state(), component.cause().unwrap_or_else(|| format!("{name}: {}", component.message())))
-            }
+            None => (component.state(), component.cause().unwrap_or_default()),
         };
-        let message = message.trim_end_matches([':', ' ']).to_owned();
         (state > State::NotVisible).then(|| Finding { component: (*name).to_owned(), state, message })
     };
     components.iter().filter_map(finding).collect()
@@ -88,7 +87,7 @@ fn cluster(clusters: Clusters<'_>, name: &str, components: BTreeMap<&str, Compon
 
 impl Component<'_> {
     fn worst_service(&self) -> Option<&Value> {
-        self.services.iter().copied().max_by_key(|service| State::reported(service))
+        self.services.iter().copied().max_by_key(|service| State::reported(self.application, service))
     }
 
     fn worst_object(&self) -> Option<&Inspected<'_>> {
@@ -98,31 +97,33 @@ impl Component<'_> {
     /// Returns the worse of the objects' health and the manager's verdict, which includes the definition's health rule.
     fn state(&self) -> State {
         let objects = self.worst_object().map(|object| object.diagnosis.state);
-        match (self.worst_service().map(State::reported), objects) {
+        match (self.worst_service().map(|it| State::reported(self.application, it)), objects) {
             (_, Some(State::Missing)) => State::Unhealthy,
-            // The manager does not distinguish a rollout from a failure.
-            (Some(State::Unhealthy), Some(State::Progressing)) => State::Progressing,
             (Some(reported), None | Some(State::NotVisible)) => reported,
             (Some(reported), Some(objects)) => reported.max(objects),
             (None, objects) => objects.unwrap_or(State::Healthy),
         }
     }
 
-    /// Describes the worst object, unless it is healthy or not visible.
+    /// Describes the worst object, unless it does not explain the state of the component.
     fn cause(&self) -> Option<String> {
-        self.worst_object().filter(|object| object.diagnosis.state > State::NotVisible).map(Inspected::cause)
+        let least = self.state().clamp(State::Progressing, State::Missing);
+        self.worst_object().filter(|object| object.diagnosis.state >= least).map(Inspected::cause)
     }
 
     /// Returns the manager's message, unless the manager has missed a problem.
     fn message(&self) -> String {
         let service = self.worst_service();
-        let is_missed = service.is_none_or(|service| State::reported(service) == State::Healthy);
-        self.cause().filter(|_| is_missed).or_else(|| service.map(|it| text(it, "message"))).unwrap_or_default()
+        let is_missed = service.is_none_or(|service| State::reported(self.application, service) < self.state());
+        self.cause()
+            .filter(|_| is_missed)
+            .or_else(|| service.map(|it| reported_message(it).to_owned()))
+            .unwrap_or_default()
     }
 
     fn to_value(&self, name: &str, kind: &str) -> Value {
         let service = self.worst_service().unwrap_or(&Value::Null);
-        let of_trait = |it: &Value| map! { "type" => text(it, "type"), "health" => State::reported(it), "message" => text(it, "message") };
+        let of_trait = |it: &Value| map! { "type" => text(it, "type"), "health" => State::reported(self.application, it), "message" => text(it, "message") };
         map! {
             "name" => name,
             "type" => kind,

@@ -1,0 +1,174 @@
+//! Finds the Pods of a workload, and the reasons why they are not ready. Performs no I/O.
+
+use client::ListParams;
+use object::Value;
+use runtime::status::is_deleted;
+
+use super::diagnosis::{Diagnosis, State};
+use crate::api::spec::{list, text};
+
+/// The most Pods that are read for one workload.
+pub(crate) const MAX_READ: u32 = 500;
+/// The reasons for which a container waits during a normal start.
+pub(crate) const STARTING: [&str; 2] = ["ContainerCreating", "PodInitializing"];
+
+/// Returns the request that lists at least the Pods of an object, or `None` if it is not a workload.
+pub(crate) fn selection(workload: &Value) -> Option<ListParams> {
+    Some(ListParams { label_selector: selector(workload)?, limit: MAX_READ, ..ListParams::default() })
+}
+
+/// Returns the diagnosis of the least healthy Pod. It does not depend on the order of the Pods.
+pub(crate) fn worst<'a>(pods: impl IntoIterator<Item = &'a Value>) -> Option<Diagnosis> {
+    pods.into_iter().map(diagnose).max_by(|a, b| (a.state, &a.reason).cmp(&(b.state, &b.reason)))
+}
+
+/// Returns the statuses of the init containers and the containers of a Pod.
+pub(crate) fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
+    ["initContainerStatuses", "containerStatuses"].into_iter().flat_map(|key| list(pod, &["status", key]))
+}
+
+/// Returns a label selector that matches at least the Pods of a workload.
+fn selector(workload: &Value) -> Option<String> {
+    let (template, mut terms) = match workload.at(&["spec", "jobTemplate", "spec", "template"]) {
+        Some(template) => (template, vec!["job-name".to_owned()]),
+        None => {
+            (workload.at(&["spec", "template"]).filter(|_| workload.at(&["spec", "selector"]).is_some())?, Vec::new())
+        }
+    };
+    template.at(&["spec", "containers"]).filter(|_| !workload.namespace().is_empty())?;
+    let labels = workload.at(&["spec", "selector", "matchLabels"]).and_then(Value::as_object);
+    terms.extend(
+        labels.iter().flat_map(|it| it.iter()).filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?))),
+    );
+    Some(terms.join(","))
+}
+
+/// Returns whether a workload owns a Pod directly, or through a ReplicaSet or Job that is named after it.
+pub(crate) fn belongs_to(pod: &Value, workload: &Value) -> bool {
+    list(pod, &["metadata", "ownerReferences"]).iter().any(|owner| {
+        let name = text(owner, "name");
+        let is_named_after = name.rsplit_once('-').is_some_and(|(prefix, _)| prefix == workload.name());
+        let intermediate = match workload.str_at(&["kind"]) {
+            Some("CronJob") => "Job",
+            Some("ReplicaSet" | "StatefulSet" | "DaemonSet" | "Job") => "",
+            _ => "ReplicaSet",
+        };
+        text(owner, "uid") == workload.meta_str("uid") || is_named_after && text(owner, "kind") == intermediate
+    })
+}
+
+/// Returns the health of a Pod, with the reason that `kubectl get pods` or `describe` would show.
+pub(crate) fn diagnose(pod: &Value) -> Diagnosis {
+    let status = pod.get("status").unwrap_or(&Value::Null);
+    let condition = |kind: &str| list(status, &["conditions"]).iter().find(|it| text(it, "type") == kind);
+    let unmet = |kind: &str| condition(kind).filter(|it| text(it, "status") == "False");
+    let failure = containers(pod).find_map(container_failure);
+    match status.str_at(&["phase"]) {
+        _ if is_deleted(pod) => Diagnosis::new(State::Progressing, "Terminating", ""),
+        Some("Succeeded") => Diagnosis::new(State::Healthy, "Completed", ""),
+        Some("Failed") if status.get("reason").is_some() => Diagnosis::from_fields(State::Unhealthy, status),
+        Some("Failed") => failure.unwrap_or_else(|| Diagnosis::new(State::Unhealthy, "Failed", "")),
+        _ if condition("Ready").is_some_and(|it| text(it, "status") == "True") => {
+            Diagnosis::new(State::Healthy, "", "")
+        }
+        _ => {
+            let unscheduled = unmet("PodScheduled").map(|it| {
+                let is_gated = text(it, "reason") == "SchedulingGated";
+                Diagnosis::from_fields(if is_gated { State::Progressing } else { State::Unhealthy }, it)
+            });
+            let waiting = containers(pod).find_map(|it| it.at(&["state", "waiting"])).or(unmet("Ready"));
+            let waiting = waiting.map(|it| Diagnosis::from_fields(State::Progressing, it));
+            unscheduled.or(failure).or(waiting).unwrap_or_else(|| Diagnosis::new(State::Progressing, "Pending", ""))
+        }
+    }
+}
+
+/// Returns why a container cannot start or has crashed, given its status.
+pub(crate) fn container_failure(container: &Value) -> Option<Diagnosis> {
+    let exit_code = |state: &Value| state.get("exitCode").and_then(Value::as_int).filter(|code| *code != 0);
+    let waiting = container
+        .at(&["state", "waiting"])
+        .filter(|it| it.str_at(&["reason"]).is_some_and(|it| !STARTING.contains(&it)));
+    let terminated = container.at(&["state", "terminated"]).filter(|it| exit_code(it).is_some());
+    // A container in a crash loop runs for a moment after each restart.
+    let is_ready = container.get("ready") == Some(&Value::Bool(true));
+    let crashed = container.at(&["lastState", "terminated"]).filter(|it| !is_ready && exit_code(it).is_some());
+    let state = waiting.or(terminated).or(crashed)?;
+    let exit = terminated.or(container.at(&["lastState", "terminated"]));
+    let exit = exit
+        .and_then(|it| Some(format!("exit code {} ({})", exit_code(it)?, it.str_at(&["reason"]).unwrap_or("Error"))));
+    let details = [Some(format!("container {}", text(container, "name"))), exit, waiting.map(|it| text(it, "message"))];
+    let message = details.into_iter().flatten().filter(|it| !it.is_empty()).collect::<Vec<_>>().join(": ");
+    Some(Diagnosis::new(State::Unhealthy, state.str_at(&["reason"]).unwrap_or("Error"), message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use State::{Healthy, Progressing, Unhealthy};
+
+    fn parse(text: &str) -> Value {
+        object::yaml::parse(text.as_bytes()).unwrap()
+    }
+
+    #[test]
+    fn the_reason_of_a_pod_is_its_most_specific_one() {
+        for (status, state, reason, message) in [
+            ("phase: Running, conditions: [{type: Ready, status: 'True'}]", Healthy, "", ""),
+            ("phase: Succeeded", Healthy, "Completed", ""),
+            ("phase: Pending", Progressing, "Pending", ""),
+            ("phase: Failed, reason: Evicted, message: disk", Unhealthy, "Evicted", "disk"),
+            (
+                "conditions: [{type: PodScheduled, status: 'False', reason: Unschedulable, message: m}]",
+                Unhealthy,
+                "Unschedulable",
+                "m",
+            ),
+            (
+                "conditions: [{type: Ready, status: 'False', reason: ContainersNotReady}]",
+                Progressing,
+                "ContainersNotReady",
+                "",
+            ),
+            (
+                "containerStatuses: [{state: {waiting: {reason: ContainerCreating}}}]",
+                Progressing,
+                "ContainerCreating",
+                "",
+            ),
+            (
+                "initContainerStatuses: [{state: {terminated: {exitCode: 0}}}, {name: b, state: {terminated: {exitCode: 2}}}]",
+                Unhealthy,
+                "Error",
+                "container b: exit code 2 (Error)",
+            ),
+            (
+                "containerStatuses: [{name: a, state: {waiting: {reason: CrashLoopBackOff, message: m}},
+                  lastState: {terminated: {exitCode: 137, reason: OOMKilled}}}]",
+                Unhealthy,
+                "CrashLoopBackOff",
+                "container a: exit code 137 (OOMKilled): m",
+            ),
+        ] {
+            assert_eq!(diagnose(&parse(&format!("{{status: {{{status}}}}}"))), Diagnosis::new(state, reason, message));
+        }
+    }
+
+    #[test]
+    fn a_shared_selector_does_not_claim_the_pods_of_another_workload() {
+        for (kind, owner, expected) in [
+            ("Deployment", "kind: ReplicaSet, name: web-5d4f", true),
+            ("Deployment", "kind: ReplicaSet, name: web-canary-5d4f", false),
+            ("StatefulSet", "kind: StatefulSet, name: web, uid: u", true),
+            ("StatefulSet", "kind: ReplicaSet, name: web-5d4f", false),
+            ("CronJob", "kind: Job, name: web-2911", true),
+        ] {
+            let workload = parse(&format!("{{kind: {kind}, metadata: {{name: web, uid: u}}}}"));
+            assert_eq!(
+                belongs_to(&parse(&format!("{{metadata: {{ownerReferences: [{{{owner}}}]}}}}")), &workload),
+                expected,
+                "{owner}"
+            );
+        }
+    }
+}

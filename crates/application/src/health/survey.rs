@@ -1,0 +1,155 @@
+//! Diagnoses the objects of an Application that are not ready, and records the result in its status.
+
+use std::time::Duration;
+
+use client::resources::PODS;
+use confidential::Redactor;
+use futures_util::FutureExt;
+use jiff::Timestamp;
+use object::Value;
+use runtime::status::is_deleted;
+
+use super::diagnosis::{Diagnosis, FAILURE, OBJECT_FAILED, State, WAITING, diagnose, pod_failure};
+use super::observe::has_status;
+use super::{Basis, pods};
+use crate::api::spec::{list, text};
+use crate::api::status::Status;
+use crate::dispatch::write::Writer;
+use crate::dispatch::{Dispatcher, side_by_side};
+use crate::merge::normalize::is_core;
+use crate::tracker::Entry;
+
+/// The bounds of the interval at which the Pods of an unready workload are read.
+const MIN_POLL: Duration = Duration::from_secs(2);
+const MAX_POLL: Duration = Duration::from_secs(60);
+/// The most characters of a recorded cause.
+const MAX_CAUSE: usize = 500;
+
+/// An object that is not ready.
+pub(crate) struct Unready<'a> {
+    pub entry: &'a Entry,
+    /// Its Pods, if the Application may list them.
+    pub pods: Vec<Value>,
+    diagnosis: Diagnosis,
+}
+
+/// Returns the unready workloads, and the other unready objects of unhealthy services.
+pub(crate) async fn unready<'a>(dispatcher: &'a Dispatcher<'_>, status: &Status) -> Vec<Unready<'a>> {
+    let services = status.fields.get("services").and_then(Value::as_array).unwrap_or_default();
+    let unhealthy: Vec<&Value> = services.iter().filter(|service| !is_healthy(service)).collect();
+    let (writer, mut reads) = (dispatcher.writer, Vec::new());
+    for entry in dispatcher.kept().into_values() {
+        let kind = &entry.identity.kind;
+        let is_workload = matches!(
+            (kind.group.as_str(), kind.kind.as_str()),
+            ("apps", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet") | ("batch", "Job") | ("", "Pod")
+        );
+        let is_relevant = match unhealthy.iter().find(|it| is_of_component(it, entry)).map(|it| Basis::stored(it)) {
+            // The read that has just failed is not repeated. The health of a release is also unknown while Helm runs.
+            Some(Basis::Unknown) => is_workload && crate::helm::is_of_release(entry),
+            Some(_) => is_workload || entry.raw.as_ref().is_some_and(has_status),
+            None => is_workload,
+        };
+        if is_relevant && !entry.deleted && writer.fleet.trouble(&entry.cluster).is_none() {
+            reads.push((entry.cluster.clone(), inspect(writer, entry).boxed()));
+        }
+    }
+    let mut all: Vec<Unready<'a>> = side_by_side(reads).await.into_iter().flatten().collect();
+    all.sort_by_cached_key(|it| (it.entry.cluster.clone(), it.entry.component.clone(), it.entry.key()));
+    all
+}
+
+async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry) -> Option<Unready<'a>> {
+    let live = writer.read(entry).await.ok()?.filter(|live| !is_deleted(live));
+    let live = live.or_else(|| writer.finished(entry, entry.raw.as_ref()?)).filter(|it| !super::of(it).healthy)?;
+    let pods = list_pods(writer, entry, &live).await.unwrap_or_default();
+    let mut diagnosis = diagnose(&live, pods::worst(&pods).as_ref());
+    match diagnosis.state {
+        State::Unhealthy if is_core(&live, "Pod") => diagnosis.message = pod_failure(&diagnosis.reason).to_owned(),
+        State::Unhealthy => {
+            diagnosis.message =
+                writer.fleet.journal.redact(writer.owner, &without_environment(&diagnosis.message, &live))
+        }
+        // The stages of a normal start are not worth a write each.
+        _ => diagnosis = Diagnosis::new(State::Progressing, "", "not ready yet"),
+    }
+    Some(Unready { entry, pods, diagnosis })
+}
+
+/// Removes the values of a workload's environment variables, which a rejection can quote and a Secret can have supplied.
+fn without_environment(message: &str, workload: &Value) -> String {
+    let containers =
+        ["initContainers", "containers"].into_iter().flat_map(|key| list(workload, &["spec", "template", "spec", key]));
+    let mut redactor = Redactor::default();
+    containers
+        .flat_map(|it| list(it, &["env"]))
+        .filter_map(|it| it.get("value"))
+        .for_each(|it| redactor.note_values(it));
+    redactor.redact(message)
+}
+
+async fn list_pods(writer: Writer<'_>, entry: &Entry, workload: &Value) -> Option<Vec<Value>> {
+    // A workload has no Pods before its controller has seen it.
+    workload.get("status")?.as_object().filter(|status| !status.is_empty())?;
+    let params = pods::selection(workload)?;
+    let client = writer.fleet.client_as(&entry.cluster, writer.actor).ok()?;
+    let mut listed = client.api(&PODS).list(workload.namespace(), &params).await.ok()?.items;
+    listed.retain(|pod| pods::belongs_to(pod, workload));
+    Some(listed)
+}
+
+/// Replaces the recorded diagnoses. It changes neither the phase nor whether a service is `healthy`.
+pub(crate) fn record(unready: &[Unready<'_>], status: &mut Status) {
+    let cause = |it: &Unready<'_>| -> String { it.diagnosis.cause(it.entry).chars().take(MAX_CAUSE).collect() };
+    let has_failed = |it: &&Unready<'_>| it.diagnosis.state == State::Unhealthy;
+    match unready.iter().find(has_failed) {
+        Some(failed) => status.condition(OBJECT_FAILED, true, OBJECT_FAILED, &cause(failed)),
+        None => status.drop_conditions(&[OBJECT_FAILED]),
+    }
+    let Some(services) = status.fields.get_mut("services").and_then(Value::as_array_mut) else { return };
+    for service in services.iter_mut() {
+        for key in [FAILURE, WAITING] {
+            service.remove_at(&["details", key]);
+        }
+        if service.get("details").and_then(Value::as_object).is_some_and(|details| details.is_empty()) {
+            service.remove_at(&["details"]);
+        }
+    }
+    // The first object of a service is written last. An object can be in another namespace than its service.
+    for object in unready.iter().rev() {
+        let own = services.iter_mut().filter(|it| is_of_component(it, object.entry));
+        match own.max_by_key(|it| it.str_at(&["namespace"]) == Some(object.entry.identity.namespace.as_str())) {
+            Some(service) if has_failed(&object) => service.set_at(&["details", FAILURE], cause(object).into()),
+            Some(service) if is_healthy(service) => service.set_at(&["details", WAITING], cause(object).into()),
+            _ => {}
+        }
+    }
+}
+
+/// Returns when to read the Pods again, because they are not watched. Most failures appear soon after a Pod is created.
+pub(crate) fn next_poll(unready: &[Unready<'_>], now: Timestamp) -> Option<Duration> {
+    let pods = unready.iter().flat_map(|it| &it.pods);
+    let active = pods.filter(|pod| !matches!(pod.str_at(&["status", "phase"]), Some("Succeeded" | "Failed")));
+    let newest: Timestamp = active.filter_map(|pod| pod.meta_str("creationTimestamp").parse().ok()).max()?;
+    let age = Duration::try_from(now.duration_since(newest)).unwrap_or_default();
+    Some((age / 4).clamp(MIN_POLL, MAX_POLL))
+}
+
+fn is_healthy(service: &Value) -> bool {
+    service.get("healthy") == Some(&Value::Bool(true))
+}
+
+fn is_of_component(service: &Value, entry: &Entry) -> bool {
+    let cluster = service.str_at(&["cluster"]).filter(|name| *name != "local").unwrap_or_default();
+    text(service, "name") == entry.component.as_str() && cluster == entry.cluster.as_str()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_recorded_cause_has_no_value_of_the_environment() {
+        let workload = b"spec: {template: {spec: {containers: [{env: [{name: KEY, value: hunter22}]}]}}}";
+        let message = super::without_environment("KEY=hunter22 is denied", &object::yaml::parse(workload).unwrap());
+        assert_eq!(message, "KEY=*** is denied");
+    }
+}
