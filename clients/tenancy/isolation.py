@@ -453,3 +453,17 @@ def test_webhook_callers_need_an_allowed_certificate(_: Cluster) -> None:
         for target in ("/mutate", "/validate"):
             codes = [call("POST", target, file) for file in ("", "tenant", "apiserver.foreign", "apiserver")]
             assert codes == [401, 403, None, 200], codes
+
+
+def test_an_inquiry_names_only_the_namespaces_of_its_sender(c: Cluster) -> None:
+    c.tenant("curious", 2)
+    c.tenant("discreet")
+    inquiry = new("Namespace", "stanchion-owned-namespaces")
+
+    def owned(actor: str) -> Json:
+        causes = c.create(inquiry, actor, dry_run=True).body.get("details", {}).get("causes", [])
+        return {cause["field"]: sorted(cause["message"].split(",")) for cause in causes}
+
+    eventually(lambda: owned("curious"), {"curious": ["curious-1", "curious-2"]})
+    assert owned("passer-by") == {}
+    assert "reserved" in c.create(inquiry, "curious").message

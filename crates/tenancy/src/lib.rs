@@ -50,6 +50,8 @@ pub mod internal {
     /// The operations that the command line and the console share.
     pub mod ops {
         pub use crate::api::PERMITS;
+        pub use crate::ops::directory::directory;
+        pub use crate::ops::overview::overview;
         pub use crate::ops::part::Part;
         pub use crate::ops::permits::change::{BlockPolicy, Change, Effect};
         pub use crate::ops::permits::decision::{Reviewed, Verdict, approve_digest, decide, transition};

@@ -1,6 +1,7 @@
 //! Admission: defaults and validation for Capsule's kinds, tenant rules, and the protection of managed objects.
 //!
 //! * `namespaces`: which tenant a namespace belongs to, and who may change it;
+//! * `inquiry`: the dry run with which owners find their namespaces;
 //! * `bookkeeping`: the work that a write to a namespace leaves for the controllers;
 //! * `rules`: the restrictions on objects in a tenant, one file per rule;
 //! * `specs`: validation of Capsule's own kinds;
@@ -16,6 +17,7 @@ pub(crate) mod boundary;
 mod confinement;
 mod executors;
 mod generated;
+pub(crate) mod inquiry;
 pub(crate) mod namespaces;
 mod nodes;
 mod permits;
@@ -98,7 +100,7 @@ impl Admission {
         Admission { skips_trust: true, ..self }
     }
 
-    /// Runs only the part of [`Admission::admit`] that records trust.
+    /// Runs only the part of [`Admission::admit`] that relies on the sender: it records trust and responds to inquiries.
     #[doc(hidden)]
     pub async fn record_trust(
         &self,
@@ -108,6 +110,7 @@ impl Admission {
     ) -> Result<(), Rejection> {
         let request = &normalize(request, Some(object));
         match self.synced(request, Some(object)).await? {
+            Some(shared) if inquiry::concerns(request) => Err(inquiry::respond(shared, request)),
             Some(shared) => Box::pin(trust::record(shared, request, object, context)).await,
             None => Ok(()),
         }
@@ -131,6 +134,9 @@ impl Admission {
     pub async fn mutate_request(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
         let request = &normalize(request, None);
         let Some(shared) = self.synced(request, Some(object)).await? else { return Ok(false) };
+        if inquiry::concerns(&normalize(request, Some(object))) {
+            return Ok(false);
+        }
         // An owner reference to a Tenant that only the cache still has would get the namespace deleted.
         let mut confirmed = None;
         while is(request, &NAMESPACES)
@@ -177,6 +183,14 @@ impl Admission {
     ) -> Result<(), Rejection> {
         let request = normalize(request, object);
         let Some(shared) = self.synced(&request, object).await? else { return Ok(()) };
+        if inquiry::concerns(&request) {
+            return match (self.skips_trust, context.dry_run) {
+                (false, _) => Err(inquiry::respond(shared, &request)),
+                // The webhook with the secret path responds, and a client sees only one rejection.
+                (true, true) => Ok(()),
+                (true, false) => Err(Rejection::Inquiry(Vec::new())),
+            };
+        }
         // An AdmissionReview names the kind of the subresource's body, not that of the object.
         let mut parent = None;
         if request.kind == "Scale" && !request.subresource.is_empty() {

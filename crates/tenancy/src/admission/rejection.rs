@@ -5,6 +5,7 @@ use object::Status;
 use runtime::internal::controller::Error;
 
 const PROBE_MESSAGE: &str = "this name is reserved for the check that tenant admission is active";
+const INQUIRY_MESSAGE: &str = "this name is reserved for finding the namespaces of an owner";
 
 /// The reason for rejecting a write.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,6 +16,8 @@ pub enum Rejection {
     Unavailable(String),
     /// The write is the manager's check that admission is active.
     Probe,
+    /// The response to an inquiry: the tenants that the sender owns, each with its namespaces.
+    Inquiry(Vec<(String, Vec<String>)>),
 }
 
 impl Rejection {
@@ -23,6 +26,11 @@ impl Rejection {
         match self {
             Rejection::Denied(why) => forbidden(why),
             Rejection::Unavailable(why) => Status::new(503, "ServiceUnavailable", why).retry_after(1),
+            Rejection::Inquiry(owned) => {
+                owned.iter().fold(forbidden(INQUIRY_MESSAGE.to_owned()), |status, (tenant, names)| {
+                    status.with_cause(super::inquiry::CAUSE, tenant, names.join(","))
+                })
+            }
             Rejection::Probe => forbidden(self.into_message()).with_cause(PROBE_CAUSE, "metadata.name", PROBE_MESSAGE),
         }
     }
@@ -31,6 +39,7 @@ impl Rejection {
     pub fn into_message(self) -> String {
         match self {
             Rejection::Denied(why) | Rejection::Unavailable(why) => why,
+            Rejection::Inquiry(_) => INQUIRY_MESSAGE.to_owned(),
             Rejection::Probe => PROBE_MESSAGE.to_owned(),
         }
     }

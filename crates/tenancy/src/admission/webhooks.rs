@@ -113,18 +113,23 @@ pub fn in_former_tenants(admission: &super::Admission, user: &str) -> (Value, [V
     (hook("former-tenants", "").0, validating.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0))
 }
 
-/// Returns the validating webhooks that record trust. Their path must be a secret, so that members cannot forge a review.
+/// Returns the validating webhooks that rely on the sender. Their path must be a secret, so that members cannot forge a review.
 ///
 /// They fail open, because the API server would otherwise show that path to the client when a call fails. A write that
 /// they miss is not trusted.
 #[doc(hidden)]
-pub fn for_trust(admission: &super::Admission) -> [Value; 2] {
+pub fn for_trust(admission: &super::Admission) -> [Value; 3] {
     let can_hold_values = "has(object.data) && !(has(object.type) && object.type.matches('^(kubernetes.io|helm.sh)/'))";
-    [("trust", TENANT_LABEL), ("former-trust", FORMER_TENANT)].map(|(name, label)| {
+    let [current, former] = [("trust", TENANT_LABEL), ("former-trust", FORMER_TENANT)].map(|(name, label)| {
         let hook = Hook::of_kinds(name, &recorded_kinds(admission), "").in_namespaces(label);
         let hook = hook.when("is-an-input", format!("request.resource.group != '' || {can_hold_values}"));
         hook.set("failurePolicy", "Ignore".into()).set("sideEffects", "NoneOnDryRun".into()).0
-    })
+    });
+    let inquiry = Hook::new("inquiry", "", &["namespaces"], &["CREATE"]).when(
+        "is-an-inquiry",
+        format!("has(object.metadata.name) && object.metadata.name == {}", quote(super::inquiry::NAME)),
+    );
+    [current, former, inquiry.set("failurePolicy", "Ignore".into()).0]
 }
 
 fn recorded_kinds(admission: &super::Admission) -> Vec<Resource> {

@@ -1,5 +1,7 @@
 //! Operations that users perform. They return data and print nothing.
 
+pub(crate) mod directory;
+pub(crate) mod overview;
 pub(crate) mod part;
 pub(crate) mod permits;
 pub(crate) mod quota;

@@ -84,7 +84,7 @@ impl Quota {
 }
 
 impl Amount {
-    fn to_value(self) -> Value {
+    pub(super) fn to_value(self) -> Value {
         let number = |amount: Quantity| match amount.is_integer() {
             true => Value::Int(amount.value()),
             false => Value::Float(number(amount)),
