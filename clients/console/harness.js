@@ -122,6 +122,8 @@ export class Fixture {
       for (const input of [child.stdout, child.stderr]) {
         createInterface({ input }).on("line", (line) => {
           lines.push(line);
+          // A debug build checks each response against the types of the page.
+          if (line.includes("the response is not a")) this.problems.push(line);
           const found = ready.exec(line);
           if (found) resolve(found[1]);
         });

@@ -1,6 +1,8 @@
 // The objects that the tests, the screenshots and the benchmark create.
 
-import { mkdirSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { join } from "node:path";
 import { eventually } from "./harness.js";
 
@@ -163,6 +165,117 @@ export async function deploy(cluster, app, phase = "running") {
     const { metadata, status } = await cluster.get(`application ${app.metadata.name} -n ${app.metadata.namespace}`);
     return status.observedGeneration === metadata.generation && status.status === phase;
   });
+}
+
+/** The flags with which a command acts as the owner of the tenant solar. */
+export const OWNER = ["--as", "olivia", "--as-group", "projectcapsule.dev"];
+
+/**
+ * @param {string} kind
+ * @param {string} name
+ * @param {object} spec
+ * @param {string} [namespace]
+ */
+const capsule = (kind, name, spec, namespace) => ({
+  apiVersion: "capsule.clastix.io/v1beta2",
+  kind,
+  metadata: { name, namespace },
+  spec,
+});
+
+/**
+ * Creates two tenants. In solar, a claim waits for its pool and a replication for another. Rita reads its Applications.
+ * @param {Cluster} cluster
+ */
+export async function createTenants(cluster) {
+  const labelsOf = (/** @type {string} */ tenant) => ({ "capsule.clastix.io/tenant": tenant });
+  const rules = [
+    { enforce: { action: "allow", workloads: { registries: [{ exp: "^images.example/" }] } } },
+    { quota: [{ name: "small", hard: { pods: "12" } }] },
+  ];
+  const resources = [{ rawItems: [{ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "facts" } }] }];
+  const verbs = ["get", "list", "watch"];
+  await eventually(() =>
+    cluster.apply(
+      capsule("Tenant", "solar", { owners: [{ kind: "User", name: "olivia" }], rules, namespaceOptions: { quota: 2 } }),
+      capsule("Tenant", "wind", { owners: [{ kind: "User", name: "walter" }] }),
+      ...["solar-web", "solar-jobs", "wind-farm"].map((name) => ({
+        apiVersion: "v1",
+        kind: "Namespace",
+        metadata: { name, labels: labelsOf(name.split("-")[0]) },
+      })),
+      capsule("ResourcePool", "shared", {
+        selectors: [{ matchLabels: labelsOf("solar") }],
+        quota: { hard: { services: "4" } },
+        config: { defaultsZero: true },
+      }),
+      capsule("ResourcePoolClaim", "modest", { pool: "shared", claim: { services: "3" } }, "solar-web"),
+      capsule("ResourcePoolClaim", "greedy", { pool: "shared", claim: { services: "9" } }, "solar-web"),
+      capsule("TenantResource", "late", { resources, dependsOn: [{ name: "absent" }] }, "solar-jobs"),
+      capsule("GlobalTenantResource", "baseline", { resources, tenantSelector: {} }),
+      ...role(
+        "claims",
+        ["olivia"],
+        [{ apiGroups: ["capsule.clastix.io"], resources: ["resourcepoolclaims"], verbs }],
+        "solar-web",
+      ),
+      ...role(
+        "reader",
+        ["rita"],
+        [{ apiGroups: ["core.oam.dev"], resources: ["applications", "applicationrevisions"], verbs }],
+        "solar-web",
+      ),
+      ...["solar-web", "solar-jobs"].flatMap((namespace) =>
+        role("apps", ["olivia"], [{ apiGroups: ["core.oam.dev"], resources: ["*"], verbs: ["*"] }], namespace),
+      ),
+    ),
+  );
+}
+
+/** A component whose container logs an error and exits. */
+export const crashing = webservice("api", "images.example/api:1", 1, {
+  annotations: {
+    "simulated.stanchion.dev/exit-code": "1",
+    "simulated.stanchion.dev/log": "connecting to the database\n\u001b[31mconnection refused",
+  },
+});
+
+/**
+ * A workflow with two parallel approvals before a component.
+ * @param {string} component
+ */
+export const twoApprovals = (component) => ({
+  workflow: {
+    steps: [
+      {
+        name: "reviews",
+        type: "step-group",
+        subSteps: ["legal", "security"].map((name) => ({ name, type: "suspend" })),
+      },
+      { name: "deploy", type: "apply-component", properties: { component } },
+    ],
+  },
+});
+
+/**
+ * Deploys two revisions of a Helm release. The manager must allow egress to loopback.
+ * @param {Cluster} cluster
+ * @param {string} directory
+ * @param {string} namespace
+ */
+export async function deployChart(cluster, directory, namespace) {
+  const chart = join(directory, "wiki");
+  mkdirSync(join(chart, "templates"), { recursive: true });
+  writeFileSync(join(chart, "Chart.yaml"), "{apiVersion: v2, name: wiki, version: 1.0.0, appVersion: '7.1'}");
+  writeFileSync(join(chart, "templates/wiki.yaml"), "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: wiki}\n");
+  await cluster.run("helm", ["package", chart, "--destination", directory]);
+  const server = createServer((_, response) => response.end(readFileSync(`${chart}-1.0.0.tgz`)));
+  await once(server.listen(0, "127.0.0.1").unref(), "listening");
+  const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
+  for (const theme of ["light", "dark"]) {
+    const properties = { chart: { source: `http://127.0.0.1:${port}/wiki-1.0.0.tgz` }, values: { theme } };
+    await deploy(cluster, application("wiki", [{ name: "wiki", type: "helmchart", properties }], {}, namespace));
+  }
 }
 
 /**

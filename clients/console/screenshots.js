@@ -9,13 +9,18 @@ import { fileURLToPath } from "node:url";
 import { eventually, Fixture } from "./harness.js";
 import {
   application,
+  crashing,
+  createTenants,
   databaseDefinition,
   deploy,
+  deployChart,
   gatedWorkflow,
+  OWNER,
   permitRole,
   permitTemplate,
   requestPermit,
   settings,
+  twoApprovals,
   webservice,
 } from "./objects.js";
 
@@ -31,7 +36,12 @@ const SCREENS = {
   application: ["applications/store/shop", "InvalidImageName"],
   held: ["applications/store/ledger", "NotRemovedByEdit"],
   clusters: ["applications/default/edge", "paris"],
-  resume: ["applications/store/search", "approve-query", "Resume…"],
+  resume: ["applications/store/search", "approve-query", "Approve…"],
+  approvals: ["applications/solar-web/launch", "security"],
+  crash: ["applications/solar-web/api", "connection refused"],
+  helm: ["applications/solar-web/wiki/revisions", "superseded"],
+  tenants: ["tenants", "wind-farm"],
+  tenant: ["tenants/solar", "PoolExhausted"],
   ownership: ["applications/store/shop?inspect=apps/v1,Deployment,store,web", "apiVersion: apps/v1"],
   revisions: ["applications/store/shop/revisions", "Application spec"],
   rollback: ["applications/store/shop/revisions", "Application spec", "Roll back…"],
@@ -121,10 +131,13 @@ async function show(page, origin, [view, text, button]) {
  */
 async function saveVariants(page, path) {
   for (const colorScheme of /** @type {const} */ (["light", "dark"])) {
-    for (const width of [1280, 800]) {
+    for (const width of [1280, 390]) {
       await page.emulateMedia({ colorScheme });
       await page.setViewportSize({ width, height: 800 });
-      await page.screenshot({ path: `${path}-${colorScheme}-${width}.png` });
+      await page.screenshot({
+        path: `${path}-${colorScheme}-${width}.png`,
+        fullPage: !(await page.locator("dialog, .drawer").count()),
+      });
     }
   }
 }
@@ -139,11 +152,19 @@ try {
     "simulated",
     "--simulated-kubelet",
     "strict",
+    "--workflow-egress-allow",
+    "127.0.0.1",
     "--trace",
     trace,
   );
   await hub.kubectl("create namespace store");
   await createApplications(hub, await fixture.server("member", "--workloads", "simulated"));
+  await createTenants(hub);
+  await hub.apply(
+    application("api", [crashing], {}, "solar-web"),
+    application("launch", [settings("launch", {})], twoApprovals("launch"), "solar-web"),
+  );
+  await deployChart(hub, fixture.directory, "solar-web");
   await createPermits(hub);
   await createFight(hub);
   const { page, origin } = await fixture.signedIn(
@@ -161,6 +182,13 @@ try {
     for (const [name, screen] of Object.entries(SCREENS)) {
       await show(page, origin, screen);
       await saveVariants(page, join(directory, name));
+    }
+    for (const [user, flags] of Object.entries({ owner: OWNER, reader: ["--as", "rita", "-n", "solar-web"] })) {
+      const other = await fixture.signedIn(hub, ...flags);
+      for (const view of ["applications", "tenants", "applications/solar-web/launch", "applications/solar-web/api"]) {
+        await show(other.page, other.origin, [view, "Live"]);
+        await saveVariants(other.page, join(directory, `${user}-${view.split("/").at(-1)}`));
+      }
     }
     const stranger = await fixture.signedIn(hub, "--as", "carol");
     await show(stranger.page, stranger.origin, ["applications?namespace=store", "You do not have permission"]);

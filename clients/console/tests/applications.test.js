@@ -78,7 +78,7 @@ test("a workflow is resumed by keyboard alone", async () => {
   await page.getByRole("row", { name: /^gated .*Suspended/ }).waitFor();
   await page.keyboard.press("j");
   await page.keyboard.press("Enter");
-  for (const name of ["Resume…", "Resume"]) {
+  for (const name of ["Approve…", "Approve"]) {
     await button(name).waitFor();
     assert.equal(await exists("configmap two"), false);
     await eventually(async () => {
@@ -98,7 +98,7 @@ test("a row keeps the focus when it moves, and navigation cancels a dialog", asy
   await hub.apply(application("zebra", [settings("head", {}), settings("tail", {})], gatedWorkflow(["head", "tail"])));
   await page.getByRole("row", { name: /^zebra .*Suspended/ }).waitFor();
   await page.keyboard.press("Enter");
-  await button("Resume…").click();
+  await button("Approve…").click();
   await page.getByRole("dialog").waitFor();
   assert.equal(await page.locator("header nav a").first().getAttribute("href"), "#/applications?namespace=default");
   await page.goBack();

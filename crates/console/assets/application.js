@@ -1,11 +1,12 @@
 // One Application: its held deletions, workflow, resources and drift.
 
-import { statusBadges } from "./applications.js";
-import { actionButton } from "./dialog.js";
+import { isOnlySuspended, statusBadges } from "./applications.js";
+import { actionButton, permissionFor } from "./dialog.js";
 import { objectName } from "./diff.js";
 import { h } from "./dom.js";
 import { follow, loaded } from "./live.js";
 import { objectLink } from "./ownership.js";
+import { podSection } from "./pod.js";
 import { quotaPanel } from "./quota.js";
 import { revisionsTab } from "./revisions.js";
 import { hrefOf } from "./route.js";
@@ -61,7 +62,7 @@ function overview(target, status) {
   const { summary, workflow, clusters, warnings } = status;
   return [
     summary.health !== "healthy" &&
-      !summary.suspended &&
+      !isOnlySuspended(summary) &&
       summary.message &&
       notice(healthOf(summary.health)[0], summary.message),
     warnings.map((warning) => notice("warn", warning)),
@@ -72,6 +73,7 @@ function overview(target, status) {
       null,
       clusters.length ? resourceTree(clusters) : placeholder("Nothing is deployed yet", summary.message),
     ),
+    podSection(clusters),
     h("div.columns", { key: "panels" }, driftSection(status), quotaPanel(target.namespace)),
   ];
 }
@@ -81,6 +83,7 @@ function overview(target, status) {
  * @param {ApplicationStatus} status
  */
 function heldSection(target, { held, heldOmitted, seen }) {
+  const { obstacle, explanation } = permissionFor(target, "edit", "decide about these objects");
   const rows = held.map((item) =>
     h(
       "tr",
@@ -97,7 +100,7 @@ function heldSection(target, { held, heldOmitted, seen }) {
         null,
         item.decision
           ? badge("busy", item.decision === "approved" ? "Deleting" : "Releasing")
-          : heldActions(target, seen, item),
+          : heldActions(target, seen, item, obstacle || (!item.uid && "The UID of this object is not known.")),
       ),
     ),
   );
@@ -107,15 +110,16 @@ function heldSection(target, { held, heldOmitted, seen }) {
     "No longer rendered, but kept until you decide",
     heldOmitted > 0 && ` · ${heldOmitted} more follow`,
   );
-  return section("Held deletions", aside, table(["Object", "Reason", ""], rows));
+  return section("Held deletions", aside, explanation, table(["Object", "Reason", ""], rows));
 }
 
 /**
  * @param {Target} target
  * @param {Seen} seen
  * @param {HeldObject} held
+ * @param {string | false} obstacle
  */
-function heldActions(target, seen, { object, uid, message }) {
+function heldActions(target, seen, { object, uid, message }, obstacle) {
   const name = objectName(object);
   const preview = (/** @type {string} */ text, /** @type {object} */ decision) => () => ({
     body: h(
@@ -143,10 +147,7 @@ function heldActions(target, seen, { object, uid, message }) {
     destructive: true,
     preview: preview("is deleted with its data. This cannot be undone.", { approve: [uid] }),
   };
-  return [
-    actionButton("Keep…", keep, { disabled: !uid }),
-    actionButton("Approve deletion…", remove, { disabled: !uid }),
-  ];
+  return [actionButton("Keep…", keep, { obstacle }), actionButton("Approve deletion…", remove, { obstacle })];
 }
 
 /**
@@ -155,6 +156,34 @@ function heldActions(target, seen, { object, uid, message }) {
  * @param {Workflow} workflow
  */
 function workflowSection(target, { seen, summary }, workflow) {
+  const { obstacle, explanation } = workflow.canResume ? permissionFor(target, "resume", "resume this workflow") : {};
+  const remaining = stepList(workflow.steps.filter((step) => !["succeeded", "skipped"].includes(step.phase)));
+  const approve = (/** @type {Step} */ step) =>
+    actionButton(
+      "Approve…",
+      {
+        title: `Approve the step ${step.name}?`,
+        operation: "resume",
+        confirm: "Approve",
+        done: `Approved ${step.name}`,
+        preview: () => ({
+          body: h(
+            "div.padded",
+            null,
+            h(
+              "p",
+              null,
+              "This approves only the step ",
+              h("strong", null, step.name),
+              ` in the run of ${summary.revision} that started at ${workflow.started}. These steps remain:`,
+            ),
+            remaining,
+          ),
+          parameters: { ...target, seen, step: step.name },
+        }),
+      },
+      { primary: true, obstacle },
+    );
   const resume = actionButton(
     "Resume…",
     {
@@ -167,31 +196,33 @@ function workflowSection(target, { seen, summary }, workflow) {
           "div.padded",
           null,
           h("p", null, `The workflow of ${summary.revision} continues with these steps:`),
-          stepList(workflow.steps.filter((step) => !["succeeded", "skipped"].includes(step.phase))),
+          remaining,
         ),
         parameters: { ...target, seen },
       }),
     },
-    { primary: true },
+    { primary: true, obstacle },
   );
   const aside = h(
     "span.tools",
     null,
     h("span.muted", null, workflow.phase, workflow.started && [" · started ", ago(workflow.started)]),
-    workflow.canResume && resume,
+    workflow.canResume && !workflow.steps.some((step) => step.canResume) && resume,
   );
   return section(
     "Workflow",
     aside,
-    h("div.padded", null, stepList(workflow.steps), workflow.message && h("p.muted", null, workflow.message)),
+    explanation,
+    h("div.padded", null, stepList(workflow.steps, approve), workflow.message && h("p.muted", null, workflow.message)),
   );
 }
 
 /**
  * @param {Step[]} steps
+ * @param {(step: Step) => Child} [approve] Returns the button of a step that waits for an approval.
  * @returns {Child}
  */
-function stepList(steps) {
+function stepList(steps, approve) {
   return h(
     "ol.steps",
     null,
@@ -199,7 +230,7 @@ function stepList(steps) {
       const tone = STEP_TONES[step.phase] ?? "idle";
       return h(
         "li",
-        { key: step.name },
+        { key: step.name, "aria-label": step.name },
         h(
           "div.node",
           { class: tone },
@@ -211,7 +242,8 @@ function stepList(steps) {
             " ",
             h("span.muted", null, step.type),
             step.message && h("p.reason", { title: step.message }, step.message),
-            step.subSteps.length > 0 && stepList(step.subSteps),
+            step.subSteps.length > 0 && stepList(step.subSteps, approve),
+            step.canResume && !step.subSteps.some((it) => it.canResume) && h("div", null, approve?.(step)),
           ),
         ),
       );

@@ -10,18 +10,22 @@ import { ago, badge, choiceField, counted, healthOf, placeholder, searchField, t
 const needsAttention = (row) => row.health !== "healthy" || row.suspended || row.held > 0;
 
 /** @param {ApplicationSummary} row */
+export const isOnlySuspended = (row) => row.suspended && row.health === "progressing";
+
+/** @param {ApplicationSummary} row */
 export const statusBadges = (row) =>
   h(
     "span.badges",
     null,
-    row.suspended ? badge("warn", "Suspended") : badge(...healthOf(row.health)),
+    !isOnlySuspended(row) && badge(...healthOf(row.health)),
+    row.suspended && badge("warn", "Suspended"),
     row.phase === "deleting" && badge("warn", "Deleting"),
     row.held > 0 && badge("warn", `${row.held} held`),
   );
 
 /** @param {ClusterInfo} cluster */
 export function applicationsScreen(cluster) {
-  const { namespace, source } = /** @type {ReturnType<typeof followList<ApplicationSummary>>} */ (
+  const { namespace, source, notices } = /** @type {ReturnType<typeof followList<ApplicationSummary>>} */ (
     followList("applications", cluster)
   );
   const all = [...(source.data?.values() ?? [])];
@@ -51,6 +55,7 @@ export function applicationsScreen(cluster) {
         ]),
       ),
     ),
+    notices,
     h(
       "div.card",
       null,
@@ -80,7 +85,7 @@ function applications(all, namespace) {
   );
   if (!rows.length) return placeholder("No Application matches the filter");
   const orderOf = (/** @type {ApplicationSummary} */ row) =>
-    `${needsAttention(row) ? 0 : 1} ${row.namespace} ${row.name}`;
+    `${row.health === "unhealthy" ? 0 : needsAttention(row) ? 1 : 2} ${row.namespace} ${row.name}`;
   const { shown, more } = paged(rows.sort((a, b) => (orderOf(a) < orderOf(b) ? -1 : 1)));
   return [
     table(["Name", "Namespace", "Status", "Components", "Clusters", "Revision", "Created"], shown.map(applicationRow)),
@@ -97,7 +102,7 @@ function applicationRow(row) {
       "td.main",
       null,
       h("a.row", { href: hrefOf(["applications", row.namespace, row.name]) }, row.name),
-      needsAttention(row) && row.message && h("div.muted.clip", null, row.message),
+      needsAttention(row) && row.message && h("p.reason", null, row.message),
     ),
     h("td.short", null, row.namespace),
     h("td", null, statusBadges(row)),

@@ -2,7 +2,7 @@
 
 import { call, failureOf } from "./api.js";
 import { h, redraw, valueOf } from "./dom.js";
-import { disconnection } from "./live.js";
+import { disconnection, follow } from "./live.js";
 import { notice } from "./widgets.js";
 
 /** @import {Child} from "./dom.js" */
@@ -41,9 +41,9 @@ export function enableWrites(enabled) {
  * A button that opens the dialog. It is absent in a read-only console.
  * @param {string} label
  * @param {Action} action
- * @param {{primary?: boolean, disabled?: boolean}} [options]
+ * @param {{primary?: boolean, obstacle?: string | false | null}} [options] An obstacle disables the button.
  */
-export const actionButton = (label, action, { primary, disabled } = {}) =>
+export const actionButton = (label, action, { primary, obstacle } = {}) =>
   canWrite &&
   h(
     "button",
@@ -51,11 +51,29 @@ export const actionButton = (label, action, { primary, disabled } = {}) =>
       key: label,
       type: "button",
       class: primary && "primary",
-      disabled: disabled || Boolean(disconnection()),
+      disabled: Boolean(obstacle || disconnection()),
+      title: obstacle || undefined,
       onclick: () => open(action),
     },
     label,
   );
+
+/**
+ * Returns why the user cannot take an action on an Application, and a notice that says so.
+ * @param {Target} target
+ * @param {keyof ApplicationPermissions} permission
+ * @param {string} action
+ * @returns {{obstacle?: string | false | null, explanation?: Child}}
+ */
+export function permissionFor(target, permission, action) {
+  if (!canWrite) return {};
+  /** @type {import("./live.js").Source<ApplicationPermissions>} */
+  const { data, error } = follow("permissions", target);
+  // If the check fails, the cluster still decides about the write itself.
+  if (!data) return { obstacle: !error && "Checking your permissions…" };
+  const { reason } = data[permission];
+  return { obstacle: reason, explanation: reason && notice("idle", `You cannot ${action}: ${reason}`) };
+}
 
 /** @param {Action} action */
 async function open(action) {

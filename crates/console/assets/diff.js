@@ -48,6 +48,7 @@ export const unifiedDiff = (diff) =>
  * @param {string} right
  */
 export function splitDiff(diff, left, right) {
+  if (matchMedia("(width < 700px)").matches) return unifiedDiff(diff);
   const columns = [left, right].map(() => [h("col.number"), h("col.sign"), h("col")]);
   const head = h(
     "thead",

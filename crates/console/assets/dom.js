@@ -36,8 +36,19 @@ export function h(selector, props, ...children) {
  */
 function flatten(children) {
   const all = /** @type {unknown[]} */ (children).flat(Infinity).filter((child) => child || child === 0);
-  return all.map((child) => (typeof child === "object" ? /** @type {View} */ (child) : String(child)));
+  return all.map((child) => (typeof child === "object" ? /** @type {View} */ (child) : escaped(String(child))));
 }
+
+/**
+ * Makes control characters visible, including those that reorder or hide text. Newlines and tabs stay, and so do the
+ * joiners within emoji and scripts that need them.
+ * @param {string} text
+ */
+export const escaped = (text) =>
+  text.replace(
+    /(?![\n\t]|(?<=\P{ASCII})\p{Join_Control})[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu,
+    (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,
+  );
 
 /**
  * Shows a page in an element, now and after each `redraw`.
@@ -131,7 +142,7 @@ function setProp(element, name, value) {
   // The content security policy forbids the attribute, but not the object.
   else if (name === "style") Object.assign(element.style, value);
   else if (value === undefined || value === false) element.removeAttribute(name);
-  else element.setAttribute(name, value === true ? "" : String(value));
+  else element.setAttribute(name, value === true ? "" : escaped(String(value)));
 }
 
 /**

@@ -65,7 +65,7 @@ export const disconnection = () =>
   streamFailure ?? [...sources.values()].find(({ error }) => error && isOutage(error))?.error;
 
 /** @param {Failure} failure */
-const isOutage = ({ code }) => code >= 500 || code === 429;
+export const isOutage = ({ code }) => code >= 500 || code === 429;
 
 /**
  * Shows a source's data, or why there is none.

@@ -4,17 +4,19 @@ import { call, failureOf, signIn } from "./api.js";
 import { applicationScreen } from "./application.js";
 import { applicationsScreen } from "./applications.js";
 import { enableWrites, overlays } from "./dialog.js";
-import { h, mount, redraw } from "./dom.js";
+import { escaped, h, mount, redraw } from "./dom.js";
 import { disconnection, follow, loaded, updateStream } from "./live.js";
 import { ownershipPanel } from "./ownership.js";
 import { permitsScreen } from "./permits.js";
 import { currentRoute, hrefOf } from "./route.js";
+import { tenantScreen } from "./tenant.js";
+import { tenantsScreen } from "./tenants.js";
 import { timelineScreen } from "./timeline.js";
 import { badge, notice, placeholder } from "./widgets.js";
 
 /** @import {Child} from "./dom.js" */
 
-const SCREENS = { applications: "Applications", permits: "Permits", timeline: "Timeline" };
+const SCREENS = { applications: "Applications", tenants: "Tenants", permits: "Permits", timeline: "Timeline" };
 
 const root = /** @type {HTMLElement} */ (document.getElementById("root"));
 const brand = h("span.brand", null, "Stanchion");
@@ -38,7 +40,11 @@ const writeDetails = new WeakMap();
 function page(session) {
   const { path, query } = currentRoute();
   const name = path[0] ?? (session.hasTrace ? "timeline" : "applications");
-  document.title = [path[2], Object.entries(SCREENS).find(([known]) => known === name)?.[1], "Stanchion"]
+  document.title = [
+    escaped(path[2] ?? path[1] ?? ""),
+    Object.entries(SCREENS).find(([known]) => known === name)?.[1],
+    "Stanchion",
+  ]
     .filter(Boolean)
     .join(" · ");
   const [content, panel] = [screen(session, name, path.slice(1)), ownershipPanel()];
@@ -58,7 +64,7 @@ function page(session) {
           h(
             "a",
             {
-              href: hrefOf([known], known === "timeline" ? {} : { namespace: listNamespace }),
+              href: hrefOf([known], known === "timeline" || known === "tenants" ? {} : { namespace: listNamespace }),
               "aria-current": known === name && "page",
             },
             label,
@@ -86,6 +92,7 @@ function page(session) {
             h("strong", null, "Disconnected. "),
             "This page may be out of date, and keeps trying to reconnect.",
             h("div.muted", null, failure.message),
+            failure.code > 0 && h("button", { type: "button", onclick: retry }, "Try again now"),
           ),
         ),
       content,
@@ -101,7 +108,7 @@ function page(session) {
  * @param {string[]} rest
  * @returns {Child}
  */
-function screen({ cluster, hasTrace }, name, [namespace, objectName, tab]) {
+function screen({ cluster, hasTrace }, name, rest) {
   if (name === "timeline") {
     if (!hasTrace)
       return placeholder("No trace is open", [
@@ -117,6 +124,8 @@ function screen({ cluster, hasTrace }, name, [namespace, objectName, tab]) {
   }
   if (!cluster)
     return placeholder("No cluster", "The console was started without a kubeconfig, so it shows only the trace.");
+  if (name === "tenants") return rest[0] ? tenantScreen(rest[0]) : tenantsScreen();
+  const [namespace, objectName, tab] = rest;
   const target = objectName ? { namespace, name: objectName } : undefined;
   if (name === "applications") return target ? applicationScreen(target, tab) : applicationsScreen(cluster);
   return name === "permits" ? permitsScreen(cluster, target) : placeholder("There is no such page");
@@ -141,6 +150,10 @@ function detailsOf(marks, writes) {
   return writes.map((write) => writeDetails.get(marks[write]));
 }
 
+/** Ends the backoff of failed credentials. The sources report the outcome. */
+const retry = () => call("retry").catch(redraw);
+
+addEventListener("resize", redraw);
 // A new link differs only in its fragment, so pasting it does not load the page.
 addEventListener("hashchange", () => location.hash.startsWith("#secret=") && location.reload());
 

@@ -60,7 +60,7 @@ function timing({ phase, start, end, duration: length }) {
  * @param {Target | undefined} selected
  */
 export function permitsScreen(cluster, selected) {
-  const { namespace, source } = /** @type {ReturnType<typeof followList<PermitSummary>>} */ (
+  const { namespace, source, notices } = /** @type {ReturnType<typeof followList<PermitSummary>>} */ (
     followList("permits", cluster)
   );
   const all = [...(source.data?.values() ?? [])];
@@ -81,6 +81,7 @@ export function permitsScreen(cluster, selected) {
         ]),
       ),
     ),
+    notices,
     h(
       "div.split",
       null,
@@ -150,7 +151,7 @@ function review(data) {
   const buttons = VERDICTS.map(([verdict, label, done]) =>
     actionButton(`${label}…`, decision(data, verdict, label, done), {
       primary: verdict === "approve",
-      disabled: !actions[verdict].allowed,
+      obstacle: actions[verdict].reason,
     }),
   );
   const verdict = permit.phase === "Active" ? "expire" : isWaiting(permit) && "approve";

@@ -2,6 +2,7 @@
 
 import { h } from "./dom.js";
 import { follow, loaded } from "./live.js";
+import { hrefOf } from "./route.js";
 import { badge, section } from "./widgets.js";
 
 /** @param {string} namespace */
@@ -11,13 +12,15 @@ export function quotaPanel(namespace) {
   const tenant = source.data?.tenant.name;
   return section(
     "Quota",
-    h("span.muted", null, tenant ? `Tenant ${tenant}` : `Namespace ${namespace}`),
+    tenant
+      ? h("a", { href: hrefOf(["tenants", tenant]) }, `Tenant ${tenant}`)
+      : h("span.muted", null, `Namespace ${namespace}`),
     loaded(source, "quotas", quotas),
   );
 }
 
 /** @param {Usage} usage */
-function quotas({ quotas, customQuotas }) {
+export function quotas({ quotas, customQuotas }) {
   const parts = Object.entries({ ResourceQuotas: quotas, CustomQuotas: customQuotas });
   const isEmpty = parts.every(([, part]) => part.visible && !part.items?.length);
   return h(
@@ -48,7 +51,7 @@ function quota({ name, shared, resources }) {
  * @param {string} label
  * @param {Amount} amount
  */
-function bar(label, { used, hard, usedNumber, hardNumber }) {
+export function bar(label, { used, hard, usedNumber, hardNumber }) {
   const isFull = usedNumber !== null && usedNumber >= hardNumber;
   const share = isFull ? 1 : (usedNumber ?? 0) / (hardNumber || 1);
   const text = `${used ?? "?"} of ${hard}`;

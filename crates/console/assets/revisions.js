@@ -1,10 +1,11 @@
 // The revisions of an Application: two side by side, and a rollback with its preview.
 
 import { call } from "./api.js";
-import { actionButton } from "./dialog.js";
+import { actionButton, permissionFor } from "./dialog.js";
 import { fold, objectName, splitDiff } from "./diff.js";
 import { h } from "./dom.js";
 import { follow, loaded } from "./live.js";
+import { releaseSections } from "./releases.js";
 import { currentRoute, setQuery } from "./route.js";
 import { ago, badge, counted, notice, placeholder, section, table } from "./widgets.js";
 
@@ -41,6 +42,7 @@ function revisions(target, { current, revisions, rollbacks }) {
   const { query } = currentRoute();
   const to = query.to ?? (current || revisions[0].name);
   const from = query.from ?? revisions.find(({ name }) => name !== to)?.name;
+  const { obstacle, explanation } = revisions.length > 1 ? permissionFor(target, "edit", "roll back") : {};
   const pick = (/** @type {"from" | "to"} */ side, /** @type {string} */ name) =>
     h(
       "td.short",
@@ -72,7 +74,7 @@ function revisions(target, { current, revisions, rollbacks }) {
         "td.actions",
         null,
         !revision.current &&
-          actionButton("Roll back…", rollback(target, revision.name), { disabled: Boolean(revision.error) }),
+          actionButton("Roll back…", rollback(target, revision.name), { obstacle: obstacle || revision.error }),
       ),
     ),
   );
@@ -87,7 +89,13 @@ function revisions(target, { current, revisions, rollbacks }) {
     ),
   );
   return [
-    section("Revisions", null, table(["From", "To", "Revision", "Workflow", "Components", "Created", ""], rows)),
+    section(
+      "Revisions",
+      null,
+      explanation,
+      table(["From", "To", "Revision", "Workflow", "Components", "Created", ""], rows),
+    ),
+    releaseSections(target),
     section(
       "Comparison",
       from && h("span.muted", null, `${from} → ${to}`),

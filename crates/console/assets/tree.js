@@ -2,6 +2,7 @@
 
 import { h } from "./dom.js";
 import { objectLink } from "./ownership.js";
+import { podLink } from "./pod.js";
 import { badge, counted, healthOf, symbol } from "./widgets.js";
 
 /** @import {Child} from "./dom.js" */
@@ -70,10 +71,7 @@ function componentNode({ name, type, health, message, traits, objects }) {
       h("p.reason", null, symbol(...healthOf(trait.health)), ` ${trait.type}`, trait.message && `: ${trait.message}`),
     ),
   ];
-  return treeNode(
-    { key: name, health, name: name || "Steps and policies", kind: type, details },
-    objects.map(objectNode),
-  );
+  return treeNode({ key: name, health, name: name || "Other objects", kind: type, details }, objects.map(objectNode));
 }
 
 /** @param {ObjectStatus} object */
@@ -115,6 +113,6 @@ function podNode({ key, health, phase, reason, message, ready, restarts }) {
     health,
     name: objectLink(key, key.name),
     kind,
-    details: explanation(reason, message),
+    details: [explanation(reason, message), (health !== "healthy" || restarts > 0) && podLink(key)],
   });
 }

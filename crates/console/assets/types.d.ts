@@ -1,258 +1,80 @@
-// The fields of the server's JSON that the page reads. This file is only for the type checker.
+// Generated from src/types by `STANCHION_UPDATE=1 cargo test -p console`.
 
-interface Failure {
-  code: number;
-  message: string;
-}
-interface ClusterInfo {
-  name: string;
-  namespace: string;
-  fallbackNamespace: string;
-}
-interface Session {
-  cluster: ClusterInfo | null;
-  hasTrace: boolean;
-  readOnly: boolean;
-}
-interface Target {
-  namespace: string;
-  name: string;
-}
-interface ObjectKey extends Target {
-  cluster?: string;
-  apiVersion: string;
-  kind: string;
-}
-interface Seen {
-  uid: string;
-  resourceVersion: string;
-  digest?: string;
-}
-interface DiffLine {
-  op: "context" | "add" | "remove";
-  text: string;
-  old: number | null;
-  new: number | null;
-}
-type Diff = { lines: DiffLine[] }[];
-
-interface ApplicationSummary extends Target {
-  uid: string;
-  phase: string;
-  health: string;
-  healthyComponents: number;
-  components: number;
-  clusters: string[];
-  revision: string;
-  publishVersion: string;
-  message: string;
-  suspended: boolean;
-  held: number;
-  created: string;
-}
-interface Step {
-  name: string;
-  type: string;
-  phase: string;
-  message: string;
-  subSteps: Step[];
-}
-interface Workflow {
-  phase: string;
-  message: string;
-  canResume: boolean;
-  started: string;
-  steps: Step[];
-}
-interface Health {
-  health: string;
-  message: string;
-}
-interface PodStatus extends Health {
-  key: ObjectKey;
-  phase: string;
-  reason: string;
-  ready: string;
-  restarts: number;
-}
-interface ObjectStatus extends Health {
-  key: ObjectKey;
-  reason: string;
-  outdated: boolean;
-  drifted: boolean;
-  pods: PodStatus[];
-  podsOmitted: number;
-  podsMessage: string;
-}
-interface ComponentStatus extends Health {
-  name: string;
-  type: string;
-  traits: (Health & { type: string })[];
-  objects: ObjectStatus[];
-}
-interface ClusterStatus extends Health {
-  name: string;
-  visible: boolean;
-  components: ComponentStatus[];
-}
-interface HeldObject {
-  object: ObjectKey;
-  uid: string;
-  reason: string;
-  message: string;
-  decision: string;
-}
-interface ApplicationStatus {
-  seen: Seen;
-  summary: ApplicationSummary;
-  workflow: Workflow | null;
-  clusters: ClusterStatus[];
-  drift: { object: ObjectKey; field: string; desired: unknown; live: unknown; manager: string; time: string }[];
-  corrections: { object: ObjectKey; fields: string[]; managers: string[]; time: string; count: number }[];
-  held: HeldObject[];
-  heldOmitted: number;
-  warnings: string[];
-}
-
-interface Revision {
-  name: string;
-  publishVersion: string;
-  created: string;
-  succeeded: boolean;
-  workflow: string;
-  current: boolean;
-  components: { name: string }[];
-  error: string;
-}
-interface RevisionHistory {
-  current: string;
-  revisions: Revision[];
-  rollbacks: { time: string; user: string; reason: string; from: string; to: string }[];
-}
-interface Change {
-  object: ObjectKey;
-  action: string;
-  reason: string;
-  message: string;
-  diff: Diff;
-}
-interface Comparison {
-  from: string;
-  to: string;
-  spec: Diff;
-  objects: Change[];
-  unchanged: number;
-  warnings: string[];
-}
-interface RollbackPreview {
-  seen: Seen;
-  from: string;
-  to: string;
-  spec: Diff;
-  changes: Change[];
-  uncertain: boolean;
-  warnings: string[];
-}
-
-interface PermitSummary extends Target {
-  uid: string;
-  phase: string;
-  template: ObjectKey;
-  requester: { name: string };
-  reason: string;
-  duration: string | null;
-  created: string;
-  start: string | null;
-  end: string | null;
-  problem: string | null;
-}
-interface Review extends Seen {
-  permit: PermitSummary;
-  runsAs: string | null;
-  approvals: { approvers: { kind: string; name: string }[]; conditions: string[] };
-  parameters: { name: string; value: unknown }[];
-  history: { phase: string; time: string; actor: string; message: string }[];
-  objects: {
-    object: ObjectKey;
-    effect: string;
-    notes: string[];
-    diff: Diff;
-    policy: { orphaned: boolean; forced: boolean; condition: string | null };
-  }[];
-  actions: Record<"approve" | "deny" | "expire", { allowed: boolean; reason: string | null }>;
-}
-
-interface Amount {
-  used: string | null;
-  hard: string;
-  usedNumber: number | null;
-  hardNumber: number;
-}
-interface Quota {
-  name: string;
-  shared: boolean;
-  resources: { name: string; namespace: Amount; tenant: Amount | null }[];
-}
-interface Part<T> {
-  visible: boolean;
-  reason: string | null;
-  items: T[] | null;
-}
-interface Usage {
-  tenant: { name: string | null };
-  quotas: Part<Quota>;
-  customQuotas: Part<Quota>;
-}
-interface Ownership {
-  managers: { id: string; name: string; operation: string; subresource: string; time: string | null }[];
-  lines: { text: string; managers: string[] }[];
-}
-
-interface TraceClient {
-  agent: string;
-  user: string;
-  fieldManager?: string;
-  builtin?: boolean;
-}
-interface TraceObject extends Target {
-  group: string;
-  resource: string;
-}
-type Mark = [time: number, lane: number, object: number, outcome: string, owner: number | null];
-interface TraceWrite {
-  verb: string;
-  subresource: string;
-  fieldManager: string;
-  impersonator: string;
-  code: number;
-  message: string;
-  fault: string | null;
-  changes: { path: string; old?: string; new?: string }[];
-  omitted: number;
-  remarks?: { pruned?: string[]; ignored?: TraceWrite["changes"]; warnings?: string[]; truncated?: boolean };
-}
-interface TraceReport {
-  dropped: number;
-  unresolved: {
-    kind: string;
-    subject: string;
-    client: TraceClient | null;
-    objects: TraceObject[];
-    details: string[];
-    advice: string;
-  }[];
-  findings: {
-    kind: string;
-    clients: TraceClient[];
-    fields: string[];
-    objects: (TraceObject & { count: number })[];
-    advice: string;
-  }[];
-  busyObjects: (TraceObject & { client: TraceClient; writes: number; seconds: number })[];
-}
-interface TimelineData {
-  lanes: TraceClient[];
-  objects: TraceObject[];
-  marks: Mark[];
-  report?: TraceReport | null;
-}
+type Part<T> = { visible: boolean, reason: string | null, items: Array<T> | null, };
+type Json = unknown;
+type Failure = { code: number, message: string, };
+type ClusterInfo = { name: string, namespace: string, fallbackNamespace: string, };
+type Session = { cluster: ClusterInfo | null, hasTrace: boolean, readOnly: boolean, };
+type ObjectKey = { cluster?: string, apiVersion: string, kind: string, namespace: string, name: string, };
+type Seen = { uid: string, resourceVersion: string, digest?: string, };
+type Permission = { allowed: boolean, reason: string | null, };
+type DiffOp = "context" | "add" | "remove";
+type DiffLine = { op: DiffOp, text: string, old: number | null, new: number | null, };
+type Hunk = { lines: Array<DiffLine>, };
+type FieldManager = { id: string, name: string, operation: string, subresource: string, time: string | null, };
+type OwnedLine = { text: string, managers: Array<string>, };
+type Ownership = { managers: Array<FieldManager>, lines: Array<OwnedLine>, };
+type Health = "healthy" | "notVisible" | "progressing" | "unknown" | "missing" | "unhealthy";
+type ApplicationSummary = { namespace: string, name: string, uid: string, phase: string, health: Health, healthyComponents: number, components: number, clusters: Array<string>, revision: string, publishVersion: string, message: string, suspended: boolean, held: number, created: string, };
+type ApplicationPermissions = { resume: Permission, edit: Permission, };
+type Step = { name: string, type: string, phase: string, message: string, canResume: boolean, subSteps: Array<Step>, };
+type Workflow = { phase: string, message: string, canResume: boolean, started: string, steps: Array<Step>, };
+type PodStatus = { key: ObjectKey, health: Health, phase: string, reason: string, message: string, ready: string, restarts: number, };
+type ObjectStatus = { key: ObjectKey, health: Health, reason: string, message: string, outdated: boolean, drifted: boolean, pods: Array<PodStatus>, podsOmitted: number, podsMessage: string, };
+type TraitStatus = { type: string, health: Health, message: string, };
+type ComponentStatus = { name: string, type: string, health: Health, message: string, traits: Array<TraitStatus>, objects: Array<ObjectStatus>, };
+type ClusterStatus = { name: string, health: Health, message: string, visible: boolean, components: Array<ComponentStatus>, };
+type HeldObject = { object: ObjectKey, uid: string, reason: string, message: string, decision: string, };
+type Drift = { object: ObjectKey, field: string, desired: Json, live: Json, manager: string, time: string, };
+type Correction = { object: ObjectKey, fields: Array<string>, managers: Array<string>, time: string, count: number, };
+type ApplicationStatus = { seen: Seen, summary: ApplicationSummary, workflow: Workflow | null, clusters: Array<ClusterStatus>, drift: Array<Drift>, corrections: Array<Correction>, held: Array<HeldObject>, heldOmitted: number, warnings: Array<string>, };
+type PodEvent = { type: string, reason: string, message: string, count: number, time: string, };
+type ContainerLog = { container: string, previous: boolean, lines: Part<string>, };
+type PodDetails = { events: Part<PodEvent>, logs: Array<ContainerLog>, };
+type RevisionComponent = { name: string, };
+type Revision = { name: string, publishVersion: string, created: string, succeeded: boolean, workflow: string, current: boolean, components: Array<RevisionComponent>, error: string, };
+type Rollback = { time: string, user: string, reason: string, from: string, to: string, };
+type RevisionHistory = { current: string, revisions: Array<Revision>, rollbacks: Array<Rollback>, };
+type ReleaseRevision = { number: number, created: string, status: string, chart: string, chartVersion: string, appVersion: string, description: string, };
+type Release = { cluster: string, namespace: string, name: string, revisions: Part<ReleaseRevision>, };
+type Change = { object: ObjectKey, action: string, reason: string, message: string, diff: Array<Hunk>, };
+type Comparison = { from: string, to: string, spec: Array<Hunk>, objects: Array<Change>, unchanged: number, warnings: Array<string>, };
+type RollbackPreview = { seen: Seen, from: string, to: string, spec: Array<Hunk>, changes: Array<Change>, uncertain: boolean, warnings: Array<string>, };
+type Amount = { used: string | null, hard: string, usedNumber: number | null, hardNumber: number, };
+type QuotaResource = { name: string, namespace: Amount, tenant: Amount | null, };
+type Quota = { name: string, shared: boolean, resources: Array<QuotaResource>, };
+type UsageTenant = { name: string | null, };
+type Usage = { tenant: UsageTenant, quotas: Part<Quota>, customQuotas: Part<Quota>, };
+type TenantEntry = { name: string, owned: boolean, namespaces: Array<string>, };
+type TenantDirectory = { listed: boolean, tenants: Array<TenantEntry>, };
+type ProgressState = "ready" | "waiting" | "notReady";
+type Progress = { state: ProgressState, message: string, };
+type TenantDetails = { object: ObjectKey, owners: Array<string>, settings: string, progress: Progress, };
+type TenantPart = { reason: string | null, details: TenantDetails | null, };
+type PoolResource = { name: string, amount: Amount, };
+type Pool = { object: ObjectKey, resources: Array<PoolResource>, progress: Progress, };
+type Claim = { object: ObjectKey, pool: string, amounts: Array<string>, progress: Progress, };
+type Replication = { object: ObjectKey, size: number, progress: Progress, };
+type TenantNamespace = { object: ObjectKey, state: string, usage: Usage, rules: Part<string>, claims: Part<Claim>, replications: Part<Replication>, };
+type TenantOverview = { tenant: TenantPart, namespaceCount: number, pageSize: number, namespaces: Array<TenantNamespace>, pools: Part<Pool>, replications: Part<Replication>, };
+type Requester = { name: string, };
+type PermitSummary = { namespace: string, name: string, uid: string, phase: string, template: ObjectKey, requester: Requester, reason: string, duration: string | null, created: string, start: string | null, end: string | null, problem: string | null, };
+type Approver = { kind: string, name: string, };
+type Approvals = { approvers: Array<Approver>, conditions: Array<string>, };
+type PermitParameter = { name: string, value: Json, };
+type PermitTransition = { phase: string, time: string, actor: string, message: string, };
+type PermitPolicy = { orphaned: boolean, forced: boolean, condition: string | null, };
+type PermitObject = { object: ObjectKey, effect: string, notes: Array<string>, diff: Array<Hunk>, policy: PermitPolicy, };
+type PermitActions = { approve: Permission, deny: Permission, expire: Permission, };
+type Review = { uid: string, resourceVersion: string, permit: PermitSummary, runsAs: string | null, approvals: Approvals, parameters: Array<PermitParameter>, history: Array<PermitTransition>, objects: Array<PermitObject>, actions: PermitActions, };
+type TraceClient = { agent: string, user: string, fieldManager?: string, builtin?: boolean, };
+type TraceObject = { group: string, resource: string, namespace: string, name: string, };
+type TimelineAdditions = { lanes: Array<TraceClient>, objects: Array<TraceObject>, marks: Array<[number, number, number, string, number | null]>, };
+type FieldChange = { path: string, old?: string, new?: string, };
+type Remarks = { pruned?: Array<string>, ignored?: Array<FieldChange>, warnings?: Array<string>, truncated?: boolean, };
+type TraceWrite = { verb: string, subresource: string, fieldManager: string, impersonator: string, code: number, message: string, fault: string | null, changes: Array<FieldChange>, omitted: number, remarks?: Remarks, };
+type Unresolved = { kind: string, subject: string, client: TraceClient | null, objects: Array<TraceObject>, details: Array<string>, advice: string, };
+type AffectedObject = { group: string, resource: string, namespace: string, name: string, count: number, };
+type Finding = { kind: string, clients: Array<TraceClient>, fields: Array<string>, objects: Array<AffectedObject>, advice: string, };
+type BusyObject = { group: string, resource: string, namespace: string, name: string, client: TraceClient, writes: number, seconds: number, };
+type TraceReport = { dropped: number, unresolved: Array<Unresolved>, findings: Array<Finding>, busyObjects: Array<BusyObject>, };

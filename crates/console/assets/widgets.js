@@ -108,6 +108,32 @@ export const section = (title, aside, ...content) =>
   h("section.card", { key: title, "aria-label": title }, h("header", null, h("h2", null, title), aside), content);
 
 /**
+ * A list that the user may be unable to read. It is then never shown as empty.
+ * @template T
+ * @param {Part<T>} part
+ * @param {string} subject
+ * @param {(items: T[]) => Child} show
+ * @returns {Child}
+ */
+export const visible = ({ items, reason }, subject, show) =>
+  items?.length
+    ? show(items)
+    : h("p.padded.muted", null, items ? `No ${subject}.` : `You cannot see the ${subject}: ${reason}`);
+
+/**
+ * Gives each cell its heading, which a narrow window shows in place of the table's head.
+ * @param {string[]} headings
+ * @param {View} body
+ */
+function labelled(headings, body) {
+  for (const row of body.children) {
+    if (typeof row === "string") continue;
+    row.children.forEach((cell, index) => typeof cell !== "string" && (cell.props["data-label"] = headings[index]));
+  }
+  return body;
+}
+
+/**
  * @param {string[]} headings
  * @param {Child} rows
  */
@@ -116,7 +142,7 @@ export const table = (headings, rows) =>
     "div.scroll",
     null,
     h(
-      "table",
+      "table.records",
       null,
       h(
         "thead",
@@ -127,7 +153,7 @@ export const table = (headings, rows) =>
           headings.map((heading) => h("th", { scope: "col" }, heading)),
         ),
       ),
-      h("tbody", null, rows),
+      labelled(headings, h("tbody", null, rows)),
     ),
   );
 

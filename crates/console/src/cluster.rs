@@ -1,9 +1,11 @@
 //! The cluster that the console shows.
 
+use crate::backoff::Backoff;
 use crate::error::Result;
 use application::internal::operations::Applications;
 use client::{Client, Resource};
 use object::{Value, map};
+use std::sync::Arc;
 
 const SELF_SUBJECT_REVIEWS: Resource =
     Resource::known("authentication.k8s.io", "v1", "selfsubjectreviews", "SelfSubjectReview", false);
@@ -24,6 +26,12 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// Returns the cluster with a client that observes a backoff.
+    pub(crate) fn with_backoff(self, backoff: Arc<Backoff>) -> Cluster {
+        let client = self.client.wrap_transport(|inner| backoff.wrap(inner));
+        Cluster { applications: self.applications.with_client(client.clone()), client, ..self }
+    }
+
     pub(crate) fn to_value(&self) -> Value {
         let Cluster { name, namespace, fallback_namespace, .. } = self.clone();
         map! { "name" => name, "namespace" => namespace, "fallbackNamespace" => fallback_namespace }.into()

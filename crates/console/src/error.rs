@@ -1,5 +1,6 @@
 //! The errors that the page displays.
 
+use crate::types::{Failure, checked};
 use application::internal::operations;
 use object::{Value, map};
 
@@ -31,7 +32,7 @@ impl Error {
     }
 
     pub fn to_value(&self) -> Value {
-        map! { "code" => i64::from(self.code), "message" => self.message.as_str() }.into()
+        checked::<Failure>(map! { "code" => i64::from(self.code), "message" => self.message.as_str() }.into())
     }
 }
 

@@ -6,14 +6,17 @@
 
 mod access;
 mod assets;
+mod backoff;
 mod cluster;
 mod error;
 mod live;
 mod parameters;
+mod permissions;
 mod read;
 mod saved;
 mod server;
 mod traces;
+mod types;
 mod write;
 
 pub use cluster::Cluster;

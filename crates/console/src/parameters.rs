@@ -28,6 +28,11 @@ impl<'a> Parameters<'a> {
         self.optional(name)?.ok_or_else(|| invalid(name, "a string"))
     }
 
+    pub fn count(self, name: &str) -> Result<usize> {
+        let count = self.0.get(name).and_then(|value| usize::try_from(value.as_int()?).ok());
+        count.ok_or_else(|| invalid(name, "a number that is not negative"))
+    }
+
     pub fn list<T>(self, name: &str, item: impl Fn(&'a Value) -> Option<T>) -> Result<Vec<T>> {
         let items = self.0.get(name).and_then(Value::as_array);
         items.and_then(|items| items.iter().map(item).collect()).ok_or_else(|| invalid(name, "a list"))

@@ -3,6 +3,8 @@
 use crate::cluster::Cluster;
 use crate::error::Result;
 use crate::parameters::{Parameters, Target, unknown_operation};
+use crate::permissions;
+use crate::types::{self, checked};
 use application::api::kinds::APPLICATIONS;
 use client::Resource;
 use inspect::internal::ObjectKey;
@@ -19,6 +21,11 @@ pub(crate) enum Read {
     Permit(Target),
     Usage { namespace: String },
     Ownership(ObjectKey),
+    Permissions(Target),
+    Releases(Target),
+    Pod { cluster: String, pod: Target },
+    Tenants,
+    Tenant { name: String, offset: usize },
 }
 
 impl Read {
@@ -35,6 +42,11 @@ impl Read {
             "preview-rollback" => {
                 Read::PreviewRollback { application: parameters.target()?, to: parameters.optional("to")? }
             }
+            "permissions" => Read::Permissions(parameters.target()?),
+            "releases" => Read::Releases(parameters.target()?),
+            "pod" => Read::Pod { cluster: parameters.required("cluster")?, pod: parameters.target()? },
+            "tenants" => Read::Tenants,
+            "tenant" => Read::Tenant { name: parameters.required("name")?, offset: parameters.count("offset")? },
             "permit" => Read::Permit(parameters.target()?),
             "usage" => Read::Usage { namespace: parameters.required("namespace")? },
             "ownership" => Read::Ownership(ObjectKey {
@@ -48,22 +60,41 @@ impl Read {
     }
 
     pub async fn execute(&self, cluster: &Cluster) -> Result<Value> {
-        let Cluster { client, applications, .. } = cluster;
+        let Cluster { client, applications, fallback_namespace, .. } = cluster;
         Ok(match self {
             Read::User => cluster.user().await?,
-            Read::Application(Target { namespace, name }) => applications.status(namespace, name).await?,
-            Read::History(Target { namespace, name }) => applications.history(namespace, name).await?,
+            Read::Application(Target { namespace, name }) => {
+                checked::<types::ApplicationStatus>(applications.status(namespace, name).await?)
+            }
+            Read::History(Target { namespace, name }) => {
+                checked::<types::RevisionHistory>(applications.history(namespace, name).await?)
+            }
             Read::Compare { application: Target { namespace, name }, from, to } => {
-                applications.compare(namespace, name, from, to.as_deref()).await?
+                checked::<types::Comparison>(applications.compare(namespace, name, from, to.as_deref()).await?)
             }
             Read::PreviewRollback { application: Target { namespace, name }, to } => {
-                applications.preview_rollback(namespace, name, to.as_deref()).await?
+                checked::<types::RollbackPreview>(applications.preview_rollback(namespace, name, to.as_deref()).await?)
             }
             Read::Permit(Target { namespace, name }) => {
-                ops::review(client, namespace, name, Secrets::Masked).await?.to_value()
+                checked::<types::Review>(ops::review(client, namespace, name, Secrets::Masked).await?.to_value())
             }
-            Read::Usage { namespace } => ops::usage(client, namespace).await?.to_value(),
-            Read::Ownership(key) => inspect::internal::ownership(client, key).await?.to_value(),
+            Read::Permissions(application) => {
+                checked::<types::ApplicationPermissions>(permissions::read(client, application).await?)
+            }
+            Read::Releases(Target { namespace, name }) => {
+                checked::<Vec<types::Release>>(applications.releases(namespace, name).await?)
+            }
+            Read::Pod { cluster, pod } => {
+                checked::<types::PodDetails>(applications.pod(cluster, &pod.namespace, &pod.name).await?)
+            }
+            Read::Tenants => checked::<types::TenantDirectory>(ops::directory(client, fallback_namespace).await?),
+            Read::Tenant { name, offset } => {
+                checked::<types::TenantOverview>(ops::overview(client, name, fallback_namespace, *offset).await?)
+            }
+            Read::Usage { namespace } => checked::<types::Usage>(ops::usage(client, namespace).await?.to_value()),
+            Read::Ownership(key) => {
+                checked::<types::Ownership>(inspect::internal::ownership(client, key).await?.to_value())
+            }
         })
     }
 
@@ -72,11 +103,17 @@ impl Read {
         match self {
             Read::Application(application)
             | Read::History(application)
+            | Read::Releases(application)
             | Read::Compare { application, .. }
             | Read::PreviewRollback { application, .. } => Some(key(&APPLICATIONS, application)),
             Read::Permit(permit) => Some(key(&PERMITS, permit)),
             Read::Ownership(key) => Some(key.clone()),
-            Read::User | Read::Usage { .. } => None,
+            Read::User
+            | Read::Usage { .. }
+            | Read::Permissions(_)
+            | Read::Pod { .. }
+            | Read::Tenants
+            | Read::Tenant { .. } => None,
         }
     }
 }

@@ -2,12 +2,14 @@
 
 use crate::access::Access;
 use crate::assets;
+use crate::backoff::Backoff;
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
 use crate::live::{self, List, Source};
 use crate::parameters::{Parameters, unknown_operation};
 use crate::read::Read;
 use crate::traces::Trace;
+use crate::types::{Session, checked};
 use crate::write::Write;
 use bytes::Bytes;
 use futures_util::StreamExt;
@@ -31,7 +33,7 @@ use tokio::net::TcpListener;
 type Response = http::Response<BoxBody<Bytes, Infallible>>;
 
 const MAX_BODY_BYTES: usize = 64 << 10;
-const MAX_SOURCES: usize = 8;
+const MAX_SOURCES: usize = 64;
 const JSON: &str = "application/json";
 
 const SECURITY_HEADERS: [(&str, &str); 6] = [
@@ -70,7 +72,9 @@ impl Console {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let Options { cluster, trace, read_only, on_next_url } = options;
         let (access, trace) = (Access::new(listener.local_addr()?)?, trace.map(Trace::new).map(Arc::new));
-        Ok(Console { listener, routes: Arc::new(Routes { access, cluster, trace, read_only, on_next_url }) })
+        let backoff = Arc::new(Backoff::default());
+        let cluster = cluster.map(|cluster| cluster.with_backoff(backoff.clone()));
+        Ok(Console { listener, routes: Arc::new(Routes { access, backoff, cluster, trace, read_only, on_next_url }) })
     }
 
     /// Returns a URL that signs one tab in.
@@ -98,6 +102,7 @@ impl Console {
 
 struct Routes {
     access: Access,
+    backoff: Arc<Backoff>,
     cluster: Option<Cluster>,
     trace: Option<Arc<Trace>>,
     read_only: bool,
@@ -144,7 +149,13 @@ impl Routes {
             }
             ("session", "") => {
                 let cluster = self.cluster.as_ref().map(Cluster::to_value);
-                map! { "cluster" => cluster, "hasTrace" => self.trace.is_some(), "readOnly" => self.read_only }.into()
+                let session =
+                    map! { "cluster" => cluster, "hasTrace" => self.trace.is_some(), "readOnly" => self.read_only };
+                checked::<Session>(session.into())
+            }
+            ("retry", "") => {
+                self.backoff.reset();
+                Value::Null
             }
             ("follow", "") => return self.follow(parameters),
             ("read", "writes") => {

@@ -1,6 +1,7 @@
 //! Loads the trace in a directory. Only the command line can name that directory.
 
 use crate::error::{Error, Result};
+use crate::types::{TimelineAdditions, TraceReport, TraceWrite, checked_json};
 use parking_lot::Mutex;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -42,7 +43,8 @@ impl Trace {
     /// Returns the details of some writes as JSON, with `null` for an index beyond the end.
     pub fn writes(&self, indexes: &[usize]) -> String {
         let timeline = self.latest.lock().clone();
-        to_json(&indexes.iter().map(|index| timeline.writes.get(*index)).collect::<Vec<_>>())
+        let writes: Vec<_> = indexes.iter().map(|index| timeline.writes.get(*index)).collect();
+        checked_json::<Vec<Option<TraceWrite>>>(to_json(&writes))
     }
 }
 
@@ -53,7 +55,7 @@ fn unreadable(error: impl std::fmt::Display) -> Error {
 /// Returns the output of `stanchion trace report -o json`, or `null` if the trace has no requests.
 pub(crate) fn report_json(directory: &Path) -> std::result::Result<String, analysis::Error> {
     match report::with_unresolved(Reader::open(directory)?.with_remarks(), &report::Options::default()) {
-        Ok(report) => Ok(to_json(&report)),
+        Ok(report) => Ok(checked_json::<TraceReport>(to_json(&report))),
         Err(analysis::Error::NoRequests) => Ok("null".to_owned()),
         Err(error) => Err(error),
     }
@@ -64,12 +66,12 @@ pub(crate) fn additions_json(timeline: &Timeline, earlier: &Timeline) -> String 
     fn after<'a, T>(all: &'a [T], earlier: &[T]) -> &'a [T] {
         all.get(earlier.len()..).unwrap_or_default()
     }
-    format!(
+    checked_json::<TimelineAdditions>(format!(
         r#"{{"lanes":{},"objects":{},"marks":{}}}"#,
         to_json(&after(&timeline.lanes, &earlier.lanes)),
         to_json(&after(&timeline.objects, &earlier.objects)),
         to_json(&after(&timeline.marks, &earlier.marks)),
-    )
+    ))
 }
 
 /// Serializes trace data, which cannot fail because all of its keys are strings.

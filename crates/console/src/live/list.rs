@@ -2,6 +2,7 @@
 
 use super::{Output, RETRY};
 use crate::error::Error;
+use crate::types::{ApplicationSummary, PermitSummary, checked};
 use client::{Api, Client, ListParams, Resource, WatchEvent, WatchParams};
 use object::{Value, map};
 use std::convert::Infallible;
@@ -25,14 +26,14 @@ impl List {
     pub fn applications(namespace: String) -> List {
         List {
             resource: application::api::kinds::APPLICATIONS,
-            summary: application::internal::operations::summary,
+            summary: |it| checked::<ApplicationSummary>(application::internal::operations::summary(it)),
             namespace,
         }
     }
 
     pub fn permits(namespace: String) -> List {
         use tenancy::internal::ops::{PERMITS, summary};
-        List { resource: PERMITS, summary: |permit| summary(permit).to_value(), namespace }
+        List { resource: PERMITS, summary: |permit| checked::<PermitSummary>(summary(permit).to_value()), namespace }
     }
 
     pub(super) async fn follow(&self, client: &Client, output: &Output) {

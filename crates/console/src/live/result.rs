@@ -55,9 +55,13 @@ pub(super) async fn follow(cluster: &Cluster, read: &Read, output: &Output) {
     }
 }
 
-/// Returns how often a read is repeated without a cause. Only an Application's status involves member clusters.
+/// Returns how often a read is repeated without a cause. No watch reports managed clusters, logs or new objects.
 fn period(read: &Read) -> Duration {
-    Duration::from_secs(if matches!(read, Read::Application(_)) { 2 } else { 15 })
+    Duration::from_secs(match read {
+        Read::Application(_) => 2,
+        Read::Pod { .. } | Read::Tenant { .. } => 5,
+        _ => 15,
+    })
 }
 
 /// Collects the objects of the control plane that a result mentions.
