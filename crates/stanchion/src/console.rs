@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-/// Open a local page for Applications, permits and traces. It acts with your kubeconfig, and stores nothing.
+/// Open a local page for Applications, tenants, permits and traces. It acts with your kubeconfig, and stores nothing.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     #[command(flatten)]
@@ -27,7 +27,7 @@ pub struct Args {
     #[arg(long, value_name = "DIR")]
     trace: Option<PathBuf>,
 
-    /// Namespace of the Secrets of member clusters
+    /// Namespace of the Secrets of managed clusters
     #[arg(long, value_name = "NAME", default_value = application::multicluster::names::NAMESPACE)]
     cluster_namespace: String,
 }

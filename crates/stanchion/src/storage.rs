@@ -35,7 +35,7 @@ type Error = Box<dyn std::error::Error + Send + Sync>;
 #[derive(Debug, ClapArgs)]
 #[group(skip)]
 pub struct Args {
-    /// Store the data in etcd instead of the data directory: etcd://HOST:PORT,HOST:PORT,... or, with TLS, etcds://...
+    /// Use etcd instead of the data directory: etcd://HOST:PORT,HOST:PORT,... or, with TLS, etcds://...
     #[arg(long, value_name = "URL", env = "STANCHION_STORAGE")]
     storage: Option<String>,
 

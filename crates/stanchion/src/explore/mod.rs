@@ -29,7 +29,7 @@ static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 /// The flags of `stanchion explore`.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// What the user does, in order: a manifest to apply, delete:FILE or run:COMMAND
+    /// Steps to take, in order: a manifest to apply, delete:FILE or run:COMMAND
     #[arg(value_name = "STEP", required_unless_present = "replay")]
     steps: Vec<Step>,
 

@@ -43,7 +43,7 @@ pub struct Args {
     #[arg(long, value_name = "LIST", value_delimiter = ',', env = "STANCHION_WORKFLOW_EGRESS_ALLOW")]
     workflow_egress_allow: Vec<egress::Rule>,
 
-    /// Deploy each Application with the permissions of the user who wrote it
+    /// Deploy each Application that is not confined to a tenant with its author's permissions
     #[arg(long, env = "STANCHION_AUTHENTICATE_APPLICATIONS")]
     authenticate_applications: bool,
 

@@ -25,7 +25,7 @@ enum Command {
         #[arg(short, long, value_enum, value_name = "FORMAT")]
         output: Option<Output>,
     },
-    /// List what acts with the manager's permissions in tenants, and why the rest does not; for administrators
+    /// List the trusted and the confined objects in tenants, with the reasons; for administrators
     Trust {
         /// List all namespaces that are or were a tenant's
         #[arg(short = 'A', long)]

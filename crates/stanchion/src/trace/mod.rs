@@ -29,7 +29,7 @@ pub struct Args {
 enum Command {
     /// Show the history of an object, or an overview of the trace
     Show(show::Args),
-    /// Find update loops, contested fields, no-op writes, repeated conflicts and creates that are not idempotent
+    /// List unresolved failures and waits, and find update loops, contested fields and repeated writes
     Report(report::Args),
     /// Compare a client's requests with its roles, or print its minimal role
     Rbac(rbac::Args),
