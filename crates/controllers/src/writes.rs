@@ -3,7 +3,7 @@
 use crate::context::Context;
 use crate::runner::Running;
 use std::time::Duration;
-use store::{Event, Range};
+use store::{Event, Range, Store};
 
 /// How long to wait when the store cannot be followed.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -37,4 +37,10 @@ pub(crate) fn follow(
 /// a namespace that is the plural.
 pub(crate) fn namespace(key: &str) -> &str {
     key.rsplit('/').nth(1).unwrap_or_default()
+}
+
+/// Returns the number of objects in the resource and namespace of a key.
+pub(crate) fn siblings(store: &dyn Store, key: &str) -> usize {
+    let count = store.replica().count(&Range::prefix(key.trim_end_matches(|c| c != '/')));
+    usize::try_from(count).unwrap_or(usize::MAX)
 }

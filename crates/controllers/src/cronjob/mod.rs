@@ -20,6 +20,9 @@ use schedule::Schedule;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
+
+/// The index of Jobs by the key of their CronJob.
+const BY_CRON_JOB: &str = "cronjob";
 use times::Times;
 
 /// Makes Jobs on schedule.
@@ -46,6 +49,10 @@ impl Controller for CronJobs {
         let (cronjobs, jobs) = (wiring.cache(&CRON_JOBS), wiring.cache(&JOBS));
         let clock = context.clock().clone();
         wiring.on(&cronjobs, move |change, queue| schedule_change(change, queue, clock()));
+        jobs.index(BY_CRON_JOB, |job| {
+            let owner = pods::controller_of(job).filter(|owner| owner.text("kind") == CRON_JOBS.kind);
+            Vec::from_iter(owner.map(|owner| format!("{}/{}", job.namespace(), owner.text("name"))))
+        });
         wiring.on_owned(&jobs, &CRON_JOBS);
         let recorder = context.recorder("cronjob-controller");
         CronJobs { context, cronjobs, jobs, recorder }
@@ -53,10 +60,8 @@ impl Controller for CronJobs {
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
         let Some(cronjob) = self.cronjobs.get_key(key) else { return Ok(None) };
-        let in_namespace = self.jobs.in_namespace(cronjob.namespace());
-        let owned = in_namespace.iter().map(|job| &**job).filter(|job| {
-            pods::controller_of(job).is_some_and(|o| o.text("name") == cronjob.name() && o.text("kind") == "CronJob")
-        });
+        let jobs = self.jobs.indexed(BY_CRON_JOB, key);
+        let owned = jobs.iter().map(|job| &**job);
         let mut work = Work { controller: self, cronjob: (*cronjob).clone(), jobs: owned.collect(), changed: false };
         work.clean_up().await;
         let outcome = work.run().await;

@@ -3,13 +3,15 @@
 mod rules;
 mod scale;
 
-use crate::{Context, Controller, Wiring, pods};
+use crate::selectors::{self, Selectors};
+use crate::{Context, Controller, Wiring, batch, pods};
 use client::events::{EventType, Recorder};
 use client::resources::{POD_DISRUPTION_BUDGETS, PODS};
 use client::{Cache, Change, Queue, Result};
 use kinds::read::Read;
 use object::selector::Labels;
 use object::{Value, go};
+use runtime::internal::controller::is_declared_change;
 use runtime::internal::controller::is_transient;
 use scale::Scales;
 use std::sync::Arc;
@@ -48,10 +50,15 @@ impl Controller for Disruption {
         let context = wiring.context().clone();
         let (budgets, pods) = (wiring.cache(&POD_DISRUPTION_BUDGETS), wiring.cache(&PODS));
         let recorder = context.recorder("controllermanager");
-        wiring.on_own(&budgets);
-        let (all, events, clock) = (budgets.clone(), recorder.clone(), context.clock().clone());
+        let selectors = Selectors::watch(wiring, &budgets, |budget| selector(budget).ok().flatten());
+        wiring.on(&budgets, |change, queue| {
+            let expected = usize::try_from(change.object().sub("status").int("expectedPods")).unwrap_or_default();
+            queue.after(change.key(), batch::delay(if is_declared_change(change) { 0 } else { expected }));
+        });
+        let (all, events, clock) = (Arc::downgrade(&pods), recorder.clone(), context.clock().clone());
         wiring.on(&pods, move |change, queue| {
-            pod_change(change, queue, &all, &events);
+            let Some(pods) = all.upgrade() else { return };
+            pod_change(change, queue, &pods, &selectors, &events);
             let stale = change.new.as_deref().and_then(|pod| rules::stale_disruption_in(pod, clock()));
             if let Some(wait) = stale {
                 queue.after(format!("{POD}{}", change.key()), wait.try_into().unwrap_or_default());
@@ -80,21 +87,22 @@ impl Controller for Disruption {
     }
 }
 
-/// A changed pod means work for the budgets that select it; of several upstream names one and tells the pod.
-fn pod_change(change: &Change, queue: &Queue, budgets: &Cache, recorder: &Recorder) {
-    let concerned = budgets.in_namespace(change.object().namespace());
-    let selected = |pod: &Value| -> Vec<&Arc<Value>> {
-        concerned.iter().filter(|b| selector(b).is_ok_and(|s| s.is_some_and(|s| s.matches_object(pod)))).collect()
-    };
-    if let Some(old) = &change.old {
-        selected(old).iter().for_each(|budget| queue.add(client::cache::key(budget)));
+/// Queues the budgets that select a changed Pod, and warns if there are several.
+fn pod_change(change: &Change, queue: &Queue, pods: &Cache, budgets: &Selectors, recorder: &Recorder) {
+    let (old, new) = (change.old.as_deref(), change.new.as_deref());
+    // Until a budget shows the loss of a healthy Pod, it allows one eviction too many.
+    let is_healthy = |pod: Option<&Value>| pod.is_some_and(|pod| pods::is_ready(pod) && !pods::is_deleting(pod));
+    let is_loss = is_healthy(old) && !is_healthy(new);
+    let found = budgets.matching(new);
+    for (key, selector) in budgets.matching(old).iter().chain(&found) {
+        let size = if is_loss { 0 } else { selectors::estimate(pods, change.object().namespace(), selector) };
+        queue.after(key.clone(), batch::delay(size));
     }
-    let Some(pod) = change.new.as_deref() else { return };
-    let found = selected(pod);
-    found.iter().for_each(|budget| queue.add(client::cache::key(budget)));
-    if let [first, _, ..] = found.as_slice() {
+    if let Some(pod) = new.filter(|_| found.len() > 1)
+        && let Some((_, first)) = found.keys().next().and_then(|key| key.split_once('/'))
+    {
         let (namespace, name) = (go::quote(pod.namespace()), go::quote(pod.name()));
-        let chosen = go::quote(first.name());
+        let chosen = go::quote(first);
         let message =
             format!("Pod {namespace}/{name} matches multiple PodDisruptionBudgets.  Chose {chosen} arbitrarily.");
         recorder.event(pod, EventType::Warning, "MultiplePodDisruptionBudgets", &message);
@@ -114,7 +122,7 @@ impl Disruption {
 
     async fn look_after(&self, budget: &Value) -> Result<Option<Duration>, Failure> {
         let selected = match selector(budget) {
-            Ok(Some(selector)) => self.pods.select(budget.namespace(), &selector),
+            Ok(Some(selector)) => selectors::select(&self.pods, budget.namespace(), &selector),
             Ok(None) => Vec::new(),
             Err(why) => {
                 self.tell(budget, EventType::Warning, "NoPods", &format!("Failed to get pods: {why}"));

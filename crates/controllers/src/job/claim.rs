@@ -1,31 +1,20 @@
 //! Which pods are a Job's.
 
 use super::pod::TRACKING;
-use super::{CONTROLLED, Jobs, ORPHANS};
+use super::{CONTROLLED, Jobs};
 use crate::pods;
 use crate::workloads::claim::confirm_owner;
+use crate::workloads::owned;
 use client::resources::JOBS;
 use client::{Error, Result};
-use kinds::read::Read;
-use object::selector::Labels;
 use object::{Value, map};
 use std::sync::Arc;
-
-fn selector(job: &Value) -> Option<Labels> {
-    let selector = job.sub("spec").get("selector").filter(|s| !s.is_null())?;
-    Labels::from_object(selector).ok()
-}
-
-/// Whether a Job selects a pod.
-pub fn selects(job: &Value, pod: &Value) -> bool {
-    selector(job).is_some_and(|s| s.matches_object(pod))
-}
 
 impl Jobs {
     /// The pods of a Job. Those that it selects and nobody owns come to belong to it; those that it does not select any
     /// more are let go.
     pub(super) async fn claim(&self, job: &Value) -> Result<Vec<Arc<Value>>> {
-        let Some(selector) = selector(job) else {
+        let Some(selector) = owned::selector(job) else {
             return Err(Error::Content("couldn't convert Job selector".to_owned()));
         };
         let mut mine = Vec::new();
@@ -36,8 +25,8 @@ impl Jobs {
                 self.let_go(job, &pod).await?;
             }
         }
-        let mut orphans = self.pods.indexed(ORPHANS, job.namespace());
-        orphans.retain(|pod| selector.matches_object(pod) && !pods::is_deleting(pod));
+        let mut orphans = owned::orphans(&self.pods, job, &selector);
+        orphans.retain(|pod| !pods::is_deleting(pod));
         if !orphans.is_empty() && !pods::is_deleting(job) {
             confirm_owner(&self.context.api(&JOBS), job).await?;
             for pod in orphans {

@@ -16,6 +16,8 @@ mod template;
 mod tests;
 
 use crate::pod_control::PodControl;
+use crate::selectors::Selectors;
+use crate::workloads::owned;
 use crate::{Context, Controller, Wiring, pods};
 use backoff::Backoff;
 use client::events::Recorder;
@@ -34,7 +36,6 @@ const BATCH: Duration = Duration::from_secs(1);
 /// Marks the keys of pods that have lost their Job.
 const POD: &str = "pod:";
 const CONTROLLED: &str = "job-controlled";
-const ORPHANS: &str = "job-orphans";
 
 /// Looks after Jobs.
 pub struct Jobs {
@@ -60,14 +61,12 @@ impl Controller for Jobs {
             Some(owner) if owner.text("kind") == "Job" => vec![owner.text("uid").to_owned()],
             _ => Vec::new(),
         });
-        pods.index(ORPHANS, |pod| match pods::controller_of(pod) {
-            None => vec![pod.namespace().to_owned()],
-            Some(_) => Vec::new(),
-        });
+        owned::index(&pods);
+        let selectors = Selectors::watch(wiring, &jobs, owned::selector);
         let all = pods.clone();
         wiring.on(&jobs, move |change, queue| job_change(change, queue, &all));
         let all = jobs.clone();
-        wiring.on(&pods, move |change, queue| pod_change(change, queue, &all));
+        wiring.on(&pods, move |change, queue| pod_change(change, queue, &all, &selectors));
         let (queue, recorder) = (wiring.queue().clone(), context.recorder("job-controller"));
         let control = PodControl::new(context.client(), recorder.clone());
         Jobs { context, queue, jobs, pods, control, recorder, backoffs: Mutex::default() }
@@ -106,7 +105,7 @@ fn pod_key(pod: &Value) -> String {
     format!("{POD}{}", client::cache::key(pod))
 }
 
-fn pod_change(change: &Change, queue: &Queue, jobs: &Cache) {
+fn pod_change(change: &Change, queue: &Queue, jobs: &Cache, selectors: &Selectors) {
     for pod in [&change.old, &change.new].into_iter().flatten() {
         if let Some((key, _)) = job_of(pod, jobs) {
             queue.after(key, BATCH);
@@ -125,11 +124,7 @@ fn pod_change(change: &Change, queue: &Queue, jobs: &Cache) {
         }
     }
     if owner.is_none() && !pods::is_deleting(pod) {
-        let in_namespace = jobs.in_namespace(pod.namespace());
-        in_namespace
-            .iter()
-            .filter(|job| claim::selects(job, pod))
-            .for_each(|j| queue.after(client::cache::key(j), BATCH));
+        selectors.matching(Some(pod)).into_keys().for_each(|key| queue.after(key, BATCH));
     }
 }
 

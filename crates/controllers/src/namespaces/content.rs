@@ -1,9 +1,10 @@
 //! Removes the objects of one kind from a namespace.
 
 use crate::context::Context;
+use crate::pages;
 use apiserver::catalogue;
 use client::resources::NAMESPACES;
-use client::{Api, DeleteParams, ListParams, Resource, Result};
+use client::{Api, DeleteParams, Resource, Result};
 use futures_util::{StreamExt, stream};
 use object::Value;
 use runtime::internal::controller::Handle;
@@ -64,12 +65,13 @@ impl Kind {
     pub(super) async fn remove(&self, context: &Context, namespace: &Value) -> Result<Remaining> {
         let api = context.api(&self.resource);
         let name = namespace.name();
-        let list = ListParams { metadata_only: !self.is_pods(), ..ListParams::default() };
-        let objects = api.list(name, &list).await?.items;
-        let grace = if self.is_pods() { graceful(&objects, namespace, context.now()) } else { 0 };
         let identity = |object: &Value| (object.name().to_owned(), object.meta_str("uid").to_owned());
-        let targets: Vec<_> = objects.iter().filter(|object| needs_deletion(object)).map(identity).collect();
-        drop(objects);
+        let (mut targets, mut grace) = (Vec::new(), 0);
+        pages::for_each(&api, name, !self.is_pods(), |objects| {
+            grace = grace.max(if self.is_pods() { graceful(&objects, namespace, context.now()) } else { 0 });
+            targets.extend(objects.iter().filter(|object| needs_deletion(object)).map(identity));
+        })
+        .await?;
         // A user may have finalized the namespace and created it again, so that the list shows the new contents.
         if !targets.is_empty() && reread(&context.api(&NAMESPACES), namespace).await?.is_none() {
             return Ok(Remaining::default());
@@ -78,7 +80,12 @@ impl Kind {
         // Stopping at the first error would take many passes, and each lengthens the backoff.
         let results: Vec<Result<()>> = deletions.buffer_unordered(AT_ONCE).collect().await;
         results.into_iter().collect::<Result<()>>()?;
-        let left = api.list(name, &ListParams { metadata_only: true, ..ListParams::default() }).await?.items;
+        let mut left = Vec::new();
+        pages::for_each(&api, name, true, |mut objects| {
+            objects.iter_mut().for_each(|object| object.metadata_mut().retain(|key, _| key == "finalizers"));
+            left.append(&mut objects);
+        })
+        .await?;
         Ok(self.remaining(name, &left, grace))
     }
 
@@ -102,13 +109,12 @@ impl Kind {
     }
 }
 
-/// Whether a deletion would change anything: what is on its way and has no grace left waits for its finalizers, unless
-/// they are the collector's, which a deletion in the background takes off.
+/// Returns whether a deletion would change an object. A terminating object only loses the garbage collector's finalizers.
 fn needs_deletion(object: &Value) -> bool {
     let going = !object.meta_str("deletionTimestamp").is_empty();
     let grace = object.metadata().and_then(|m| m.get("deletionGracePeriodSeconds")).and_then(Value::as_int);
     let waits = || object.meta_list("finalizers").iter().any(|f| matches!(*f, "orphan" | "foregroundDeletion"));
-    !going || grace != Some(0) || waits()
+    !going || grace.is_none() || waits()
 }
 
 /// Returns the current state of a namespace, unless it is gone or another one has its name.

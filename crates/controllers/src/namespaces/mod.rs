@@ -9,7 +9,7 @@ mod content;
 use crate::context::Context;
 use crate::controller::{Controller, Wiring};
 use crate::runner::Running;
-use crate::writes;
+use crate::{batch, writes};
 use client::resources::NAMESPACES;
 use client::{Api, Cache, Change, Queue, Result};
 use conditions::Content;
@@ -24,6 +24,9 @@ use std::time::Duration;
 
 /// The finalizer in a namespace's spec, which stands for its content.
 const FINALIZER: &str = "kubernetes";
+
+/// The weight of an object that a pass decodes from a live list.
+const DECODING: u32 = 5;
 
 /// Empties namespaces; the keys are their names.
 pub struct Namespaces {
@@ -152,12 +155,15 @@ impl Namespaces {
             *follower = None;
         } else if follower.is_none() {
             let (waiting, all, queue) = (self.waiting.clone(), self.waiting.clone(), self.queue.clone());
+            let store = self.context.server().store().clone();
             let again = self.queue.clone();
             let missed = move || all.lock().iter().for_each(|name| again.add(name.clone()));
             *follower = Some(writes::follow(&self.context, missed, move |event| {
                 let namespace = writes::namespace(&event.key);
                 if waiting.lock().contains(namespace) {
-                    queue.add(namespace.to_owned());
+                    let pods = writes::siblings(&*store, &format!("/registry/pods/{namespace}/"));
+                    let objects = pods.max(writes::siblings(&*store, &event.key));
+                    queue.after(namespace.to_owned(), batch::weighted_delay(objects, DECODING));
                 }
             }));
         }

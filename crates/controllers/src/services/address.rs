@@ -106,19 +106,6 @@ pub fn reference(pod: &Value) -> Map {
     }
 }
 
-/// The pods that a Service selects by labels; nothing if it selects none.
-pub fn selector(service: &Value) -> Option<&Map> {
-    let spec = service.sub("spec");
-    let selector = spec.members("selector");
-    (spec.text("type") != "ExternalName" && !selector.is_empty()).then_some(selector)
-}
-
-/// Whether labels have all members of a Service's selector.
-pub fn selects(selector: &Map, pod: &Value) -> bool {
-    let labels = pod.sub("metadata").members("labels");
-    selector.iter().all(|(key, value)| labels.get(key) == Some(value))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,7 +1,7 @@
 //! `endpoints-controller`: keeps the Endpoints object of each Service that selects pods.
 
 use super::address;
-use super::selected::concerned;
+use super::selected;
 use super::subsets::{OVER_CAPACITY, comparable, subsets, truncate};
 use super::triggers::{Triggers, annotate};
 use crate::{Context, Controller, Wiring};
@@ -36,9 +36,7 @@ impl Controller for EndpointsController {
         let context = wiring.context().clone();
         let (services, pods) = (wiring.cache(&SERVICES), wiring.cache(&PODS));
         let endpoints = wiring.cache(&ENDPOINTS);
-        wiring.on_own(&services);
-        let all = services.clone();
-        wiring.on(&pods, move |change, queue| concerned(change, &all).into_iter().for_each(|key| queue.add(key)));
+        selected::watch(wiring, &services, &pods);
         // Only deleted ones are made again; changed ones stay as they are until the Service or a pod changes.
         wiring.on(&endpoints, |change, queue| {
             if change.is_deletion() {
@@ -54,9 +52,8 @@ impl Controller for EndpointsController {
             self.triggers.forget(key);
             return self.remove(key).await;
         };
-        let Some(selector) = address::selector(&service) else { return Ok(None) };
-        let in_namespace = self.pods.in_namespace(service.namespace());
-        let pods: Vec<&Value> = in_namespace.iter().map(|p| &**p).filter(|p| address::selects(selector, p)).collect();
+        let Some(selected) = selected::pods_of(&service, &self.pods) else { return Ok(None) };
+        let pods: Vec<&Value> = selected.iter().map(|pod| &**pod).collect();
         let trigger = self.triggers.newest(&service, pods.iter().copied());
         let mut subsets = subsets(&service, &pods);
         let current = self.endpoints.get_key(key);
@@ -110,7 +107,7 @@ fn is_same(current: &Value, service: &Value, subsets: &[Value], over: bool) -> b
     let mut labels = current.sub("metadata").members("labels").clone();
     labels.remove(HEADLESS);
     labels.remove(MANAGED_BY);
-    comparable(current.list("subsets")) == comparable(subsets)
+    (current.list("subsets") == subsets || comparable(current.list("subsets")) == comparable(subsets))
         && &labels == service.sub("metadata").members("labels")
         && current.annotation(OVER_CAPACITY).is_some() == over
 }

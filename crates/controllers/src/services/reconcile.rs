@@ -95,9 +95,10 @@ fn is_same(a: &Value, b: &Value) -> bool {
         value.remove_at(&["resourceVersion"]);
         value
     };
-    ["conditions", "hostname", "nodeName", "zone", "targetRef", "hints"]
-        .iter()
-        .all(|key| field(a, key) == field(b, key))
+    a == b
+        || ["conditions", "hostname", "nodeName", "zone", "targetRef", "hints"]
+            .iter()
+            .all(|key| field(a, key) == field(b, key))
 }
 
 /// Endpoints that have to be placed, in order.

@@ -2,7 +2,7 @@
 
 use super::address::{self, Family};
 use super::reconcile::{Changes, Frame, reconcile};
-use super::selected::concerned;
+use super::selected;
 use super::slice::{MANAGED_BY, SERVICE_NAME, desired, labels};
 use super::triggers::{Triggers, annotate};
 use crate::{Context, Controller, Wiring, pods};
@@ -39,9 +39,7 @@ impl Controller for EndpointSlices {
         let context = wiring.context().clone();
         let (services, pods) = (wiring.cache(&SERVICES), wiring.cache(&PODS));
         let nodes = wiring.cache(&NODES);
-        wiring.on_own(&services);
-        let all = services.clone();
-        wiring.on(&pods, move |change, queue| concerned(change, &all).into_iter().for_each(|key| queue.add(key)));
+        selected::watch(wiring, &services, &pods);
         let slices = Slices::new(wiring, MANAGER);
         let recorder = context.recorder("endpoint-slice-controller");
         EndpointSlices { context, services, pods, nodes, slices, triggers: Triggers::default(), recorder }
@@ -52,10 +50,9 @@ impl Controller for EndpointSlices {
             self.triggers.forget(key);
             return Ok(None);
         };
-        let Some(selector) = address::selector(&service) else { return Ok(None) };
+        let Some(selected) = selected::pods_of(&service, &self.pods) else { return Ok(None) };
         let existing = self.slices.of(key);
-        let in_namespace = self.pods.in_namespace(service.namespace());
-        let pods: Vec<&Value> = in_namespace.iter().map(|p| &**p).filter(|p| address::selects(selector, p)).collect();
+        let pods: Vec<&Value> = selected.iter().map(|pod| &**pod).collect();
         let trigger = self.triggers.newest(&service, pods.iter().copied());
         let (changes, without_node) = self.changes(&service, &pods, &existing);
         let result = self.slices.apply(&self.context, &service, changes, trigger).await;
@@ -124,14 +121,14 @@ impl Slices {
     /// Those whose label names this manager. What others do to them means work for the Service's key.
     pub(super) fn new(wiring: &mut Wiring, manager: &'static str) -> Self {
         let cache = wiring.cache(&ENDPOINT_SLICES);
-        cache.index(BY_SERVICE, |slice| match slice.label(SERVICE_NAME) {
-            Some(name) => vec![format!("{}/{name}", slice.namespace())],
-            None => Vec::new(),
-        });
+        cache.index(BY_SERVICE, |slice| Vec::from_iter(service_key(slice)));
+        let all = Arc::downgrade(&cache);
         wiring.on(&cache, move |change, queue| {
-            for object in [&change.old, &change.new].into_iter().flatten() {
-                if object.label(MANAGED_BY) == Some(manager) {
-                    add_service(object, queue);
+            let Some(slices) = all.upgrade() else { return };
+            for slice in [&change.old, &change.new].into_iter().flatten() {
+                if let Some(key) = service_key(slice).filter(|_| slice.label(MANAGED_BY) == Some(manager)) {
+                    let in_others = slices.count_indexed(BY_SERVICE, &key).saturating_sub(1) * MOST;
+                    queue.after(key, selected::delay(in_others + change.object().list("endpoints").len()));
                 }
             }
         });
@@ -175,10 +172,8 @@ impl Slices {
     }
 }
 
-fn add_service(slice: &Value, queue: &Queue) {
-    if let Some(name) = slice.label(SERVICE_NAME) {
-        queue.add(format!("{}/{name}", slice.namespace()));
-    }
+fn service_key(slice: &Value) -> Option<String> {
+    Some(format!("{}/{}", slice.namespace(), slice.label(SERVICE_NAME)?))
 }
 
 /// A change as its key.

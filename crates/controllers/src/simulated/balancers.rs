@@ -2,27 +2,33 @@
 
 use crate::{Context, Controller, Wiring, pods};
 use client::resources::SERVICES;
-use client::{Cache, Result};
+use client::{Cache, Error, Result};
 use kinds::read::Read;
 use object::{Value, map};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
+
+/// The index of Services by the addresses of their load balancers.
+const BY_ADDRESS: &str = "ingress";
 
 /// Assigns an address to each Service of type LoadBalancer.
 pub struct Balancers {
     context: Context,
     services: Arc<Cache>,
+    /// The number of the next address to try. The cache may not show the previous ones yet.
+    next: AtomicU16,
 }
 
 impl Controller for Balancers {
     const NAME: &'static str = "simulated-load-balancers";
-    /// A single worker never assigns an address twice.
     const WORKERS: usize = 1;
 
     fn new(wiring: &mut Wiring) -> Self {
         let services = wiring.cache(&SERVICES);
+        services.index(BY_ADDRESS, |service| ingress(service).iter().map(|it| it.text("ip").to_owned()).collect());
         wiring.on_own(&services);
-        Balancers { context: wiring.context().clone(), services }
+        Balancers { context: wiring.context().clone(), services, next: AtomicU16::new(1) }
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
@@ -33,9 +39,9 @@ impl Controller for Balancers {
         if !wants || !ingress(&service).is_empty() {
             return Ok(None);
         }
-        let all = self.services.list();
-        let used: Vec<&str> = all.iter().flat_map(|s| ingress(s)).map(|i| i.text("ip")).collect();
-        let address = (1..=u16::MAX).map(address).find(|a| !used.contains(&a.as_str())).unwrap_or_else(|| address(1));
+        let mut candidates = (0..=u16::MAX).map(|_| address(self.next.fetch_add(1, Ordering::Relaxed)));
+        let address = candidates.find(|address| self.services.count_indexed(BY_ADDRESS, address) == 0);
+        let address = address.ok_or_else(|| Error::Content("all addresses of load balancers are in use".to_owned()))?;
         let mut new = (*service).clone();
         let entry = map! { "ip" => address, "ipMode" => "VIP" };
         new.set_at(&["status", "loadBalancer", "ingress"], vec![entry].into());

@@ -5,20 +5,28 @@ use super::{KubeletMode, is_simulated};
 use crate::{Context, Controller, Wiring, pods};
 use apiserver::internal::simulated::NODE_LABEL;
 use client::resources::NODES;
-use client::{Cache, DeleteParams, Result};
+use client::{Cache, DeleteParams, Queue, Result};
 use kinds::read::Read;
 use object::internal::version::{self, Version, gate_enabled};
 use object::{Map, Value, map};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// The key that stands for the set of nodes.
 const ALL: &str = "";
+/// The key that queues every node that is not ready.
+const UNREADY: &str = "/unready";
+/// The index of nodes by whether they are ready.
+const BY_READINESS: &str = "readiness";
+/// The value of the node label that protects a user's node from deletion at the next start.
+const KEEP: &str = "keep";
 const KUBELET_VERSION: [&str; 3] = ["status", "nodeInfo", "kubeletVersion"];
 
 /// Creates the configured number of nodes, and maintains their status and taints.
 pub struct Nodes {
     context: Context,
+    queue: Queue,
     nodes: Arc<Cache>,
 }
 
@@ -33,24 +41,25 @@ impl Controller for Nodes {
     fn new(wiring: &mut Wiring) -> Self {
         let nodes = wiring.cache(&NODES);
         wiring.queue().add(ALL.to_owned());
-        let all = nodes.clone();
+        nodes.index(BY_READINESS, |node| vec![(Health::of(node) == Health::Ready).to_string()]);
         wiring.on(&nodes, move |change, queue| {
             if change.new.as_deref().is_some_and(is_simulated) {
                 queue.add(change.key());
             }
             // The taints of an unready node depend on whether any other is ready.
             if change.old.as_deref().map(Health::of) != change.new.as_deref().map(Health::of) {
-                let unready = all.list().into_iter().filter(|node| Health::of(node) != Health::Ready);
-                unready.for_each(|node| queue.add(node.name().to_owned()));
+                queue.add(UNREADY.to_owned());
             }
         });
-        Nodes { context: wiring.context().clone(), nodes }
+        Nodes { context: wiring.context().clone(), queue: wiring.queue().clone(), nodes }
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
         if key == ALL {
             self.scale().await?;
             self.upgrade().await?;
+        } else if key == UNREADY {
+            self.nodes.indexed(BY_READINESS, "false").iter().for_each(|node| self.queue.add(node.name().to_owned()));
         } else if let Some(node) = self.nodes.get_key(key).filter(|node| is_simulated(node)) {
             self.maintain(&node).await?;
         }
@@ -63,6 +72,8 @@ impl Nodes {
     async fn scale(&self) -> Result<()> {
         let api = self.context.api(&NODES);
         let count = self.context.settings().simulated.nodes;
+        // A user may add nodes while the missing ones are created.
+        let existing = self.nodes.list();
         for number in 1..=count {
             if self.nodes.get("", &name(number)).is_some() {
                 continue;
@@ -72,9 +83,9 @@ impl Nodes {
                 _ => {}
             }
         }
-        let wanted: Vec<String> = (1..=count).map(name).collect();
-        for node in self.nodes.list() {
-            if is_simulated(&node) && !wanted.iter().any(|name| name == node.name()) {
+        let wanted: HashSet<String> = (1..=count).map(name).collect();
+        for node in existing {
+            if node.label(NODE_LABEL).is_some_and(|value| value != KEEP) && !wanted.contains(node.name()) {
                 match api.delete("", node.name(), &DeleteParams::default()).await {
                     Err(error) if !error.is_not_found() => return Err(error),
                     _ => {}
@@ -104,7 +115,7 @@ impl Nodes {
         let mut node = node.clone();
         if pods::condition(&node, "Ready").is_none() {
             let time = pods::seconds(self.context.now());
-            node.set_at(&["status"], status(node.name(), &time).into());
+            node.set_at(&["status"], status(&node, &time).into());
             report_version(&mut node);
             node = api.update_status(&node).await?;
         }
@@ -125,8 +136,7 @@ impl Nodes {
             let taints = node.sub("spec").list("taints").iter();
             return taints.filter(|taint| taint.text("key") != NOT_READY).cloned().collect();
         }
-        let is_ready = |node: &Value| Health::of(node) == Health::Ready;
-        let any_is_ready = is_ready(node) || self.nodes.list().iter().any(|other| is_ready(other));
+        let any_is_ready = Health::of(node) == Health::Ready || self.nodes.count_indexed(BY_READINESS, "true") > 0;
         node_health::taints(node, any_is_ready, self.context.now())
     }
 }
@@ -162,10 +172,15 @@ pub(super) fn address(name: &str) -> String {
     format!("198.51.{}.{}", 100 + number / 250 % 100, number % 250 + 1)
 }
 
-fn status(name: &str, time: &str) -> Map {
-    let amounts = || {
-        map! { "cpu" => "16", "memory" => "64Gi", "ephemeral-storage" => "500Gi", "pods" => "250" }
+/// Returns the status of a ready node. The resources that a user has given it override the default size.
+fn status(node: &Value, time: &str) -> Map {
+    let name = node.name();
+    let overlay = |base: &Map, field: &str| -> Map {
+        base.iter().chain(node.sub("status").members(field).iter()).map(|(name, it)| (name, it.clone())).collect()
     };
+    let default = map! { "cpu" => "16", "memory" => "64Gi", "ephemeral-storage" => "500Gi", "pods" => "250" };
+    let capacity = overlay(&default, "capacity");
+    let allocatable = overlay(&capacity, "allocatable");
     let condition = |kind: &str, status: &str, reason: &str, message: &str| {
         map! {
             "type" => kind, "status" => status, "reason" => reason, "message" => message,
@@ -183,7 +198,7 @@ fn status(name: &str, time: &str) -> Map {
         map! { "type" => "Hostname", "address" => name },
     ];
     map! {
-        "capacity" => amounts(), "allocatable" => amounts(), "conditions" => conditions, "addresses" => addresses,
+        "capacity" => capacity, "allocatable" => allocatable, "conditions" => conditions, "addresses" => addresses,
         "nodeInfo" => map! {
             "architecture" => "amd64", "operatingSystem" => "linux", "kernelVersion" => "simulated",
             "osImage" => "simulated", "containerRuntimeVersion" => "simulated://1",

@@ -1,12 +1,12 @@
 //! `persistentvolume-binder-controller`: binds claims to volumes.
 
 use super::binding::{claim_bound, claim_status, volume_bound, volume_phase, volume_unbound};
-use super::delete_volume;
 use super::matching::{
     BIND_COMPLETED, BOUND_BY_CONTROLLER, PROVISIONED_BY, SELECTED_NODE, class, find, has_class, is_for, mismatch,
     mode_differs,
 };
 use super::plugins::{self, Deletion};
+use super::{BY_CLAIM, delete_volume};
 use crate::{Context, Controller, Wiring, pods};
 use client::events::{EventType, Recorder};
 use client::resources::{PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, STORAGE_CLASSES};
@@ -20,7 +20,10 @@ use std::time::Duration;
 const PERIOD: Duration = Duration::from_secs(15);
 /// Marks the keys of claims; other keys are volumes.
 const CLAIM: &str = "claim:";
-const BY_CLAIM: &str = "claim";
+/// The index of volumes by the key of their claim, which is empty if they have none.
+const BY_REFERENCE: &str = "claim-reference";
+/// The index of unbound claims by their storage class.
+const UNBOUND: &str = "unbound";
 
 /// Binds claims to volumes.
 pub struct Binder {
@@ -47,6 +50,11 @@ impl Controller for Binder {
         let (claims, volumes) = (wiring.cache(&PERSISTENT_VOLUME_CLAIMS), wiring.cache(&PERSISTENT_VOLUMES));
         let (classes, pods) = (wiring.cache(&STORAGE_CLASSES), wiring.cache(&PODS));
         pods.index(BY_CLAIM, super::claims_of_pod);
+        volumes.index(BY_REFERENCE, |volume| vec![referenced_claim(volume).unwrap_or_default()]);
+        claims.index(UNBOUND, |claim| match claim.annotation(BIND_COMPLETED) {
+            None => vec![class(claim).to_owned()],
+            Some(_) => Vec::new(),
+        });
         wiring.on(&claims, |change, queue| {
             let claim = change.object();
             queue.add(claim_key(claim));
@@ -88,15 +96,21 @@ fn volume_change(change: &client::Change, queue: &Queue, claims: &Cache) {
     if !change.is_deletion() {
         queue.add(volume.name().to_owned());
     }
+    let is_available = |volume: &Option<Arc<Value>>| volume.as_deref().map(pods::phase) == Some("Available");
+    let became_available = is_available(&change.new) && !is_available(&change.old);
+    match referenced_claim(volume) {
+        Some(key) if became_available || change.is_deletion() => queue.add(format!("{CLAIM}{key}")),
+        None if became_available => {
+            claims.indexed(UNBOUND, class(volume)).iter().for_each(|claim| queue.add(claim_key(claim)));
+        }
+        _ => {}
+    }
+}
+
+/// Returns the key of the claim that a volume is reserved for.
+fn referenced_claim(volume: &Value) -> Option<String> {
     let reference = volume.sub("spec").sub("claimRef");
-    if change.is_deletion() && !reference.is_null() {
-        queue.add(format!("{CLAIM}{}/{}", reference.text("namespace"), reference.text("name")));
-    }
-    let was = change.old.as_deref().is_some_and(|old| pods::phase(old) == "Available");
-    if change.new.is_some() && pods::phase(volume) == "Available" && !was {
-        let waits = |claim: &Value| claim.annotation(BIND_COMPLETED).is_none() && class(claim) == class(volume);
-        claims.list().iter().filter(|c| waits(c)).for_each(|claim| queue.add(claim_key(claim)));
-    }
+    (!reference.is_null()).then(|| format!("{}/{}", reference.text("namespace"), reference.text("name")))
 }
 
 impl Binder {
@@ -131,7 +145,7 @@ impl Binder {
                 return Err(Error::Content(format!("VolumeBindingMode not set for StorageClass {name}")));
             }
         };
-        let all = self.volumes.list();
+        let all = [&client::cache::key(claim), ""].map(|key| self.volumes.indexed(BY_REFERENCE, key)).concat();
         let all: Vec<&Value> = all.iter().map(|v| &**v).collect();
         if let Some(volume) = find(claim, &all, delayed) {
             return self.bind(volume, claim).await;

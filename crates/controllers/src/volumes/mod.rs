@@ -14,7 +14,10 @@ pub(crate) use protection::{AttributesClassProtection, ClaimProtection, VolumePr
 use kinds::read::Read;
 use object::Value;
 
-/// The keys of the claims that a pod uses.
+/// The index of Pods by [`claims_of_pod`].
+pub(crate) const BY_CLAIM: &str = "claim";
+
+/// Returns the keys of the claims that a Pod uses.
 pub(crate) fn claims_of_pod(pod: &Value) -> Vec<String> {
     let volumes = pod.sub("spec").list("volumes").iter();
     let names = volumes.filter_map(|volume| {

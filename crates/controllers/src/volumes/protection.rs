@@ -1,19 +1,22 @@
 //! The controllers that delay the deletion of claims, volumes and VolumeAttributesClasses while they are in use.
 
-use super::claims_of_pod;
-use crate::{Context, Controller, Wiring, pods};
+use super::{BY_CLAIM, claims_of_pod};
+use crate::pod_control::keep_first;
+use crate::{Context, Controller, Wiring, batch, pages, pods};
 use client::resources::{PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS};
-use client::{Cache, ListParams, Resource, Result};
+use client::{Cache, ListParams, Queue, Resource, Result};
 use kinds::read::Read;
 use object::internal::version::gate_enabled;
 use object::{Value, map};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 const CLAIM_FINALIZER: &str = "kubernetes.io/pvc-protection";
 const VOLUME_FINALIZER: &str = "kubernetes.io/pv-protection";
 const CLASS_FINALIZER: &str = "kubernetes.io/vac-protection";
-const BY_CLAIM: &str = "claim";
+/// The index of the deleted claims that still have the finalizer, by namespace.
+const TERMINATING: &str = "terminating";
 const CLASSES: Resource =
     Resource::known("storage.k8s.io", "v1", "volumeattributesclasses", "VolumeAttributesClass", false);
 /// The fields in which a claim or a volume names a VolumeAttributesClass.
@@ -23,8 +26,9 @@ const CLASS_FIELDS: [&[&str]; 3] = [
     &["status", "modifyVolumeStatus", "targetVolumeAttributesClassName"],
 ];
 
-/// Holds claims that pods use.
+/// Delays the deletion of the claims that Pods use. A key is that of a claim, or a namespace with claims to release.
 pub struct ClaimProtection {
+    queue: Queue,
     context: Context,
     claims: Arc<Cache>,
     pods: Arc<Cache>,
@@ -37,6 +41,9 @@ impl Controller for ClaimProtection {
         let context = wiring.context().clone();
         let (claims, pods) = (wiring.cache(&PERSISTENT_VOLUME_CLAIMS), wiring.cache(&PODS));
         pods.index(BY_CLAIM, claims_of_pod);
+        claims.index(TERMINATING, |claim| {
+            Vec::from_iter(needs_release(claim, CLAIM_FINALIZER).then(|| claim.namespace().to_owned()))
+        });
         wiring.on_own(&claims);
         wiring.on(&pods, |change, queue| {
             let gone = change.is_deletion() || change.new.as_deref().is_some_and(pods::is_terminal);
@@ -50,17 +57,23 @@ impl Controller for ClaimProtection {
                 before.into_iter().chain(after).for_each(|key| queue.add(key));
             }
         });
-        ClaimProtection { context, claims, pods }
+        ClaimProtection { queue: wiring.queue().clone(), context, claims, pods }
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
+        if !key.contains('/') {
+            return self.release(key).await.map(|()| None);
+        }
         let Some(claim) = self.claims.get_key(key) else { return Ok(None) };
         if let Some(updated) = self.with_unused_condition(&claim) {
             // The write queues the claim again.
             return self.context.api(&PERSISTENT_VOLUME_CLAIMS).update_status(&updated).await.map(|_| None);
         }
-        let in_use = !needs_release(&claim, CLAIM_FINALIZER) || self.is_used(&claim).await?;
-        protect(&self.context, &PERSISTENT_VOLUME_CLAIMS, &claim, CLAIM_FINALIZER, in_use).await
+        if needs_release(&claim, CLAIM_FINALIZER) && !self.has_cached_user(&claim) {
+            let waiting = self.claims.count_indexed(TERMINATING, claim.namespace());
+            self.queue.after(claim.namespace().to_owned(), batch::delay(waiting));
+        }
+        protect(&self.context, &PERSISTENT_VOLUME_CLAIMS, &claim, CLAIM_FINALIZER, true).await
     }
 }
 
@@ -95,16 +108,31 @@ impl ClaimProtection {
         Some(claim)
     }
 
-    /// Whether a pod that has a node uses a claim: by the cache, and, if not, by the server.
-    async fn is_used(&self, claim: &Value) -> Result<bool> {
-        let key = client::cache::key(claim);
-        let uses = |pod: &Value| !pod.sub("spec").text("nodeName").is_empty() && claims_of_pod(pod).contains(&key);
-        if self.pods.indexed(BY_CLAIM, &key).iter().any(|pod| uses(pod)) {
-            return Ok(true);
-        }
-        let all = self.context.api(&PODS).list(claim.namespace(), &ListParams::default()).await?;
-        Ok(all.items.iter().any(uses))
+    fn has_cached_user(&self, claim: &Value) -> bool {
+        self.pods.indexed(BY_CLAIM, &client::cache::key(claim)).iter().any(|pod| is_scheduled(pod))
     }
+
+    /// Releases the deleted claims of a namespace that no scheduled Pod uses, according to one live list.
+    async fn release(&self, namespace: &str) -> Result<()> {
+        let mut claims = self.claims.indexed(TERMINATING, namespace);
+        claims.retain(|claim| !self.has_cached_user(claim));
+        if claims.is_empty() {
+            return Ok(());
+        }
+        let (mut used, mut failure) = (HashSet::new(), None);
+        let note = |pods: Vec<Value>| used.extend(pods.iter().filter(|pod| is_scheduled(pod)).flat_map(claims_of_pod));
+        pages::for_each(&self.context.api(&PODS), namespace, false, note).await?;
+        for claim in claims {
+            let in_use = used.contains(&client::cache::key(&claim)) || self.has_cached_user(&claim);
+            let outcome = protect(&self.context, &PERSISTENT_VOLUME_CLAIMS, &claim, CLAIM_FINALIZER, in_use).await;
+            keep_first(&mut failure, outcome.map(drop));
+        }
+        failure.map_or(Ok(()), Err)
+    }
+}
+
+fn is_scheduled(pod: &Value) -> bool {
+    !pod.sub("spec").text("nodeName").is_empty()
 }
 
 /// Holds volumes that are bound.

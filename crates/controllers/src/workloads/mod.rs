@@ -9,7 +9,7 @@ pub(crate) mod daemonset;
 pub(crate) mod deployment;
 mod hash;
 mod meta;
-mod owned;
+pub(crate) mod owned;
 mod pods;
 mod ranking;
 pub(crate) mod replicaset;

@@ -1,36 +1,36 @@
-//! Which owners an object in a cache is for.
+//! The relations between workloads and the objects that they control or may adopt.
 
 use super::meta;
-use crate::{Wiring, controller_of};
+use crate::selectors::{self, ReadSelector, Selectors};
+use crate::{Wiring, batch, controller_of};
 use client::{Cache, Resource};
 use kinds::read::Read;
 use object::Value;
 use object::selector::Labels;
+use runtime::internal::controller::is_declared_change;
 use std::sync::Arc;
+use std::time::Duration;
 
-/// The index of objects that nobody controls, by namespace.
+/// The index of the objects without a controller, by their labels.
 const ORPHANS: &str = "orphans";
-/// The index of objects by the uid of their controller.
+/// The index of objects by the UID of their controller.
 const CONTROLLED: &str = "controlled";
 
-/// The selector of an owner; nothing where there is none or it cannot be read.
+/// Returns the selector of an owner, unless it is missing or invalid.
 pub(crate) fn selector(owner: &Value) -> Option<Labels> {
     let selector = meta::spec(owner).get("selector").filter(|s| s.as_object().is_some())?;
     Labels::from_object(selector).ok()
 }
 
-/// Whether a selector matches everything, as an empty one does.
+/// Returns whether an owner has an empty selector, which matches everything.
 pub(crate) fn selects_all(owner: &Value) -> bool {
     selector(owner).is_some_and(|s| s.is_empty())
 }
 
-/// How a selector is read from an owner.
-pub(crate) type ReadSelector = fn(&Value) -> Option<Labels>;
-
-/// Keeps the indexes that [`candidates`] and [`controlled`] read.
+/// Adds the indexes that [`orphans`] and [`controlled`] read.
 pub(crate) fn index(cache: &Cache) {
     cache.index(ORPHANS, |object| match controller_of(object) {
-        None => vec![object.namespace().to_owned()],
+        None => selectors::terms(object),
         Some(_) => Vec::new(),
     });
     cache.index(CONTROLLED, |object| match meta::controller_uid(object) {
@@ -39,82 +39,76 @@ pub(crate) fn index(cache: &Cache) {
     });
 }
 
-/// The objects that an owner controls.
+/// Returns the objects that an owner controls.
 pub(crate) fn controlled(cache: &Cache, owner: &Value) -> Vec<Arc<Value>> {
     controlled_by_uid(cache, meta::uid(owner))
 }
 
-/// The objects that the owner with this uid controls.
+/// Returns the objects that the owner with a UID controls.
 pub(crate) fn controlled_by_uid(cache: &Cache, uid: &str) -> Vec<Arc<Value>> {
     if uid.is_empty() { Vec::new() } else { cache.indexed(CONTROLLED, uid) }
 }
 
-/// The objects that an owner may claim: those that it controls, and those of its namespace that nobody does.
-pub(crate) fn candidates(cache: &Cache, owner: &Value) -> Vec<Arc<Value>> {
+/// Returns the objects without a controller that match an owner's selector.
+pub(crate) fn orphans(cache: &Cache, owner: &Value, selector: &Labels) -> Vec<Arc<Value>> {
+    selectors::select_in(cache, ORPHANS, owner.namespace(), selector)
+}
+
+/// Returns the objects that an owner controls or may adopt.
+pub(crate) fn candidates(cache: &Cache, owner: &Value, selector: &Labels) -> Vec<Arc<Value>> {
     let mut found = controlled(cache, owner);
-    found.extend(cache.indexed(ORPHANS, owner.namespace()));
+    found.extend(orphans(cache, owner, selector));
     found
 }
 
-/// Queues the old and the new controller of each changed object. An orphan queues every owner whose selector matches it.
+/// Queues an owner at once when it is edited. It is queued in a batch when its status changes, when an object that it
+/// controls changes, and when an orphan begins to match its selector.
 pub(crate) fn watch(
     wiring: &mut Wiring,
-    objects: &Arc<Cache>,
     owners: &Arc<Cache>,
     resource: &Resource,
     read_selector: ReadSelector,
+    dependents: &[&Arc<Cache>],
 ) {
-    index(objects);
-    let kin = Kin { owners: owners.clone(), resource: resource.clone(), read_selector };
-    wiring.on(objects, move |change, queue| {
-        let (old, new) = (change.old.as_deref(), change.new.as_deref());
-        let before = old.and_then(|o| kin.controller(o));
-        let after = new.and_then(|o| kin.controller(o));
-        if let Some(key) = &before {
-            queue.add(key.clone());
-        }
-        if let Some(key) = after.filter(|key| before.as_ref() != Some(key)) {
-            queue.add(key);
-        }
-        // An orphan is of interest when it comes, and when its labels or its owner changed.
-        if let Some(new) = new.filter(|o| controller_of(o).is_none() && !meta::is_deleting(o)) {
-            let same = |old: &Value| meta::labels(old) == meta::labels(new) && controller_of(old).is_none();
-            if !old.is_some_and(same) {
-                kin.matching(new).into_iter().for_each(|key| queue.add(key));
-            }
-        }
+    let selectors = Selectors::watch(wiring, owners, read_selector);
+    wiring.on(owners, |change, queue| {
+        queue.after(change.key(), if is_declared_change(change) { Duration::ZERO } else { delay(change.object()) });
     });
+    for objects in dependents {
+        index(objects);
+        let (owners, resource, selectors) = (owners.clone(), resource.clone(), selectors.clone());
+        wiring.on(objects, move |change, queue| {
+            let (old, new) = (change.old.as_deref(), change.new.as_deref());
+            let former = old.filter(|old| controller_of(old) != new.and_then(controller_of));
+            let controllers = former.into_iter().chain(new).filter_map(|it| controller(&owners, &resource, it));
+            let adopters = selectors.matching(new.filter(|new| is_new_orphan(old, new)));
+            for owner in controllers.chain(adopters.keys().filter_map(|key| owners.get_key(key))) {
+                queue.after(client::cache::key(&owner), delay(&owner));
+            }
+        });
+    }
 }
 
-/// The owners of a kind.
-struct Kin {
-    owners: Arc<Cache>,
-    resource: Resource,
-    read_selector: ReadSelector,
+/// Returns how long an owner collects changes.
+pub(super) fn delay(owner: &Value) -> Duration {
+    let status = meta::status(owner);
+    let pods = meta::replicas(owner).max(status.int("replicas")).max(status.int("desiredNumberScheduled"));
+    let pods = usize::try_from(pods).unwrap_or_default();
+    // A Deployment reads only its ReplicaSets.
+    batch::delay(if owner.text("kind") == "Deployment" { pods.min(batch::FEW) } else { pods })
 }
 
-impl Kin {
-    /// The key of the owner that controls an object, if it is of this kind and there.
-    fn controller(&self, object: &Value) -> Option<String> {
-        let reference = controller_of(object)?;
-        let group = reference.text("apiVersion").rsplit_once('/').map_or("", |(group, _)| group);
-        if reference.text("kind") != self.resource.kind || group != self.resource.group {
-            return None;
-        }
-        let owner = self.owners.get(object.namespace(), reference.text("name"))?;
-        (meta::uid(&owner) == reference.text("uid")).then(|| client::cache::key(&owner))
-    }
+fn is_new_orphan(old: Option<&Value>, new: &Value) -> bool {
+    let was_the_same = |old: &Value| meta::labels(old) == meta::labels(new) && controller_of(old).is_none();
+    controller_of(new).is_none() && !meta::is_deleting(new) && !old.is_some_and(was_the_same)
+}
 
-    /// The keys of the owners that would adopt an orphan.
-    fn matching(&self, orphan: &Value) -> Vec<String> {
-        if meta::labels(orphan).is_empty() {
-            return Vec::new();
-        }
-        let owners = self.owners.in_namespace(orphan.namespace());
-        let matches =
-            |owner: &Arc<Value>| (self.read_selector)(owner).is_some_and(|s| !s.is_empty() && s.matches_object(orphan));
-        owners.into_iter().filter(matches).map(|owner| client::cache::key(&owner)).collect()
-    }
+/// Returns the controller of an object if it is among the owners.
+fn controller(owners: &Cache, resource: &Resource, object: &Value) -> Option<Arc<Value>> {
+    let reference = controller_of(object).filter(|reference| reference.text("kind") == resource.kind)?;
+    let group = reference.text("apiVersion").rsplit_once('/').map_or("", |(group, _)| group);
+    let owner = owners.get(object.namespace(), reference.text("name"))?;
+    (group == resource.group && meta::uid(&owner) == reference.text("uid")).then_some(owner)
 }
 
 #[cfg(test)]
@@ -122,14 +116,9 @@ mod tests {
     use super::super::meta::tests::value;
     use super::*;
 
-    fn kin() -> Kin {
-        let owner =
-            r#"{"metadata":{"namespace":"n","name":"web","uid":"u"},"spec":{"selector":{"matchLabels":{"a":"b"}}}}"#;
-        Kin {
-            owners: Cache::of(vec![value(owner)]),
-            resource: client::resources::REPLICA_SETS,
-            read_selector: selector,
-        }
+    fn has_controller(object: &Value) -> bool {
+        let owners = Cache::of(vec![value(r#"{"metadata":{"namespace":"n","name":"web","uid":"u"}}"#)]);
+        controller(&owners, &client::resources::REPLICA_SETS, object).is_some()
     }
 
     #[test]
@@ -140,19 +129,11 @@ mod tests {
                 {{"apiVersion":"{version}","kind":"{kind}","name":"web","uid":"{uid}","controller":true}}]}}}}"#
             ))
         };
-        assert_eq!(kin().controller(&owned("apps/v1", "ReplicaSet", "u")).as_deref(), Some("n/web"));
+        assert!(has_controller(&owned("apps/v1", "ReplicaSet", "u")));
         for (version, kind, uid) in [("v1", "ReplicaSet", "u"), ("apps/v1", "Job", "u"), ("apps/v1", "ReplicaSet", "v")]
         {
-            assert_eq!(kin().controller(&owned(version, kind, uid)), None);
+            assert!(!has_controller(&owned(version, kind, uid)));
         }
-    }
-
-    #[test]
-    fn orphans_are_for_owners_whose_selector_matches() {
-        let orphan = |labels: &str| value(&format!(r#"{{"metadata":{{"namespace":"n","labels":{labels}}}}}"#));
-        assert_eq!(kin().matching(&orphan(r#"{"a":"b"}"#)), ["n/web"]);
-        assert!(kin().matching(&orphan(r#"{"a":"c"}"#)).is_empty());
-        assert!(kin().matching(&orphan("{}")).is_empty());
     }
 
     #[test]
@@ -167,7 +148,8 @@ mod tests {
         ]);
         index(&cache);
         let owner = value(r#"{"metadata":{"namespace":"n","uid":"u"}}"#);
-        let names: Vec<String> = candidates(&cache, &owner).iter().map(|o| o.name().to_owned()).collect();
+        let names: Vec<String> =
+            candidates(&cache, &owner, &Labels::default()).iter().map(|o| o.name().to_owned()).collect();
         assert_eq!(names, ["mine", "orphan"]);
     }
 }

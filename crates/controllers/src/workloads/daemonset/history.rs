@@ -28,7 +28,7 @@ impl DaemonSets {
     pub(super) async fn history(&self, set: &Value, selector: &Labels) -> Result<History> {
         let api = self.context.api(&CONTROLLER_REVISIONS);
         let claimer = Claimer::new(set, self.context.api(&DAEMON_SETS), api.clone());
-        let candidates = owned::candidates(&self.revisions, set);
+        let candidates = owned::candidates(&self.revisions, set, selector);
         let data = revisions::data(set);
         let (mut same, mut old) = (Vec::new(), Vec::new());
         for mut revision in claimer.claim(candidates, |revision| selector.matches_object(revision)).await? {

@@ -30,7 +30,7 @@ use std::time::Duration;
 /// The most pods that are made or deleted at a time.
 const BURST: usize = 250;
 
-/// The index of pods by the node that they run on, or may only run on.
+/// The index of DaemonSets' Pods by the node that they are for.
 const TARGET: &str = "target";
 
 /// `daemonset-controller`
@@ -53,10 +53,11 @@ impl Controller for DaemonSets {
         let pods = wiring.cache(&PODS);
         let nodes = wiring.cache(&NODES);
         let revisions = wiring.cache(&CONTROLLER_REVISIONS);
-        wiring.on_own(&sets);
-        owned::watch(wiring, &pods, &sets, &DAEMON_SETS, owned::selector);
-        owned::watch(wiring, &revisions, &sets, &DAEMON_SETS, owned::selector);
-        pods.index(TARGET, |pod| placement::target(pod).map(str::to_owned).into_iter().collect());
+        owned::watch(wiring, &sets, &DAEMON_SETS, owned::selector, &[&pods, &revisions]);
+        pods.index(TARGET, |pod| {
+            let is_daemon = crate::controller_of(pod).is_some_and(|owner| owner.text("kind") == DAEMON_SETS.kind);
+            if is_daemon { placement::target(pod).map(str::to_owned).into_iter().collect() } else { Vec::new() }
+        });
         let (all, placed) = (sets.clone(), pods.clone());
         wiring.on(&nodes, move |change, queue| {
             let Some(node) = change.new.as_deref().filter(|new| is_news(change.old.as_deref(), new)) else { return };
@@ -65,7 +66,7 @@ impl Controller for DaemonSets {
                 let fit = Placement::new(&set).on(node);
                 let is_there = pods.iter().any(|pod| meta::controller_uid(pod) == meta::uid(&set));
                 if fit.should_run && !is_there || !fit.may_stay && is_there {
-                    queue.add(client::cache::key(&set));
+                    queue.after(client::cache::key(&set), owned::delay(&set));
                 }
             }
         });
@@ -102,7 +103,7 @@ impl DaemonSets {
     /// The pods of a set; orphans that its selector matches become its own.
     async fn pods_of(&self, set: &Value, selector: &Labels) -> Result<Vec<Arc<Value>>> {
         let claimer = Claimer::new(set, self.context.api(&DAEMON_SETS), self.context.api(&PODS));
-        let candidates = owned::candidates(&self.pods, set);
+        let candidates = owned::candidates(&self.pods, set, selector);
         claimer.claim(candidates, |pod| selector.matches_object(pod)).await
     }
 }

@@ -39,8 +39,7 @@ impl Controller for Deployments {
         let deployments = wiring.cache(&DEPLOYMENTS);
         let sets = wiring.cache(&REPLICA_SETS);
         let pods = wiring.cache(&PODS);
-        wiring.on_own(&deployments);
-        owned::watch(wiring, &sets, &deployments, &DEPLOYMENTS, owned::selector);
+        owned::watch(wiring, &deployments, &DEPLOYMENTS, owned::selector, &[&sets]);
         owned::index(&pods);
         // A Deployment that recreates its pods waits until the last old one is gone.
         let (all, owners) = (deployments.clone(), sets.clone());
@@ -53,7 +52,7 @@ impl Controller for Deployments {
             let set = name(pod).and_then(|name| owners.get(pod.namespace(), &name));
             let deployment = set.and_then(|set| name(&set)).and_then(|name| all.get(pod.namespace(), &name));
             if let Some(deployment) = deployment.filter(|d| numbers::strategy(d) == Strategy::Recreate) {
-                queue.add(client::cache::key(&deployment));
+                queue.after(client::cache::key(&deployment), owned::delay(&deployment));
             }
         });
         let context = wiring.context().clone();
@@ -69,7 +68,7 @@ impl Controller for Deployments {
         let Some(selector) = owned::selector(&deployment) else { return Ok(None) };
         let (owners, objects) = (self.context.api(&DEPLOYMENTS), self.context.api(&REPLICA_SETS));
         let claimer = Claimer::new(&deployment, owners, objects);
-        let candidates = owned::candidates(&self.sets, &deployment);
+        let candidates = owned::candidates(&self.sets, &deployment, &selector);
         let sets = claimer.claim(candidates, |set| selector.matches_object(set)).await?;
         Work::new(self, (*deployment).clone(), sets).run().await
     }

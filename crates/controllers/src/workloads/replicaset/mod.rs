@@ -4,22 +4,21 @@ mod status;
 
 use super::batches::slow_start;
 use super::claim::Claimer;
-use super::owned::{self, ReadSelector};
-use super::{meta, pods, ranking};
+use super::{meta, owned, pods, ranking};
 use crate::pod_control::PodControl;
+use crate::selectors::{self, ReadSelector};
 use crate::{Context, Controller, Wiring};
 use client::resources::{PODS, REPLICA_SETS, REPLICATION_CONTROLLERS};
 use client::{Cache, Resource, Result};
 use kinds::read::Read;
 use object::Value;
 use object::internal::version::gate_enabled;
-use object::selector::Labels;
 use runtime::internal::controller::Handle;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The most pods that are created or deleted at a time.
+/// The most Pods that one reconciliation of a small set creates or deletes.
 const BURST: usize = 500;
 
 /// `replicaset-controller`
@@ -44,7 +43,12 @@ impl Controller for ReplicationControllers {
     const NAME: &'static str = "replicationcontroller-controller";
 
     fn new(wiring: &mut Wiring) -> Self {
-        ReplicationControllers(Sets::new(wiring, REPLICATION_CONTROLLERS, "replication-controller", plain_selector))
+        ReplicationControllers(Sets::new(
+            wiring,
+            REPLICATION_CONTROLLERS,
+            "replication-controller",
+            selectors::from_map,
+        ))
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
@@ -52,11 +56,9 @@ impl Controller for ReplicationControllers {
     }
 }
 
-/// The selector of a ReplicationController, which is a map of labels.
-fn plain_selector(owner: &Value) -> Option<Labels> {
-    let labels = meta::spec(owner).get("selector").filter(|s| s.as_object().is_some())?;
-    let selector = object::map! { "matchLabels" => labels.clone() };
-    Labels::from_object(&selector.into()).ok()
+/// Returns how many Pods a reconciliation may create or delete. It reads all of them, so the number grows with the set.
+fn burst(active: &[Arc<Value>]) -> usize {
+    BURST.max(active.len() / 4)
 }
 
 /// Sets of one kind.
@@ -73,8 +75,7 @@ impl Sets {
     fn new(wiring: &mut Wiring, resource: Resource, component: &str, read_selector: ReadSelector) -> Self {
         let sets = wiring.cache(&resource);
         let pods = wiring.cache(&PODS);
-        wiring.on_own(&sets);
-        owned::watch(wiring, &pods, &sets, &resource, read_selector);
+        owned::watch(wiring, &sets, &resource, read_selector, &[&pods]);
         owned::index(&sets);
         let context = wiring.context().clone();
         let control = PodControl::new(context.client(), context.recorder(component));
@@ -84,7 +85,7 @@ impl Sets {
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
         let Some(set) = self.sets.get_key(key) else { return Ok(None) };
         let Some(selector) = (self.read_selector)(&set) else { return Ok(None) };
-        let mut active = owned::candidates(&self.pods, &set);
+        let mut active = owned::candidates(&self.pods, &set, &selector);
         let is_terminating = |pod: &Value| {
             crate::pods::is_terminating(pod)
                 && meta::controller_uid(pod) == meta::uid(&set)
@@ -94,7 +95,7 @@ impl Sets {
         active.retain(|pod| pods::is_active(pod));
         let claimer = Claimer::new(&set, self.context.api(&self.resource), self.context.api(&PODS));
         let active = claimer.claim(active, |pod| selector.matches_object(pod)).await?;
-        let managed = if meta::is_deleting(&set) { Ok(()) } else { self.manage(&set, &active).await };
+        let managed = if meta::is_deleting(&set) { Ok(false) } else { self.manage(&set, &active).await };
         let now = self.context.now();
         let mut status = status::status(&set, &active, managed.as_ref().err(), now);
         if self.resource == REPLICA_SETS && gate_enabled("DeploymentReplicaSetTerminatingReplicas") {
@@ -103,28 +104,28 @@ impl Sets {
             status.remove_at(&["terminatingReplicas"]);
         }
         status::write(&Handle::new(&self.context.api(&self.resource), set.clone()), status).await?;
-        managed?;
+        if managed? {
+            return Ok(Some(Duration::ZERO));
+        }
         let min_ready_seconds = meta::min_ready_seconds(&set);
         Ok(pods::next_available(active.iter().map(|pod| &**pod), min_ready_seconds, now))
     }
 
-    /// Creates or deletes pods until there are as many as wanted.
-    async fn manage(&self, set: &Value, active: &[Arc<Value>]) -> Result<()> {
+    /// Creates or deletes one burst of Pods. Returns whether another one is needed.
+    async fn manage(&self, set: &Value, active: &[Arc<Value>]) -> Result<bool> {
         let wanted = usize::try_from(meta::replicas(set)).unwrap_or_default();
-        if active.len() < wanted {
-            return self.create(set, (wanted - active.len()).min(BURST)).await;
-        }
+        let difference = wanted.abs_diff(active.len());
+        let count = difference.min(burst(active));
         if active.len() > wanted {
-            return self.delete(set, active, (active.len() - wanted).min(BURST)).await;
+            self.delete(set, active, count).await?;
+        } else {
+            match slow_start(count, |_| pods::create(&self.control, set, &self.resource, meta::template(set))).await {
+                // No retry can succeed in a terminating namespace.
+                Err(error) if error.is_namespace_terminating() => return Ok(false),
+                outcome => outcome?,
+            }
         }
-        Ok(())
-    }
-
-    async fn create(&self, set: &Value, count: usize) -> Result<()> {
-        let template = meta::template(set);
-        let outcome = slow_start(count, |_| pods::create(&self.control, set, &self.resource, template)).await;
-        // No retry can succeed in a terminating namespace.
-        outcome.or_else(|error| if error.is_namespace_terminating() { Ok(()) } else { Err(error) })
+        Ok(count < difference)
     }
 
     async fn delete(&self, set: &Value, active: &[Arc<Value>], count: usize) -> Result<()> {

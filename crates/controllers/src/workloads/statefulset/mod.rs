@@ -39,8 +39,7 @@ impl Controller for StatefulSets {
         let pods = wiring.cache(&PODS);
         let claims = wiring.cache(&PERSISTENT_VOLUME_CLAIMS);
         let revisions = wiring.cache(&CONTROLLER_REVISIONS);
-        wiring.on_own(&sets);
-        owned::watch(wiring, &pods, &sets, &STATEFUL_SETS, owned::selector);
+        owned::watch(wiring, &sets, &STATEFUL_SETS, owned::selector, &[&pods]);
         owned::index(&revisions);
         // A pod waits until the claim that goes with a former one of its name is gone.
         wiring.on(&claims, |change, queue| {
@@ -60,7 +59,7 @@ impl Controller for StatefulSets {
         let Some(selector) = owned::selector(&set) else { return Ok(None) };
         let revisions = self.revisions_of(&set, &selector).await?;
         let claimer = Claimer::new(&set, self.context.api(&STATEFUL_SETS), self.context.api(&PODS));
-        let candidates = owned::candidates(&self.pods, &set);
+        let candidates = owned::candidates(&self.pods, &set, &selector);
         let is_mine = |pod: &Value| identity::is_member(&set, pod) && selector.matches_object(pod);
         let pods = claimer.claim(candidates, is_mine).await?;
         let (current, update, collisions) = self.current_and_update(&set, &revisions).await?;
@@ -79,7 +78,7 @@ impl Controller for StatefulSets {
 impl StatefulSets {
     /// The revisions of a set, the oldest first. Those without an owner become the set's.
     async fn revisions_of(&self, set: &Value, selector: &Labels) -> Result<Vec<Arc<Value>>> {
-        let mut revisions = owned::candidates(&self.revisions, set);
+        let mut revisions = owned::candidates(&self.revisions, set, selector);
         revisions.retain(|revision| selector.matches_object(revision));
         let claimer = Claimer::new(set, self.context.api(&STATEFUL_SETS), self.context.api(&CONTROLLER_REVISIONS));
         for orphan in revisions.iter().filter(|r| crate::controller_of(r).is_none()) {

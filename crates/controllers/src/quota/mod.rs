@@ -1,24 +1,26 @@
-//! `resourcequota-controller`: counts what a quota limits.
+//! `resourcequota-controller`: measures the usage of ResourceQuotas.
 //!
-//! Admission charges quotas for what is created; here everything is counted anew when a quota changes, when something
-//! goes, when pods, services and claims change, and a while after something came.
+//! Admission charges a quota for each new object. This controller corrects the usage after deletions, changes and
+//! failed writes.
 
-use crate::context::{self, Context};
+mod usage;
+
+use crate::context::Context;
 use crate::controller::{Controller, Wiring};
 use crate::runner::Running;
-use crate::writes;
+use crate::{batch, writes};
 use client::resources::RESOURCE_QUOTAS;
-use client::{Cache, ListParams, Resource, Result};
-use jiff::Timestamp;
-use kinds::admission::quota::{is_about, usage, within_scopes};
+use client::{Cache, Result};
 use kinds::quantity::Quantity;
 use object::{Map, Value};
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use runtime::internal::controller::is_outdated;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
-use store::Range;
+use store::Store;
 use tokio::time::Instant;
+use usage::{CHANGING, Meter};
 
 /// How long to wait for further deletions.
 const AFTER_DELETION: Duration = Duration::from_millis(20);
@@ -26,14 +28,13 @@ const AFTER_DELETION: Duration = Duration::from_millis(20);
 const AFTER_CREATION: Duration = Duration::from_secs(1);
 /// How long a quota has to stay as it is before less is counted than it says: what was charged may not be written yet.
 const SETTLED: Duration = Duration::from_millis(300);
-/// Kinds whose objects take more or less as they change.
-const CHANGING: [&str; 3] = ["/registry/pods/", "/registry/services/", "/registry/persistentvolumeclaims/"];
 
 /// Counts for quotas; the keys are theirs.
 pub struct ResourceQuotas {
     context: Arc<Context>,
     /// The quotas of which less was counted than they say: in which version, and since when.
     doubted: Mutex<HashMap<String, (String, Instant)>>,
+    meters: Mutex<HashMap<String, Meter>>,
     /// Follows all writes while there are quotas.
     _following: Arc<Mutex<Option<Running>>>,
 }
@@ -49,10 +50,10 @@ impl Controller for ResourceQuotas {
         let borrowed = Arc::downgrade(&context);
         let (slot, held) = (Arc::downgrade(&following), quotas.clone());
         wiring.on(&quotas, move |change, queue| {
-            if !change.is_deletion() {
-                queue.add(change.key());
-            }
             let Some((slot, context)) = slot.upgrade().zip(borrowed.upgrade()) else { return };
+            let [old, new] = [&change.old, &change.new].map(|quota| quota.as_deref().map(|it| it.get("spec")));
+            let delay = delay(&**context.server().store(), change.object().namespace());
+            queue.after(change.key(), if old == new { delay } else { Duration::ZERO });
             let mut slot = slot.lock();
             if held.is_empty() {
                 *slot = None;
@@ -60,7 +61,7 @@ impl Controller for ResourceQuotas {
                 *slot = Some(follow(&context, &held, queue));
             }
         });
-        ResourceQuotas { context, doubted: Mutex::default(), _following: following }
+        ResourceQuotas { context, doubted: Mutex::default(), meters: Mutex::default(), _following: following }
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
@@ -69,17 +70,21 @@ impl Controller for ResourceQuotas {
         // What is charged between this and the write makes the write fail, and is counted then.
         let Some(mut quota) = api.find(namespace, name).await? else {
             self.doubted.lock().remove(key);
+            self.meters.lock().remove(key);
             return Ok(None);
         };
         let hard = quota.at(&["spec", "hard"]).and_then(Value::as_object).cloned().unwrap_or_default();
-        let used = self.count(namespace, &quota, &hard).await?;
+        let mut meter = self.meters.lock().remove(key).unwrap_or_default();
+        let used = meter.measure(&self.context, &quota).await?;
+        self.meters.lock().insert(key.to_owned(), meter);
         if let Some(wait) = self.doubt(key, &quota, &used) {
             return Ok(Some(wait));
         }
         if let Some(status) = status(&quota, hard, used) {
             quota.set_at(&["status"], status);
             match api.update_status(&quota).await {
-                Err(error) if !error.is_not_found() => return Err(error),
+                // The charge that caused a conflict has queued the quota again.
+                Err(error) if !is_outdated(&error) => return Err(error),
                 _ => {}
             }
         }
@@ -87,11 +92,16 @@ impl Controller for ResourceQuotas {
     }
 }
 
-/// Lets changes of objects be counted.
+/// Returns how long the quotas of a namespace collect changes.
+fn delay(store: &dyn Store, namespace: &str) -> Duration {
+    batch::delay(CHANGING.iter().map(|prefix| writes::siblings(store, &[prefix, namespace, "/"].concat())).sum())
+}
+
+/// Queues the quotas of a namespace when its objects change.
 fn follow(context: &Context, quotas: &Arc<Cache>, queue: &client::Queue) -> Running {
     let (held, again) = (quotas.clone(), queue.clone());
     let missed = move || held.list().iter().for_each(|quota| again.add(client::cache::key(quota)));
-    let (quotas, queue) = (quotas.clone(), queue.clone());
+    let (quotas, queue, store) = (quotas.clone(), queue.clone(), context.server().store().clone());
     writes::follow(context, missed, move |event| {
         let wait = match (&event.previous, &event.value) {
             (_, None) => AFTER_DELETION,
@@ -100,7 +110,7 @@ fn follow(context: &Context, quotas: &Arc<Cache>, queue: &client::Queue) -> Runn
             _ => return,
         };
         for quota in quotas.in_namespace(writes::namespace(&event.key)) {
-            queue.after(client::cache::key(&quota), wait);
+            queue.after(client::cache::key(&quota), wait.max(delay(&*store, quota.namespace())));
         }
     })
 }
@@ -126,63 +136,6 @@ impl ResourceQuotas {
             }
         }
     }
-
-    /// What the objects of a namespace take of a quota.
-    async fn count(&self, namespace: &str, quota: &Value, hard: &Map) -> Result<BTreeMap<String, Quantity>> {
-        let mut out = BTreeMap::new();
-        for (resource, prefix) in self.counted(hard) {
-            let names: Vec<&str> =
-                hard.keys().filter(|name| is_about(&resource.group, &resource.plural, name)).collect();
-            let range = Range::prefix(format!("{prefix}{namespace}/"));
-            let count = self.context.server().store().count(&range).await.unwrap_or(0);
-            let mut add = |name: &str, amount: Quantity| {
-                let sum: &mut Quantity = out.entry(name.to_owned()).or_insert_with(|| Quantity::of_integer(0));
-                // The sum is written as its parts are.
-                *sum = if sum.sign().is_eq() { amount } else { sum.plus(amount) };
-            };
-            names.iter().for_each(|name| add(name, Quantity::of_integer(0)));
-            if count == 0 {
-                continue;
-            }
-            let now = self.context.now();
-            for object in self.objects(namespace, &resource, quota, &names).await? {
-                let taken = taken(quota, &resource, &object, now);
-                for (name, amount) in taken.into_iter().filter(|(name, _)| names.contains(&name.as_str())) {
-                    add(&name, amount);
-                }
-            }
-        }
-        Ok(out)
-    }
-
-    /// The objects of a namespace; only their metadata where that is enough.
-    async fn objects(&self, namespace: &str, resource: &Resource, quota: &Value, names: &[&str]) -> Result<Vec<Value>> {
-        let scoped = quota.at(&["spec", "scopes"]).is_some() || quota.at(&["spec", "scopeSelector"]).is_some();
-        let plain = |name: &&str| name.starts_with("count/") || **name == *resource.plural;
-        let pods = resource.group.is_empty() && resource.plural == "pods";
-        let metadata_only = !scoped && names.iter().all(plain) && !pods;
-        let list = ListParams { metadata_only, ..ListParams::default() };
-        Ok(self.context.api(resource).list(namespace, &list).await?.items)
-    }
-
-    /// The resources that some limit is about, with what their keys start with.
-    fn counted(&self, hard: &Map) -> Vec<(Resource, String)> {
-        let catalogue = self.context.server().catalogue();
-        let mut seen = BTreeSet::new();
-        let wanted = |r: &&Arc<apiserver::catalogue::Resource>| {
-            r.namespaced && r.verbs.contains(&"list") && hard.keys().any(|name| is_about(&r.group, &r.plural, name))
-        };
-        let found = catalogue.resources().filter(wanted).filter(|r| seen.insert((r.group.clone(), r.plural.clone())));
-        found.map(|r| (context::resource(r), r.storage.prefix.clone())).collect()
-    }
-}
-
-/// What an object takes of a quota.
-fn taken(quota: &Value, resource: &Resource, object: &Value, now: Timestamp) -> BTreeMap<String, Quantity> {
-    if !within_scopes(quota, &resource.group, &resource.plural, object) {
-        return BTreeMap::new();
-    }
-    usage(&resource.group, &resource.plural, object, now)
 }
 
 /// Whether less was counted than a quota says.

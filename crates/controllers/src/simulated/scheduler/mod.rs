@@ -1,37 +1,46 @@
-//! The scheduler: gives pods nodes.
+//! The simulated scheduler.
 
-use super::fit::{complaint, obstacles};
-use super::requests::{Ledger, of_pod};
-use crate::{Context, Controller, Wiring, pods};
+mod fit;
+mod placement;
+mod requests;
+
+use super::enqueue_pods;
+use crate::volumes::{BY_CLAIM, claims_of_pod};
+use crate::{Context, Controller, Wiring, batch, pods};
 use client::events::{EventType, Recorder};
 use client::resources::{NODES, PERSISTENT_VOLUME_CLAIMS, PODS, STORAGE_CLASSES};
-use client::{Api, Cache, Result};
+use client::{Api, Cache, Change, Queue, Result};
+use fit::Demand;
 use kinds::read::Read;
 use object::{Value, go, map};
 use parking_lot::Mutex;
+use placement::Placement;
 use runtime::internal::controller::is_outdated;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The index of the Pods that need a node. They are all under the empty text.
 const WAITING: &str = "unassigned";
+/// The key that queues all waiting Pods again.
+const RETRY: &str = "";
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
-/// How soon a pod is looked at again whose claims are being bound.
-const SOON: Duration = Duration::from_millis(200);
 
-/// Gives pods nodes.
+/// Assigns Pods to nodes.
 pub struct Scheduler {
     pods_api: Api,
     context: Context,
     pods: Arc<Cache>,
-    nodes: Arc<Cache>,
+    /// Keeps the watch of the nodes open.
+    _nodes: Arc<Cache>,
     claims: Arc<Cache>,
     classes: Arc<Cache>,
-    ledger: Arc<Mutex<Ledger>>,
+    placement: Arc<Mutex<Placement>>,
+    queue: Queue,
     recorder: Recorder,
 }
 
-/// How the claims of a pod stand.
+/// The state of a Pod's claims.
 enum Claims {
     /// They are bound.
     Bound,
@@ -49,9 +58,38 @@ fn waits(pod: &Value) -> bool {
         && pods::is_active(pod)
 }
 
+type Handler = fn(&Change, &Queue, &Cache, &mut Placement);
+
+fn pod_changed(change: &Change, queue: &Queue, pods: &Cache, placement: &mut Placement) {
+    let (old, new) = (change.old.as_deref(), change.new.as_deref());
+    let continues =
+        |old: &Value| new.is_some_and(|it| it.meta_str("uid") == old.meta_str("uid") && !pods::is_terminal(it));
+    if old.is_some_and(|old| !continues(old) && placement.release(old)) {
+        retry_waiting(queue, pods);
+    }
+    let Some(new) = new else { return };
+    placement.observe(new);
+    if waits(new) && !old.is_some_and(|old| continues(old) && waits(old) && old.sub("spec") == new.sub("spec")) {
+        queue.add(change.key());
+    }
+}
+
+fn node_changed(change: &Change, queue: &Queue, pods: &Cache, placement: &mut Placement) {
+    placement.set_node(change.object().name(), change.new.clone());
+    retry_waiting(queue, pods);
+}
+
+/// Schedules another attempt for all waiting Pods. Each attempt can rewrite a Pod's status, so they are rare if many wait.
+fn retry_waiting(queue: &Queue, pods: &Cache) {
+    match pods.count_indexed(WAITING, "") {
+        0 => {}
+        waiting => queue.after(RETRY.to_owned(), batch::weighted_delay(waiting, 5)),
+    }
+}
+
 impl Controller for Scheduler {
     const NAME: &'static str = "simulated-scheduler";
-    /// One after the other, so that no room is given twice.
+    /// With one worker, Pods are scheduled in the order of their arrival.
     const WORKERS: usize = 1;
 
     fn new(wiring: &mut Wiring) -> Self {
@@ -59,83 +97,57 @@ impl Controller for Scheduler {
         let (pods, nodes) = (wiring.cache(&PODS), wiring.cache(&NODES));
         let (claims, classes) = (wiring.cache(&PERSISTENT_VOLUME_CLAIMS), wiring.cache(&STORAGE_CLASSES));
         pods.index(WAITING, |pod| if waits(pod) { vec![String::new()] } else { Vec::new() });
-        let ledger = Arc::new(Mutex::new(Ledger::default()));
-        let (books, all) = (ledger.clone(), pods.clone());
-        wiring.on(&pods, move |change, queue| {
-            let over = match &change.new {
-                Some(pod) => {
-                    books.lock().put(pod);
-                    pods::is_terminal(pod) && change.old.as_deref().is_some_and(|old| !pods::is_terminal(old))
+        pods.index(BY_CLAIM, claims_of_pod);
+        let placement = Arc::new(Mutex::new(Placement::default()));
+        let handlers: [(&Arc<Cache>, Handler); 4] = [
+            (&pods, pod_changed),
+            (&nodes, node_changed),
+            (&claims, |change, queue, pods, _| enqueue_pods(pods, BY_CLAIM, &change.key(), queue)),
+            (&classes, |_, queue, pods, _| retry_waiting(queue, pods)),
+        ];
+        for (cache, handler) in handlers {
+            let (pods, placement) = (Arc::downgrade(&pods), placement.clone());
+            wiring.on(cache, move |change, queue| {
+                if let Some(pods) = pods.upgrade() {
+                    handler(change, queue, &pods, &mut placement.lock());
                 }
-                None => {
-                    books.lock().remove(change.object().meta_str("uid"));
-                    true
-                }
-            };
-            if change.new.as_deref().is_some_and(waits) && change.old.as_deref().is_none_or(|old| !waits(old)) {
-                queue.add(change.key());
-            }
-            // There is room for others.
-            if over {
-                all.indexed(WAITING, "").iter().for_each(|pod| queue.add(client::cache::key(pod)));
-            }
-        });
-        for cache in [&nodes, &claims] {
-            let all = pods.clone();
-            wiring.on(cache, move |_, queue| {
-                all.indexed(WAITING, "").iter().for_each(|pod| queue.add(client::cache::key(pod)));
             });
         }
+        let queue = wiring.queue().clone();
         let pods_api = context.client().with_user_agent("kube-scheduler").api(&PODS);
         let recorder = context.recorder("default-scheduler");
-        Scheduler { pods_api, context, pods, nodes, claims, classes, ledger, recorder }
+        Scheduler { pods_api, context, pods, _nodes: nodes, claims, classes, placement, queue, recorder }
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
+        if key == RETRY {
+            enqueue_pods(&self.pods, WAITING, "", &self.queue);
+            return Ok(None);
+        }
         let Some(pod) = self.pods.get_key(key).filter(|pod| waits(pod)) else { return Ok(None) };
         let claims = self.claims_of(&pod);
         if let Claims::Missing(why) = claims {
             return self.refuse(&pod, &why).await;
         }
-        let node = match self.choose(&pod) {
+        let chosen = self.placement.lock().choose(Demand::of(&pod));
+        let node = match chosen {
             Ok(node) => node,
-            Err(why) => return self.refuse(&pod, &why).await,
+            Err(rejections) => return self.refuse(&pod, &fit::explain(&rejections)).await,
         };
         if let Claims::Wait(claims) = claims {
             for claim in claims {
                 self.select_node(&claim, &node).await?;
             }
-            return Ok(Some(SOON));
+            return Ok(None);
         }
         self.bind(&pod, &node).await
     }
 }
 
 impl Scheduler {
-    /// The node for a pod: the emptiest that fits.
-    fn choose(&self, pod: &Value) -> Result<String, String> {
-        let asked = of_pod(pod);
-        let ledger = self.ledger.lock();
-        let mut refused = Vec::new();
-        let mut best: Option<(i128, String)> = None;
-        let nodes = self.nodes.list();
-        for node in nodes.iter().filter(|n| !pods::is_deleting(n)) {
-            let why = obstacles(pod, &asked, node, &ledger);
-            if !why.is_empty() {
-                refused.push(why);
-                continue;
-            }
-            let load = ledger.taken(node.name(), "pods");
-            if best.as_ref().is_none_or(|(least, _)| load < *least) {
-                best = Some((load, node.name().to_owned()));
-            }
-        }
-        best.map(|(_, name)| name).ok_or_else(|| complaint(refused.len(), &refused))
-    }
-
     fn claims_of(&self, pod: &Value) -> Claims {
         let mut waiting = Vec::new();
-        for key in crate::volumes::claims_of_pod(pod) {
+        for key in claims_of_pod(pod) {
             let Some(claim) = self.claims.get_key(&key) else {
                 let name = key.split_once('/').map_or(key.as_str(), |(_, name)| name);
                 return Claims::Missing(format!("persistentvolumeclaim {} not found", go::quote(name)));
@@ -171,7 +183,7 @@ impl Scheduler {
         };
         match self.pods_api.create_subresource(namespace, name, "binding", &binding.into()).await {
             Ok(_) => {
-                self.ledger.lock().assign(pod, node);
+                self.reserve(pod, node);
                 let message = format!("Successfully assigned {namespace}/{name} to {node}");
                 self.recorder.event(pod, EventType::Normal, "Scheduled", &message);
                 Ok(None)
@@ -182,7 +194,16 @@ impl Scheduler {
         }
     }
 
-    /// Says why a pod gets no node.
+    /// Reserves room for a Pod that was just bound, unless it has ended already and no later event would free the room.
+    fn reserve(&self, pod: &Value, node: &str) {
+        let mut placement = self.placement.lock();
+        let cached = self.pods.get(pod.namespace(), pod.name());
+        if cached.is_some_and(|it| it.meta_str("uid") == pod.meta_str("uid") && !pods::is_terminal(&it)) {
+            placement.assign(pod, node);
+        }
+    }
+
+    /// Reports why a Pod cannot be scheduled.
     async fn refuse(&self, pod: &Value, why: &str) -> Result<Option<Duration>> {
         let told = pods::condition(pod, "PodScheduled")
             .is_some_and(|c| c.text("status") == "False" && c.text("message") == why);
