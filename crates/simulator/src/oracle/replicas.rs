@@ -1,0 +1,47 @@
+//! A ReplicaSet or a Job never has more active Pods than it has asked for.
+//!
+//! A controller that does not see its own writes creates a surplus, which it later deletes, so the final state hides it.
+
+use super::Invariant;
+use crate::id::{is_terminating, text, uid};
+use crate::outcome::Report;
+use crate::state::{Commit, State};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+#[derive(Default)]
+pub struct Replicas {
+    /// The highest count in any version of each owner, by its UID. The controller may still act on an old version.
+    highest: BTreeMap<String, u64>,
+}
+
+fn owner(pod: &Value) -> &str {
+    text(pod, "/metadata/ownerReferences/0/uid")
+}
+
+fn is_active(pod: &Value) -> bool {
+    !is_terminating(pod) && !matches!(text(pod, "/status/phase"), "Succeeded" | "Failed")
+}
+
+impl Invariant for Replicas {
+    fn commit(&mut self, state: &State, commit: &Commit, report: &Report) {
+        let Some(object) = commit.after.as_deref() else { return };
+        if matches!(commit.id.kind.as_str(), "ReplicaSet" | "Job") {
+            let wanted = object["spec"]["replicas"].as_u64().or(object["spec"]["parallelism"].as_u64());
+            let highest = self.highest.entry(uid(object).to_owned()).or_default();
+            *highest = wanted.unwrap_or_default().max(*highest);
+        }
+        let is_new_pod = commit.id.kind == "Pod" && commit.before.is_none();
+        let Some(wanted) = self.highest.get(owner(object)).filter(|_| is_new_pod) else { return };
+        report.count("checked surplus Pods");
+        let active = state.of_kind("Pod").filter(|(_, pod)| owner(pod) == owner(object) && is_active(pod)).count();
+        // Without the response, a controller cannot know the generated name of a Pod, and cannot wait for it.
+        let lost = report.outcome().counters.get("fault LoseResponse").copied().unwrap_or_default();
+        if active as u64 > wanted + lost {
+            report.violate(
+                "surplus Pods",
+                format!("with {}, its owner has {active} Pods instead of {wanted}", commit.id),
+            );
+        }
+    }
+}
