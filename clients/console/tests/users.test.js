@@ -70,6 +70,7 @@ before(async () => {
         },
       },
     ]),
+    inSolar("import", [{ name: "import", type: "task", properties: { image: "elsewhere.example/import:1" } }]),
     launch("gate", "1"),
     application("nightly", [settings("nightly", {})], {}, "solar-jobs"),
     application("turbine", [settings("turbine", {})], {}, "wind-farm"),
@@ -96,6 +97,7 @@ test("the list, the page and the commands name the same failure, and forget it a
   for (const [name, cause] of [
     ["typo", "a Pod has an invalid image name"],
     ["foreign", "elsewhere.example"],
+    ["import", "its Pods are rejected"],
     ["migrate", "the Job has failed"],
   ]) {
     for (const { page, show } of [admin, reader]) {

@@ -80,7 +80,7 @@ function objectNode({ key, health, reason, message, outdated, drifted, pods, pod
   const details = [
     (drifted || outdated) &&
       h("p.badges", null, drifted && badge("warn", "Drifted"), outdated && badge("idle", "Earlier version")),
-    explanation(isReadable ? reason : healthOf(health)[1], health === "healthy" ? "" : message),
+    explanation(isReadable ? reason : healthOf(health)[1], health === "healthy" && pods.length ? "" : message),
   ];
   const children = [
     ...pods.map(podNode),

@@ -6,6 +6,7 @@
 use object::Value;
 use runtime::status::is_deleted;
 
+use super::rejection::FAILED_CREATE;
 use super::{Basis, is_observed, pods};
 use crate::api::spec::{list, text};
 use crate::api::status;
@@ -21,6 +22,7 @@ pub(crate) const OBJECT_FAILED: &str = "ObjectFailed";
 pub(crate) const FAILURE: &str = "stanchion.dev/failure";
 /// The key that names a workload which is not ready, although the definition's rule accepts it.
 pub(crate) const WAITING: &str = "stanchion.dev/waiting";
+const REJECTED: &str = "its Pods are rejected";
 
 /// The health of a part of an Application, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -121,6 +123,9 @@ pub(crate) fn diagnose(live: &Value, worst_pod: Option<&Diagnosis>) -> Diagnosis
         return pods::diagnose(live);
     }
     match (worst_pod.filter(|pod| pod.state == State::Unhealthy), failed_condition(live)) {
+        (Some(pod), _) if pod.reason == FAILED_CREATE => {
+            Diagnosis::new(State::Unhealthy, FAILED_CREATE, joined(&[REJECTED, &pod.message]))
+        }
         (Some(pod), Some((words, _))) => {
             Diagnosis::new(State::Unhealthy, &pod.reason, format!("{}, and {words}", pod_failure(&pod.reason)))
         }
@@ -141,7 +146,7 @@ fn failed_condition(live: &Value) -> Option<(&'static str, &Value)> {
     let kind = live.str_at(&["kind"]).unwrap_or_default();
     let failures = [
         ("Failed", "True", if kind == "Job" { "the Job has failed" } else { "it has failed" }),
-        ("ReplicaFailure", "True", "its Pods are rejected"),
+        ("ReplicaFailure", "True", REJECTED),
         (
             "Progressing",
             "False",

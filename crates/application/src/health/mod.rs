@@ -3,6 +3,7 @@
 pub(crate) mod diagnosis;
 pub mod observe;
 pub(crate) mod pods;
+pub(crate) mod rejection;
 pub(crate) mod survey;
 
 use object::Value;

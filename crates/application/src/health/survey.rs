@@ -11,7 +11,7 @@ use runtime::status::is_deleted;
 
 use super::diagnosis::{Diagnosis, FAILURE, OBJECT_FAILED, State, WAITING, diagnose, pod_failure};
 use super::observe::has_status;
-use super::{Basis, pods};
+use super::{Basis, pods, rejection};
 use crate::api::spec::{list, text};
 use crate::api::status::Status;
 use crate::dispatch::write::Writer;
@@ -31,6 +31,8 @@ pub(crate) struct Unready<'a> {
     /// Its Pods, if the Application may list them.
     pub pods: Vec<Value>,
     diagnosis: Diagnosis,
+    /// When it last changed, if its Pods or Events can change without it.
+    unsettled_since: Option<Timestamp>,
 }
 
 /// Returns the unready workloads, and the other unready objects of unhealthy services.
@@ -62,8 +64,8 @@ pub(crate) async fn unready<'a>(dispatcher: &'a Dispatcher<'_>, status: &Status)
 async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry) -> Option<Unready<'a>> {
     let live = writer.read(entry).await.ok()?.filter(|live| !is_deleted(live));
     let live = live.or_else(|| writer.finished(entry, entry.raw.as_ref()?)).filter(|it| !super::of(it).healthy)?;
-    let pods = list_pods(writer, entry, &live).await.unwrap_or_default();
-    let mut diagnosis = diagnose(&live, pods::worst(&pods).as_ref());
+    let (pods, worst) = list_pods(writer, entry, &live).await.unwrap_or_default();
+    let mut diagnosis = diagnose(&live, worst.as_ref());
     match diagnosis.state {
         State::Unhealthy if is_core(&live, "Pod") => diagnosis.message = pod_failure(&diagnosis.reason).to_owned(),
         State::Unhealthy => {
@@ -73,7 +75,7 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry) -> Option<Unready<'a>
         // The stages of a normal start are not worth a write each.
         _ => diagnosis = Diagnosis::new(State::Progressing, "", "not ready yet"),
     }
-    Some(Unready { entry, pods, diagnosis })
+    Some(Unready { entry, unsettled_since: unsettled_since(&live, &pods), pods, diagnosis })
 }
 
 /// Removes the values of a workload's environment variables, which a rejection can quote and a Secret can have supplied.
@@ -88,14 +90,29 @@ fn without_environment(message: &str, workload: &Value) -> String {
     redactor.redact(message)
 }
 
-async fn list_pods(writer: Writer<'_>, entry: &Entry, workload: &Value) -> Option<Vec<Value>> {
-    // A workload has no Pods before its controller has seen it.
-    workload.get("status")?.as_object().filter(|status| !status.is_empty())?;
+/// Returns the Pods of a workload with their worst diagnosis.
+async fn list_pods(writer: Writer<'_>, entry: &Entry, workload: &Value) -> Option<(Vec<Value>, Option<Diagnosis>)> {
+    // This saves a request for each new Deployment. The Pods of a release are always read, because they decide its phase.
+    let is_new = workload.get("status").and_then(Value::as_object).is_none_or(|status| status.is_empty());
+    if is_new && entry.identity.kind.kind == "Deployment" && !crate::helm::is_of_release(entry) {
+        return None;
+    }
     let params = pods::selection(workload)?;
     let client = writer.fleet.client_as(&entry.cluster, writer.actor).ok()?;
     let mut listed = client.api(&PODS).list(workload.namespace(), &params).await.ok()?.items;
     listed.retain(|pod| pods::belongs_to(pod, workload));
-    Some(listed)
+    let worst = rejection::or_worst_pod(&client, workload, &listed).await;
+    Some((listed, worst))
+}
+
+fn unsettled_since(workload: &Value, pods: &[Value]) -> Option<Timestamp> {
+    let active = pods.iter().filter(|pod| !matches!(pod.str_at(&["status", "phase"]), Some("Succeeded" | "Failed")));
+    let mut times: Vec<&str> = active.map(|pod| pod.meta_str("creationTimestamp")).collect();
+    if rejection::lacks_pods(workload, pods) {
+        times.push(workload.meta_str("creationTimestamp"));
+        times.extend(list(workload, &["metadata", "managedFields"]).iter().filter_map(|it| it.str_at(&["time"])));
+    }
+    times.into_iter().filter_map(|time| time.parse().ok()).max()
 }
 
 /// Replaces the recorded diagnoses. It changes neither the phase nor whether a service is `healthy`.
@@ -128,9 +145,7 @@ pub(crate) fn record(unready: &[Unready<'_>], status: &mut Status) {
 
 /// Returns when to read the Pods again, because they are not watched. Most failures appear soon after a Pod is created.
 pub(crate) fn next_poll(unready: &[Unready<'_>], now: Timestamp) -> Option<Duration> {
-    let pods = unready.iter().flat_map(|it| &it.pods);
-    let active = pods.filter(|pod| !matches!(pod.str_at(&["status", "phase"]), Some("Succeeded" | "Failed")));
-    let newest: Timestamp = active.filter_map(|pod| pod.meta_str("creationTimestamp").parse().ok()).max()?;
+    let newest = unready.iter().filter_map(|it| it.unsettled_since).max()?;
     let age = Duration::try_from(now.duration_since(newest)).unwrap_or_default();
     Some((age / 4).clamp(MIN_POLL, MAX_POLL))
 }

@@ -10,6 +10,7 @@ use object::{Value, json, map};
 use super::clusters::{Unreadable, in_time, part};
 use crate::api::spec::text;
 use crate::health::pods::{container_failure, containers};
+use crate::health::rejection::last_seen;
 
 const MAX_EVENTS: usize = 20;
 const MAX_CONTAINERS: usize = 4;
@@ -42,16 +43,12 @@ async fn events(client: &Client, pod: &Value) -> Result<Vec<Value>, Unreadable> 
     let field_selector = format!("involvedObject.uid={}", pod.meta_str("uid"));
     let params = ListParams { field_selector, ..ListParams::default() };
     let mut events = client.api(&EVENTS).list(pod.namespace(), &params).await?.items;
-    let time = |event: &Value| {
-        let last = event.str_at(&["series", "lastObservedTime"]).or(event.str_at(&["lastTimestamp"]));
-        last.unwrap_or(event.meta_str("creationTimestamp")).to_owned()
-    };
-    events.sort_by_cached_key(time);
+    events.sort_by(|a, b| last_seen(a).cmp(last_seen(b)));
     let describe = |event: &Value| {
         let count = event.at(&["series", "count"]).or(event.get("count")).and_then(Value::as_int).unwrap_or(1);
         Value::from(map! {
             "type" => text(event, "type"), "reason" => text(event, "reason"), "message" => text(event, "message"),
-            "count" => count, "time" => time(event),
+            "count" => count, "time" => last_seen(event),
         })
     };
     Ok(events.iter().rev().take(MAX_EVENTS).map(describe).collect())

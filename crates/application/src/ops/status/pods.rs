@@ -5,7 +5,8 @@ use object::{Value, map};
 
 use crate::api::spec::list;
 use crate::health::diagnosis::Diagnosis;
-use crate::health::pods::{MAX_READ, belongs_to, diagnose, selection, worst};
+use crate::health::pods::{MAX_READ, belongs_to, diagnose, selection};
+use crate::health::rejection;
 use crate::ops::clusters::{Clusters, Unreadable, in_time, key};
 use crate::tracker::Entry;
 
@@ -30,22 +31,24 @@ pub(super) async fn of(clusters: Clusters<'_>, entry: &Entry, workload: &Value) 
     let params = selection(workload)?;
     let listed = in_time(async {
         let client = clusters.fleet.client_as(&entry.cluster, None)?;
-        Ok(client.api(&PODS).list(workload.namespace(), &params).await?)
+        let mut listed = client.api(&PODS).list(workload.namespace(), &params).await?;
+        listed.items.retain(|pod| belongs_to(pod, workload));
+        let worst = rejection::or_worst_pod(&client, workload, &listed.items).await;
+        Ok((listed, worst))
     });
-    let listed = match listed.await {
+    let (listed, worst) = match listed.await {
         Ok(listed) => listed,
         Err(Unreadable::NotVisible(message) | Unreadable::Failed(message)) => {
             return Some(Pods { message, ..Pods::default() });
         }
     };
-    let own = listed.items.iter().filter(|pod| belongs_to(pod, workload));
-    let mut all: Vec<(Diagnosis, &Value)> = own.map(|pod| (diagnose(pod), pod)).collect();
+    let mut all: Vec<(Diagnosis, &Value)> = listed.items.iter().map(|pod| (diagnose(pod), pod)).collect();
     all.sort_by_key(|(diagnosis, _)| std::cmp::Reverse(diagnosis.state));
     let is_complete = listed.continue_token.is_empty();
     Some(Pods {
         shown: all.iter().take(MAX_SHOWN).map(|(diagnosis, pod)| describe(entry, pod, diagnosis)).collect(),
         omitted: all.len().saturating_sub(MAX_SHOWN),
-        worst: worst(all.iter().map(|(_, pod)| *pod)),
+        worst,
         message: if is_complete { String::new() } else { format!("only the first {MAX_READ} Pods were read") },
     })
 }
