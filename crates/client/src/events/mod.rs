@@ -17,6 +17,8 @@ use tokio::sync::mpsc;
 
 /// How many events may wait to be sent; further ones are lost (client-go's bound).
 const WAITING: usize = 1000;
+/// When this many Events wait, they are created in parallel, so that one recorder keeps up with many workers.
+const BATCH: usize = 64;
 
 /// How an event is meant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,8 +62,7 @@ impl std::fmt::Debug for Recorder {
 }
 
 impl Recorder {
-    /// A recorder for a component. Events are sent in the background, one after the other. Must be called inside a
-    /// runtime.
+    /// Returns a recorder for a component, which sends Events in the background. Call it inside a runtime.
     pub fn new(client: &Client, component: &str, clock: Clock) -> Self {
         let (sender, mut receiver) = mpsc::channel::<Value>(WAITING);
         let api = client.api(&EVENTS);
@@ -69,7 +70,9 @@ impl Recorder {
         tokio::spawn(async move {
             let mut correlator = Correlator::default();
             while let Some(event) = receiver.recv().await {
-                send(&api, &mut correlator, event, time()).await;
+                let backlog = if receiver.len() >= BATCH { BATCH } else { 0 };
+                let more = std::iter::from_fn(|| receiver.try_recv().ok()).take(backlog);
+                send(&api, &mut correlator, std::iter::once(event).chain(more).collect(), time()).await;
             }
         });
         Recorder { sender, component: component.into(), clock }
@@ -166,31 +169,43 @@ fn seconds(now: jiff::Timestamp) -> String {
     jiff::Timestamp::from_second(now.as_second()).unwrap_or(now).to_string()
 }
 
-/// Creates an event, or counts it.
-async fn send(api: &Api, correlator: &mut Correlator, event: Value, now: jiff::Timestamp) {
-    let Some((mut event, key, step)) = correlator.correlate(event, now) else { return };
-    if let Step::Count(change) = step {
-        let patch = Patch::Strategic(Value::Object(change));
-        match api.patch(event.namespace(), event.name(), &patch, &PatchParams::default()).await {
-            Ok(_) => return,
-            Err(error) if error.is_not_found() => {
-                // It has expired: a new one goes on counting.
-                let about = event.str_at(&["involvedObject", "name"]).unwrap_or_default();
-                let name = name(about, now);
-                event.metadata_mut().insert("name", name);
-            }
-            Err(error) => {
-                tracing::debug!(%error, "failed to update the count of an event");
-                return;
+/// Creates Events, or raises the counts of earlier ones.
+async fn send(api: &Api, correlator: &mut Correlator, events: Vec<Value>, now: jiff::Timestamp) {
+    let mut new = Vec::new();
+    for event in events {
+        let Some((mut event, key, step)) = correlator.correlate(event, now) else { continue };
+        if let Step::Count(change) = step {
+            // The Event to count may be among these.
+            create(api, std::mem::take(&mut new)).await;
+            let patch = Patch::Strategic(Value::Object(change));
+            match api.patch(event.namespace(), event.name(), &patch, &PatchParams::default()).await {
+                Ok(_) => continue,
+                // The Event has expired, and a new one continues its count.
+                Err(error) if error.is_not_found() => {
+                    let name = name(event.str_at(&["involvedObject", "name"]).unwrap_or_default(), now);
+                    event.metadata_mut().insert("name", name);
+                    correlator.created(key, &event);
+                }
+                Err(error) => {
+                    tracing::debug!(%error, "failed to update the count of an event");
+                    continue;
+                }
             }
         }
+        new.push(event);
     }
-    // The response has nothing new, so it is not decoded.
-    let target = EVENTS.path(event.namespace(), "", "");
-    match api.client().bytes(Call { method: Method::POST, body: Some(&event), ..Call::get(target) }).await {
-        Ok(_) => correlator.created(key, &event),
-        // Nothing comes into a namespace that goes away.
-        Err(error) => tracing::debug!(%error, "failed to create an event"),
+    create(api, new).await;
+}
+
+async fn create(api: &Api, events: Vec<Value>) {
+    let requests = events.iter().map(|event| {
+        let target = EVENTS.path(event.namespace(), "", "");
+        // The response has nothing new, so it is not decoded.
+        api.client().bytes(Call { method: Method::POST, body: Some(event), ..Call::get(target) })
+    });
+    // This is routine in a terminating namespace.
+    for error in futures_util::future::join_all(requests).await.into_iter().filter_map(Result::err) {
+        tracing::debug!(%error, "failed to create an event");
     }
 }
 

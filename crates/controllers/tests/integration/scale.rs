@@ -104,6 +104,7 @@ async fn summaries_are_not_written_for_each_pod() {
     cluster.until(&ENDPOINTS, "web", |it| it.list("subsets").iter().any(|it| it.list("addresses").len() == 510)).await;
     let endpoints = async || cluster.list(&ENDPOINT_SLICES).await.iter().flat_map(|it| it.list("endpoints")).count();
     until("the slices are complete", async || endpoints().await == 510).await;
+    until("no Event is lost", async || cluster.requests.count(&["POST", r#""reason":"Started""#]) == 510).await;
     cluster.delete(&NAMESPACES, NAMESPACE).await;
     until("the namespace is gone", async || cluster.list(&NAMESPACES).await.iter().all(|it| it.name() != NAMESPACE))
         .await;

@@ -37,6 +37,8 @@ use std::time::Duration;
 
 /// The index of Pods by the `NAMESPACE/NAME` of the Secrets and ConfigMaps that their waiting containers need.
 const BY_SOURCE: &str = "awaited-source";
+/// In a cluster with more Pods, only warnings are recorded. The three Events of a start need as much memory as the stored Pod.
+const QUIET_ABOVE: usize = 20_000;
 
 /// Runs the Pods of the simulated nodes.
 pub struct Kubelet {
@@ -187,7 +189,8 @@ impl Kubelet {
         if plan.lost_node {
             self.node_recorder.event(pod, EventType::Warning, "NodeNotReady", "Node is not ready");
         }
-        for event in plan.events {
+        let is_quiet = self.pods.len() > QUIET_ABOVE;
+        for event in plan.events.into_iter().filter(|event| !is_quiet || event.severity == EventType::Warning) {
             let mut involved = reference(pod);
             if let Some(path) = event.field_path {
                 involved.insert("fieldPath", path);
