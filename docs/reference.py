@@ -58,6 +58,7 @@ ELSEWHERE = [
     ("capsule_global_custom_quota_resource_available", "gauge", "`custom_quota`", "Remaining amount of a GlobalCustomQuota."),
     ("capsule_global_custom_quota_resource_item_usage", "gauge", "`custom_quota`, `group`, `kind`, `name`, `target_namespace`", "Amount of each claim, with `emitMetricPerClaimUsage`."),
     ("stanchion_flag_enabled", "gauge", "`name`", "0 for each kube-apiserver flag that is set but has no effect."),
+    ("stanchion_program_restarts_total", "counter", "`program`", "Restarts of kube-scheduler and kube-controller-manager, with `--workloads real`."),
 ]
 
 

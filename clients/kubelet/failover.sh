@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Two nodes: one freezes and its Pods move, and a kubelet renews its certificate.
+# Two nodes: one freezes and its Pods move, and a kubelet renews its certificate. The server verifies the kubelets' certificates.
 export GUESTS=2
 # shellcheck source=lib.sh
 source "$(dirname "$0")/lib.sh"
@@ -20,12 +20,15 @@ shorten_certificate() (
 )
 has_expired() { ! openssl x509 -in "$work/node.crt" -checkend 0; }
 
-step "the server starts" start_control_plane --default-unreachable-toleration-seconds 10
+step "the server starts" start_control_plane --default-unreachable-toleration-seconds 10 \
+    --kubelet-certificate-authority "$work/data/pki/ca.crt"
+k get configmap kubelet-config -n kube-system -o json | jq '.data.kubelet += "serverTLSBootstrap: true\n"' | k replace -f - >/dev/null
 step "the first machine joins" join_node 1
 step "it gets a short-lived certificate" shorten_certificate
 step "the second machine joins" join_node 2
 step "a Deployment becomes ready" deploy_web 2
 step "each node serves it" eventually serves_from 'guest-1 guest-2'
+k get csr --field-selector spec.signerName=kubernetes.io/kubelet-serving -o name | xargs "$KUBECTL" certificate approve >/dev/null
 "$guest" sh 1 "ip route add $(pod_subnet 2) via 10.99.0.12"
 "$guest" sh 2 "ip route add $(pod_subnet 1) via 10.99.0.11"
 prints "a Pod reaches one on the other node" hello eventually k exec "$(field pods '.items[0].metadata.name')" -- \
@@ -39,7 +42,8 @@ step "the thawed node loses its taints" eventually has_field node/guest-2 .spec.
 step "it removes its evicted Pod" eventually has_field pods '.items[*].spec.nodeName' 'guest-1 guest-1'
 
 step "the kubelet renews its certificate" eventually is_renewed
-says "it made the request as the node" system:node:guest-1 field csr '.items[*].spec.username'
+says "it made the request as the node" system:node:guest-1 field csr \
+    '.items[?(@.spec.signerName=="kubernetes.io/kube-apiserver-client-kubelet")].spec.username'
 step "the old certificate expires" eventually has_expired
 k cordon guest-2 >/dev/null
 k scale deployment web --replicas 3 >/dev/null

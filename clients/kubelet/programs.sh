@@ -25,6 +25,7 @@ refused "a missing scheduler" 'failed to find the executable kube-scheduler: ins
 refused "a scheduler in another mode" 'only with --workloads real' attempt --kube-scheduler sh
 refused "overlapping ranges" 'overlaps --service-cluster-ip-range' attempt "${real[@]}" --kube-scheduler none --cluster-cidr 10.0.0.0/16
 refused "a range below one subnet" 'cannot be divided into /24' attempt "${real[@]}" --kube-scheduler none --cluster-cidr 10.9.0.0/25
+refused "a URL as the host name" 'is not HOST' attempt "${real[@]}" --kube-scheduler none --external-hostname https://first.invalid
 
 cat >"$work/scheduler" <<SH
 #!/bin/sh
@@ -36,7 +37,8 @@ SH
 chmod +x "$work/scheduler"
 start_server "${real[@]}" --kube-scheduler "$work/scheduler"
 works "a dying program is reported with its message" is_logged 'kube-scheduler ended with exit status: 3: Error: broken; restarting'
-works "so is a wrong version" is_logged 'is Kubernetes v1.99.0'
+says "it is counted" 'stanchion_program_restarts_total.program="kube-scheduler". [1-9]' k get --raw /metrics
+works "a wrong version is reported" is_logged 'is Kubernetes v1.99.0'
 touch "$work/repaired"
 works "the program is restarted" soon test -s "$work/pid"
 says "it has its own identity" system:kube-scheduler k --kubeconfig "$data/pki/kube-scheduler.kubeconfig" auth whoami
@@ -49,8 +51,19 @@ start_durable first.invalid
 says "the join command" '^kubeadm join first.invalid:6443 --token [a-z0-9]{6}\.[a-z0-9]{16} .* sha256:[0-9a-f]{64}' "$STANCHION" node join-command
 k delete clusterrolebinding kubeadm:node-autoapprove-bootstrap >/dev/null
 k patch configmap -n kube-system kubelet-config -p '{"data": {"kubelet": "maxPods: 7"}}' >/dev/null
+k create configmap -n kube-system kube-proxy --from-literal 'kubeconfig.conf=server: https://first.invalid:6443' >/dev/null
 stop_server
+refused "a changed Service range" 'was created with 10.0.0.0/24' timeout 120 "$STANCHION" server --data-dir "$work/durable" \
+    --listen 127.0.0.1:0 "${real[@]}" --kube-scheduler none --service-cluster-ip-range 10.96.0.0/16
 start_durable second.invalid
-says "it follows the server's address" 'join second.invalid:6443' "$STANCHION" node join-command
+works "kube-proxy's old address is reported" is_logged 'kube-proxy connects to another address'
+says "the join command follows the server's address" 'join second.invalid:6443' "$STANCHION" node join-command
 prints "an edit survives a restart" 'maxPods: 7' document kube-system kubelet-config
 refused "so does a revoked permission" NotFound k get clusterrolebinding kubeadm:node-autoapprove-bootstrap
+stop_server
+
+"$STANCHION" server --data-dir "$work/durable" --listen 127.0.0.1:0 &>"$work/server.err" &
+server=$!
+soon is_published second.invalid
+works "a forgotten mode is reported" is_logged 'need --workloads real'
+refused "it has no join command" 'does not accept bootstrap tokens' "$STANCHION" node join-command

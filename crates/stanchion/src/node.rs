@@ -27,7 +27,7 @@ pub struct Args {
 enum Command {
     /// Create a bootstrap token, and print the kubeadm join command that uses it
     JoinCommand {
-        /// Time for which nodes can join with the token; 0 sets no limit
+        /// Time for which nodes can join with the token, such as 30m or 48h; 0 sets no limit
         #[arg(long, value_name = "TIME", default_value = "24h", value_parser = object::duration::go)]
         ttl: Duration,
     },
@@ -41,9 +41,13 @@ enum JoinError {
     Malformed,
     #[error("nodes and Pods cannot reach the server at {0}: restart it with --listen and an address of its machine")]
     Loopback(String),
+    #[error("invalid --ttl: joining needs at least 1m")]
+    ShortTtl,
     #[error(
-        "the server did not sign the token: check that it runs with --workloads real, and that --ttl is long enough"
+        "the server does not accept bootstrap tokens: check its flags --workloads and --enable-bootstrap-token-auth"
     )]
+    NotAccepted,
+    #[error("the server did not sign the token: check that its bootstrap-signer-controller runs")]
     NotSigned,
 }
 
@@ -51,6 +55,9 @@ enum JoinError {
 pub fn run(args: Args) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let Command::JoinCommand { ttl } = args.command;
+    if !ttl.is_zero() && ttl < SIGNING_TIMEOUT {
+        return Err(JoinError::ShortTtl.into());
+    }
     print(&runtime.block_on(join_command(&args.cluster.client()?, ttl))?);
     Ok(())
 }
@@ -62,7 +69,7 @@ async fn join_command(client: &Client, ttl: Duration) -> Result<String, Failure>
     }
     let (id, secret, secrets) = (random_word(6)?, random_word(16)?, client.api(&SECRETS));
     let token = secrets.create("kube-system", &token(&id, &secret, ttl)?).await?;
-    if let Err(error) = wait_for_signature(client, &id).await {
+    if let Err(error) = verify(client, &id, &secret).await {
         // If this fails too, the token stays unused, because nobody has seen it.
         _ = secrets.delete(token.namespace(), token.name(), &DeleteParams::default()).await;
         return Err(error);
@@ -75,7 +82,13 @@ async fn cluster_info(client: &Client) -> Result<Value, Failure> {
     Ok(client.api(&CONFIG_MAPS).find("kube-public", "cluster-info").await?.ok_or(JoinError::NotPublished)?)
 }
 
-async fn wait_for_signature(client: &Client, id: &str) -> Result<(), Failure> {
+/// Checks that the server accepts a token, and waits until it has signed cluster-info with it.
+async fn verify(client: &Client, id: &str, secret: &str) -> Result<(), Failure> {
+    let reviews = client.resource_of("authentication.k8s.io/v1", "TokenReview").await?.ok_or(JoinError::NotAccepted)?;
+    let review = map! { "spec" => map! { "token" => format!("{id}.{secret}") } };
+    if !client.api(&reviews).create("", &review.into()).await?.sub("status").flag("authenticated") {
+        return Err(JoinError::NotAccepted.into());
+    }
     let started = Instant::now();
     while !cluster_info(client).await?.sub("data").has(&format!("jws-kubeconfig-{id}")) {
         if started.elapsed() > SIGNING_TIMEOUT {

@@ -352,14 +352,20 @@ async fn serve(
         advertised: args.network.advertised(address).to_string(),
         shared: args.storage.is_shared(),
         client_ca: client_authorities(&files)?,
-        more_metrics: more_metrics(measured.clone(), features.gates.metric() + &flag_metric(&args.ignored_flags)),
+        more_metrics: more_metrics(
+            measured.clone(),
+            programs.clone(),
+            features.gates.metric() + &flag_metric(&args.ignored_flags),
+        ),
         role_aggregation: controllers.has("clusterrole-aggregation-controller"),
         ..apiserver::Options::default()
     };
     let settings = Settings { queues, ..settings(&args, &pki)? };
     let (url, kubeconfig) = (url(address), folder.path.join("admin.kubeconfig"));
     let nodes = args.nodes.read(&controllers, &cluster.service_cidrs)?;
-    let kubeadm = real::kubeadm::Cluster::of(&args, address, &cluster, &nodes, &settings.root_ca)?;
+    let start = real::Start { args: &args, address, settings: &cluster, nodes: &nodes, plugins };
+    start.check(store.as_ref()).await?;
+    let kubeadm = real::kubeadm::Cluster::of(&start, &settings.root_ca)?;
     if args.is_rehearsal {
         return Ok(None);
     }
@@ -485,10 +491,11 @@ fn flag_metric(ignored: &[(String, String)]) -> String {
 }
 
 /// What is told of this server beside what it counts of requests.
-fn more_metrics(measured: ::manager::Metrics, gates: String) -> MoreMetrics {
+fn more_metrics(measured: ::manager::Metrics, programs: Vec<real::Program>, gates: String) -> MoreMetrics {
     Arc::new(move |text: &mut String| {
         text.push_str(&gates);
         measured.write(text);
+        real::write_metrics(&programs, text);
     })
 }
 

@@ -1,12 +1,12 @@
 //! The objects that `kubeadm init` would have created, and that `kubeadm join` reads.
 
+use super::Start;
+use crate::server::Error;
 use crate::server::controllers::Workloads;
 use crate::server::flag_values::FlagError;
-use crate::server::{Args, Error};
 use ::controllers::InProcess;
-use ::controllers::internal::{NodeSettings, PodRange};
+use ::controllers::internal::PodRange;
 use apiserver::Server;
-use apiserver::settings::Settings;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use client::resources::{CLUSTER_ROLE_BINDINGS, CLUSTER_ROLES, CONFIG_MAPS, ROLE_BINDINGS, ROLES};
 use client::{Api, Client};
@@ -14,7 +14,7 @@ use ipnet::{IpAdd, IpNet};
 use kinds::read::Read;
 use object::internal::version;
 use object::{Value, map, yaml};
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -42,37 +42,17 @@ struct Document {
 }
 
 impl Cluster {
-    /// Describes a server that listens on `address`, and warns about flags with which no node can join.
-    /// Returns `None` without `--workloads real`.
-    pub fn of(
-        args: &Args,
-        address: SocketAddr,
-        settings: &Settings,
-        nodes: &NodeSettings,
-        ca: &str,
-    ) -> Result<Option<Self>, FlagError> {
+    /// Describes a server with the CA certificate `ca`. Returns `None` without `--workloads real`.
+    pub fn of(start: &Start<'_>, ca: &str) -> Result<Option<Self>, FlagError> {
+        let Start { args, settings, nodes, .. } = start;
         if args.workloads != Workloads::Real {
             return Ok(None);
-        }
-        let advertised = args.network.advertised(address);
-        if address.ip().is_loopback() || advertised.ip().is_loopback() {
-            tracing::warn!(
-                "nodes and Pods cannot reach a loopback address: pass --listen with an address of this machine"
-            );
-        }
-        if !args.anonymous_auth {
-            tracing::warn!("with --anonymous-auth false, kubeadm join needs --discovery-file");
-        }
-        if args.tls_cert_file.is_some() {
-            tracing::warn!(
-                "nodes and Pods trust --tls-cert-file only if pki/ca.crt in the data directory has issued it"
-            );
         }
         let service_ranges = settings.service_cidrs.cidrs();
         let too_small =
             || FlagError::Value("service-cluster-ip-range", "has no tenth address for the DNS Service".into());
         Ok(Some(Cluster {
-            endpoint: settings.external_address.clone().unwrap_or_else(|| advertised.to_string()),
+            endpoint: start.endpoint(),
             ca: ca.to_owned(),
             dns: service_ranges.first().and_then(|range| dns_address(range.parse().ok()?)).ok_or_else(too_small)?,
             service_ranges,

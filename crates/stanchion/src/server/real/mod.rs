@@ -1,9 +1,11 @@
 //! `--workloads real`: upstream's programs that run beside the server, and the objects that `kubeadm join` reads.
 
 pub(super) mod kubeadm;
+mod preflight;
 mod supervisor;
 
-pub(super) use supervisor::Program;
+pub(super) use preflight::Start;
+pub(super) use supervisor::{Program, write_metrics};
 
 use super::controllers::Workloads;
 use super::flag_values::FlagError;
@@ -76,7 +78,12 @@ impl Args {
                     tracing::warn!("ignoring --{name}-arg: --{name} is none");
                 }
             } else if let Some(path) = find(wanted) {
-                programs.push(Program { name, path, arguments: [own, extra.clone()].concat() });
+                programs.push(Program {
+                    name,
+                    path,
+                    arguments: [own, extra.clone()].concat(),
+                    restarts: Default::default(),
+                });
             } else if name == SCHEDULER || is_configured {
                 let (wanted, version) = (wanted.display(), object::internal::version::selected());
                 let remedy = format!("install {name} {version} in PATH, or set this flag to its path or to none");

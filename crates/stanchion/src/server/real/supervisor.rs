@@ -8,6 +8,8 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, ExitStatus, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 const FIRST_DELAY: Duration = Duration::from_secs(1);
@@ -21,6 +23,7 @@ pub struct Program {
     pub(super) name: &'static str,
     pub(super) path: PathBuf,
     pub(super) arguments: Vec<String>,
+    pub(super) restarts: Arc<AtomicU64>,
 }
 
 /// Why a program does not run.
@@ -44,6 +47,7 @@ impl Program {
             loop {
                 let started = Instant::now();
                 let Err(stopped) = self.run(&access).await;
+                self.restarts.fetch_add(1, Ordering::Relaxed);
                 if started.elapsed() > LONGEST_DELAY {
                     delay = FIRST_DELAY;
                 }
@@ -106,6 +110,17 @@ current-context: stanchion
                 self.path.display()
             );
         }
+    }
+}
+
+/// Appends the counters of restarts in Prometheus's text format.
+pub fn write_metrics(programs: &[Program], text: &mut String) {
+    const NAME: &str = "stanchion_program_restarts_total";
+    if !programs.is_empty() {
+        text.push_str(&format!("# HELP {NAME} Restarts of a supervised program.\n# TYPE {NAME} counter\n"));
+    }
+    for Program { name, restarts, .. } in programs {
+        text.push_str(&format!("{NAME}{{program=\"{name}\"}} {}\n", restarts.load(Ordering::Relaxed)));
     }
 }
 
