@@ -212,6 +212,20 @@ export async function createTenants(cluster) {
       capsule("ResourcePoolClaim", "modest", { pool: "shared", claim: { services: "3" } }, "solar-web"),
       capsule("ResourcePoolClaim", "greedy", { pool: "shared", claim: { services: "9" } }, "solar-web"),
       capsule("TenantResource", "late", { resources, dependsOn: [{ name: "absent" }] }, "solar-jobs"),
+      capsule(
+        "TenantResource",
+        "faulty",
+        {
+          resources: [
+            {
+              rawItems: [
+                { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "faulty" }, data: { "no spaces": "" } },
+              ],
+            },
+          ],
+        },
+        "solar-jobs",
+      ),
       capsule("GlobalTenantResource", "baseline", { resources, tenantSelector: {} }),
       ...role(
         "claims",
@@ -258,7 +272,7 @@ export const twoApprovals = (component) => ({
 });
 
 /**
- * Deploys two revisions of a Helm release. The manager must allow egress to loopback.
+ * Deploys two revisions of a Helm release, and stops its repository. The manager must allow egress to loopback.
  * @param {Cluster} cluster
  * @param {string} directory
  * @param {string} namespace
@@ -276,6 +290,7 @@ export async function deployChart(cluster, directory, namespace) {
     const properties = { chart: { source: `http://127.0.0.1:${port}/wiki-1.0.0.tgz` }, values: { theme } };
     await deploy(cluster, application("wiki", [{ name: "wiki", type: "helmchart", properties }], {}, namespace));
   }
+  server.close();
 }
 
 /**

@@ -139,6 +139,9 @@ def test_failing_pods_show_and_an_edited_revision_stays(e: Environment) -> None:
     web, owner = pod("failing/web"), release.get("Deployment", "web")["metadata"]
     web["metadata"] |= {"labels": {"app": "web"}, "ownerReferences": [{"apiVersion": "apps/v1", "kind": "Deployment", "name": "web", "uid": owner["uid"]}]}
     eventually(lambda: e.cluster.create(web).message, "")
+    command = [stanchion(), "app", "up", "--file=-", "--skip-check", "--wait", "--timeout=3", f"--kubeconfig={e.cluster.kubeconfig('admin')}"]
+    waited = subprocess.run(command, input=json.dumps(release.manifest()), capture_output=True, text=True, timeout=180, check=False)
+    assert waited.returncode == 1 and "Pod failing/web: Pending" in waited.stderr, waited
     container = {"name": "main", "image": "web", "imageID": "", "ready": False, "restartCount": 0, "state": {"waiting": {"reason": "ImagePullBackOff"}}}
     assert e.cluster.send("PATCH", f"{path(web)}/status", {"status": {"containerStatuses": [container]}}, media=MERGE).ok
     eventually(lambda: activity(release), "Deployment failing/web: container main is in ImagePullBackOff")

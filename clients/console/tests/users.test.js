@@ -22,6 +22,25 @@ let hub, admin, owner, reader;
 
 const inSolar = (name, components, spec) => application(name, components, spec, "solar-web");
 const launch = (name, version) => inSolar(name, [settings(name, { version })], twoApprovals(name));
+const job = (name, annotations) => ({
+  name,
+  type: "k8s-objects",
+  properties: {
+    objects: [
+      {
+        apiVersion: "batch/v1",
+        kind: "Job",
+        spec: {
+          backoffLimit: 0,
+          template: {
+            metadata: { annotations },
+            spec: { restartPolicy: "Never", containers: [{ name: "main", image: "images.example/migrate:1" }] },
+          },
+        },
+      },
+    ],
+  },
+});
 const region = ({ page }, name) => page.getByRole("region", { name, exact: true });
 const approval = (user, step) => region(user, "Workflow").getByRole("listitem", { name: step }).getByRole("button");
 const confirm = ({ page }) => page.getByRole("dialog").getByRole("button", { name: "Approve" }).click();
@@ -49,28 +68,14 @@ before(async () => {
     inSolar("api", [crashing]),
     inSolar("typo", [webservice("typo", "images.example/typo:")]),
     inSolar("foreign", [webservice("foreign", "elsewhere.example/web:1")]),
-    inSolar("migrate", [
-      {
-        name: "migrate",
-        type: "k8s-objects",
-        properties: {
-          objects: [
-            {
-              apiVersion: "batch/v1",
-              kind: "Job",
-              spec: {
-                backoffLimit: 0,
-                template: {
-                  metadata: { annotations: crashing.properties.annotations },
-                  spec: { restartPolicy: "Never", containers: [{ name: "main", image: "images.example/migrate:1" }] },
-                },
-              },
-            },
-          ],
-        },
-      },
-    ]),
+    inSolar("migrate", [job("migrate", crashing.properties.annotations)]),
     inSolar("import", [{ name: "import", type: "task", properties: { image: "elsewhere.example/import:1" } }]),
+    inSolar("mount", [
+      webservice("mount", "images.example/mount:1", 1, {
+        volumeMounts: { secret: [{ name: "key", mountPath: "/key", secretName: "none" }] },
+      }),
+    ]),
+    inSolar("backup", [job("backup", { "simulated.stanchion.dev/run-for": "1h" })]),
     launch("gate", "1"),
     application("nightly", [settings("nightly", {})], {}, "solar-jobs"),
     application("turbine", [settings("turbine", {})], {}, "wind-farm"),
@@ -98,6 +103,7 @@ test("the list, the page and the commands name the same failure, and forget it a
     ["typo", "a Pod has an invalid image name"],
     ["foreign", "elsewhere.example"],
     ["import", "its Pods are rejected"],
+    ["mount", "a Pod cannot mount a volume"],
     ["migrate", "the Job has failed"],
   ]) {
     for (const { page, show } of [admin, reader]) {
@@ -116,6 +122,7 @@ test("the list, the page and the commands name the same failure, and forget it a
   await deploy(hub, inSolar("typo", [webservice("typo", "images.example/typo:1")]));
   await reader.show("applications");
   await reader.page.getByRole("row", { name: /^typo .*Healthy/ }).waitFor();
+  await reader.page.getByRole("row", { name: /^backup .*not ready yet.*Progressing/ }).waitFor();
 });
 
 test("the tenant screen shows what is waiting, and only what each user may read", async () => {
@@ -136,6 +143,9 @@ test("the tenant screen shows what is waiting, and only what each user may read"
     .waitFor();
   await region(admin, "Needs attention")
     .getByRole("row", { name: /late.*absent/ })
+    .waitFor();
+  await region(admin, "Needs attention")
+    .getByText(/Invalid value: "no spaces"/)
     .waitFor();
   await region(owner, "Pools").getByText("You do not have permission").waitFor();
   await region(owner, "Claims").getByText("ResourcePoolClaims in 1 namespace").waitFor();
@@ -192,6 +202,8 @@ test("Helm's revisions need access to its Secrets, and a reader's actions are di
   for (const user of [admin, owner])
     for (const name of [/^2 deployed wiki 1.0.0 7.1/, /^1 superseded/])
       await region(user, "Helm release wiki").getByRole("row", { name }).waitFor();
+  const preview = JSON.parse(await read(owner, "preview-rollback", { namespace: "solar-web", name: "wiki" }));
+  assert.deepEqual([preview.uncertain, preview.changes], [true, []]);
   await region(reader, "Helm release wiki").getByText("You cannot see the revisions").waitFor();
   await reader.page.getByText("You cannot roll back: you need permission to patch applications in").waitFor();
   assert.ok(await reader.page.getByRole("button", { name: "Roll back…" }).isDisabled());
@@ -225,10 +237,10 @@ test("text that reverses its direction is escaped", async () => {
   assert.doesNotMatch(await owner.page.content(), /\u202e/);
 });
 
-test("a cordon disables an owner's rollback", async () => {
+test("a cordon disables an owner's actions", async () => {
   await hub.kubectl('patch tenant solar --type merge -p {"spec":{"cordoned":true}}');
   await eventually(async () =>
-    /cordon/.test(await read(owner, "permissions", { namespace: "solar-web", name: "launch" })),
+    /the namespace is cordoned/.test(await read(owner, "permissions", { namespace: "solar-web", name: "launch" })),
   );
   await owner.show("applications/solar-web/launch/revisions");
   await owner.page.getByText(/You cannot roll back: .*cordon/).waitFor();

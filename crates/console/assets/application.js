@@ -2,7 +2,7 @@
 
 import { isOnlySuspended, statusBadges } from "./applications.js";
 import { actionButton, permissionFor } from "./dialog.js";
-import { objectName } from "./diff.js";
+import { fold, objectName } from "./diff.js";
 import { h } from "./dom.js";
 import { follow, loaded } from "./live.js";
 import { objectLink } from "./ownership.js";
@@ -59,13 +59,12 @@ export function applicationScreen(target, tab) {
  * @returns {Child}
  */
 function overview(target, status) {
-  const { summary, workflow, clusters, warnings } = status;
+  const { summary, workflow, clusters } = status;
   return [
     summary.health !== "healthy" &&
       !isOnlySuspended(summary) &&
       summary.message &&
       notice(healthOf(summary.health)[0], summary.message),
-    warnings.map((warning) => notice("warn", warning)),
     status.held.length > 0 && heldSection(target, status),
     workflow && workflowSection(target, status, workflow),
     section(
@@ -252,7 +251,7 @@ function stepList(steps, approve) {
 }
 
 /** @param {ApplicationStatus} status */
-function driftSection({ drift, corrections }) {
+function driftSection({ drift, corrections, warnings }) {
   const shown = (/** @type {unknown} */ value) => h("code", null, value === null ? "absent" : JSON.stringify(value));
   const current = drift.map(({ object, field, desired, live, manager, time }) =>
     h(
@@ -293,6 +292,13 @@ function driftSection({ drift, corrections }) {
     null,
     rows.length
       ? table(["Change", "Field manager", "State"], rows)
-      : h("p.padded.muted", null, "No drift was seen in the objects that you can read."),
+      : h("p.padded.muted", null, "No drift was seen in the objects that could be compared."),
+    warnings.length > 0 &&
+      fold(
+        "warnings",
+        badge("warn", counted(warnings.length, "warning")),
+        warnings.map((warning) => h("p.padded", null, warning)),
+        false,
+      ),
   );
 }

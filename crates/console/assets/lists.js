@@ -58,17 +58,14 @@ function followEach(operation, all) {
   const rows = new Map(sources.flatMap(({ data }) => [...(data ?? [])]));
   const partial = sources.some(({ data, error, partial }) => partial || (!data && !error));
   const hasData = rows.size > 0 || (!partial && sources.some(({ data }) => data));
+  const closed = names.filter((_, index) => sources[index].error && !isOutage(sources[index].error));
   const notices = [
     all.length > names.length &&
       notice(
         "warn",
         `This list covers ${names.length} of ${all.length} namespaces. Enter others in the namespace field.`,
       ),
-    hasData &&
-      sources.map(
-        ({ error }, index) =>
-          error && !isOutage(error) && notice("warn", `Failed to read the namespace ${names[index]}: ${error.message}`),
-      ),
+    hasData && closed.length > 0 && notice("idle", `You cannot list ${operation} in ${closed.join(", ")}.`),
     sources.every(({ error }) => error?.code === 403) &&
       notice(
         "idle",

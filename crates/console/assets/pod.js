@@ -28,6 +28,7 @@ export function podSection(clusters) {
   const pod =
     pods.find(({ key }) => idOf(key) === selected) ??
     pods.find(({ health }) => health === "unhealthy") ??
+    objects.find(({ health }) => health === "unhealthy")?.pods[0] ??
     pods.find((it) => "restarts" in it && it.restarts > 0);
   if (!pod) return null;
   const { cluster, namespace, name } = pod.key;

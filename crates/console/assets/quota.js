@@ -39,7 +39,7 @@ function quota({ name, shared, resources }) {
   return h(
     "div.quota",
     null,
-    h("h3", null, name, shared && h("span.muted", null, " · shared with other namespaces")),
+    h("h3", null, name, shared && h("span.muted", null, " · shared, so the limit here is what other namespaces leave")),
     resources.map((resource) => [
       bar(resource.name, resource.namespace),
       resource.tenant && bar(`${resource.name}, whole tenant`, resource.tenant),

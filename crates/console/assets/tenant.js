@@ -11,7 +11,7 @@ import { badge, counted, facts, notice, placeholder, section, table, visible } f
 /** @import {Child} from "./dom.js" */
 
 /** @type {Record<ProgressState, [import("./widgets.js").Tone, string]>} */
-const STATES = { ready: ["good", "Ready"], waiting: ["warn", "Waiting"], notReady: ["bad", "Not ready"] };
+export const STATES = { ready: ["good", "Ready"], waiting: ["warn", "Waiting"], notReady: ["bad", "Not ready"] };
 
 /** @param {string} name */
 export function tenantScreen(name) {
@@ -66,6 +66,8 @@ function overview({ tenant, namespaces, namespaceCount, pools, replications: glo
   ];
   const waiting = all.filter(({ progress }) => progress.state !== "ready");
   return [
+    namespaces.some(({ state }) => state === "Cordoned") &&
+      notice("warn", "Members cannot change anything in a cordoned namespace."),
     waiting.length > 0 &&
       section(
         "Needs attention",

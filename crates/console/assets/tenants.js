@@ -4,8 +4,8 @@ import { h } from "./dom.js";
 import { matchesFilter, paged } from "./lists.js";
 import { follow, loaded } from "./live.js";
 import { currentRoute, hrefOf } from "./route.js";
-import { tenantScreen } from "./tenant.js";
-import { placeholder, searchField, table } from "./widgets.js";
+import { STATES, tenantScreen } from "./tenant.js";
+import { badge, placeholder, searchField, table } from "./widgets.js";
 
 const NAMED = 6;
 
@@ -30,18 +30,18 @@ function tenants({ listed, tenants: all }) {
   if (!all.length && listed) return placeholder("No tenants");
   if (!all.length)
     return placeholder("No tenant is visible to you", [
-      "To see the tenant of a namespace that you can read, start the console with ",
+      "You see the tenants that you own, and that of a Namespace which you may get and select with ",
       h("code", null, "-n NAMESPACE"),
       ".",
     ]);
   const { filter } = currentRoute().query;
   const { shown, more } = paged(all.filter(({ name, namespaces }) => matchesFilter([name, ...namespaces], filter)));
   if (!shown.length) return placeholder("No tenant matches the filter");
-  return [table(["Name", "Namespaces"], shown.map(tenantRow)), more];
+  return [table(["Name", "Namespaces", "State"], shown.map(tenantRow)), more];
 }
 
 /** @param {TenantEntry} tenant */
-const tenantRow = ({ name, owned, namespaces }) =>
+const tenantRow = ({ name, owned, namespaces, progress }) =>
   h(
     "tr.linked",
     { key: name },
@@ -57,4 +57,5 @@ const tenantRow = ({ name, owned, namespaces }) =>
       namespaces.slice(0, NAMED).join(", ") || "none",
       namespaces.length > NAMED && ` and ${namespaces.length - NAMED} more`,
     ),
+    h("td", null, progress && [badge(...STATES[progress.state]), " ", progress.message]),
   );

@@ -48,9 +48,9 @@ impl Backoff {
     /// Returns whether the credentials are known to work, or their error until the delay has passed.
     fn check(&self) -> Result<bool, Error> {
         match &*self.state.lock() {
-            State::Failed { cause, since, delay } if since.elapsed() < *delay => {
-                Err(Error::Transport(format!("{cause}; sign in to the cluster again")))
-            }
+            State::Failed { cause, since, delay } if since.elapsed() < *delay => Err(Error::Transport(format!(
+                "{cause}; check the console's terminal, and sign in to the cluster again"
+            ))),
             state => Ok(matches!(state, State::Working)),
         }
     }

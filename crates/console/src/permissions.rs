@@ -3,8 +3,10 @@
 use crate::error::Result;
 use crate::parameters::Target;
 use application::api::kinds::APPLICATIONS;
+use client::resources::NAMESPACES;
 use client::{Client, Patch, PatchParams, Resource};
 use object::{Value, map};
+use tenancy::internal::ops::CORDONED;
 
 const ACCESS_REVIEWS: Resource =
     Resource::known("authorization.k8s.io", "v1", "selfsubjectaccessreviews", "SelfSubjectAccessReview", false);
@@ -12,7 +14,13 @@ const ACCESS_REVIEWS: Resource =
 /// Returns whether the caller can `resume` the workflow, and `edit` the Application to roll back or to decide a deletion.
 pub(crate) async fn read(client: &Client, application: &Target) -> Result<Value> {
     let describe = |obstacle: Option<String>| map! { "allowed" => obstacle.is_none(), "reason" => obstacle };
-    let (resume, edit) = tokio::try_join!(obstacle(client, application, "status"), obstacle(client, application, ""))?;
+    let (mut resume, edit) =
+        tokio::try_join!(obstacle(client, application, "status"), obstacle(client, application, ""))?;
+    // A cordon admits an approval, but then rejects the objects of the next step.
+    if resume.is_none() && edit.is_some() {
+        let namespace = client.api(&NAMESPACES).get("", &application.namespace).await.unwrap_or_default();
+        resume = (namespace.label(CORDONED) == Some("true")).then(|| "the namespace is cordoned".to_owned());
+    }
     Ok(map! { "resume" => describe(resume), "edit" => describe(edit) }.into())
 }
 

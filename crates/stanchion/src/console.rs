@@ -4,6 +4,7 @@ use crate::cluster::{ClusterArgs, Connections, Failure};
 use crate::process::STACK;
 use crate::terminal::{note, say};
 use ::console::{Cluster, Console, Options};
+use application::egress;
 use application::internal::operations::Applications;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -37,6 +38,8 @@ pub fn run(args: Args) -> Result<(), Failure> {
     if let Some(directory) = &args.trace {
         ::trace::Reader::open(directory)?;
     }
+    // A preview downloads charts under the same rules as `stanchion app`.
+    egress::set_policy(egress::Policy::personal());
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).thread_stack_size(STACK).enable_all().build()?;
     runtime.block_on(serve(args))

@@ -50,6 +50,7 @@ pub mod internal {
     /// The operations that the command line and the console share.
     pub mod ops {
         pub use crate::api::PERMITS;
+        pub use crate::api::labels::CORDONED;
         pub use crate::ops::directory::directory;
         pub use crate::ops::overview::overview;
         pub use crate::ops::part::Part;

@@ -19,7 +19,7 @@ impl Controller {
     /// Records which objects have failed, and returns all that are not ready.
     pub(super) async fn diagnose<'a>(&self, pass: &mut Pass<'_>, dispatcher: &'a Dispatcher<'_>) -> Vec<Unready<'a>> {
         let unready = survey::unready(dispatcher, &pass.status).await;
-        survey::record(&unready, &mut pass.status);
+        survey::record(&unready, dispatcher.is_complete, self.now(), &mut pass.status);
         if let Some(delay) = survey::next_poll(&unready, self.now()) {
             pass.is_unfinished = true;
             pass.wait(resync_after(delay));

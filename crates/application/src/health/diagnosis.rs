@@ -6,7 +6,7 @@
 use object::Value;
 use runtime::status::is_deleted;
 
-use super::rejection::FAILED_CREATE;
+use super::rejection::{FAILED_CREATE, FAILED_MOUNT};
 use super::{Basis, is_observed, pods};
 use crate::api::spec::{list, text};
 use crate::api::status;
@@ -20,7 +20,7 @@ pub(crate) const TERMINATING: &str = "Terminating";
 pub(crate) const OBJECT_FAILED: &str = "ObjectFailed";
 /// The key in the `details` of a service that names its failed object. KubeVela's CRD would prune a new field.
 pub(crate) const FAILURE: &str = "stanchion.dev/failure";
-/// The key that names a workload which is not ready, although the definition's rule accepts it.
+/// The key that names a workload which is still starting, although the workflow does not wait for it.
 pub(crate) const WAITING: &str = "stanchion.dev/waiting";
 const REJECTED: &str = "its Pods are rejected";
 
@@ -115,6 +115,9 @@ pub(crate) fn diagnose(live: &Value, worst_pod: Option<&Diagnosis>) -> Diagnosis
         };
         return Diagnosis::new(State::Unhealthy, TERMINATING, message);
     }
+    if has_failed_run(live) {
+        return Diagnosis::new(State::Unhealthy, "JobFailed", "its latest Job did not succeed");
+    }
     let health = super::of(live);
     if health.healthy {
         return Diagnosis::new(State::Healthy, "", health.message);
@@ -139,6 +142,16 @@ pub(crate) fn diagnose(live: &Value, worst_pod: Option<&Diagnosis>) -> Diagnosis
         }
         (None, None) => Diagnosis::new(State::Unhealthy, "", health.message),
     }
+}
+
+/// Returns whether an object is a CronJob whose latest Job has ended without success.
+fn has_failed_run(live: &Value) -> bool {
+    let time = |key| live.str_at(&["status", key]);
+    live.str_at(&["kind"]) == Some("CronJob")
+        && live.annotation(super::DISABLED) != Some("true")
+        && super::resting_state(live).is_none()
+        && list(live, &["status", "active"]).is_empty()
+        && time("lastScheduleTime") > time("lastSuccessfulTime")
 }
 
 /// Returns the most specific condition that reports a failure of the current generation, with its meaning.
@@ -168,6 +181,7 @@ pub(crate) fn pod_failure(reason: &str) -> &'static str {
         "CrashLoopBackOff" => "a container keeps crashing",
         "OOMKilled" => "a container ran out of memory",
         "Error" => "a container exited with an error",
+        FAILED_MOUNT => "a Pod cannot mount a volume",
         "Evicted" => "a Pod was evicted",
         "CreateContainerConfigError" => "a Pod cannot start with its configuration",
         "CreateContainerError" | "RunContainerError" | "StartError" => "a container cannot start",
@@ -182,6 +196,20 @@ fn joined(parts: &[&str]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_cronjob_has_the_health_of_its_latest_job() {
+        for (status, expected) in [
+            ("", State::Healthy),
+            ("lastScheduleTime: b, active: [{}]", State::Healthy),
+            ("lastScheduleTime: b, lastSuccessfulTime: c", State::Healthy),
+            ("lastScheduleTime: b, lastSuccessfulTime: a", State::Unhealthy),
+            ("lastScheduleTime: b", State::Unhealthy),
+        ] {
+            let live = format!("{{apiVersion: batch/v1, kind: CronJob, status: {{{status}}}}}");
+            assert_eq!(diagnose(&object::yaml::parse(live.as_bytes()).unwrap(), None).state, expected, "{status}");
+        }
+    }
 
     #[test]
     fn a_failure_is_named_in_words() {

@@ -1,4 +1,4 @@
-//! Finds out why a StatefulSet, DaemonSet or Job cannot create its Pods. Unlike a Deployment, it reports that only in Events.
+//! Finds the failures that only Events report: the rejected Pods of a StatefulSet, DaemonSet or Job, and failed mounts.
 
 use client::resources::EVENTS;
 use client::{Client, ListParams};
@@ -8,10 +8,10 @@ use super::diagnosis::{Diagnosis, State};
 use super::{number, pods};
 use crate::api::spec::text;
 
-/// The reason of the Event.
+pub(crate) const FAILED_MOUNT: &str = "FailedMount";
 pub(crate) const FAILED_CREATE: &str = "FailedCreate";
 
-/// Returns whether such a workload has too few Pods, although those that it has are healthy.
+/// Returns whether a StatefulSet, DaemonSet or Job has too few Pods, although those that it has are healthy.
 pub(crate) fn lacks_pods(workload: &Value, own: &[Value]) -> bool {
     let has_fewer =
         |wanted: Option<i64>| wanted.and_then(|it| usize::try_from(it).ok()).is_some_and(|it| own.len() < it);
@@ -27,17 +27,35 @@ pub(crate) fn lacks_pods(workload: &Value, own: &[Value]) -> bool {
     is_short && !super::of(workload).healthy && pods::worst(own).is_none_or(|it| it.state == State::Healthy)
 }
 
-/// Returns the rejection of a Pod that a workload still lacks, or else the diagnosis of its worst Pod.
+/// Returns the failure that Events report for a workload or its Pods, or else the diagnosis of its worst Pod.
 pub(crate) async fn or_worst_pod(client: &Client, workload: &Value, own: &[Value]) -> Option<Diagnosis> {
-    if !lacks_pods(workload, own) {
-        return pods::worst(own);
+    if lacks_pods(workload, own) {
+        let event = latest(client, workload, FAILED_CREATE).await?;
+        let is_current = own.iter().all(|pod| pod.meta_str("creationTimestamp") <= last_seen(&event));
+        return is_current.then(|| Diagnosis::new(State::Unhealthy, FAILED_CREATE, text(&event, "message")));
     }
-    let field_selector = format!("involvedObject.uid={},reason={FAILED_CREATE}", workload.meta_str("uid"));
+    let worst = pods::worst(own)?;
+    let oldest = own.iter().filter(|pod| awaits_volumes(pod)).min_by_key(|pod| pod.meta_str("creationTimestamp"));
+    if let Some(pod) = oldest.filter(|_| worst.state != State::Unhealthy)
+        && latest(client, pod, FAILED_MOUNT).await.is_some()
+    {
+        return Some(Diagnosis::new(State::Unhealthy, FAILED_MOUNT, ""));
+    }
+    Some(worst)
+}
+
+/// Returns whether the kubelet has accepted a Pod, but has not prepared its sandbox and volumes yet.
+fn awaits_volumes(pod: &Value) -> bool {
+    pods::STARTING.contains(&pods::diagnose(pod).reason.as_str())
+        && super::condition(pod, "PodReadyToStartContainers").is_some_and(|it| text(it, "status") == "False")
+}
+
+/// Returns the latest Event of an object with a reason, if the client may list Events.
+async fn latest(client: &Client, object: &Value, reason: &str) -> Option<Value> {
+    let field_selector = format!("involvedObject.uid={},reason={reason}", object.meta_str("uid"));
     let params = ListParams { field_selector, ..ListParams::default() };
-    let events = client.api(&EVENTS).list(workload.namespace(), &params).await.ok()?.items;
-    let latest = events.iter().max_by_key(|it| last_seen(it))?;
-    let is_current = own.iter().all(|pod| pod.meta_str("creationTimestamp") <= last_seen(latest));
-    is_current.then(|| Diagnosis::new(State::Unhealthy, FAILED_CREATE, text(latest, "message")))
+    let events = client.api(&EVENTS).list(object.namespace(), &params).await.ok()?.items;
+    events.into_iter().max_by(|a, b| last_seen(a).cmp(last_seen(b)))
 }
 
 /// Returns the time of an Event's last occurrence.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use client::resources::PODS;
 use confidential::Redactor;
 use futures_util::FutureExt;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use object::Value;
 use runtime::status::is_deleted;
 
@@ -22,6 +22,8 @@ use crate::tracker::Entry;
 /// The bounds of the interval at which the Pods of an unready workload are read.
 const MIN_POLL: Duration = Duration::from_secs(2);
 const MAX_POLL: Duration = Duration::from_secs(60);
+/// The time for which a Pod counts as starting. It is the default deadline of a Deployment.
+const START_TIME: SignedDuration = SignedDuration::from_secs(600);
 /// The most characters of a recorded cause.
 const MAX_CAUSE: usize = 500;
 
@@ -44,7 +46,9 @@ pub(crate) async fn unready<'a>(dispatcher: &'a Dispatcher<'_>, status: &Status)
         let kind = &entry.identity.kind;
         let is_workload = matches!(
             (kind.group.as_str(), kind.kind.as_str()),
-            ("apps", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet") | ("batch", "Job") | ("", "Pod")
+            ("apps", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet")
+                | ("batch", "Job" | "CronJob")
+                | ("", "Pod")
         );
         let is_relevant = match unhealthy.iter().find(|it| is_of_component(it, entry)).map(|it| Basis::stored(it)) {
             // The read that has just failed is not repeated. The health of a release is also unknown while Helm runs.
@@ -63,7 +67,9 @@ pub(crate) async fn unready<'a>(dispatcher: &'a Dispatcher<'_>, status: &Status)
 
 async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry) -> Option<Unready<'a>> {
     let live = writer.read(entry).await.ok()?.filter(|live| !is_deleted(live));
-    let live = live.or_else(|| writer.finished(entry, entry.raw.as_ref()?)).filter(|it| !super::of(it).healthy)?;
+    let live = live
+        .or_else(|| writer.finished(entry, entry.raw.as_ref()?))
+        .filter(|it| diagnose(it, None).state != State::Healthy)?;
     let (pods, worst) = list_pods(writer, entry, &live).await.unwrap_or_default();
     let mut diagnosis = diagnose(&live, worst.as_ref());
     match diagnosis.state {
@@ -116,7 +122,12 @@ fn unsettled_since(workload: &Value, pods: &[Value]) -> Option<Timestamp> {
 }
 
 /// Replaces the recorded diagnoses. It changes neither the phase nor whether a service is `healthy`.
-pub(crate) fn record(unready: &[Unready<'_>], status: &mut Status) {
+pub(crate) fn record(unready: &[Unready<'_>], is_rolled_out: bool, now: Timestamp, status: &mut Status) {
+    // An old Pod that is not ready is an outage, but a Job may run for any time.
+    let is_starting = |it: &Unready<'_>| {
+        let is_recent = |since| it.entry.identity.kind.kind == "Job" || now.duration_since(since) < START_TIME;
+        is_rolled_out && it.unsettled_since.is_some_and(is_recent)
+    };
     let cause = |it: &Unready<'_>| -> String { it.diagnosis.cause(it.entry).chars().take(MAX_CAUSE).collect() };
     let has_failed = |it: &&Unready<'_>| it.diagnosis.state == State::Unhealthy;
     match unready.iter().find(has_failed) {
@@ -137,7 +148,9 @@ pub(crate) fn record(unready: &[Unready<'_>], status: &mut Status) {
         let own = services.iter_mut().filter(|it| is_of_component(it, object.entry));
         match own.max_by_key(|it| it.str_at(&["namespace"]) == Some(object.entry.identity.namespace.as_str())) {
             Some(service) if has_failed(&object) => service.set_at(&["details", FAILURE], cause(object).into()),
-            Some(service) if is_healthy(service) => service.set_at(&["details", WAITING], cause(object).into()),
+            Some(service) if is_healthy(service) || is_starting(object) => {
+                service.set_at(&["details", WAITING], cause(object).into())
+            }
             _ => {}
         }
     }

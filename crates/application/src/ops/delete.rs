@@ -28,10 +28,12 @@ pub async fn delete(client: &Client, namespace: &str, name: &str, orphan: bool) 
     request(client, namespace, name, None, orphan).await
 }
 
-/// Requests the deletion. With a `uid`, another Application of the same name is left unchanged.
+/// Requests the deletion of the Application with `uid`, or else of the first one that it reads. A successor is left unchanged.
 async fn request(client: &Client, namespace: &str, name: &str, uid: Option<&str>, orphan: bool) -> Result<(), Error> {
+    let target = std::sync::OnceLock::new();
     update(client, namespace, name, async |application| {
-        if uid.is_some_and(|uid| uid != application.meta_str("uid")) {
+        let found = application.meta_str("uid");
+        if target.get_or_init(|| uid.unwrap_or(found).to_owned()) != found {
             return Ok(());
         }
         let finalizers = application.meta_list("finalizers");

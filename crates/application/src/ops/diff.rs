@@ -226,7 +226,8 @@ pub(super) async fn forecast(
     }
     let undecided = if policies.collect.keep_legacy { Vec::new() } else { undecided(&trackers, &desired, &omissions) };
     let warn = |entry: &Entry| format!("{} is deleted unless a part that was not compared applies it", named(entry));
-    forecast.warnings.extend(undecided.iter().filter(|entry| !crate::helm::is_of_release(entry)).map(warn));
+    let is_of_helm = |entry: &Entry| crate::helm::is_of_release(entry) || crate::helm::is_revision(entry);
+    forecast.warnings.extend(undecided.iter().filter(|entry| !is_of_helm(entry)).map(warn));
     let mut next = application.clone();
     pinned.iter().for_each(|pinned| next.set_at(&["spec"], pinned.spec()));
     let renderer = Renderer { client, catalogue: &catalogue, fleet, actor: None };
@@ -273,8 +274,8 @@ async fn desired_entries(
 fn undecided(trackers: &Trackers, desired: &BTreeMap<ResourceKey, Entry>, omissions: &[Omission]) -> Vec<Entry> {
     let mut garbage = trackers.kept(false);
     garbage.retain(|key, (tracker, entry)| {
-        // The earlier revisions of a Helm release are recorded without a component.
-        let is_unassigned = entry.component.is_empty() && crate::helm::is_of_release(entry);
+        // The earlier revisions of a Helm release are recorded without a component. An inferred entry may lack it too.
+        let is_unassigned = entry.component.is_empty() && (crate::helm::is_of_release(entry) || !tracker.is_stored());
         let may_apply =
             |it: &Omission| is_unassigned || it.component.as_ref().is_none_or(|name| *name == entry.component);
         !desired.contains_key(key) && tracker.kind != TrackerKind::Root && omissions.iter().any(may_apply)

@@ -5,7 +5,7 @@ use object::{Value, map};
 use runtime::status::is_deleted;
 
 use super::history::{self, ROLLBACKS, Record, completed_at};
-use super::seen::{Aspect, Seen};
+use super::seen::{Aspect, Intent, Seen};
 use super::{Error, FIELD_MANAGER, OperationError, update};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::revision::Revision;
@@ -102,9 +102,11 @@ pub(super) async fn request(
     // A rollback must not fail because the server cannot name the user.
     let review = client.api(&SELF_REVIEWS).create("", &map! { "metadata" => map! {} }.into()).await.unwrap_or_default();
     let user = review.str_at(&["status", "userInfo", "username"]).unwrap_or_default();
+    let intent = &Intent::default();
     let (application, record) = update(client, namespace, name, |application| async move {
         seen.map_or(Ok(()), |seen| seen.check(&application, Aspect::Inventory))?;
         let target = target(&application, &history(client, &application).await?, to)?;
+        intent.confirm(&application, target.name.as_str())?;
         let record = Record {
             time: format!("{:.0}", clock::now()),
             user: user.to_owned(),

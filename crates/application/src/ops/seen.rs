@@ -114,6 +114,22 @@ impl Seen {
     }
 }
 
+/// What the first attempt of a write decided. After a conflict, a further attempt may only repeat that decision.
+#[derive(Default)]
+pub(super) struct Intent(std::sync::OnceLock<(String, Value)>);
+
+impl Intent {
+    /// Fails if an earlier attempt concerned another Application of the same name, or made another decision.
+    pub fn confirm(&self, application: &Value, decision: impl Into<Value>) -> Result<(), OperationError> {
+        let current = (application.meta_str("uid").to_owned(), decision.into());
+        if *self.0.get_or_init(|| current.clone()) == current {
+            return Ok(());
+        }
+        let name = application.name();
+        Err(OperationError::Conflict(format!("application {name:?} changed during the request; review it again")))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

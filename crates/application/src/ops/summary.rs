@@ -112,8 +112,7 @@ fn reported(application: &Value, phase: &str, worst: Option<State>) -> (State, S
         "" => State::Unknown,
         _ if status::condition(application, OBJECT_FAILED).is_some() => State::Unhealthy,
         "running" => worst.unwrap_or(State::Healthy),
-        "unhealthy" if worst == Some(State::Unknown) => State::Unknown,
-        "unhealthy" => State::Unhealthy,
+        "unhealthy" => worst.filter(|worst| *worst != State::Healthy).unwrap_or(State::Unhealthy),
         _ if status::failure(application).is_some() => State::Unhealthy,
         _ => worst.map_or(State::Progressing, |worst| worst.max(State::Progressing)),
     };

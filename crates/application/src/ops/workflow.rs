@@ -3,7 +3,7 @@
 use client::{Client, Patch, PatchParams};
 use object::{Value, map};
 
-use super::seen::{Aspect, Seen};
+use super::seen::{Aspect, Intent, Seen};
 use super::{Error, OperationError, update};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
@@ -38,10 +38,15 @@ pub(super) async fn control_seen(
     control: Control<'_>,
     seen: Option<&Seen>,
 ) -> Result<Vec<String>, OperationError> {
+    let intent = &Intent::default();
     update(client, namespace, name, |application| async move {
         seen.map_or(Ok(()), |seen| seen.check(&application, Aspect::Suspension))?;
         let rejected = |why| OperationError::rejected(format!("the workflow of application {name:?} {why}"));
         let (workflow, resumed) = controlled(&application, control).map_err(rejected)?;
+        let run = ["appRevision", "startTime"].map(|key| text(&workflow, key));
+        // Suspending a later run does no harm.
+        let run = if matches!(control, Control::Suspend) { &[] } else { &run[..] };
+        intent.confirm(&application, [run, &resumed].concat())?;
         let metadata = map! { "resourceVersion" => application.meta_str("resourceVersion") };
         let patch = Patch::Merge(map! { "metadata" => metadata, "status" => map! { "workflow" => workflow } }.into());
         client.api(&APPLICATIONS).patch(namespace, name, &patch, &PatchParams::status()).await?;

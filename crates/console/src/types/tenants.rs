@@ -8,7 +8,7 @@ declare! {
     struct Quota { name: String, shared: bool, resources: Vec<QuotaResource> }
     struct UsageTenant { name: Option<String> }
     struct Usage { tenant: UsageTenant, quotas: Part<Quota>, custom_quotas: Part<Quota> }
-    struct TenantEntry { name: String, owned: bool, namespaces: Vec<String> }
+    struct TenantEntry { name: String, owned: bool, progress: Option<Progress>, namespaces: Vec<String> }
     struct TenantDirectory { listed: bool, tenants: Vec<TenantEntry> }
     enum ProgressState { Ready, Waiting, NotReady }
     struct Progress { state: ProgressState, message: String }

@@ -3,7 +3,7 @@
 use crate::terminal::{Document, printable, table};
 use application::api::{names, status};
 use application::health;
-use application::internal::operations::service_health;
+use application::internal::operations::{service_health, summary};
 use application::ops::endpoints::Endpoint;
 use application::tracker::{Entry, Tracker, Trackers};
 use object::{Map, Value, map};
@@ -99,7 +99,8 @@ pub fn applications(all: &[Value], wide: bool) -> String {
 fn overall(application: &Value, services: &[&Value]) -> String {
     let healthy = services.iter().filter(|service| service_health(application, service).0 == "healthy").count();
     match services {
-        [] => String::new(),
+        [] if text(application, &["status", "status"]) == "running" => String::new(),
+        [] => text(&summary(application), &["health"]).to_owned(),
         [one] => service_health(application, one).0.to_owned(),
         all if healthy == all.len() => "healthy".to_owned(),
         all => format!("{healthy}/{} healthy", all.len()),
@@ -422,7 +423,7 @@ mod tests {
             "services":[{"name":"web","namespace":"n","healthy":false,"message":"Ready:0/1"}]}}"#,
         )
         .unwrap_or_default();
-        let told = status(&application, &::application::internal::operations::summary(&application));
+        let told = status(&application, &summary(&application));
         for line in [
             "  Health:    unhealthy: web: Ready:0/1\n",
             "  Ready: no\n",

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use application::api::kinds::APPLICATIONS;
 use application::api::{names, status};
+use application::internal::operations::summary;
 use application::ops;
 use client::ListParams;
 use client::resources::EVENTS;
@@ -17,6 +18,8 @@ use crate::terminal::{LOOK, Progress, Wait, note, printable};
 
 /// The time for which a rendering error must persist. The manager retries within it, for example with a new definition.
 const FINAL_AFTER: Duration = Duration::from_secs(3);
+/// The time after which a workload without Pods is no longer awaited, because the cluster may run no workloads.
+const POD_CREATION: Duration = Duration::from_secs(2);
 
 fn number(object: &Value, path: &[&str]) -> i64 {
     object.at(path).and_then(Value::as_int).unwrap_or_default()
@@ -59,6 +62,7 @@ impl Session {
             .into_iter()
             .find(|key| applied.annotation(key).is_some_and(|it| !it.is_empty()));
         let (mut progress, mut failing_since) = (Progress::new(name), None);
+        let mut last_activity = None;
         loop {
             let application = ops::get(&self.client, applied.namespace(), name).await?;
             let is_observed =
@@ -66,13 +70,26 @@ impl Session {
             let run = application.str_at(&["status", "workflow", "appRevision"]);
             let is_current =
                 is_observed && pin.and_then(|key| application.annotation(key)).is_none_or(|pin| run == Some(pin));
-            if is_current {
+            let unready = unready_release(&application).filter(|_| is_current);
+            if let Some(message) = &unready {
+                progress.say(&format!("waiting: {message}"));
+                let is_due = last_activity.is_some_and(|it: Instant| it.elapsed() > POD_CREATION / 2);
+                if last_activity.is_none() || is_due && !self.unready_pods(&application).await.is_empty() {
+                    last_activity = Some(Instant::now());
+                }
+            } else if is_current {
                 progress.say(&view::progress(&application));
             }
             let failure = status::failure(&application).or_else(|| failed_attempt(&application).filter(|_| is_suspect));
             let failure = failure.filter(|_| is_observed);
             match (application.str_at(&["status", "status"]), failure) {
+                (Some("running"), _)
+                    if unready.is_some() && last_activity.is_some_and(|it| it.elapsed() < POD_CREATION) => {}
                 (Some("running"), _) if is_current => {
+                    let summary = printable(&summary(&application));
+                    if view::text(&summary, &["health"]) != "healthy" {
+                        note!("warning: {}", view::text(&summary, &["message"]));
+                    }
                     if let Some(message) = prune::message(&printable(&application)) {
                         note!("warning: held instead of deleted: {message}");
                     }
@@ -123,6 +140,15 @@ impl Session {
         }
         Ok(())
     }
+}
+
+/// Returns why a running Application with a Helm release is not healthy. Its workflow has not waited for the Pods.
+fn unready_release(application: &Value) -> Option<String> {
+    let has_release =
+        view::list(application, &["spec", "components"]).iter().any(|it| view::text(it, &["type"]) == "helmchart");
+    let summary = printable(&summary(application));
+    let [phase, health, message] = ["phase", "health", "message"].map(|key| view::text(&summary, &[key]));
+    (has_release && phase == "running" && health != "healthy").then(|| message.to_owned())
 }
 
 /// Returns the error of a step whose last attempt has failed.

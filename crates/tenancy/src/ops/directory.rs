@@ -22,6 +22,8 @@ pub(super) struct Directory {
     is_listed: bool,
     /// The tenants that the caller owns.
     owned: BTreeSet<String>,
+    /// The state of each Tenant that the caller can list.
+    states: BTreeMap<String, Value>,
 }
 
 /// Returns the visible tenants with their namespaces. `hint` is a namespace that the caller may be able to read.
@@ -30,9 +32,10 @@ pub(super) struct Directory {
 ///
 /// A request fails for another reason than a lack of permission.
 pub async fn directory(client: &Client, hint: &str) -> Result<Value> {
-    let Directory { tenants, is_listed, owned } = Directory::read(client, hint).await?;
+    let Directory { tenants, is_listed, owned, mut states } = Directory::read(client, hint).await?;
     let rows = tenants.into_iter().map(|(name, namespaces)| {
-        map! { "owned" => owned.contains(&name), "name" => name, "namespaces" => Vec::from_iter(namespaces) }
+        let (is_owned, state, namespaces) = (owned.contains(&name), states.remove(&name), Vec::from_iter(namespaces));
+        map! { "name" => name, "owned" => is_owned, "progress" => state, "namespaces" => namespaces }
     });
     Ok(map! { "listed" => is_listed, "tenants" => rows.collect::<Vec<_>>() }.into())
 }
@@ -49,6 +52,7 @@ impl Directory {
         if let Part::Visible(all) = list(client, &TENANTS, "").await? {
             let entry =
                 |tenant: &Value| (tenant.name().to_owned(), Status::of(tenant).namespaces.into_iter().collect());
+            directory.states = all.iter().map(|it| (it.name().to_owned(), super::overview::progress(it))).collect();
             return Ok(Directory { tenants: all.iter().map(entry).collect(), is_listed: true, ..directory });
         }
         let params = ListParams { label_selector: TENANT_LABEL.to_owned(), ..ListParams::default() };

@@ -135,13 +135,32 @@ fn describe_replication(replication: &Value) -> Value {
     .into()
 }
 
+/// Returns the cause of a replication's first failed object, as the end of a message.
+fn first_failure(replication: &Value) -> Option<String> {
+    #[derive(Default, Deserialize)]
+    #[serde(default)]
+    struct WithStatus<T> {
+        status: T,
+    }
+    #[derive(Default, Deserialize)]
+    #[serde(default, rename_all = "camelCase")]
+    struct Inventory {
+        processed_items: Vec<WithStatus<Condition>>,
+    }
+    let items = typed::read::<WithStatus<Inventory>>(replication).ok()?.status.processed_items;
+    items.iter().find(|it| it.status.status == "False").map(|it| format!(": {}", it.status.message))
+}
+
 /// Returns whether an object is ready, waiting or not ready, and why, from the conditions that Capsule's kinds share.
-fn progress(object: &Value) -> Value {
+pub(super) fn progress(object: &Value) -> Value {
     let condition = |kind: &str| typed::read::<Condition>(status::condition(object, kind)?).ok();
     let mut obstacles = ["Exhausted", "DeletionHeld", "Cordoned"].into_iter().filter_map(condition);
     let obstacle = obstacles.find(|it| it.status == "True");
     let (state, message) = match (condition("Ready"), obstacle) {
-        (Some(ready), _) if ready.status == "False" => ("notReady", ready.message),
+        (Some(ready), _) if ready.status == "False" => {
+            ("notReady", ready.message + &first_failure(object).unwrap_or_default())
+        }
+        (_, Some(obstacle)) if obstacle.kind == "Cordoned" => ("waiting", "it is cordoned".to_owned()),
         (_, Some(obstacle)) => ("waiting", format!("{}: {}", obstacle.reason, obstacle.message)),
         _ if is_deleted(object) => ("waiting", "it is being deleted".to_owned()),
         (Some(ready), _) if ready.status == "True" && status::is_observed(object) => {
