@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # An unmodified kubelet joins the server, runs containers, and survives a restart of the server.
+# No container is stopped here: containerd 1.6 can hang if that takes ten seconds. chart.sh and failover.sh stop some.
 # shellcheck source=lib.sh
 source "$(dirname "$0")/lib.sh"
 
@@ -7,7 +8,6 @@ has_log() { k logs deployment/web | grep -x listening; }
 containers() { "$guest" sh 1 'ctr -n k8s.io tasks list | sort'; }
 renewal() { k get lease guest-1 -n kube-node-lease -o 'jsonpath={.spec.renewTime}'; }
 is_renewed() { local time && time=$(renewal) && [ "$time" != "$1" ]; }
-has_no_pods() { local pods && pods=$(k get pods -o name) && [ -z "$pods" ]; }
 # Heartbeats can be very late on a busy host; failover.sh tests what happens without them.
 flags=(--node-monitor-grace-period 30m)
 
@@ -34,5 +34,3 @@ k autoscale deployment web --min 2 --max 2 >/dev/null
 step "the autoscaler and the scheduler add a Pod" eventually has_field deployment/web .status.readyReplicas 2
 prints "the earlier containers have the same processes" '' comm -23 <(tr -s ' ' <<<"$before" | sort) <(containers | tr -s ' ' | sort)
 prints "no container has restarted" '0 0' field pods '.items[*].status.containerStatuses[*].restartCount'
-k delete deployment web >/dev/null
-step "the kubelet removes deleted Pods" eventually has_no_pods
