@@ -8,13 +8,15 @@ import ssl
 import struct
 import tarfile
 import threading
+import zlib
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import NamedTuple
 from urllib.parse import parse_qs, urlsplit
 
 FILE = bytes(range(256)) * 8192
-STDOUT, STATUS, END_OF_INPUT = 1, 3, b"\xff\x00"
+STDOUT, STATUS = 1, 3
+SYN_REPLY, RST_STREAM, FIN = 0x80030002, 0x80030003, 1 << 24
 
 
 class Received(NamedTuple):
@@ -51,7 +53,10 @@ class Handler(BaseHTTPRequestHandler):
             self.reply(int(last), b"the reason\n", Location=query.get("to", ["/"])[0])
         elif self.headers["Upgrade"] == "SPDY/3.1":
             self.head(101, {"Connection": "Upgrade", "Upgrade": "SPDY/3.1"})
-            self.wfile.write(self.rfile.read(4).upper())
+            if "output" in query:
+                self.spdy(query)
+            else:
+                self.wfile.write(self.rfile.read(4).upper())
         elif self.headers["Upgrade"]:
             self.websocket(query)
         elif "follow" in query or last == "broken":
@@ -79,6 +84,36 @@ class Handler(BaseHTTPRequestHandler):
         if self.command != "HEAD":
             self.wfile.write(body)
 
+    def spdy(self, query: dict[str, list[str]]) -> None:
+        """Print the command and its input. The commands tar, fail, crash and hang are special."""
+        streams, headers = {}, zlib.decompressobj()
+        for _ in range(1 + len(query.keys() & {"input", "output", "error", "tty"})):
+            payload = self.read_frame()[2]
+            streams[headers.decompress(payload[10:])[22:].decode()] = int.from_bytes(payload[:4], "big")
+            self.write_frame(SYN_REPLY, payload[:4])
+        command, is_reading = query.get("command", ["attached"]), "stdin" in streams
+        self.write_frame(streams["stdout"], archive(command[-1]) if command[0] == "tar" else " ".join(command).encode())
+        while is_reading:
+            stream, is_last, payload = self.read_frame()
+            if stream == streams["stdin"]:
+                self.write_frame(streams["stdout"], payload)
+                is_reading = not is_last
+        if command == ["crash"]:
+            return
+        if command != ["hang"]:
+            failure = {"status": "Failure", "reason": "NonZeroExitCode", "details": {"causes": [{"reason": "ExitCode", "message": "3"}]}}
+            self.write_frame(streams["error"], json.dumps(failure if command == ["fail"] else {"status": "Success"}).encode())
+            for stream in streams.values():
+                self.write_frame(RST_STREAM, struct.pack("!II", stream, 5))
+        self.rfile.read()
+
+    def read_frame(self) -> tuple[int, bool, bytes]:
+        first, second = struct.unpack("!II", self.rfile.read(8))
+        return first, bool(second & FIN), self.rfile.read(second % FIN)
+
+    def write_frame(self, first: int, payload: bytes) -> None:
+        self.wfile.write(struct.pack("!II", first, len(payload)) + payload)
+
     def websocket(self, query: dict[str, list[str]]) -> None:
         key = self.headers["Sec-WebSocket-Key"] + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
         accept, protocol = base64.b64encode(hashlib.sha1(key.encode()).digest()).decode(), self.headers["Sec-WebSocket-Protocol"]
@@ -90,19 +125,13 @@ class Handler(BaseHTTPRequestHandler):
             for message in messages:
                 self.send(message[0], message[1:].upper())
             return
-        stdin = b"".join(message[1:] for message in iter(messages.__next__, END_OF_INPUT)) if "input" in query else b""
-        command = query.get("command", ["attached"])
-        self.send(STDOUT, archive(command[-1]) if command[0] == "tar" else " ".join(command).encode() + stdin)
-        failure = {"status": "Failure", "reason": "NonZeroExitCode", "details": {"causes": [{"reason": "ExitCode", "message": "3"}]}}
-        self.send(STATUS, json.dumps(failure if command == ["fail"] else {"status": "Success"}).encode())
+        self.send(STDOUT, " ".join(query["command"]).encode())
+        self.send(STATUS, b'{"status": "Success"}')
         self.wfile.write(b"\x88\x02\x03\xe8")
         list(messages)
 
     def send(self, channel: int, data: bytes) -> None:
-        for start in range(0, len(data), 30000):
-            payload = bytes([channel]) + data[start : start + 30000]
-            length = bytes([len(payload)]) if len(payload) < 126 else struct.pack("!BH", 126, len(payload))
-            self.wfile.write(b"\x82" + length + payload)
+        self.wfile.write(bytes([0x82, 1 + len(data), channel]) + data)
 
     def messages(self) -> Iterator[bytes]:
         """Yield the client's messages, which must be shorter than 126 bytes, until it closes the WebSocket."""

@@ -45,7 +45,7 @@ class Case(unittest.TestCase):
         cls.data = Path(directory.name)
         (cls.data / "tokens").write_text(f"{TOKEN},admin,admin,system:masters\n")
         command = [os.path.abspath(os.environ["STANCHION"]), "server", "--in-memory", "--data-dir=.", "--listen=127.0.0.1:0", "--token-auth-file=tokens"]
-        server = subprocess.Popen([*command, "--disable-admission-plugins=ServiceAccount", "--log-level=error", *cls.flags], cwd=cls.data, stdout=subprocess.PIPE, text=True)
+        cls.server = server = subprocess.Popen([*command, "--disable-admission-plugins=ServiceAccount", "--log-level=error", *cls.flags], cwd=cls.data, stdout=subprocess.PIPE, text=True)
         cls.addClassCleanup(lambda: (server.terminate(), server.communicate(timeout=PATIENCE)))
         cls.address = server.stdout.readline().split("https://")[1].split()[0]
         cls.trust = ssl.create_default_context(cafile=cls.data / "pki/ca.crt")
@@ -91,6 +91,9 @@ class Case(unittest.TestCase):
         assert code == 201, text
         return json.loads(text)
 
+    def command(self, *words: str) -> list[str]:
+        return [os.environ["KUBECTL"], f"--kubeconfig={self.data}/admin.kubeconfig", f"--cache-dir={self.data}/cache", *words]
+
     def fails(self, path: str, code: int, message: str, **headers: str) -> None:
         found, text = self.send("GET", path, **headers)
         self.assertEqual(found, code, text)
@@ -132,8 +135,7 @@ class Streams(Case):
     flags = (ENABLED, "--kubelet-certificate-authority=pki/ca.crt")
 
     def kubectl(self, *words: str, stdin: str = "") -> tuple[int, str]:
-        command = [os.environ["KUBECTL"], f"--kubeconfig={self.data}/admin.kubeconfig", f"--cache-dir={self.data}/cache", *words]
-        done = subprocess.run(command, input=stdin, stdout=subprocess.PIPE, text=True, timeout=PATIENCE, check=False)
+        done = subprocess.run(self.command(*words), input=stdin, stdout=subprocess.PIPE, text=True, timeout=PATIENCE, check=False)
         return done.returncode, done.stdout
 
     def test_kubectl(self) -> None:
@@ -145,6 +147,9 @@ class Streams(Case):
         self.assertEqual(self.kubectl("attach", "-q", "p", "-c=c"), (0, "attached"))
         self.assertEqual(self.kubectl("cp", "-c=c", "p:/file", f"{self.data}/copy")[0], 0)
         self.assertTrue((self.data / "copy").read_bytes() == FILE)
+
+    def test_exec_fails_when_the_node_disconnects(self) -> None:
+        self.assertEqual(self.kubectl("exec", "p", "-c=c", "--", "crash")[0], 1)
 
     def test_python_client(self) -> None:
         api = client.CoreV1Api(config.new_client_from_config(f"{self.data}/admin.kubeconfig"))
@@ -212,6 +217,16 @@ class Streams(Case):
         self.fails("/api/v1/nodes/p/proxy/", 400, "address not allowed")
         self.fails(f"{DEFAULT}/pods/https:p:{self.kubelet.server_port}/proxy/", 400, "address not allowed")
         self.assertEqual(len(self.kubelet.received), count)
+
+
+class Stopping(Case):
+    flags = (ENABLED,)
+
+    def test_exec_fails_when_the_server_stops(self) -> None:
+        with subprocess.Popen(self.command("exec", "p", "-c=c", "--", "hang"), stdout=subprocess.PIPE) as kubectl:
+            output = kubectl.stdout.read(4)
+            self.server.terminate()
+            self.assertEqual((output, kubectl.wait(PATIENCE)), (b"hang", 1))
 
 
 class Untrusted(Case):

@@ -2,6 +2,8 @@
 
 use super::response::{Body, Completion, Failure, Response};
 use super::shutdown::Shutdown;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use http::header::{self, HeaderMap, HeaderValue};
@@ -10,6 +12,7 @@ use http_body_util::{BodyExt, StreamBody};
 use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
+use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use std::pin::pin;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -25,6 +28,11 @@ const LINGER: Duration = Duration::from_secs(60);
 /// Returns the client's connection, if it requests a protocol upgrade.
 pub(crate) fn upgrade(parts: &Parts) -> Option<&OnUpgrade> {
     parts.extensions.get().filter(|_| parts.headers.contains_key(header::UPGRADE))
+}
+
+/// Returns the `Sec-WebSocket-Accept` for a client's key (RFC 6455, section 4.2.2).
+pub(crate) fn accept_key(key: &str) -> String {
+    STANDARD.encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, format!("{key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11").as_bytes()))
 }
 
 /// Returns the headers to forward, without the client's credentials and any identity that it claims.

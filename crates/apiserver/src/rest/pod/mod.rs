@@ -5,7 +5,9 @@ mod eviction;
 mod limit;
 mod log_options;
 mod simulated_log;
+mod spdy;
 mod streams;
+mod translation;
 
 use super::hooks::{Handler, Hooks, Pending};
 use super::{Request, proxy};

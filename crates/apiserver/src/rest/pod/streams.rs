@@ -1,9 +1,10 @@
 //! The Pod subresources that a kubelet serves: `log`, `exec`, `attach` and `portforward`.
 //!
-//! An upgraded connection is relayed byte by byte, so the client and the node negotiate the protocol.
+//! Unless it needs a [`Translation`], an upgraded connection is relayed as it is.
 
 use super::log_options::LogOptions;
 use super::simulated_log;
+use super::translation::Translation;
 use crate::api::relay;
 use crate::api::response::{Body, Failure, Messages, Outcome, Response};
 use crate::api::simulated::is_simulated;
@@ -100,12 +101,15 @@ async fn stream(request: &Request<'_>, kubelets: &Kubelets, target: &Target, pat
             headers.remove(name);
         }
     }
+    let translation = Translation::of(request);
+    let headers = if translation.is_some() { Translation::kubelet_headers() } else { headers };
     let sent = kubelets.forward(request, target, path, headers).await;
     let response = sent.map_err(|why| unreachable(request, target, path, why))?;
-    if let code @ 200..400 = response.status().as_u16() {
-        return Err(Status::unknown(format!("invalid upgrade response: status code {code}")).into());
+    match (response.status().as_u16(), translation) {
+        (101, Some(translation)) => Ok(translation.start(hyper::upgrade::on(response))),
+        (code @ 200..400, _) => Err(Status::unknown(format!("invalid upgrade response: status code {code}")).into()),
+        _ => target.respond(request, response),
     }
-    target.respond(request, response)
 }
 
 fn unreachable(request: &Request<'_>, target: &Target, path: &str, why: impl std::fmt::Display) -> Failure {

@@ -13,15 +13,12 @@ use http_body_util::BodyExt;
 use hyper::body::Body;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
-use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use tokio::io::AsyncWriteExt;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{self, Message};
 
-/// The GUID that the protocol appends to the client's key.
-const SALT: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 /// The subprotocols for logs.
 const BINARY: &str = "binary.k8s.io";
 const BASE64: &str = "base64.binary.k8s.io";
@@ -66,7 +63,7 @@ impl UpgradeRequest {
         }
         let connection = parts.extensions.get::<OnUpgrade>()?.clone();
         let key = headers.get(header::SEC_WEBSOCKET_KEY)?.to_str().ok()?;
-        let accept = HeaderValue::try_from(accept(key)).ok()?;
+        let accept = HeaderValue::try_from(relay::accept_key(key)).ok()?;
         let offered: Vec<&str> = relay::items(headers, header::SEC_WEBSOCKET_PROTOCOL).collect();
         let protocol =
             offered.iter().find(|name| !name.is_empty() && offered.len() == 1 || [BINARY, BASE64].contains(name));
@@ -131,11 +128,6 @@ fn upgrades(headers: &HeaderMap) -> bool {
     })
 }
 
-/// How the server shows that it understood the client's key.
-fn accept(key: &str) -> String {
-    STANDARD.encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, format!("{key}{SALT}").as_bytes()))
-}
-
 /// Sends the messages of a body until it ends or the client closes the connection.
 async fn converse<S, B>(stream: S, body: B, messages: Messages, is_base64: bool) -> tungstenite::Result<()>
 where
@@ -190,7 +182,7 @@ mod tests {
 
     #[test]
     fn the_accept_key_follows_the_standard() {
-        assert_eq!(accept("dGhlIHNhbXBsZSBub25jZQ=="), "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
+        assert_eq!(relay::accept_key("dGhlIHNhbXBsZSBub25jZQ=="), "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
     }
 
     #[test]
