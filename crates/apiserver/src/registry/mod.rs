@@ -17,6 +17,7 @@ mod frames;
 mod index;
 mod objects;
 pub(crate) mod ownership;
+pub(crate) mod pending_charges;
 mod routing;
 pub(crate) mod rows;
 pub(crate) mod schemas;

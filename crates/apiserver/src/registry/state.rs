@@ -4,6 +4,7 @@ use super::catalogue::{Catalogue, Group, Resource, Version};
 use super::conversion::Converter;
 use super::conversion_cache::Conversions;
 use super::crd_changes::CrdChanges;
+use super::pending_charges::PendingCharges;
 use super::{BatchKey, Encodings, FrameKey, Frames, Indexes, Routers};
 use crate::api::generated::Clock;
 use crate::api::metrics::Metrics;
@@ -38,6 +39,7 @@ pub(crate) struct Registry {
     pub event_ttl: Option<Duration>,
     /// The number of Pods at which further ones are refused.
     pub pod_limit: OnceLock<u64>,
+    pub pending_charges: Arc<PendingCharges>,
     pub metrics: Metrics,
     pub tracer: OnceLock<Arc<Tracer>>,
     pub shutdown: Shutdown,
@@ -63,6 +65,7 @@ impl Registry {
             shared,
             event_ttl,
             pod_limit: OnceLock::new(),
+            pending_charges: Arc::default(),
             metrics: Metrics::default(),
             tracer: OnceLock::new(),
             shutdown: Shutdown::default(),

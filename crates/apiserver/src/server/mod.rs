@@ -52,6 +52,12 @@ impl Server {
         _ = self.registry.pod_limit.set(limit);
     }
 
+    /// Returns whether this server may have charged a quota of a namespace for a write that it has not stored yet.
+    #[doc(hidden)]
+    pub fn has_pending_charges(&self, namespace: &str) -> bool {
+        self.registry.pending_charges.exist_in(namespace)
+    }
+
     /// Returns the store.
     pub fn store(&self) -> &Arc<dyn Store> {
         &self.registry.store

@@ -26,7 +26,7 @@ use usage::{CHANGING, Meter};
 const AFTER_DELETION: Duration = Duration::from_millis(20);
 /// When what was created is counted: admission has charged it already.
 const AFTER_CREATION: Duration = Duration::from_secs(1);
-/// How long a quota has to stay as it is before less is counted than it says: what was charged may not be written yet.
+/// How long a quota must be unchanged before its usage is lowered, because another server may have a pending charge.
 const SETTLED: Duration = Duration::from_millis(300);
 
 /// Counts for quotas; the keys are theirs.
@@ -74,9 +74,14 @@ impl Controller for ResourceQuotas {
             return Ok(None);
         };
         let hard = quota.at(&["spec", "hard"]).and_then(Value::as_object).cloned().unwrap_or_default();
+        // If none is pending now, the measurement sees every write that this version of the quota was charged for.
+        let is_incomplete = self.context.server().has_pending_charges(namespace);
         let mut meter = self.meters.lock().remove(key).unwrap_or_default();
         let used = meter.measure(&self.context, &quota).await?;
         self.meters.lock().insert(key.to_owned(), meter);
+        if is_incomplete && takes_less(&quota, &used) {
+            return Ok(Some(SETTLED));
+        }
         if let Some(wait) = self.doubt(key, &quota, &used) {
             return Ok(Some(wait));
         }

@@ -199,3 +199,19 @@ async fn pods_above_the_limit_are_refused_and_the_others_run() {
     cluster.until(&REPLICA_SETS, "web", |it| json::to_string(it).contains("has reached its limit of 7 Pods")).await;
     cluster.until(&REPLICA_SETS, "web", |it| it.sub("status").int("readyReplicas") == 7).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_charge_of_a_stalled_write_is_kept() {
+    let cluster = Cluster::start(1).await;
+    cluster.create(&RESOURCE_QUOTAS, "all", r#"{"hard":{"pods":"1"}}"#).await;
+    cluster.until_used("pods", "0").await;
+    let mut creation = Box::pin(async { cluster.create(&PODS, "p", POD).await });
+    // The request charges the quota, and then gets no CPU for a long time.
+    assert!(futures_util::FutureExt::now_or_never(&mut creation).is_none());
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    assert!(cluster.list(&PODS).await.is_empty());
+    cluster.until_used("pods", "1").await;
+    creation.await;
+    cluster.delete(&PODS, "p").await;
+    cluster.until_used("pods", "0").await;
+}

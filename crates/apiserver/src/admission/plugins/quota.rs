@@ -3,24 +3,14 @@
 use super::{Plugin, RequestAttributes};
 use crate::admission::Loopback;
 use crate::api::response::{Failure, Outcome};
+use crate::registry::pending_charges::PendingCharge;
 use http::Method;
 use jiff::Timestamp;
 use kinds::admission::quota::{self, Request};
 use object::{Map, Status, Value};
-use std::hash::{DefaultHasher, Hash, Hasher};
-use tokio::sync::{Mutex, MutexGuard};
 
-/// One namespace is charged by one request at a time; namespaces that share a lock only wait for each other.
-static CHARGING: [Mutex<()>; 32] = [const { Mutex::const_new(()) }; 32];
 /// The maximum number of attempts after conflicts on a ResourceQuota.
 const TRIES: usize = 10;
-
-async fn lock(namespace: &str) -> MutexGuard<'static, ()> {
-    let mut hasher = DefaultHasher::new();
-    namespace.hash(&mut hasher);
-    let index = usize::try_from(hasher.finish() % CHARGING.len() as u64).unwrap_or(0);
-    CHARGING[index].lock().await
-}
 
 /// The charge for a write, which must be refunded if the write fails.
 #[derive(Default)]
@@ -36,6 +26,7 @@ struct Charged {
     old: Option<Value>,
     now: Timestamp,
     quotas: Vec<String>,
+    pending: PendingCharge,
 }
 
 impl Charged {
@@ -55,7 +46,7 @@ impl Charge {
     /// Refunds the charge. If that fails, the quota controller's next recount corrects the usage.
     pub async fn refund(self) {
         let Some(charged) = self.0 else { return };
-        let _lock = lock(&charged.namespace).await;
+        let _lock = charged.pending.lock().await;
         for name in &charged.quotas {
             for _ in 0..TRIES {
                 let path = path(&charged.namespace, name);
@@ -103,7 +94,8 @@ pub(super) async fn charge(attributes: RequestAttributes<'_>, object: &Value) ->
     if attributes.list(&prefix)?.is_empty() {
         return Ok(Charge::default());
     }
-    let lock = lock(attributes.namespace).await;
+    let lock = attributes.context.registry.pending_charges.lock(attributes.namespace).await;
+    let pending = attributes.context.registry.pending_charges.begin(attributes.namespace);
     let mut charged = Vec::new();
     let outcome = charge_all(attributes, object, &request, &prefix, &mut charged).await;
     drop(lock);
@@ -120,6 +112,7 @@ pub(super) async fn charge(attributes: RequestAttributes<'_>, object: &Value) ->
         old: attributes.old.cloned(),
         now: attributes.now,
         quotas: charged,
+        pending,
     })));
     match outcome {
         Ok(()) => Ok(charge),
