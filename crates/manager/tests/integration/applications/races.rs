@@ -74,6 +74,41 @@ async fn an_approval_during_a_status_write_releases_its_step_alone() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_delayed_approval_covers_only_what_was_waiting() {
+    for change in ["edit", "recreation", "approval", "nothing relevant"] {
+        let f = Fixture::new().await;
+        let steps = format!("workflow: {{steps: [{}, {}]}}", gated("a"), gated("b"));
+        let version = |data| with(&["a", "b"].map(|name| component(name, name, data)), &steps);
+        f.apply("app", "{}", &version("{k: reviewed}")).await;
+        f.phase("app", "workflowSuspending").await;
+        let meanwhile = async {
+            if change == "recreation" {
+                f.delete(&APPLICATIONS, "app").await;
+                f.gone(&APPLICATIONS, "app").await;
+            }
+            match change {
+                "approval" => resume(&f, "approve-a").await.unwrap(),
+                "nothing relevant" => {
+                    let patch = r#"{"status":{"workflow":{"message":"other"}}}"#;
+                    f.edit_part(&APPLICATIONS, "app", patch, "status").await;
+                }
+                _ => {
+                    f.apply("app", "{}", &version("{k: unreviewed}")).await;
+                }
+            }
+            f.quiet().await;
+        };
+        let connection = test_kit::Proxy::new(f.connect());
+        let client = client::Client::new(connection.clone());
+        let approve = workflow::control(&client, "default", "app", Control::Resume(None));
+        let (outcome, ()) = connection.overtake(approve, &[STATUS], meanwhile).await;
+        assert_eq!(outcome.is_ok(), change == "nothing relevant", "{change}: {outcome:?}");
+        f.quiet().await;
+        assert!(!f.data("a").await.contains("unreviewed") && f.data("b").await.is_empty(), "{change}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_job_stays_until_its_outcome_is_stored() {
     let (f, proxy) = Fixture::behind_proxy().await;
     let steps = "{name: job, type: apply-component, properties: {component: job}}, {name: check, type: suspend}";

@@ -14,6 +14,21 @@ async fn deploy(f: &Fixture) -> object::Value {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_delayed_deletion_leaves_the_successor() {
+    let f = Fixture::new().await;
+    deploy(&f).await;
+    let connection = test_kit::Proxy::new(f.connect());
+    let client = Client::new(connection.clone());
+    let replace = async {
+        f.delete(&kinds::APPLICATIONS, "app").await;
+        f.gone(&kinds::APPLICATIONS, "app").await;
+        deploy(&f).await;
+    };
+    connection.overtake(delete::delete(&client, "default", "app", false), &["DELETE "], replace).await.0.unwrap();
+    assert_eq!(f.get(&kinds::APPLICATIONS, "app").await.unwrap().meta_str("deletionTimestamp"), "");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_forced_deletion_leaves_the_successor() {
     let points = [
         ["GET ", "/applicationrevisions"],
