@@ -355,3 +355,23 @@ async fn a_claim_stays_in_a_namespace_that_leaves_for_no_tenant() {
     let claim = f.find("PersistentVolumeClaim", "solar-b", "data").await.unwrap();
     assert_eq!((claim.meta_str("deletionTimestamp"), claim.label("projectcapsule.dev/managed-by")), ("", None));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_cannot_be_removed_before_its_orphan_policy_is_recorded() {
+    let f = Fixture::new().await;
+    let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
+    let resources = |policy| format!("resources: [{{policy: {{deletion: {policy}}}, rawItems: [{claim}]}}]");
+    f.apply(&tr("r", &resources("Remove"))).await;
+    let api = f.client.api(&f.resource(&f.ready(TR, "solar-a", "r", "True", "").await).await);
+    let patch = client::Patch::Merge(object::yaml::parse(b"spec: {dependsOn: [], resources: []}").unwrap());
+    let remove = async || api.patch("solar-a", "r", &patch, &client::PatchParams::default()).await;
+    // The dependency keeps the controller from recording the policy, which can still be undone.
+    for policy in ["Orphan", "Remove", "Orphan"] {
+        f.merge(TR, "solar-a", "r", &format!("spec: {{dependsOn: [{{name: missing}}], {}}}", resources(policy))).await;
+    }
+    assert!(remove().await.unwrap_err().to_string().contains("is not recorded yet"));
+    f.merge(TR, "solar-a", "r", "spec: {dependsOn: []}").await;
+    test_kit::until("the removal is accepted", async || remove().await.is_ok()).await;
+    f.until(TR, "solar-a", "r", |r| r.is_some_and(|r| r.at(&["status", "size"]) == Some(&Value::Int(0)))).await;
+    assert_eq!(f.find("PersistentVolumeClaim", "solar-b", "data").await.unwrap().meta_str("deletionTimestamp"), "");
+}

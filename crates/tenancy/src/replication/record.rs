@@ -5,7 +5,7 @@ use crate::api::INVENTORY_PAGES;
 use crate::api::labels::FINALIZER;
 use crate::api::replication::Stored;
 use crate::generated::ignore_gone;
-use crate::resources::inventory::stored_items;
+use crate::resources::inventory::{status_items, stored_items};
 use crate::resources::pages;
 use client::{BoxFuture, Client, DeleteParams, ListParams, Patch, PatchParams};
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -26,7 +26,7 @@ const PAGES_AT_ONCE: u16 = 8;
 
 /// Reads the inventory of a parent.
 pub async fn read_inventory(client: &Client, parent: &Value, stored: &Stored) -> Result<Inventory, client::Error> {
-    let mut inventory = Inventory::new(stored_items(parent.sub("status")), stored.status.is_paged());
+    let mut inventory = Inventory::new(status_items(parent), stored.status.is_paged());
     let mut params = ListParams { limit: PAGES_AT_ONCE.into(), ..pages::of_parent(&stored.metadata.uid) };
     while inventory.is_paged() {
         let list = match client.api(&INVENTORY_PAGES).list("", &params).await {
@@ -209,7 +209,7 @@ mod tests {
         let parent = stored.sub("parent");
         let parsed: Stored = runtime::internal::typed::read(parent).unwrap();
         assert!(parsed.status.is_paged());
-        let mut inventory = Inventory::new(stored_items(parent.sub("status")), true);
+        let mut inventory = Inventory::new(status_items(parent), true);
         stored.list("pages").iter().for_each(|page| add_page(&mut inventory, page));
         let names: Vec<String> = inventory.items().map(|item| item.identity.object().to_string()).collect();
         assert_eq!(names, ["ConfigMap solar-a/settings", "ConfigMap solar-b/settings", "Secret solar-b/key"]);

@@ -48,36 +48,41 @@ pub fn stored_items(holder: &Value) -> Vec<(Item, Option<Hold>)> {
     holder.list("processedItems").iter().filter_map(read).collect()
 }
 
-/// Marks the items of blocks that now specify `Orphan`, even if that edit was never reconciled. The same edit may have
-/// moved the blocks, so an item's origin only decides between several that declare it.
+/// Reads the items that a replication has in its own status.
+pub(crate) fn status_items(parent: &Value) -> Vec<(Item, Option<Hold>)> {
+    stored_items(parent.sub("status"))
+}
+
+/// Marks the items of blocks that now specify `Orphan`, even if that edit was never reconciled.
 pub fn honor_orphans(spec: &Spec, items: &mut [Item]) {
-    let orphans = |block: &Block| {
-        block.policy.as_ref().map_or_else(|| spec.default_policy(), |policy| policy.rules()).deletion
-            == Deletion::Orphan
+    for item in items.iter_mut().filter(|item| declared_deletion(spec, item) == Some(Deletion::Orphan)) {
+        item.state.policy.get_or_insert_default().deletion = Deletion::Orphan;
+    }
+}
+
+/// Returns the deletion policy that a spec gives an item, or `None` if no block declares it. An edit may have moved the
+/// blocks, so an item's origin only decides between several that declare it.
+pub(crate) fn declared_deletion(spec: &Spec, item: &Item) -> Option<Deletion> {
+    let deletion =
+        |block: &Block| block.policy.as_ref().map_or_else(|| spec.default_policy(), |it| it.rules()).deletion;
+    let (kind, name) = (item.identity.kind.kind.as_str(), item.identity.name.as_str());
+    let (index, source) = item.origin.split_once('/').unwrap_or(("", item.origin.as_str()));
+    let names = Names { tenant: &item.tenant, namespace: &item.identity.namespace };
+    let is_raw = |raw: &Value| {
+        // A cluster-scoped item does not record the namespace that it was rendered for.
+        let is_unknown = item.state.cluster_scoped && raw.name().contains("{{");
+        raw.text("kind") == kind && (is_unknown || fast::render(raw.name(), &names) == name)
     };
-    for item in items {
-        let (kind, name) = (item.identity.kind.kind.as_str(), item.identity.name.as_str());
-        let (index, source) = item.origin.split_once('/').unwrap_or(("", item.origin.as_str()));
-        let names = Names { tenant: &item.tenant, namespace: &item.identity.namespace };
-        let is_raw = |raw: &Value| {
-            // A cluster-scoped item does not record the namespace that it was rendered for.
-            let is_unknown = item.state.cluster_scoped && raw.name().contains("{{");
-            raw.text("kind") == kind && (is_unknown || fast::render(raw.name(), &names) == name)
-        };
-        let is_generated = source.starts_with("generator");
-        let declares = |block: &&Block| {
-            block.raw_items.iter().any(|raw| is_raw(raw))
-                || index.is_empty() && block.may_copy(kind, name)
-                || is_generated && block.generators.iter().any(|generator| generator.template.contains(kind))
-        };
-        let former = index.parse().ok().and_then(|index: usize| spec.resources.get(index));
-        let is_orphan = match former.filter(|block| declares(block) || is_generated && !block.generators.is_empty()) {
-            Some(block) => orphans(block),
-            None => spec.resources.iter().filter(declares).any(orphans),
-        };
-        if is_orphan {
-            item.state.policy.get_or_insert_default().deletion = Deletion::Orphan;
-        }
+    let is_generated = source.starts_with("generator");
+    let declares = |block: &&Block| {
+        block.raw_items.iter().any(|raw| is_raw(raw))
+            || index.is_empty() && block.may_copy(kind, name)
+            || is_generated && block.generators.iter().any(|generator| generator.template.contains(kind))
+    };
+    let former = index.parse().ok().and_then(|index: usize| spec.resources.get(index));
+    match former.filter(|block| declares(block) || is_generated && !block.generators.is_empty()) {
+        Some(block) => Some(deletion(block)),
+        None => spec.resources.iter().filter(declares).map(deletion).max_by_key(|it| *it == Deletion::Orphan),
     }
 }
 

@@ -1,6 +1,7 @@
 //! Defaults and validation of Capsule's own kinds, beyond their schemas.
 
 mod custom_quotas;
+mod orphans;
 mod quotas;
 mod replications;
 mod rules;
@@ -64,7 +65,10 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
     }
     match request.resource {
         _ if is_spec_unchanged(request, object) => Ok(()),
-        "tenantresources" | "globaltenantresources" => replications::validate(object),
+        "tenantresources" | "globaltenantresources" => {
+            replications::validate(object)?;
+            request.old.and_then(|old| orphans::premature_removal(shared, old, object)).map_or(Ok(()), Err)
+        }
         "resourcepermittemplates" | "globalresourcepermittemplates" => {
             replications::validate(object).and_then(|()| PermitTemplate::read(object).map(drop))
         }
