@@ -24,7 +24,8 @@ impl Controller for Publisher {
     }
 
     async fn reconcile(&self, original: &Handle, _: &mut ()) -> Result<Option<Duration>, Error> {
-        let name = original.seen().name();
+        // With the UID as its name, a copy never replaces an object that someone else created.
+        let name = original.seen().meta_str("uid");
         if is_deleted(original.seen()) {
             original.confirm().await?;
             if let Some(copy) = Live::read(&self.api, "kube-public", name).await? {

@@ -201,10 +201,11 @@ async fn the_example_of_the_manual_works() {
     cluster.create("a").await;
     cluster.set("a", "1").await;
     sleep(20 * LAG).await;
-    assert_eq!(cluster.maps.get("kube-public", "a").await.unwrap().str_at(&["data", "user"]), Some("1"));
+    let uid = cluster.maps.get("default", "a").await.unwrap().meta_str("uid").to_owned();
+    assert_eq!(cluster.maps.get("kube-public", &uid).await.unwrap().str_at(&["data", "user"]), Some("1"));
     cluster.delete("a").await;
     sleep(20 * LAG).await;
-    for namespace in ["default", "kube-public"] {
-        assert_eq!(cluster.maps.find(namespace, "a").await.unwrap(), None, "{namespace}");
+    for (namespace, name) in [("default", "a"), ("kube-public", &uid)] {
+        assert_eq!(cluster.maps.find(namespace, name).await.unwrap(), None, "{namespace}");
     }
 }
