@@ -8,6 +8,7 @@ has_log() { k logs deployment/web | grep -x listening; }
 containers() { "$guest" sh 1 'ctr -n k8s.io tasks list | sort'; }
 renewal() { k get lease guest-1 -n kube-node-lease -o 'jsonpath={.spec.renewTime}'; }
 is_renewed() { local time && time=$(renewal) && [ "$time" != "$1" ]; }
+has_failed() { ! wait "$1"; }
 # Heartbeats can be very late on a busy host; failover.sh tests what happens without them.
 flags=(--node-monitor-grace-period 30m)
 
@@ -26,8 +27,12 @@ k create secret generic unused >/dev/null
 refused "the node cannot read a Secret that no Pod uses" Forbidden k get secret unused --as system:node:guest-1 --as-group system:nodes
 
 before=$(containers)
+"$KUBECTL" exec deployment/web -- sh -c 'echo began; sleep 9999' >"$work/interrupted" 2>&1 &
+interrupted=$!
+step "a long command begins" eventually grep -x began "$work/interrupted"
 kill -9 "$server"
 wait "$server" 2>/dev/null || true
+works "it fails when the server is killed" has_failed "$interrupted"
 step "the server starts again after a kill" start_control_plane "${flags[@]}"
 step "the kubelet reconnects" eventually is_renewed "$(renewal)"
 k autoscale deployment web --min 2 --max 2 >/dev/null
