@@ -76,6 +76,7 @@ def main() -> bool:
         return agrees(servers.reference_version(), steps, of_reference(steps))
     if args.command == "replay":
         results = [agrees(file.stem, steps, file.read_text().splitlines()) for file in sorted(HERE.glob("*.answers"))]
+        print(f"# {results.count(True)} passed, {results.count(False)} failed")
         return bool(results) and all(results)
     if args.command == "generate":
         STEPS.write_bytes(b"".join(servers.compact(step) + b"\n" for step in steps))
