@@ -94,7 +94,7 @@ impl Objects {
     /// Adds or replaces an object.
     ///
     /// Its parts share memory with the equal parts of its previous version, of the object that changed last, and of a
-    /// neighbour by name. The Pods of one template then need less than half of their size.
+    /// neighbour by name.
     pub(super) fn put(&mut self, mut object: Value) -> Change {
         let key = key(&object);
         let mut before = self.all.range::<str, _>((Bound::Unbounded, Bound::Included(key.as_str()))).rev().peekable();
