@@ -17,6 +17,8 @@ from urllib.parse import parse_qs, urlsplit
 FILE = bytes(range(256)) * 8192
 STDOUT, STATUS = 1, 3
 SYN_REPLY, RST_STREAM, FIN = 0x80030002, 0x80030003, 1 << 24
+FDICT = 0x20
+STREAMS = {"input": "stdin", "output": "stdout", "error": "stderr", "tty": "resize"}
 
 
 class Received(NamedTuple):
@@ -52,10 +54,12 @@ class Handler(BaseHTTPRequestHandler):
         if last.isdigit():
             self.reply(int(last), b"the reason\n", Location=query.get("to", ["/"])[0])
         elif self.headers["Upgrade"] == "SPDY/3.1":
-            self.head(101, {"Connection": "Upgrade", "Upgrade": "SPDY/3.1"})
+            upgrade = {"Connection": "Upgrade", "Upgrade": "SPDY/3.1"}
             if "output" in query:
+                self.head(101, upgrade | {"X-Stream-Protocol-Version": "v4.channel.k8s.io"})
                 self.spdy(query)
             else:
+                self.head(101, upgrade)
                 self.wfile.write(self.rfile.read(4).upper())
         elif self.headers["Upgrade"]:
             self.websocket(query)
@@ -86,11 +90,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def spdy(self, query: dict[str, list[str]]) -> None:
         """Print the command and its input. The commands tar, fail, crash and hang are special."""
-        streams, headers = {}, zlib.decompressobj()
-        for _ in range(1 + len(query.keys() & {"input", "output", "error", "tty"})):
-            payload = self.read_frame()[2]
-            streams[headers.decompress(payload[10:])[22:].decode()] = int.from_bytes(payload[:4], "big")
-            self.write_frame(SYN_REPLY, payload[:4])
+        streams = self.accept_streams(["error", *(kind for name, kind in STREAMS.items() if name in query)])
         command, is_reading = query.get("command", ["attached"]), "stdin" in streams
         self.write_frame(streams["stdout"], archive(command[-1]) if command[0] == "tar" else " ".join(command).encode())
         while is_reading:
@@ -106,6 +106,16 @@ class Handler(BaseHTTPRequestHandler):
             for stream in streams.values():
                 self.write_frame(RST_STREAM, struct.pack("!II", stream, 5))
         self.rfile.read()
+
+    def accept_streams(self, kinds: list[str]) -> dict[str, int]:
+        """Return the ID of each stream. client-go's headers need SPDY's dictionary, so its order, `kinds`, is assumed."""
+        streams, headers, replies, has_dictionary = {}, zlib.decompressobj(), zlib.compressobj(), False
+        for index, kind in enumerate(kinds):
+            payload = self.read_frame()[2]
+            has_dictionary |= index == 0 and bool(payload[11] & FDICT)
+            streams[kind if has_dictionary else headers.decompress(payload[10:])[22:].decode()] = int.from_bytes(payload[:4], "big")
+            self.write_frame(SYN_REPLY, payload[:4] + replies.compress(bytes(4)) + replies.flush(zlib.Z_SYNC_FLUSH))
+        return streams
 
     def read_frame(self) -> tuple[int, bool, bytes]:
         first, second = struct.unpack("!II", self.rfile.read(8))

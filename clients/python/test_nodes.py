@@ -151,6 +151,16 @@ class Streams(Case):
     def test_exec_fails_when_the_node_disconnects(self) -> None:
         self.assertEqual(self.kubectl("exec", "p", "-c=c", "--", "crash")[0], 1)
 
+    def test_a_spdy_client_gets_the_status_or_the_loss_of_the_node(self) -> None:
+        environment = os.environ | {"KUBECTL_REMOTE_COMMAND_WEBSOCKETS": "false"}
+        for word, code, message in ("succeed", 0, "^$"), ("fail", 3, "exit code 3"), ("crash", 1, "lost the connection to the node"):
+            command = self.command("exec", "-i", "p", "-c=c", "--", word)
+            done = subprocess.run(command, input="!", env=environment, capture_output=True, text=True, timeout=PATIENCE, check=False)
+            self.assertEqual((done.returncode, done.stdout), (code, f"{word}!"))
+            self.assertRegex(done.stderr, message)
+            # A translated request would lack the User-Agent.
+            self.assertIn("kubectl", self.kubelet.received[-1].headers)
+
     def test_python_client(self) -> None:
         api = client.CoreV1Api(config.new_client_from_config(f"{self.data}/admin.kubeconfig"))
         options = {"container": "c", "command": ["a", "b"], "stdout": True, "tty": False, "_preload_content": False}

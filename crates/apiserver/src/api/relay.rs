@@ -10,12 +10,12 @@ use http::header::{self, HeaderMap, HeaderValue};
 use http::request::Parts;
 use http_body_util::{BodyExt, StreamBody};
 use hyper::body::Incoming;
-use hyper::upgrade::OnUpgrade;
+use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use std::pin::pin;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
 
 /// The prefix of the WebSocket subprotocol in which a browser, which cannot set other headers, sends its token.
 pub(crate) const TOKEN_PROTOCOL: &str = "base64url.bearer.authorization.k8s.io.";
@@ -98,12 +98,21 @@ pub(crate) fn response(
 }
 
 /// Connects a client to a backend that has responded with 101, and returns that response.
-pub(crate) fn tunnel(client: OnUpgrade, mut response: http::Response<Incoming>) -> Response {
-    let backend = hyper::upgrade::on(&mut response);
+pub(crate) fn tunnel(client: OnUpgrade, response: http::Response<Incoming>) -> Response {
     let is_websocket = items(response.headers(), header::UPGRADE).any(|name| name.eq_ignore_ascii_case("websocket"));
+    tunnel_with(client, response, move |backend, client| copy(backend, client, is_websocket.then(Frames::default)))
+}
+
+/// Like [`tunnel`], but `output` forwards the backend's data to the client.
+pub(crate) fn tunnel_with<F: Future<Output = ()> + Send + 'static>(
+    client: OnUpgrade,
+    mut response: http::Response<Incoming>,
+    output: impl FnOnce(ReadHalf<TokioIo<Upgraded>>, WriteHalf<TokioIo<Upgraded>>) -> F + Send + 'static,
+) -> Response {
+    let backend = hyper::upgrade::on(&mut response);
     tokio::spawn(async move {
         if let Ok((client, backend)) = tokio::try_join!(client, backend) {
-            splice(TokioIo::new(client), TokioIo::new(backend), is_websocket.then(Frames::default)).await;
+            splice(TokioIo::new(client), TokioIo::new(backend), output).await;
         }
     });
     response.map(|_| Body::Whole(Bytes::new()))
@@ -111,7 +120,11 @@ pub(crate) fn tunnel(client: OnUpgrade, mut response: http::Response<Incoming>) 
 
 /// Copies in both directions. Unlike in `copy_bidirectional`, a failure of one does not discard the data of the other:
 /// a command can exit without reading its input, and its output and exit code must still arrive.
-async fn splice(client: impl AsyncRead + AsyncWrite, backend: impl AsyncRead + AsyncWrite, frames: Option<Frames>) {
+async fn splice<S: AsyncRead + AsyncWrite, F: Future<Output = ()>>(
+    client: S,
+    backend: S,
+    output: impl FnOnce(ReadHalf<S>, WriteHalf<S>) -> F,
+) {
     let ((from_client, to_client), (from_backend, to_backend)) = (tokio::io::split(client), tokio::io::split(backend));
     let mut input = pin!(async {
         let mut from_client = from_client;
@@ -119,7 +132,7 @@ async fn splice(client: impl AsyncRead + AsyncWrite, backend: impl AsyncRead + A
         // Closing a socket with unread input resets it, which discards the output that is still in transit.
         copy(from_client, tokio::io::sink(), None).await;
     });
-    let mut output = pin!(copy(from_backend, to_client, frames));
+    let mut output = pin!(output(from_backend, to_client));
     let _ = tokio::select! {
         () = &mut input => tokio::time::timeout(LINGER, output).await,
         () = &mut output => tokio::time::timeout(LINGER, input).await,
@@ -209,7 +222,7 @@ mod tests {
         let ((mut client, near), (mut backend, far)) = (tokio::io::duplex(16), tokio::io::duplex(100_000));
         backend.write_all(&[7; 50_000]).await.unwrap();
         drop(backend);
-        let tunnel = tokio::spawn(splice(near, far, None));
+        let tunnel = tokio::spawn(splice(near, far, |backend, client| copy(backend, client, None)));
         client.write_all(&[1; 1000]).await.unwrap();
         assert_eq!(client.read_to_end(&mut Vec::new()).await.unwrap(), 50_000);
         tunnel.await.unwrap();

@@ -6,6 +6,7 @@ mod limit;
 mod log_options;
 mod simulated_log;
 mod spdy;
+mod spdy_relay;
 mod streams;
 mod translation;
 

@@ -30,15 +30,37 @@ pub(super) enum Frame {
 }
 
 pub(super) async fn read(reader: &mut (impl AsyncRead + Unpin)) -> io::Result<Frame> {
-    let (first, second) = (reader.read_u32().await?, reader.read_u32().await?);
-    let mut payload = vec![0; second as usize & MAX_PAYLOAD];
-    reader.read_exact(&mut payload).await?;
-    Ok(match (first, payload.first_chunk().copied().map(u32::from_be_bytes)) {
-        (SYN_REPLY, _) => Frame::Reply,
-        (RST_STREAM, Some(stream)) => Frame::Data { stream, payload: Vec::new(), is_last: true },
-        (0..0x8000_0000, _) => Frame::Data { stream: first, payload, is_last: second & FIN != 0 },
-        _ => Frame::Other,
-    })
+    Ok(RawFrame::read(reader).await?.parse())
+}
+
+/// A complete frame as it was received.
+pub(super) struct RawFrame {
+    first: u32,
+    second: u32,
+    payload: Vec<u8>,
+}
+
+impl RawFrame {
+    pub async fn read(reader: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
+        let (first, second) = (reader.read_u32().await?, reader.read_u32().await?);
+        let mut payload = vec![0; second as usize & MAX_PAYLOAD];
+        reader.read_exact(&mut payload).await?;
+        Ok(RawFrame { first, second, payload })
+    }
+
+    pub fn to_bytes(&self) -> Vec<u8> {
+        frame(self.first, self.second, &self.payload)
+    }
+
+    pub fn parse(self) -> Frame {
+        let RawFrame { first, second, payload } = self;
+        match (first, payload.first_chunk().copied().map(u32::from_be_bytes)) {
+            (SYN_REPLY, _) => Frame::Reply,
+            (RST_STREAM, Some(stream)) => Frame::Data { stream, payload: Vec::new(), is_last: true },
+            (0..0x8000_0000, _) => Frame::Data { stream: first, payload, is_last: second & FIN != 0 },
+            _ => Frame::Other,
+        }
+    }
 }
 
 /// Returns the frames that open all streams of a connection. Each has an odd, increasing ID and a `streamtype`.

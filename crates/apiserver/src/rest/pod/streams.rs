@@ -1,10 +1,10 @@
 //! The Pod subresources that a kubelet serves: `log`, `exec`, `attach` and `portforward`.
 //!
-//! Unless it needs a [`Translation`], an upgraded connection is relayed as it is.
+//! Unless it needs a [`Translation`] or the [`spdy_relay`], an upgraded connection is relayed as it is.
 
 use super::log_options::LogOptions;
-use super::simulated_log;
 use super::translation::Translation;
+use super::{simulated_log, spdy_relay};
 use crate::api::relay;
 use crate::api::response::{Body, Failure, Messages, Outcome, Response};
 use crate::api::simulated::is_simulated;
@@ -105,9 +105,12 @@ async fn stream(request: &Request<'_>, kubelets: &Kubelets, target: &Target, pat
     let headers = if translation.is_some() { Translation::kubelet_headers() } else { headers };
     let sent = kubelets.forward(request, target, path, headers).await;
     let response = sent.map_err(|why| unreachable(request, target, path, why))?;
-    match (response.status().as_u16(), translation) {
-        (101, Some(translation)) => Ok(translation.start(hyper::upgrade::on(response))),
-        (code @ 200..400, _) => Err(Status::unknown(format!("invalid upgrade response: status code {code}")).into()),
+    match (response.status().as_u16(), translation, relay::upgrade(request.parts)) {
+        (101, Some(translation), _) => Ok(translation.start(hyper::upgrade::on(response))),
+        (101, None, Some(client)) if spdy_relay::ends_with_status(response.headers()) => {
+            Ok(relay::tunnel_with(client.clone(), response, spdy_relay::send_output))
+        }
+        (code @ 200..400, ..) => Err(Status::unknown(format!("invalid upgrade response: status code {code}")).into()),
         _ => target.respond(request, response),
     }
 }

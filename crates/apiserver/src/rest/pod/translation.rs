@@ -3,6 +3,7 @@
 //! Otherwise kubectl falls back to SPDY itself, where it mistakes a lost connection for a successful command.
 
 use super::spdy::{self, Frame};
+use super::spdy_relay::lost_connection;
 use crate::api::relay;
 use crate::api::response::{Response, plain};
 use crate::rest::Request;
@@ -10,7 +11,7 @@ use futures_util::{Sink, SinkExt, Stream, StreamExt};
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
-use object::{Status, json};
+use object::json;
 use std::io;
 use std::pin::pin;
 use std::time::Duration;
@@ -96,8 +97,7 @@ async fn translate<S: AsyncRead + AsyncWrite + Unpin>(client: S, mut node: S, st
     let output = async {
         let mut status = if is_open { send_output(from_node, &mut to_client, streams).await? } else { Vec::new() };
         if json::parse(&status).is_err() {
-            let lost = Status::unknown("lost the connection to the node before the command ended");
-            status = json::to_vec(&lost.to_value());
+            status = lost_connection();
         }
         to_client.send(message(STATUS, &status)).await?;
         to_client.send(Message::Close(Some(CloseFrame { code: CloseCode::Normal, reason: "".into() }))).await
