@@ -21,13 +21,16 @@ eventually() {
 
 # step NAME COMMAND...: a test that the later ones depend on. If it fails, the script ends with the state of the cluster.
 step() {
-    local before=$failed
+    local before=$failed number
     works "$@"
     echo "# after $SECONDS s"
     [ "$failed" != "$before" ] || return 0
     k get nodes,pods,events -A | tail -n 60 || true
     tail -n 20 "$work/server.err"
-    "$guest" sh 1 'journalctl -u kubelet -n 30; tail -n 20 /var/log/containers/*'
+    for number in $(seq "${GUESTS:-1}"); do
+        # A frozen machine does not respond.
+        timeout 60 "$guest" sh "$number" 'journalctl -u containerd -n 30; journalctl -u kubelet -n 30; tail -n 20 /var/log/containers/*' || true
+    done
     exit 1
 }
 
