@@ -176,7 +176,8 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         self.shared.changed.notify_one();
     }
 
-    /// Adds a key again after a failure, with exponential backoff.
+    /// Adds a key again after a failure, with exponential backoff. The delay does not outgrow the time for which the key
+    /// has been failing.
     pub fn retry(&self, key: K) {
         self.retry_after(key, Duration::ZERO);
     }
@@ -184,14 +185,17 @@ impl<K: Clone + Eq + Hash> Queue<K> {
     /// Like [`Queue::retry`], with a lower bound on the delay.
     #[doc(hidden)]
     pub fn retry_after(&self, key: K, shortest: Duration) {
-        let failures = self.shared.keys.lock().fail(&key);
-        let factor = 1u32.checked_shl(failures).unwrap_or(u32::MAX);
-        self.after(key, self.shared.first_wait.saturating_mul(factor).min(self.shared.longest_wait).max(shortest));
+        let (Shared { first_wait, longest_wait, .. }, now) = (&*self.shared, Instant::now());
+        let (earlier, since) = self.shared.keys.lock().fail(&key, now);
+        let doubled = first_wait.saturating_mul(1u32.checked_shl(earlier).unwrap_or(u32::MAX));
+        // Events cause attempts too. Without this bound, a burst of them in a short outage would stop the work for minutes.
+        let proportionate = first_wait.saturating_add(now - since);
+        self.after(key, doubled.min(proportionate).min(*longest_wait).max(shortest));
     }
 
     /// How often the work for a key failed since it last succeeded.
     pub fn failures(&self, key: &K) -> u32 {
-        self.shared.keys.lock().failures.get(key).copied().unwrap_or(0)
+        self.shared.keys.lock().failures.get(key).map_or(0, |(count, _)| *count)
     }
 
     /// The work for a key succeeded: its failures are forgotten.
@@ -280,7 +284,8 @@ struct Keys<K> {
     waiting: BTreeMap<Due, (K, Lane, Priority)>,
     due: HashMap<(K, bool), Due>,
     sequence: u64,
-    failures: HashMap<K, u32>,
+    /// The number of consecutive failures, and the time of the first one.
+    failures: HashMap<K, (u32, Instant)>,
     closed: bool,
     adds: u64,
     retries: u64,
@@ -438,11 +443,10 @@ impl<K: Clone + Eq + Hash> Keys<K> {
         self.waiting.first_key_value().map(|((at, _), _)| *at)
     }
 
-    /// Counts a failure. Returns the number of earlier ones.
-    fn fail(&mut self, key: &K) -> u32 {
-        let failures = self.failures.entry(key.clone()).or_default();
-        *failures += 1;
-        *failures - 1
+    /// Counts a failure. Returns the number of earlier ones, and the time of the first one.
+    fn fail(&mut self, key: &K, now: Instant) -> (u32, Instant) {
+        let failures = self.failures.entry(key.clone()).or_insert((0, now));
+        std::mem::replace(failures, (failures.0.saturating_add(1), failures.1))
     }
 }
 

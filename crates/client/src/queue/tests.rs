@@ -140,6 +140,18 @@ async fn failures_wait_longer_each_time() {
     assert_eq!(queue.failures(&"a"), 0);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_burst_of_failures_does_not_cause_a_long_wait() {
+    let (queue, start) = (Queue::<&str>::default(), Instant::now());
+    (0..30).for_each(|_| queue.retry("a"));
+    for expected in [5, 15, 35, 75] {
+        assert_eq!(queue.next().await, Some("a"));
+        assert_eq!(start.elapsed().as_millis(), expected);
+        queue.retry("a");
+        queue.done(&"a");
+    }
+}
+
 /// Processes the keys that are ready, and returns them in order.
 async fn drain(queue: &Queue<u32>) -> Vec<u32> {
     let mut order = Vec::new();
