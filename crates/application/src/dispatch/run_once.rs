@@ -245,6 +245,23 @@ impl Dispatcher<'_> {
         Error::check(errors)
     }
 
+    /// Removes the finalizers that only an obsolete tracker still knows of, before that tracker goes. The current version
+    /// does not watch a workload that has finished for it. Returns the entries for which this failed.
+    pub(crate) async fn release_runs<'t>(&self, obsolete: &'t Tracker) -> Vec<(&'t Entry, Error)> {
+        let (runs, mut failures) = (obsolete.runs(), Vec::new());
+        let is_open = |run: &Value| run.get("outcome").is_none() || run.get("held").is_some();
+        for entry in obsolete.entries.iter().filter(|entry| runs.get(&record_key(entry)).is_some_and(is_open)) {
+            if self.trackers.current.as_ref().is_some_and(|current| current.has_finished(entry)) {
+                let released = match self.writer.owned(entry).await {
+                    Ok(Some(live)) => self.writer.release(entry, &live).await.map(drop),
+                    outcome => outcome.map(drop).map_err(Error::Cluster),
+                };
+                failures.extend(released.err().map(|error| (entry, error)));
+            }
+        }
+        failures
+    }
+
     /// Forgets the outcomes of the current version, so that a restarted workflow recreates the workloads that are gone.
     /// A restart stays due until the status is written, so the trackers record that they were reset for it.
     ///

@@ -77,8 +77,16 @@ impl Dispatcher<'_> {
         let depends = self.writer.policies.collect.by_dependency.then_some(depends);
         for (index, (tracker, fate)) in garbage.trackers.iter().enumerate() {
             let own: Vec<_> = decided.iter().filter(|(item, _)| item.tracker == Some(index)).copied().collect();
-            if self.remove_all(&own, depends, &mut rest).await.len() == own.len() {
+            if self.remove_all(&own, depends, &mut rest).await.len() < own.len() {
+                continue;
+            }
+            let unreleased = self.release_runs(tracker).await;
+            if unreleased.is_empty() {
                 self.finish(&api, tracker, *fate).await?;
+            }
+            for (entry, error) in unreleased {
+                rest.left.push(describe(entry));
+                rest.note_failure(self.writer.fleet.trouble(&entry.cluster), error.into());
             }
         }
         decided.retain(|(item, _)| item.tracker.is_none() && !is_deleted(item.object()));
@@ -153,10 +161,7 @@ impl Dispatcher<'_> {
             match outcome {
                 Ok(true) => _ = gone.insert(entry.key()),
                 Ok(false) => {}
-                Err(error) => match self.writer.fleet.trouble(&entry.cluster) {
-                    Some(why) => _ = rest.unreachable.insert(why),
-                    None => rest.errors.push(error),
-                },
+                Err(error) => rest.note_failure(self.writer.fleet.trouble(&entry.cluster), error),
             }
         }
         left.retain(|entry| !gone.contains(&entry.key()));
@@ -245,6 +250,14 @@ struct Rest {
 }
 
 impl Rest {
+    /// Records a failed request. `trouble` is the reason why its cluster is unreachable, if it is.
+    fn note_failure(&mut self, trouble: Option<String>, error: String) {
+        match trouble {
+            Some(why) => _ = self.unreachable.insert(why),
+            None => self.errors.push(error),
+        }
+    }
+
     fn into_result(self) -> Result<Option<Waiting>, Error> {
         // Objects that wait for the same failed request have the same error.
         let errors: BTreeSet<String> = self.errors.into_iter().collect();
