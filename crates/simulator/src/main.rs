@@ -28,6 +28,10 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+#[cfg(not(target_env = "msvc"))]
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
 /// A failure of the simulator itself, which is only printed.
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
