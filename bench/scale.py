@@ -98,7 +98,7 @@ COMMON_FLAGS = ["--token-auth-file=tokens", "--service-cluster-ip-range=10.96.0.
 
 def start_stanchion(c: Cluster, args: argparse.Namespace) -> None:
     c.spawn(args.stanchion, "server", "--in-memory", "--data-dir=data", f"--listen=127.0.0.1:{c.port}", *COMMON_FLAGS,
-            "--workloads=simulated", f"--simulated-nodes={len(c.nodes)}", "--simulated-pod-start=10ms")
+            "--workloads=simulated", f"--simulated-nodes={len(c.nodes)}", "--simulated-pod-start=10ms", f"--simulated-events={args.events}")
 
 
 def start_peer(c: Cluster, args: argparse.Namespace) -> None:
@@ -299,6 +299,7 @@ def main() -> None:
     parser.add_argument("--idle", type=float, default=0, help="seconds for which to measure the idle cluster afterwards")
     for program in "stanchion", "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler":
         parser.add_argument(f"--{program}", default=program, metavar="PATH")
+    parser.add_argument("--events", choices=["all", "warnings"], default="warnings", help="Events of Stanchion's kubelet; kwok records none")
     parser.add_argument("--kwok", metavar="PATH")
     parser.add_argument("--kwok-stages", type=pathlib.Path, metavar="PATH", help="the directory kustomize/stage of kwok's source")
     args = parser.parse_args()

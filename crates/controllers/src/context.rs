@@ -4,7 +4,7 @@ use crate::caches::Caches;
 use crate::certificates::Authority;
 use crate::in_process::InProcess;
 use crate::nodes::NodeSettings;
-use crate::simulated::{KubeletMode, Simulated};
+use crate::simulated::{KubeletEvents, KubeletMode, Simulated};
 use apiserver::{Clock, Server};
 use client::cache::Selection;
 use client::events::Recorder;
@@ -47,6 +47,7 @@ pub struct Context {
     caches: Arc<Caches>,
     settings: Arc<Settings>,
     kubelet_mode: KubeletMode,
+    kubelet_events: KubeletEvents,
     node_settings: Option<Arc<NodeSettings>>,
 }
 
@@ -67,6 +68,7 @@ impl Context {
             caches: Arc::default(),
             settings: Arc::new(settings),
             kubelet_mode: KubeletMode::default(),
+            kubelet_events: KubeletEvents::default(),
             node_settings: None,
         }
     }
@@ -75,6 +77,12 @@ impl Context {
     #[doc(hidden)]
     pub fn with_kubelet_mode(self, kubelet_mode: KubeletMode) -> Self {
         Context { kubelet_mode, ..self }
+    }
+
+    /// Returns the context with another selection of the simulated kubelet's Events.
+    #[doc(hidden)]
+    pub fn with_kubelet_events(self, kubelet_events: KubeletEvents) -> Self {
+        Context { kubelet_events, ..self }
     }
 
     /// Returns a context in which the node controllers can be started too.
@@ -95,6 +103,10 @@ impl Context {
 
     pub(crate) fn kubelet_mode(&self) -> KubeletMode {
         self.kubelet_mode
+    }
+
+    pub(crate) fn kubelet_events(&self) -> KubeletEvents {
+        self.kubelet_events
     }
 
     /// Returns the context of one controller. Its user agent has its name, so that traces and audit logs show it.

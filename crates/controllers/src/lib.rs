@@ -69,5 +69,5 @@ pub use simulated::Simulated;
 pub mod internal {
     pub use crate::nodes::{NodeSettings, PodRange, PodRangeError};
     pub use crate::registry::NODE_CONTROLLERS;
-    pub use crate::simulated::KubeletMode;
+    pub use crate::simulated::{KubeletEvents, KubeletMode};
 }

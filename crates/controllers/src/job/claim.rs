@@ -1,7 +1,7 @@
 //! Which pods are a Job's.
 
+use super::Jobs;
 use super::pod::TRACKING;
-use super::{CONTROLLED, Jobs};
 use crate::pods;
 use crate::workloads::claim::confirm_owner;
 use crate::workloads::owned;
@@ -18,7 +18,7 @@ impl Jobs {
             return Err(Error::Content("couldn't convert Job selector".to_owned()));
         };
         let mut mine = Vec::new();
-        for pod in self.pods.indexed(CONTROLLED, job.meta_str("uid")) {
+        for pod in owned::controlled(&self.pods, job) {
             if selector.matches_object(&pod) || pods::is_deleting(job) {
                 mine.push(pod);
             } else {

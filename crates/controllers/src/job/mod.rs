@@ -35,7 +35,6 @@ use std::time::Duration;
 const BATCH: Duration = Duration::from_secs(1);
 /// Marks the keys of pods that have lost their Job.
 const POD: &str = "pod:";
-const CONTROLLED: &str = "job-controlled";
 
 /// Looks after Jobs.
 pub struct Jobs {
@@ -57,10 +56,6 @@ impl Controller for Jobs {
     fn new(wiring: &mut Wiring) -> Self {
         let context = wiring.context().clone();
         let (jobs, pods) = (wiring.cache(&JOBS), wiring.cache(&PODS));
-        pods.index(CONTROLLED, |pod| match pods::controller_of(pod) {
-            Some(owner) if owner.text("kind") == "Job" => vec![owner.text("uid").to_owned()],
-            _ => Vec::new(),
-        });
         owned::index(&pods);
         let selectors = Selectors::watch(wiring, &jobs, owned::selector);
         let all = pods.clone();
@@ -96,7 +91,7 @@ fn job_change(change: &Change, queue: &Queue, pods: &Cache) {
     }
     let job = change.object();
     if change.is_deletion() || spec::is_finished(job) {
-        let held = pods.indexed(CONTROLLED, job.meta_str("uid"));
+        let held = owned::controlled(pods, job);
         held.iter().filter(|p| Pod::new(p).tracked).for_each(|pod| queue.add(pod_key(pod)));
     }
 }

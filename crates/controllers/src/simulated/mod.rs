@@ -46,6 +46,16 @@ pub enum KubeletMode {
     Strict,
 }
 
+/// The Events that the simulated kubelet records. The three Events of a start need as much memory as the stored Pod.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum KubeletEvents {
+    /// The same as a real kubelet.
+    #[default]
+    All,
+    /// Only those of the type `Warning`.
+    Warnings,
+}
+
 /// Returns the reason and message of the warning for a Pod that runs only because the kubelet is lenient.
 pub(crate) fn would_fail(cause: &str) -> (&'static str, String) {
     ("WouldFail", format!("This Pod would fail in a cluster, and with --simulated-kubelet strict: {cause}"))

@@ -6,7 +6,7 @@ use super::matching::{
     mode_differs,
 };
 use super::plugins::{self, Deletion};
-use super::{BY_CLAIM, delete_volume};
+use super::{BY_CLAIM, delete_volume, index_by_claim};
 use crate::{Context, Controller, Wiring, pods};
 use client::events::{EventType, Recorder};
 use client::resources::{PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, STORAGE_CLASSES};
@@ -20,8 +20,10 @@ use std::time::Duration;
 const PERIOD: Duration = Duration::from_secs(15);
 /// Marks the keys of claims; other keys are volumes.
 const CLAIM: &str = "claim:";
-/// The index of volumes by the key of their claim, which is empty if they have none.
+/// The index of volumes by the key of their claim.
 const BY_REFERENCE: &str = "claim-reference";
+/// The index of the volumes without a claim by their storage class.
+const UNRESERVED: &str = "unreserved";
 /// The index of unbound claims by their storage class.
 const UNBOUND: &str = "unbound";
 
@@ -49,8 +51,12 @@ impl Controller for Binder {
         let context = wiring.context().clone();
         let (claims, volumes) = (wiring.cache(&PERSISTENT_VOLUME_CLAIMS), wiring.cache(&PERSISTENT_VOLUMES));
         let (classes, pods) = (wiring.cache(&STORAGE_CLASSES), wiring.cache(&PODS));
-        pods.index(BY_CLAIM, super::claims_of_pod);
-        volumes.index(BY_REFERENCE, |volume| vec![referenced_claim(volume).unwrap_or_default()]);
+        index_by_claim(&pods);
+        volumes.index(BY_REFERENCE, |volume| Vec::from_iter(referenced_claim(volume)));
+        volumes.index(UNRESERVED, |volume| match referenced_claim(volume) {
+            None => vec![class(volume).to_owned()],
+            Some(_) => Vec::new(),
+        });
         claims.index(UNBOUND, |claim| match claim.annotation(BIND_COMPLETED) {
             None => vec![class(claim).to_owned()],
             Some(_) => Vec::new(),
@@ -145,7 +151,8 @@ impl Binder {
                 return Err(Error::Content(format!("VolumeBindingMode not set for StorageClass {name}")));
             }
         };
-        let all = [&client::cache::key(claim), ""].map(|key| self.volumes.indexed(BY_REFERENCE, key)).concat();
+        let mut all = self.volumes.indexed(BY_REFERENCE, &client::cache::key(claim));
+        all.extend(self.volumes.indexed(UNRESERVED, class(claim)));
         let all: Vec<&Value> = all.iter().map(|v| &**v).collect();
         if let Some(volume) = find(claim, &all, delayed) {
             return self.bind(volume, claim).await;

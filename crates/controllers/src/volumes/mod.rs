@@ -14,8 +14,13 @@ pub(crate) use protection::{AttributesClassProtection, ClaimProtection, VolumePr
 use kinds::read::Read;
 use object::Value;
 
-/// The index of Pods by [`claims_of_pod`].
+/// The index of Pods by the keys of their claims.
 pub(crate) const BY_CLAIM: &str = "claim";
+
+/// Adds the index [`BY_CLAIM`].
+pub(crate) fn index_by_claim(pods: &client::Cache) {
+    pods.index(BY_CLAIM, claims_of_pod);
+}
 
 /// Returns the keys of the claims that a Pod uses.
 pub(crate) fn claims_of_pod(pod: &Value) -> Vec<String> {

@@ -1,6 +1,6 @@
 //! The controllers that delay the deletion of claims, volumes and VolumeAttributesClasses while they are in use.
 
-use super::{BY_CLAIM, claims_of_pod};
+use super::{BY_CLAIM, claims_of_pod, index_by_claim};
 use crate::pod_control::keep_first;
 use crate::{Context, Controller, Wiring, batch, pages, pods};
 use client::resources::{PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS};
@@ -40,7 +40,7 @@ impl Controller for ClaimProtection {
     fn new(wiring: &mut Wiring) -> Self {
         let context = wiring.context().clone();
         let (claims, pods) = (wiring.cache(&PERSISTENT_VOLUME_CLAIMS), wiring.cache(&PODS));
-        pods.index(BY_CLAIM, claims_of_pod);
+        index_by_claim(&pods);
         claims.index(TERMINATING, |claim| {
             Vec::from_iter(needs_release(claim, CLAIM_FINALIZER).then(|| claim.namespace().to_owned()))
         });

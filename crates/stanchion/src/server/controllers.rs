@@ -1,6 +1,6 @@
 //! Which controllers run.
 
-use ::controllers::internal::{KubeletMode, NODE_CONTROLLERS};
+use ::controllers::internal::{KubeletEvents, KubeletMode, NODE_CONTROLLERS};
 use ::controllers::{Area, REGISTRY};
 use clap::ValueEnum;
 
@@ -26,12 +26,22 @@ pub enum Kubelet {
     Strict,
 }
 
+/// The values of `--simulated-events`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Events {
+    /// The same Events as a real kubelet
+    All,
+    /// Only warnings, which saves time and memory in a large cluster
+    Warnings,
+}
+
 /// A list as upstream takes it: `*` for all, a name for one, `-` and a name for all but that one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Controllers {
     words: Vec<String>,
     workloads: Workloads,
     pub kubelet_mode: KubeletMode,
+    pub kubelet_events: KubeletEvents,
 }
 
 impl Controllers {
@@ -48,7 +58,8 @@ impl Controllers {
                 ));
             }
         }
-        Ok(Controllers { words: words.to_vec(), workloads, kubelet_mode: KubeletMode::Lenient })
+        let (kubelet_mode, kubelet_events) = Default::default();
+        Ok(Controllers { words: words.to_vec(), workloads, kubelet_mode, kubelet_events })
     }
 
     /// Selects the mode of the simulated kubelet. Strict mode without that controller is an error.
@@ -60,6 +71,20 @@ impl Controllers {
             }
             Kubelet::Strict => {
                 Err("--simulated-kubelet strict (STANCHION_SIMULATED_KUBELET) requires --workloads simulated \
+                (STANCHION_WORKLOADS) and its controllers")
+            }
+        }
+    }
+
+    /// Selects the Events of the simulated kubelet. Restricting them without that controller is an error.
+    pub fn with_events(self, events: Events) -> Result<Self, &'static str> {
+        match events {
+            Events::All => Ok(self),
+            Events::Warnings if self.has("simulated-kubelet") => {
+                Ok(Controllers { kubelet_events: KubeletEvents::Warnings, ..self })
+            }
+            Events::Warnings => {
+                Err("--simulated-events warnings (STANCHION_SIMULATED_EVENTS) requires --workloads simulated \
                 (STANCHION_WORKLOADS) and its controllers")
             }
         }

@@ -145,6 +145,10 @@ pub struct Args {
     #[arg(long, value_name = "MODE", value_enum, default_value = "lenient", env = "STANCHION_SIMULATED_KUBELET")]
     simulated_kubelet: controllers::Kubelet,
 
+    /// Events that the simulated kubelet records
+    #[arg(long, value_name = "WHICH", value_enum, default_value = "all", env = "STANCHION_SIMULATED_EVENTS")]
+    simulated_events: controllers::Events,
+
     /// Number of nodes with --workloads simulated, at most 25000
     #[arg(long, value_name = "NUMBER", default_value_t = 3, env = "STANCHION_SIMULATED_NODES")]
     // Further nodes would repeat the addresses of the first ones.
@@ -330,8 +334,9 @@ async fn serve(
     let authenticator = Authenticator { tokens: tokens.clone(), anonymous };
     let listener = Listener::over(socket, Some(tls.clone()), authenticator);
     let authorizer = authorization::open(authorizers, &store, &webhooks).await?;
-    let controllers =
-        controllers::Controllers::new(&args.controllers, args.workloads)?.with_kubelet(args.simulated_kubelet)?;
+    let controllers = controllers::Controllers::new(&args.controllers, args.workloads)?
+        .with_kubelet(args.simulated_kubelet)?
+        .with_events(args.simulated_events)?;
     let managed = args.applications.admission();
     let measured = ::manager::Metrics::default();
     let unmanaged = manager::Unmanaged::default();

@@ -80,6 +80,7 @@ impl Work {
     fn controllers(&self) -> (Vec<::controllers::Running>, JoinSet<()>) {
         let context = Context::new(self.server.clone(), self.settings.clone())
             .with_kubelet_mode(self.controllers.kubelet_mode)
+            .with_kubelet_events(self.controllers.kubelet_events)
             .with_nodes(self.nodes.clone());
         let programs = self.programs.iter().map(|program| program.clone().supervise(self.access.clone()));
         (start(&context, |name| self.controllers.has(name)), programs.collect())

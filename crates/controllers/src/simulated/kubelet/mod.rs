@@ -15,7 +15,7 @@ mod status;
 mod tests;
 
 use super::node_health::Health;
-use super::{BY_NODE, KubeletMode, enqueue_pods, index_by_node, is_simulated};
+use super::{BY_NODE, KubeletEvents, KubeletMode, enqueue_pods, index_by_node, is_simulated};
 use crate::{Context, Controller, Wiring, pods};
 use ::runtime::internal::controller::{Handle, is_outdated};
 use addresses::Addresses;
@@ -37,8 +37,6 @@ use std::time::Duration;
 
 /// The index of Pods by the `NAMESPACE/NAME` of the Secrets and ConfigMaps that their waiting containers need.
 const BY_SOURCE: &str = "awaited-source";
-/// In a cluster with more Pods, only warnings are recorded. The three Events of a start need as much memory as the stored Pod.
-const QUIET_ABOVE: usize = 20_000;
 
 /// Runs the Pods of the simulated nodes.
 pub struct Kubelet {
@@ -189,7 +187,7 @@ impl Kubelet {
         if plan.lost_node {
             self.node_recorder.event(pod, EventType::Warning, "NodeNotReady", "Node is not ready");
         }
-        let is_quiet = self.pods.len() > QUIET_ABOVE;
+        let is_quiet = self.context.kubelet_events() == KubeletEvents::Warnings;
         for event in plan.events.into_iter().filter(|event| !is_quiet || event.severity == EventType::Warning) {
             let mut involved = reference(pod);
             if let Some(path) = event.field_path {

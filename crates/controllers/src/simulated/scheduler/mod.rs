@@ -5,7 +5,7 @@ mod placement;
 mod requests;
 
 use super::enqueue_pods;
-use crate::volumes::{BY_CLAIM, claims_of_pod};
+use crate::volumes::{BY_CLAIM, claims_of_pod, index_by_claim};
 use crate::{Context, Controller, Wiring, batch, pods};
 use client::events::{EventType, Recorder};
 use client::resources::{NODES, PERSISTENT_VOLUME_CLAIMS, PODS, STORAGE_CLASSES};
@@ -97,7 +97,7 @@ impl Controller for Scheduler {
         let (pods, nodes) = (wiring.cache(&PODS), wiring.cache(&NODES));
         let (claims, classes) = (wiring.cache(&PERSISTENT_VOLUME_CLAIMS), wiring.cache(&STORAGE_CLASSES));
         pods.index(WAITING, |pod| if waits(pod) { vec![String::new()] } else { Vec::new() });
-        pods.index(BY_CLAIM, claims_of_pod);
+        index_by_claim(&pods);
         let placement = Arc::new(Mutex::new(Placement::default()));
         let handlers: [(&Arc<Cache>, Handler); 4] = [
             (&pods, pod_changed),

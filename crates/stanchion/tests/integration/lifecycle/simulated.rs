@@ -147,3 +147,19 @@ fn an_application_is_healthy_only_once_its_secret_exists() {
     cluster.ok("POST", &format!("{CORE}/secrets"), &to_json("{metadata: {name: db}, stringData: {k: v}}"));
     eventually("health", is_healthy);
 }
+
+#[test]
+fn the_kubelet_can_record_only_warnings() {
+    let kubelet_reasons = |flag: &str| {
+        let cluster = start("strict", &[flag]);
+        create(&cluster, DEPLOYMENTS, "web", "", "containers: [{name: c, image: i}]");
+        wait_until_ready(&cluster, "web");
+        // The kubelet's Events are written in order, so this one follows those of the start.
+        create(&cluster, DEPLOYMENTS, "broken", "", NEEDS_SOURCES);
+        wait_for_event(&cluster, "FailedMount", "not found");
+        let events = cluster.get(&format!("{CORE}/events?fieldSelector=source%3Dkubelet"));
+        events.list("items").iter().map(|event| event.text("reason").to_owned()).collect::<Vec<_>>()
+    };
+    assert!(kubelet_reasons("--simulated-events=all").contains(&"Started".to_owned()));
+    assert_eq!(kubelet_reasons("--simulated-events=warnings"), ["FailedMount"]);
+}
