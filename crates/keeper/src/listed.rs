@@ -7,6 +7,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use client::{Client, Error, ListParams};
 use object::{Map, Value, json};
+use runtime::internal::for_each_listed;
 
 use crate::identity::{Identity, Kind};
 use crate::item::Item;
@@ -34,19 +35,13 @@ impl Keeper {
         let version = kind.api_version();
         let Some(resource) = client.resource_of(&version, &kind.kind).await? else { return Ok(()) };
         let label_selector = self.shared.options.selector.clone();
-        let mut params = ListParams { label_selector, limit: PAGE, ..ListParams::default() };
-        loop {
-            let page = client.api(&resource).list("", &params).await?;
-            for live in &page.items {
-                let id = Identity { kind: kind.clone(), namespace: live.namespace().into(), name: live.name().into() };
-                let digests = applied_digests(live, &version);
-                self.shared.index.lock().listed(&id.object(), &Seen::of(live), &digests);
-            }
-            if page.continue_token.is_empty() {
-                return Ok(());
-            }
-            params.continue_token = page.continue_token;
-        }
+        let params = ListParams { label_selector, limit: PAGE, ..ListParams::default() };
+        for_each_listed(&client.api(&resource), "", params, |live| {
+            let id = Identity { kind: kind.clone(), namespace: live.namespace().into(), name: live.name().into() };
+            let digests = applied_digests(&live, &version);
+            self.shared.index.lock().listed(&id.object(), &Seen::of(&live), &digests);
+        })
+        .await
     }
 }
 

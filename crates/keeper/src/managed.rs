@@ -52,6 +52,21 @@ fn is_first(live: &Value, entry: &Value) -> bool {
     !has_subresource(entry) && entry.get("time").and_then(Value::as_str) == born
 }
 
+/// Returns whether some replication owns fields of the object.
+pub(crate) fn is_replicated(live: &Value) -> bool {
+    entries(live).iter().any(|entry| entry.str_at(&["manager"]).is_some_and(names::is_replication_manager))
+}
+
+/// Returns whether anyone but `manager` owns fields outside the metadata. Subresources do not count.
+pub(crate) fn has_other_author(live: &Value, manager: &str) -> bool {
+    entries(live).iter().any(|entry| !is_applied_by(entry, manager) && !has_subresource(entry) && has_body(entry))
+}
+
+/// Returns whether an entry owns fields outside the metadata.
+pub(crate) fn has_body(entry: &Value) -> bool {
+    entry.get("fieldsV1").and_then(Value::as_object).is_some_and(|fields| fields.keys().any(|key| key != "f:metadata"))
+}
+
 /// The permits, other than `manager`, that own more of the object than marks.
 pub fn other_permits<'a>(live: &'a Value, manager: &'a str) -> impl Iterator<Item = &'a str> {
     entries(live).iter().filter(|entry| has_content(entry)).filter_map(move |entry| {
@@ -84,11 +99,9 @@ pub(crate) fn is_declarative(live: &Value, manager: &str) -> bool {
 /// Whether an entry owns more than tracking labels.
 fn has_content(entry: &Value) -> bool {
     let members = |value: &Value| value.as_object().map(Map::len).unwrap_or_default();
-    let outside =
-        entry.get("fieldsV1").and_then(Value::as_object).is_some_and(|f| f.keys().any(|key| key != "f:metadata"));
     let metadata = entry.at(&["fieldsV1", "f:metadata"]).and_then(Value::as_object);
     let labels = keys(entry, "labels");
-    outside
+    has_body(entry)
         || labels.iter().any(|key| !names::is_tracking_label(key))
         || metadata.is_some_and(|metadata| metadata.iter().any(|(key, value)| key != "f:labels" && members(value) > 0))
 }

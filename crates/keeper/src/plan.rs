@@ -5,6 +5,7 @@ use object::Value;
 
 use crate::item::Item;
 use crate::managed;
+use crate::names::Family;
 use crate::parent::Parent;
 use crate::policy::{Creation, Deletion, Policy};
 use crate::tracking::{self, Operations};
@@ -73,6 +74,23 @@ pub fn adopt(live: Option<&Value>, target: Target<'_>, creation: Creation, rival
         Creation::Owner if was_adopted => Ok(false),
         Creation::Owner => Err(format!("object {} exists and cannot be adopted", Described(target.item))),
     }
+}
+
+/// Decides whether a replication takes back an object that [`adopt`] rejects: one that a replication has orphaned, or one
+/// that it has applied without recording that. Returns whether the object then counts as created.
+///
+/// Nothing records who created an orphan. It therefore counts as adopted, and is never deleted, unless it bears no data
+/// and has no content but this parent's.
+pub(crate) fn reclaim(live: &Value, Target { manager, parent, .. }: Target<'_>, bears_data: bool) -> Option<bool> {
+    let is_applied = managed::applied(live, manager).is_some();
+    let is_reclaimed = match live.label(tracking::MANAGED_BY) {
+        None => managed::is_replicated(live),
+        Some(tracking::OF_ANOTHER) => false,
+        // An apply that includes the provenance was meant to create the object, and lost the race to its owner.
+        Some(_) => is_applied && !managed::owns_provenance(live, manager),
+    };
+    let is_own = is_applied && managed::came_first(live, manager) && !managed::has_other_author(live, manager);
+    (is_reclaimed && parent.family == Family::Replications).then_some(is_own && !bears_data)
 }
 
 /// Whether a conflict about fields may be settled by force although the policy does not ask for it: when those who own

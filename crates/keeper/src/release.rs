@@ -10,6 +10,7 @@ use crate::cluster::Deleted;
 use crate::guard::{WriteError, retry_on_conflict};
 use crate::item::Item;
 use crate::keeper::{Done, Work, manager};
+use crate::managed;
 use crate::plan::{self, Heirs, Release, Rivals, Target};
 use crate::policy::Deletion;
 use crate::tracking::MANAGED_BY;
@@ -141,9 +142,16 @@ impl Work<'_> {
                         answer => _ = answer?,
                     }
                 }
-                if fields {
+                // An orphan that was taken back may consist of the parent's fields, and its data depends on them.
+                let bears_data = shared.prune_rules.lock().bears_data(&id.object());
+                let is_sole_author = managed::applied(live, manager).is_some_and(managed::has_body)
+                    && !managed::has_other_author(live, manager);
+                if fields && !(bears_data && is_sole_author) {
                     *writes += 1;
-                    self.take_fields(target, live).await?;
+                    match self.take_fields(target, live).await {
+                        Err(error) if bears_data && error.is_invalid() => {}
+                        response => _ = response?,
+                    }
                 }
                 if heirs == Heirs::Holding && !is_orphaned && plan::is_created(live, target, rivals) {
                     shared.index.lock().hand_over(&id.object());

@@ -12,6 +12,7 @@ mod handle;
 pub mod json_schema;
 mod live;
 pub mod metrics;
+mod pages;
 pub mod runner;
 mod sealing;
 pub mod status;
@@ -45,5 +46,6 @@ pub mod internal {
     pub mod typed {
         pub use crate::typed::{Invalid, Raw, compare, read, write};
     }
+    pub use crate::pages::{for_each_listed, for_each_served};
     pub use crate::worker::{release_worker, resync_after};
 }

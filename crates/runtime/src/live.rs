@@ -1,6 +1,7 @@
 //! Objects that come from the server and not from a cache.
 
 use crate::error::Error;
+use crate::pages::for_each_listed;
 use crate::status::is_deleted;
 use client::{Api, DeleteParams, ListParams, Propagation};
 use object::{Map, Value, map};
@@ -25,16 +26,9 @@ impl Live {
 
     /// Reads all objects that `params` select in a namespace, or in all if that is empty.
     pub async fn list(api: &Api, namespace: &str, params: &ListParams) -> Result<Vec<Live>, client::Error> {
-        let mut params = ListParams { resource_version: String::new(), ..params.clone() };
-        let mut all = Vec::new();
-        loop {
-            let page = api.list(namespace, &params).await?;
-            all.extend(page.items.into_iter().map(|object| Live { api: api.clone(), object }));
-            if page.continue_token.is_empty() {
-                return Ok(all);
-            }
-            params.continue_token = page.continue_token;
-        }
+        let (params, mut all) = (ListParams { resource_version: String::new(), ..params.clone() }, Vec::new());
+        for_each_listed(api, namespace, params, |object| all.push(Live { api: api.clone(), object })).await?;
+        Ok(all)
     }
 
     /// Deletes exactly this version of the object. Fails with [`Error::Stale`] if it has changed since the read.

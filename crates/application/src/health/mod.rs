@@ -7,7 +7,7 @@ pub(crate) mod rejection;
 pub(crate) mod survey;
 
 use object::Value;
-use runtime::status::is_deleted;
+use runtime::status::{condition, is_deleted};
 
 /// What is known of an object's health.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -212,11 +212,6 @@ fn by_conditions(live: &Value) -> Health {
         Some(good) => Health::when(text(good, "status") == "True", text(good, "message")),
         None => Health::good(),
     }
-}
-
-fn condition<'a>(live: &'a Value, name: &str) -> Option<&'a Value> {
-    let conditions = live.at(&["status", "conditions"])?.as_array()?;
-    conditions.iter().find(|condition| condition.get("type").and_then(Value::as_str) == Some(name))
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use client::resources::{CONFIG_MAPS, SECRETS};
 use client::{Client, Error, ListParams, Resource};
 use object::Value;
+use runtime::internal::for_each_served;
 
 use super::tracked::RELEASES;
 use crate::api::confinement::is_confined;
@@ -33,13 +34,14 @@ pub struct ValuesReference {
 /// A list request fails.
 pub async fn values_references(client: Client) -> Result<Vec<ValuesReference>, Error> {
     let (mut all, mut confined) = (Vec::new(), HashMap::new());
-    visit(&client, &APPLICATIONS, false, |application| {
-        confined.insert(client::cache::key(application), is_confined(application));
-        all.extend(declared_values(application));
+    let params = |metadata_only| ListParams { limit: 200, metadata_only, ..ListParams::default() };
+    for_each_served(&client.api(&APPLICATIONS), "", params(false), |application| {
+        confined.insert(client::cache::key(&application), is_confined(&application));
+        all.extend(declared_values(&application));
     })
     .await?;
-    visit(&client, &TRACKERS, true, |tracker| {
-        let Some(&is_confined) = owner_of(tracker).and_then(|owner| confined.get(&owner)) else { return };
+    for_each_served(&client.api(&TRACKERS), "", params(true), |tracker| {
+        let Some(&is_confined) = owner_of(&tracker).and_then(|owner| confined.get(&owner)) else { return };
         let releases = object::json::parse(tracker.annotation(RELEASES).unwrap_or_default().as_bytes());
         all.extend(list(&releases.unwrap_or_default(), &[]).iter().flat_map(|it| references(it, "", is_confined)));
     })
@@ -69,24 +71,4 @@ fn references(holder: &Value, namespace: &str, is_confined: bool) -> Vec<ValuesR
         })
     };
     list(holder, &["valuesFrom"]).iter().filter_map(reference).collect()
-}
-
-async fn visit(
-    client: &Client,
-    resource: &Resource,
-    metadata_only: bool,
-    mut visit: impl FnMut(&Value),
-) -> Result<(), Error> {
-    let mut params = ListParams { limit: 200, metadata_only, ..ListParams::default() };
-    loop {
-        let page = match client.api(resource).list("", &params).await {
-            Err(error) if error.is_unserved() => return Ok(()),
-            page => page?,
-        };
-        page.items.iter().for_each(&mut visit);
-        if page.continue_token.is_empty() {
-            return Ok(());
-        }
-        params.continue_token = page.continue_token;
-    }
 }

@@ -340,6 +340,35 @@ async fn what_is_handed_over_is_the_heirs_whatever_request_is_the_last() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_orphan_moves_to_another_parent_whatever_request_is_the_last() {
+    let policy = Policy { deletion: Deletion::Orphan, ..OWNER };
+    let party = |name| Party {
+        parent: parent(name),
+        wants: vec![map("a", r#"{"k":"1"}"#, policy)],
+        recorded: Recorded::default(),
+    };
+    for last in 1.. {
+        let (f, mut maker, heir) = (Fixture::new().await, party("maker"), party("heir"));
+        let keeper = started([&maker, &heir]);
+        maker.run(&f.client, &keeper, &maker.recorded).await.unwrap();
+        let uid = f.live("a").await.unwrap().meta_str("uid").to_owned();
+        let crashing =
+            Crashing { client: &f.client, recorded: &heir.recorded, left: AtomicUsize::new(last), carried_out: true };
+        _ = heir.run(&crashing, &keeper, &crashing).await;
+        maker.wants.clear();
+        let keeper = started([&maker, &heir]);
+        for party in [&maker, &heir] {
+            party.run(&f.client, &keeper, &party.recorded).await.unwrap();
+        }
+        assert_eq!(heir.recorded.state("a"), (false, Some(true), String::new()), "request {last}");
+        assert_eq!(f.live("a").await.unwrap().meta_str("uid"), uid, "request {last}");
+        if !crashing.is_dead() {
+            break;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_last_parent_deletes_a_shared_object_whose_creation_was_never_recorded() {
     for heir in [parent("heir"), permit("heir")] {
         let f = Fixture::new().await;

@@ -1,8 +1,9 @@
 //! TenantResource and GlobalTenantResource, against the real server.
 
-use crate::common::{Fixture, GTR, TR, data, gtr, tr};
+use crate::common::{Fixture, GTR, HELD, TR, data, gtr, tr};
 use object::Value;
 
+const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
 const MAP: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: 'cm', namespace: elsewhere}, data: {tenant: '{{tenant.name}}', ns: '{{ namespace }}', none: '{{nothing}}'}}";
 
 #[tokio::test(start_paused = true)]
@@ -318,7 +319,6 @@ async fn a_prune_above_the_limit_is_held_until_the_user_decides() {
 
 #[tokio::test(start_paused = true)]
 async fn a_claim_waits_for_a_replication_that_declares_it_but_has_not_run() {
-    const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
     let (raw, generated) = (format!("rawItems: [{CLAIM}]"), format!("generators: [{{template: '{CLAIM}'}}]"));
     for (block, obstacle) in [(&raw, "cordoned: true"), (&generated, "dependsOn: [{name: missing}]")] {
         let f = Fixture::new().await;
@@ -345,8 +345,7 @@ async fn a_claim_waits_for_a_replication_that_declares_it_but_has_not_run() {
 #[tokio::test(start_paused = true)]
 async fn a_claim_stays_in_a_namespace_that_leaves_for_no_tenant() {
     let f = Fixture::new().await;
-    let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
-    f.apply(&tr("r", &format!("resources: [{{rawItems: [{claim}, {MAP}]}}]"))).await;
+    f.apply(&tr("r", &format!("resources: [{{rawItems: [{CLAIM}, {MAP}]}}]"))).await;
     f.ready(TR, "solar-a", "r", "True", "").await;
     f.merge("Namespace", "", "solar-b", "metadata: {labels: {capsule.clastix.io/tenant: null}, ownerReferences: null}")
         .await;
@@ -356,22 +355,121 @@ async fn a_claim_stays_in_a_namespace_that_leaves_for_no_tenant() {
     assert_eq!((claim.meta_str("deletionTimestamp"), claim.label("projectcapsule.dev/managed-by")), ("", None));
 }
 
+/// Returns `resources` with one block.
+fn block(policy: &str, items: &str) -> String {
+    format!("resources: [{{policy: {{{policy}}}, rawItems: [{items}]}}]")
+}
+
+/// Returns `resources` with the claim, the policy `Remove`, and an object whose write the fixture can hold.
+fn slow_block() -> String {
+    let metadata = format!("{{name: slow-1, annotations: {{{HELD}: x}}}}");
+    block("", &format!("{CLAIM}, {{apiVersion: v1, kind: ConfigMap, metadata: {metadata}}}"))
+}
+
+/// Declares a spec, and waits until it is applied.
+async fn declare(f: &Fixture, name: &str, spec: &str) -> Value {
+    f.apply(&tr(name, spec)).await;
+    f.ready(TR, "solar-a", name, "True", "").await
+}
+
+/// Returns the UID of the claim in `solar-b`, unless that is being deleted, and whether a replication manages it.
+async fn claim_state(f: &Fixture) -> Option<(String, bool)> {
+    let claim = f.find("PersistentVolumeClaim", "solar-b", "data").await?;
+    let state = (claim.meta_str("uid").to_owned(), claim.label("projectcapsule.dev/managed-by").is_some());
+    claim.meta_str("deletionTimestamp").is_empty().then_some(state)
+}
+
 #[tokio::test(start_paused = true)]
-async fn a_claim_cannot_be_removed_before_its_orphan_policy_is_recorded() {
-    let f = Fixture::new().await;
-    let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
-    let resources = |policy| format!("resources: [{{policy: {{deletion: {policy}}}, rawItems: [{claim}]}}]");
-    f.apply(&tr("r", &resources("Remove"))).await;
-    let api = f.client.api(&f.resource(&f.ready(TR, "solar-a", "r", "True", "").await).await);
-    let patch = client::Patch::Merge(object::yaml::parse(b"spec: {dependsOn: [], resources: []}").unwrap());
-    let remove = async || api.patch("solar-a", "r", &patch, &client::PatchParams::default()).await;
-    // The dependency keeps the controller from recording the policy, which can still be undone.
-    for policy in ["Orphan", "Remove", "Orphan"] {
-        f.merge(TR, "solar-a", "r", &format!("spec: {{dependsOn: [{{name: missing}}], {}}}", resources(policy))).await;
+async fn one_edit_can_orphan_a_claim_and_remove_it() {
+    let narrowed = format!(
+        "resources: [{{policy: {{deletion: Orphan}}, namespaceSelector: {{matchLabels: {{name: solar-a}}}}, rawItems: [{CLAIM}]}}]"
+    );
+    let cordoned = format!("cordoned: true\n{}", block("deletion: Orphan", ""));
+    let legacy = "pruningOnDelete: false\nresources: [{}]".to_owned();
+    for edit in [block("deletion: Orphan", ""), block("deletion: Orphan", MAP), narrowed, legacy, cordoned] {
+        let f = Fixture::new().await;
+        declare(&f, "r", &block("", &format!("{CLAIM}, {MAP}"))).await;
+        let (uid, _) = claim_state(&f).await.unwrap();
+        f.apply(&tr("r", &edit)).await;
+        if edit.starts_with("cordoned") {
+            f.delete(TR, "solar-a", "r").await;
+        }
+        test_kit::until("the claim is released", async || claim_state(&f).await != Some((uid.clone(), true))).await;
+        assert_eq!(claim_state(&f).await, Some((uid, false)), "{edit}");
     }
-    assert!(remove().await.unwrap_err().to_string().contains("is not recorded yet"));
-    f.merge(TR, "solar-a", "r", "spec: {dependsOn: []}").await;
-    test_kit::until("the removal is accepted", async || remove().await.is_ok()).await;
-    f.until(TR, "solar-a", "r", |r| r.is_some_and(|r| r.at(&["status", "size"]) == Some(&Value::Int(0)))).await;
-    assert_eq!(f.find("PersistentVolumeClaim", "solar-b", "data").await.unwrap().meta_str("deletionTimestamp"), "");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_block_cannot_be_removed_before_its_orphan_policy_is_recorded() {
+    for is_paged in [false, true] {
+        let f = Fixture::new().await;
+        declare(&f, "r", &block("", CLAIM)).await;
+        let (uid, _) = claim_state(&f).await.unwrap();
+        let remove = async |spec: &str| f.try_apply(&tr("r", spec)).await.map_err(|error| error.to_string());
+        assert!(remove("pruningOnDelete: false\nresources: []").await.unwrap_err().contains("is not recorded yet"));
+        // The controller is busy with this version while the next two arrive.
+        f.hold();
+        f.apply(&tr("r", &slow_block())).await;
+        f.until_held(1).await;
+        let parent = f.apply(&tr("r", &block("deletion: Orphan", CLAIM))).await;
+        if is_paged {
+            let (owner, items) = (parent.meta_str("uid"), parent.at(&["status", "processedItems"]).unwrap());
+            let metadata = format!("{{name: {owner}-1, labels: {{tenancy.stanchion.dev/parent: {owner}}}}}");
+            let (reference, items) =
+                ("{kind: TenantResource, namespace: solar-a, name: r}", object::json::to_string(items));
+            let page = format!(
+                "{{apiVersion: tenancy.stanchion.dev/v1, kind: InventoryPage, metadata: {metadata}, spec: {{parent: {reference}, processedItems: {items}}}}}"
+            );
+            let manager = f.client.acting_as(&manager::Options::default().user, &["system:masters"]);
+            f.apply_as(&manager, &page).await.unwrap();
+            let patch = client::Patch::Merge(object::yaml::parse(b"status: {processedItems: []}").unwrap());
+            let api = manager.api(&f.resource(&parent).await);
+            api.patch("solar-a", "r", &patch, &client::PatchParams::status()).await.unwrap();
+        }
+        assert!(remove("resources: []").await.unwrap_err().contains("is not recorded yet"), "{is_paged}");
+        f.release();
+        test_kit::until("the removal is accepted", async || remove("resources: []").await.is_ok()).await;
+        f.ready(TR, "solar-a", "r", "True", "").await;
+        assert_eq!(claim_state(&f).await, Some((uid, false)), "{is_paged}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reverted_remove_policy_is_not_recorded_late() {
+    let f = Fixture::new().await;
+    declare(&f, "r", &block("deletion: Orphan", CLAIM)).await;
+    let (uid, _) = claim_state(&f).await.unwrap();
+    f.hold();
+    f.apply(&tr("r", &slow_block())).await;
+    f.until_held(1).await;
+    f.apply(&tr("r", &block("deletion: Orphan", CLAIM))).await;
+    f.apply(&tr("r", "resources: []")).await;
+    f.release();
+    f.ready(TR, "solar-a", "r", "True", "").await;
+    assert_eq!(claim_state(&f).await, Some((uid, false)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_orphaned_claim_is_taken_back_and_never_deleted() {
+    for heir in ["r", "other"] {
+        let f = Fixture::new().await;
+        declare(&f, "r", &block("deletion: Orphan", CLAIM)).await;
+        let (uid, _) = claim_state(&f).await.unwrap();
+        declare(&f, "r", "resources: []").await;
+        declare(&f, heir, &block("", CLAIM)).await;
+        assert_eq!(claim_state(&f).await, Some((uid.clone(), true)), "{heir}");
+        declare(&f, heir, "resources: []").await;
+        assert_eq!(claim_state(&f).await, Some((uid, false)), "{heir}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tenant_resource_does_not_take_an_orphaned_limit() {
+    let (f, quota) = (Fixture::new().await, "{apiVersion: v1, kind: ResourceQuota, metadata: {name: limit}}");
+    f.apply(&gtr("g", &block("deletion: Orphan", quota))).await;
+    f.ready(GTR, "", "g", "True", "").await;
+    f.delete(GTR, "", "g").await;
+    f.until(GTR, "", "g", |g| g.is_none()).await;
+    f.apply(&tr("r", &block("force: true", quota))).await;
+    f.ready(TR, "solar-a", "r", "False", "applying of 2 resources failed").await;
 }

@@ -38,10 +38,11 @@ fn spec(dice: &mut Dice, parent: &Id) -> Value {
     // Parents of the same kind can declare the same object.
     let shared = claim(&format!("{}-data", parent.kind.to_lowercase()));
     let retained = claim(&format!("{}-archive-{}", parent.name, dice.below(4)));
-    let blocks = [
-        json!({"rawItems": [own], "policy": {"protect": dice.percent(50)}}),
-        json!({"rawItems": [shared]}),
-        json!({"rawItems": [retained], "policy": {"creation": "Merge", "deletion": "Orphan"}}),
-    ];
-    json!({"resyncPeriod": "24h", "resources": dice.subset(&blocks, 55)})
+    let removable =
+        [json!({"rawItems": [own], "policy": {"protect": dice.percent(50)}}), json!({"rawItems": [shared]})];
+    // This block keeps its position. In the place of another one, it would ask to keep that block's claim.
+    let policy = json!({"creation": dice.pick(&["Merge", "Owner"]), "deletion": "Orphan"});
+    let mut blocks = vec![json!({"rawItems": dice.subset(&[retained], 55), "policy": policy})];
+    blocks.extend(dice.subset(&removable, 55));
+    json!({"resyncPeriod": "24h", "resources": blocks})
 }

@@ -3,6 +3,7 @@
 use client::{Client, Error, ListParams, Resource};
 use kinds::read::Read;
 use object::Value;
+use runtime::internal::for_each_listed;
 
 /// Returns the resource of a group that has `name` as its plural or its kind, in the most preferred version.
 pub async fn find(client: &Client, group: &str, name: &str) -> Result<Option<Resource>, Error> {
@@ -95,13 +96,7 @@ pub async fn list(
     namespace: &str,
     params: ListParams,
 ) -> Result<Vec<Value>, Error> {
-    let (api, mut params, mut items) = (client.api(resource), ListParams { limit: 500, ..params }, Vec::new());
-    loop {
-        let page = api.list(namespace, &params).await?;
-        items.extend(page.items);
-        if page.continue_token.is_empty() {
-            return Ok(items);
-        }
-        params.continue_token = page.continue_token;
-    }
+    let (params, mut items) = (ListParams { limit: 500, ..params }, Vec::new());
+    for_each_listed(&client.api(resource), namespace, params, |item| items.push(item)).await?;
+    Ok(items)
 }

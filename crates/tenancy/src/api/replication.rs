@@ -144,6 +144,17 @@ impl Spec {
         self.pruning_on_delete.unwrap_or(true)
     }
 
+    /// Returns whether there is a block at a position, and its deletion policy is `Orphan`.
+    pub fn orphans(&self, position: usize) -> bool {
+        let policy = |block: &Block| block.policy.as_ref().map_or_else(|| self.default_policy(), Policy::rules);
+        self.resources.get(position).is_some_and(|block| policy(block).deletion == Deletion::Orphan)
+    }
+
+    /// Returns whether the deletion policy of any block is `Orphan`.
+    pub fn has_orphans(&self) -> bool {
+        (0..self.resources.len()).any(|position| self.orphans(position))
+    }
+
     /// Returns the policy of the blocks that have none, which follows from the deprecated fields.
     pub fn default_policy(&self) -> keeper::Policy {
         keeper::Policy {

@@ -12,13 +12,14 @@ use crate::api::subject::split_account;
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
 use crate::resources::executor::Executor;
 use crate::resources::identity::Account;
+use crate::resources::inventory::{declaring_block, late_orphans};
 use crate::resources::{boundary, conditions, inventory, pages};
 use crate::shared::pending::Request;
 use crate::shared::{REPLICATION_PREFIX, Shared};
 use client::{Cache, ListParams, Resource};
 use keeper::internal::Slice;
 use keeper::internal::prune::DELETION_HELD;
-use keeper::{Extent, Family, Item, Naming, Outcome, Parent, Run};
+use keeper::{Deletion, Extent, Family, Item, Naming, Outcome, Parent, Policy, Run, State};
 use object::{Map, Value, map};
 use parking_lot::Mutex;
 use runtime::internal::controller::{Controller, Error, Handle, Live, ignore_gone};
@@ -187,6 +188,9 @@ impl Replications {
         let Job { handle, stored, .. } = job;
         let metadata = &stored.metadata;
         shared.keeper.set_restricted(&job.parent.key, boundary::is_restricted(handle.seen()));
+        if !stored.is_observed() && stored.spec.has_orphans() && Box::pin(self.record_orphans(job)).await? {
+            return Ok(Some(Duration::ZERO));
+        }
         if is_deleted(handle.seen()) {
             return self.clean_up(job).await;
         }
@@ -226,6 +230,33 @@ impl Replications {
         let is_served = |latest: &Value| requested.is_some() && latest.annotation(REQUESTED_AT) == requested;
         ignore_gone(handle.patch(|latest| is_served(latest).then(|| removal.clone())).await)?;
         Ok(retry.into_iter().chain([resync_after(resync)]).min())
+    }
+
+    /// Records a new `Orphan` policy for data before anything can prune it or mark the spec as observed. Returns whether
+    /// the inventory has changed.
+    async fn record_orphans(&self, job: &Job<'_>) -> Result<bool, Error> {
+        let (Job { shared, handle, stored, .. }, object) = (job, job.handle.seen());
+        let inventory = self.inventory(job, true).await?;
+        let late = late_orphans(&stored.spec, &shared.keeper.guard(object).rules, &Vec::from_iter(inventory.items()));
+        let (removed, declared): (Vec<Item>, Vec<Item>) =
+            late.into_iter().cloned().partition(|item| declaring_block(&stored.spec, item).is_none());
+        let is_changed = !removed.is_empty() || !declared.is_empty();
+        if let Some(first) = removed.first() {
+            let message = format!("keeping {}: it left the spec when its block changed to Orphan", first.identity);
+            shared.warn(object, "Orphaned", &message);
+        }
+        let store = Store::new(handle, stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
+        // Pages are written one by one, and the old policy of the declared items identifies the block of the removed ones.
+        for mut items in [removed, declared].into_iter().filter(|items| !items.is_empty()) {
+            for State { policy, created, .. } in items.iter_mut().map(|item| &mut item.state) {
+                policy.get_or_insert(Policy { protect: *created, ..Policy::default() }).deletion = Deletion::Orphan;
+            }
+            let journal = store.journal(&items);
+            journal.replace(&items, &journal.holds);
+            store.save(Map::new()).await?;
+        }
+        self.retain(object, stored, store.inventory.into_inner());
+        Ok(is_changed)
     }
 
     /// Reconciles the objects of a parent, and writes its status. Returns when to retry before the next resync.

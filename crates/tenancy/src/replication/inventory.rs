@@ -4,7 +4,7 @@
 //! page therefore stands alone, and a crash between two of them loses no item.
 
 use keeper::internal::{Hold, Holds};
-use keeper::{Item, ObjectKey};
+use keeper::{Deletion, Item, ObjectKey};
 use object::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -148,6 +148,13 @@ impl Inventory {
     /// Returns the held deletions among some items.
     pub fn holds(&self, keys: &BTreeSet<Key>) -> Holds {
         keys.iter().filter_map(|key| Some((key.0.clone(), self.get(key)?.hold.clone()?))).collect()
+    }
+
+    /// Returns whether an item has the policy `Remove`, and the inventory has it with `Orphan`.
+    pub fn is_revoked(&self, item: &Item) -> bool {
+        let deletion = |item: &Item| item.state.policy.map(|policy| policy.deletion);
+        deletion(item) == Some(Deletion::Remove)
+            && self.get(&key(item)).is_some_and(|entry| deletion(&entry.item) == Some(Deletion::Orphan))
     }
 
     /// Returns the resource versions of the stored pages, by number.

@@ -5,7 +5,7 @@ mod failures;
 mod held;
 pub(crate) mod inventory;
 mod pass;
-mod record;
+pub(crate) mod record;
 pub(crate) mod successors;
 pub mod targets;
 pub(crate) mod triggers;

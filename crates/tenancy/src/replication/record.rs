@@ -56,7 +56,12 @@ pub async fn is_current(client: &Client, uid: &str, inventory: &Inventory) -> Re
 }
 
 /// Writes the fields of a status that differ. Fails if another client has written the status, which has the inventory.
-pub async fn write_status(parent: &Handle, mut wanted: Map) -> Result<(), Error> {
+pub async fn write_status(parent: &Handle, wanted: Map) -> Result<(), Error> {
+    write_status_at(parent, wanted, None).await
+}
+
+/// Runs [`write_status`], and also fails if the parent no longer has a given `generation`.
+async fn write_status_at(parent: &Handle, mut wanted: Map, generation: Option<i64>) -> Result<(), Error> {
     let before = parent.latest();
     let known = before.sub("status");
     // Capsule's schema requires the size in every status.
@@ -64,7 +69,8 @@ pub async fn write_status(parent: &Handle, mut wanted: Map) -> Result<(), Error>
         wanted.get_or_insert("size", || Value::Int(0));
     }
     let patch = status::difference(Some(known), wanted).map(Patch::Merge);
-    let build = |latest: &Value| match latest.sub("status") == known {
+    let is_edited = |latest: &Value| generation.is_some_and(|it| it != status::generation(latest));
+    let build = |latest: &Value| match latest.sub("status") == known && !is_edited(latest) {
         true => Ok(patch.clone()),
         false => Err(Error::Stale(parent.describe())),
     };
@@ -87,6 +93,9 @@ pub struct Store<'a> {
     pub limits: Limits,
     /// The bytes that the status has for items.
     room: usize,
+    /// The generation that has changed an item from `Orphan` to `Remove`. Admission accepts the removal of an item that
+    /// is stored as an orphan, so that change must not be stored after a further edit.
+    revoking: OnceLock<i64>,
 }
 
 impl<'a> Store<'a> {
@@ -108,7 +117,7 @@ impl<'a> Store<'a> {
             + sizes(parent.members("status"), &["processedItems", "selectedTenants", "conditions"])
             + tenants.iter().map(|name| name.len() + 3).sum::<usize>();
         let (inventory, room) = (Mutex::new(inventory), limits.parent_bytes.saturating_sub(used));
-        Store { parent: handle, stored, obstacle, inventory, limits, room }
+        Store { parent: handle, stored, obstacle, inventory, limits, room, revoking: OnceLock::new() }
     }
 
     /// Returns the journal for a run over some items.
@@ -135,9 +144,14 @@ impl<'a> Store<'a> {
                 }
             })?;
         }
+        let revoking = self.revoking.get().copied();
+        // The write of a page cannot depend on the parent's version.
+        if is_paged && revoking.is_some() && revoking != Some(status::generation(&*self.parent.confirm().await?)) {
+            return Err(Error::Stale(self.parent.describe()));
+        }
         let writes: Vec<_> = changes.into_iter().map(|change| self.write_page(change)).collect();
         stream::iter(writes).buffer_unordered(PAGES_AT_ONCE.into()).try_collect::<()>().await?;
-        write_status(self.parent, status).await?;
+        write_status_at(self.parent, status, revoking).await?;
         if was_paged
             && !is_paged
             && let Err(error) = self.delete_pages().await
@@ -184,8 +198,12 @@ pub struct SliceJournal<'a> {
 impl SliceJournal<'_> {
     /// Replaces the part in memory. [`Store::save`] stores it.
     pub fn replace(&self, items: &[Item], holds: &Holds) {
-        let Store { inventory, limits, room, .. } = self.store;
-        inventory.lock().replace(&mut self.keys.lock(), items, holds, *room, limits);
+        let Store { inventory, limits, room, revoking, stored, .. } = self.store;
+        let mut inventory = inventory.lock();
+        if items.iter().any(|item| inventory.is_revoked(item)) {
+            revoking.get_or_init(|| stored.metadata.generation);
+        }
+        inventory.replace(&mut self.keys.lock(), items, holds, *room, limits);
     }
 }
 

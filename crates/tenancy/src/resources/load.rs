@@ -7,6 +7,7 @@ use keeper::internal::is_transient;
 use keeper::{Identity, Kind};
 use object::selector::{Condition, Labels};
 use object::{Map, Value};
+use runtime::internal::for_each_listed;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
@@ -121,16 +122,8 @@ impl Loader {
         let api = self.client.api(&resource);
         let mut objects = Vec::new();
         if query.name.is_empty() {
-            let mut params =
-                ListParams { label_selector: query.selector.clone(), limit: PAGE, ..ListParams::default() };
-            loop {
-                let page = api.list(&query.namespace, &params).await.map_err(failed)?;
-                objects.extend(page.items);
-                if page.continue_token.is_empty() {
-                    break;
-                }
-                params.continue_token = page.continue_token;
-            }
+            let params = ListParams { label_selector: query.selector.clone(), limit: PAGE, ..ListParams::default() };
+            for_each_listed(&api, &query.namespace, params, |object| objects.push(object)).await.map_err(failed)?;
         } else {
             objects.extend(api.find(&query.namespace, &query.name).await.map_err(failed)?);
             if objects.is_empty() && !reference.optional {

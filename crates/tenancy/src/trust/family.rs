@@ -5,6 +5,7 @@ use crate::api::{GROUP, PERMIT_TEMPLATES, PERMITS, TENANT_RESOURCES};
 use client::resources::{CONFIG_MAPS, SECRETS};
 use client::{BoxFuture, Client, Error, ListParams, Resource};
 use object::Value;
+use runtime::internal::for_each_served;
 
 /// The number of objects in one list request.
 const PAGE: u32 = 200;
@@ -68,17 +69,8 @@ pub(crate) async fn list(
     namespace: &str,
     is_wanted: impl Fn(&Value) -> bool,
 ) -> Result<Vec<Value>, Error> {
-    let mut params = ListParams { limit: PAGE, metadata_only: is_revision(resource), ..ListParams::default() };
+    let params = ListParams { limit: PAGE, metadata_only: is_revision(resource), ..ListParams::default() };
     let mut all = Vec::new();
-    loop {
-        let page = match client.api(resource).list(namespace, &params).await {
-            Err(error) if error.is_unserved() => return Ok(all),
-            page => page?,
-        };
-        all.extend(page.items.into_iter().filter(&is_wanted));
-        if page.continue_token.is_empty() {
-            return Ok(all);
-        }
-        params.continue_token = page.continue_token;
-    }
+    for_each_served(&client.api(resource), namespace, params, |it| all.extend(Some(it).filter(&is_wanted))).await?;
+    Ok(all)
 }

@@ -65,10 +65,7 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
     }
     match request.resource {
         _ if is_spec_unchanged(request, object) => Ok(()),
-        "tenantresources" | "globaltenantresources" => {
-            replications::validate(object)?;
-            request.old.and_then(|old| orphans::premature_removal(shared, old, object)).map_or(Ok(()), Err)
-        }
+        "tenantresources" | "globaltenantresources" => replications::validate(object),
         "resourcepermittemplates" | "globalresourcepermittemplates" => {
             replications::validate(object).and_then(|()| PermitTemplate::read(object).map(drop))
         }
@@ -96,13 +93,18 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
     }
 }
 
-/// Runs the checks that need discovery, and warns about fields without effect.
+/// Runs the checks that need requests, and warns about fields without effect.
 pub(super) async fn review(
     shared: &Shared,
     request: &Request<'_>,
     object: &Value,
     context: &mut Context<'_>,
 ) -> Result<(), Rejection> {
+    if let ("tenantresources" | "globaltenantresources", Some(old)) = (request.resource, request.old)
+        && !is_spec_unchanged(request, object)
+    {
+        orphans::review(shared, old, object).await?;
+    }
     if shared.is_controller(request.user) {
         return Ok(());
     }
