@@ -288,3 +288,29 @@ def test_a_rollback_restores_the_recorded_secret_and_its_preview_is_true(_: Envi
         assert b"not compared: component copy" in run(c, *rollback, "--dry-run", "--as=shop")
         run(c, *rollback, "--wait")
         assert value(c, "copies/database") == MARKER
+
+
+def test_a_rollback_and_its_preview_do_not_trust_a_late_status(_: Environment) -> None:
+    with Cluster() as c:
+        start(c)
+        prepare(c)
+        app = referring("refer")
+        del app["metadata"]["annotations"], app["spec"]["workflow"]
+        deploy(c, app)
+        first = c.get("Application", "shop-1/refer")["status"]
+        c.apply(new("Secret", "vault/database", stringData={"password": "rotated"}))
+        assert c.patch("Application", "shop-1/refer", {"spec": {"policies": [topology("copies") | {"name": "again"}]}}).ok
+        eventually(lambda: c.get("Application", "shop-1/refer")["status"]["latestRevision"]["name"], "refer-v2")
+        eventually(lambda: (value(c, "copies/database"), outcome(c, app)), ("rotated", "succeeded"))
+        # This is the state after a crash before the status is written, and either before or after the revision is closed.
+        c.stop("server")
+        c.start_server()
+        assert c.send("PATCH", f"{path(app)}/status", {"status": first}, media=MERGE).ok
+        revision = path(app).replace("/applications/refer", "/applicationrevisions/refer-v2")
+        rollback = ["app", "rollback", "refer", "--namespace=shop-1"]
+        for succeeded in (False, True):
+            assert c.send("PATCH", f"{revision}/status", {"status": {"succeeded": succeeded}}, media=MERGE).ok
+            assert b"password: '*** (after)'" in run(c, *rollback, "--dry-run"), succeeded
+            assert b"not compared: component copy" in run(c, *rollback, "--dry-run", "--as=shop"), succeeded
+        run(c, *rollback)
+        assert c.get("Application", "shop-1/refer")["spec"]["policies"][0]["name"] == "place"

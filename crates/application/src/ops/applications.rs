@@ -141,7 +141,8 @@ impl Applications {
             let (connected, next) = (self.connect(true).await?, rollback::pinned_to(application.clone(), &target));
             let mut preview = diff::forecast(&self.client, connected.clusters(), &next, &[]).await?.to_value();
             let (directory, mut rendered) = (connected.clusters().directory(&application), Vec::new());
-            let current = revisions.iter().find(|it| it.name == history::current(&application));
+            let from = history::latest(&application, &revisions);
+            let current = revisions.iter().find(|it| it.name == from);
             let compared = Vec::from_iter(current.into_iter().chain([&target]));
             for revision in &compared {
                 rendered.extend(Rendered::of(&self.client, revision, &directory).await.ok());
@@ -150,7 +151,7 @@ impl Applications {
             let spec = compare::specs(spec, target.spec(), &compared, &rendered).await;
             preview.set_at(&["spec"], spec);
             preview.set_at(&["seen"], Seen::describe(&application));
-            preview.set_at(&["from"], history::current(&application).into());
+            preview.set_at(&["from"], from.into());
             preview.set_at(&["to"], target.name.into());
             Ok(preview)
         })

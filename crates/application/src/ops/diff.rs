@@ -174,6 +174,7 @@ pub(super) async fn forecast(
     let mut warnings = Vec::from_iter(rollback::hidden_edit(client, application).await?.into_iter().chain(incomplete));
     if let Some(live) = &live
         && history::current(live) == revision
+        && history::latest(live, &revisions) == revision
         && live.str_at(&["status", "workflow", "status"]) == Some("succeeded")
         && charts::with_changed_values(client, application, &trackers, files).await.is_empty()
     {

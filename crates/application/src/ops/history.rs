@@ -4,11 +4,12 @@ use jiff::Timestamp;
 use object::{Value, json, map};
 
 use super::seen::Seen;
-use crate::api::names;
 pub(super) use crate::api::names::ROLLBACKS;
 use crate::api::revision::Revision;
 use crate::api::spec::{list, text};
 use crate::api::suggestion::did_you_mean;
+use crate::api::{names, status};
+use crate::version::{has_spec_of, publish_version};
 
 /// The number of rollbacks that are recorded.
 const RECORDED: usize = 10;
@@ -50,6 +51,31 @@ impl Record {
 /// Returns the name of the revision that the status of an Application reports.
 pub(super) fn current(application: &Value) -> &str {
     application.str_at(&["status", "latestRevision", "name"]).unwrap_or_default()
+}
+
+/// Returns the revision that holds what an Application declares, if the manager has created one.
+///
+/// This can be ahead of [`current`], because the manager writes the status after it has deployed a version.
+pub(super) fn declared<'a>(application: &Value, revisions: &'a [Revision]) -> Option<&'a Revision> {
+    let version = publish_version(application);
+    // An edit of a Policy or Workflow that the manager has rejected leaves the spec as it was.
+    let is_rejected =
+        application.str_at(&["status", "status"]) == Some("rendering") && status::failure(application).is_some();
+    let holds = |it: &&Revision| {
+        it.publish_version == version && (!version.is_empty() || has_spec_of(application, it) && !is_rejected)
+    };
+    // Several revisions have the same spec if definitions, Policies or the Workflow have changed.
+    let is_running = application.at(&["status", "workflow", "finished"]) != Some(&Value::Bool(true));
+    revisions.iter().filter(holds).max_by_key(|it| {
+        let (is_pinned, is_reported) =
+            (application.annotation(names::ROLLBACK_TO) == Some(&it.name), it.name == current(application));
+        (is_pinned, is_reported && is_running, completed_at(it), is_reported)
+    })
+}
+
+/// Returns the name of the revision that a rollback leaves.
+pub(super) fn latest<'a>(application: &'a Value, revisions: &'a [Revision]) -> &'a str {
+    declared(application, revisions).map_or(current(application), |revision| &revision.name)
 }
 
 /// Finds a revision by its name, its publish version or its number, in that order.
@@ -123,6 +149,39 @@ mod tests {
         (0..12).for_each(|index| Record { reason: index.to_string(), ..stored.clone() }.add_to(&mut application));
         let reasons: Vec<String> = Record::all(&application).into_iter().map(|it| it.reason).collect();
         assert_eq!(reasons.join(" "), "11 10 9 8 7 6 5 4 3 2");
+    }
+
+    #[test]
+    fn the_declared_revision_does_not_depend_on_a_late_status() {
+        let spec = |image: &str| map! { "components" => vec![map! { "name" => "web", "type" => image }] };
+        // The definitions changed between the last two revisions.
+        let revisions = [(1, "old"), (2, "new"), (3, "new")].map(|(number, image)| {
+            let context = map! { names::COMPLETED_AT => format!("2026-12-26T06:30:0{number}Z") };
+            let object = map! {
+                "metadata" => map! { "name" => format!("shop-v{number}") },
+                "spec" => map! { "application" => map! { "spec" => spec(image) } },
+                "status" => map! { "succeeded" => true, "workflowContext" => context },
+            };
+            Revision::read(object.into()).unwrap()
+        });
+        for (image, reported, finished, pinned, expected) in [
+            ("old", 1, true, "", Some(1)),
+            ("old", 3, true, "", Some(1)),
+            ("new", 1, true, "", Some(3)),
+            ("new", 2, true, "", Some(3)),
+            ("new", 2, false, "", Some(2)),
+            ("new", 3, true, "shop-v2", Some(2)),
+            ("next", 3, true, "", None),
+        ] {
+            let status = map! {
+                "latestRevision" => map! { "name" => format!("shop-v{reported}") },
+                "workflow" => map! { "finished" => finished },
+            };
+            let metadata = map! { "annotations" => map! { names::ROLLBACK_TO => pinned } };
+            let application = map! { "metadata" => metadata, "spec" => spec(image), "status" => status }.into();
+            let found = declared(&application, &revisions).map(|revision| revision.number);
+            assert_eq!(found, expected, "{image} {reported} {finished} {pinned}");
+        }
     }
 
     #[test]

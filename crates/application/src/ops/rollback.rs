@@ -8,8 +8,8 @@ use super::history::{self, ROLLBACKS, Record, completed_at};
 use super::seen::{Aspect, Intent, Seen};
 use super::{Error, FIELD_MANAGER, OperationError, update};
 use crate::api::kinds::APPLICATIONS;
+use crate::api::names;
 use crate::api::revision::Revision;
-use crate::api::{names, status};
 use crate::version::{has_spec_of, pinned_revision, publish_version};
 
 /// The field manager that shares the record of rollbacks, so that the next `app up` does not remove it.
@@ -105,13 +105,14 @@ pub(super) async fn request(
     let intent = &Intent::default();
     let (application, record) = update(client, namespace, name, |application| async move {
         seen.map_or(Ok(()), |seen| seen.check(&application, Aspect::Inventory))?;
-        let target = target(&application, &history(client, &application).await?, to)?;
+        let revisions = history(client, &application).await?;
+        let target = target(&application, &revisions, to)?;
         intent.confirm(&application, target.name.as_str())?;
         let record = Record {
             time: format!("{:.0}", clock::now()),
             user: user.to_owned(),
             reason: reason.to_owned(),
-            from: history::current(&application).to_owned(),
+            from: history::latest(&application, &revisions).to_owned(),
             to: target.name.clone(),
         };
         let mut next = pinned_to(application, &target);
@@ -139,15 +140,8 @@ pub(super) fn target(application: &Value, revisions: &[Revision], to: Option<&st
 
 fn previous<'a>(application: &Value, revisions: &'a [Revision]) -> Result<&'a Revision, String> {
     let name = application.name();
-    // After an edit that produced no revision, the latest revision is the one to return to.
-    let is_rejected =
-        application.str_at(&["status", "status"]) == Some("rendering") && status::failure(application).is_some();
-    let is_declared = |revision: &Revision| {
-        history::current(application) == revision.name
-            && revision.publish_version == publish_version(application)
-            && (!revision.publish_version.is_empty() || has_spec_of(application, revision) && !is_rejected)
-    };
-    let candidates = revisions.iter().filter(|revision| revision.succeeded && !is_declared(revision));
+    let declared = history::declared(application, revisions).map(|revision| &revision.name);
+    let candidates = revisions.iter().filter(|revision| revision.succeeded && Some(&revision.name) != declared);
     candidates.max_by_key(|revision| (completed_at(revision), revision.number)).ok_or_else(|| {
         format!("application {name:?} has no earlier revision that succeeded; see `stanchion app history {name}`")
     })
