@@ -149,7 +149,9 @@ impl Work<'_> {
                 if fields && !(bears_data && is_sole_author) {
                     *writes += 1;
                     match self.take_fields(target, live).await {
-                        Err(error) if bears_data && error.is_invalid() => {}
+                        Err(error) if bears_data && error.is_invalid() => {
+                            tracing::warn!(object = %id, %error, "keeping the fields of a released object");
+                        }
                         response => _ = response?,
                     }
                 }
