@@ -8,8 +8,13 @@ use crate::simulated::{KubeletEvents, KubeletMode, Simulated};
 use apiserver::{Clock, Server};
 use client::cache::Selection;
 use client::events::Recorder;
-use client::{Api, Cache, Client, Queues, Resource, Transport};
+use client::{Api, Cache, Client, ListParams, Queues, Resource, Transport};
 use std::sync::Arc;
+
+/// Returns the parameters of a live list that is too long to decode at once.
+pub(crate) fn paged(metadata_only: bool) -> ListParams {
+    ListParams { metadata_only, limit: 250, ..ListParams::default() }
+}
 
 /// What the controllers need to know of the cluster.
 #[derive(Clone)]

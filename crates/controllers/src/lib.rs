@@ -36,7 +36,6 @@ mod in_process;
 mod job;
 mod namespaces;
 mod nodes;
-mod pages;
 mod pod_control;
 mod pods;
 mod policy_status;

@@ -18,6 +18,8 @@ pub async fn for_each_listed(
             return Ok(());
         }
         params.continue_token = page.continue_token;
+        // A read within the process never waits, so it would keep other tasks from this thread.
+        tokio::task::yield_now().await;
     }
 }
 

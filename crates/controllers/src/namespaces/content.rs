@@ -1,13 +1,13 @@
 //! Removes the objects of one kind from a namespace.
 
-use crate::context::Context;
-use crate::pages;
+use crate::context::{Context, paged};
 use apiserver::catalogue;
 use client::resources::NAMESPACES;
 use client::{Api, DeleteParams, Resource, Result};
 use futures_util::{StreamExt, stream};
 use object::Value;
 use runtime::internal::controller::Handle;
+use runtime::internal::for_each_listed;
 use std::collections::{BTreeMap, BTreeSet};
 use store::Range;
 
@@ -67,9 +67,11 @@ impl Kind {
         let name = namespace.name();
         let identity = |object: &Value| (object.name().to_owned(), object.meta_str("uid").to_owned());
         let (mut targets, mut grace) = (Vec::new(), 0);
-        pages::for_each(&api, name, !self.is_pods(), |objects| {
-            grace = grace.max(if self.is_pods() { graceful(&objects, namespace, context.now()) } else { 0 });
-            targets.extend(objects.iter().filter(|object| needs_deletion(object)).map(identity));
+        for_each_listed(&api, name, paged(!self.is_pods()), |object| {
+            if self.is_pods() {
+                grace = grace.max(graceful(std::slice::from_ref(&object), namespace, context.now()));
+            }
+            targets.extend(needs_deletion(&object).then(|| identity(&object)));
         })
         .await?;
         // A user may have finalized the namespace and created it again, so that the list shows the new contents.
@@ -81,9 +83,9 @@ impl Kind {
         let results: Vec<Result<()>> = deletions.buffer_unordered(AT_ONCE).collect().await;
         results.into_iter().collect::<Result<()>>()?;
         let mut left = Vec::new();
-        pages::for_each(&api, name, true, |mut objects| {
-            objects.iter_mut().for_each(|object| object.metadata_mut().retain(|key, _| key == "finalizers"));
-            left.append(&mut objects);
+        for_each_listed(&api, name, paged(true), |mut object| {
+            object.metadata_mut().retain(|key, _| key == "finalizers");
+            left.push(object);
         })
         .await?;
         Ok(self.remaining(name, &left, grace))

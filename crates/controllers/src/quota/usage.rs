@@ -1,6 +1,6 @@
 //! The usage of a ResourceQuota, read from the store.
 
-use crate::{Context, pages};
+use crate::context::{Context, paged};
 use apiserver::catalogue::Resource;
 use apiserver::registry::Stored;
 use client::{Error, Result};
@@ -9,6 +9,7 @@ use kinds::admission::quota::{is_about, usage, within_scopes};
 use kinds::quantity::Quantity;
 use kinds::read::Read;
 use object::{Status, Value};
+use runtime::internal::for_each_listed;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use store::{Entry, Key, ListOptions, Range, ReadError, Revision};
 
@@ -60,8 +61,8 @@ impl Meter {
             } else if limits.iter().any(|limit| !limit.starts_with("count/") && *limit != resource.plural) {
                 // The stored objects may have an older version, which the server converts.
                 let api = context.api(&crate::context::resource(resource));
-                let visit = |objects: Vec<Value>| objects.iter().for_each(|object| add(&mut sums, &amounts_of(object)));
-                pages::for_each(&api, quota.namespace(), false, visit).await?;
+                let visit = |object: Value| add(&mut sums, &amounts_of(&object));
+                for_each_listed(&api, quota.namespace(), paged(false), visit).await?;
             } else {
                 let count = store.count(&range).await.map_err(read_failure)?;
                 let count = Quantity::of_integer(i64::try_from(count).unwrap_or(i64::MAX));

@@ -1,13 +1,15 @@
 //! The controllers that delay the deletion of claims, volumes and VolumeAttributesClasses while they are in use.
 
 use super::{BY_CLAIM, claims_of_pod, index_by_claim};
+use crate::context::paged;
 use crate::pod_control::keep_first;
-use crate::{Context, Controller, Wiring, batch, pages, pods};
+use crate::{Context, Controller, Wiring, batch, pods};
 use client::resources::{PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS};
 use client::{Cache, ListParams, Queue, Resource, Result};
 use kinds::read::Read;
 use object::internal::version::gate_enabled;
 use object::{Value, map};
+use runtime::internal::for_each_listed;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -120,8 +122,8 @@ impl ClaimProtection {
             return Ok(());
         }
         let (mut used, mut failure) = (HashSet::new(), None);
-        let note = |pods: Vec<Value>| used.extend(pods.iter().filter(|pod| is_scheduled(pod)).flat_map(claims_of_pod));
-        pages::for_each(&self.context.api(&PODS), namespace, false, note).await?;
+        let note = |pod: Value| used.extend([&pod].into_iter().filter(|pod| is_scheduled(pod)).flat_map(claims_of_pod));
+        for_each_listed(&self.context.api(&PODS), namespace, paged(false), note).await?;
         for claim in claims {
             let in_use = used.contains(&client::cache::key(&claim)) || self.has_cached_user(&claim);
             let outcome = protect(&self.context, &PERSISTENT_VOLUME_CLAIMS, &claim, CLAIM_FINALIZER, in_use).await;

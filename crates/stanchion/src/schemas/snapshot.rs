@@ -4,6 +4,7 @@ use client::resources::{CUSTOM_RESOURCE_DEFINITIONS, NAMESPACES};
 use client::{Client, ListParams, Resource};
 use object::Value;
 use object::selector::Labels;
+use runtime::internal::for_each_listed;
 use std::collections::BTreeMap;
 
 const POLICY_GROUP: &str = "admissionregistration.k8s.io";
@@ -137,15 +138,10 @@ fn folder(resource: &Resource) -> String {
 /// Lists the objects of a name, or all if it is empty.
 async fn list(client: &Client, resource: &Resource, namespace: &str, name: &str) -> Result<Vec<Value>, ReadError> {
     let field_selector = if name.is_empty() { String::new() } else { format!("metadata.name={name}") };
-    let (mut params, mut all) = (ListParams { field_selector, limit: PAGE, ..ListParams::default() }, Vec::new());
-    loop {
-        let page = client.api(resource).list(namespace, &params).await.map_err(reading(&folder(resource)))?;
-        all.extend(page.items);
-        if page.continue_token.is_empty() {
-            return Ok(all);
-        }
-        params.continue_token = page.continue_token;
-    }
+    let (params, mut all) = (ListParams { field_selector, limit: PAGE, ..ListParams::default() }, Vec::new());
+    let listed = for_each_listed(&client.api(resource), namespace, params, |object| all.push(object)).await;
+    listed.map_err(reading(&folder(resource)))?;
+    Ok(all)
 }
 
 /// Removes what changes without an edit, so that the files of an unchanged cluster stay the same.

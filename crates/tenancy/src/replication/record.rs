@@ -15,6 +15,7 @@ use kinds::read::Read;
 use object::{Map, Value, json};
 use parking_lot::Mutex;
 use runtime::internal::controller::{Error, Handle};
+use runtime::internal::for_each_served;
 use runtime::status;
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
@@ -27,17 +28,9 @@ const PAGES_AT_ONCE: u16 = 8;
 /// Reads the inventory of a parent.
 pub async fn read_inventory(client: &Client, parent: &Value, stored: &Stored) -> Result<Inventory, client::Error> {
     let mut inventory = Inventory::new(status_items(parent), stored.status.is_paged());
-    let mut params = ListParams { limit: PAGES_AT_ONCE.into(), ..pages::of_parent(&stored.metadata.uid) };
-    while inventory.is_paged() {
-        let list = match client.api(&INVENTORY_PAGES).list("", &params).await {
-            Err(error) if error.is_unserved() => break,
-            list => list?,
-        };
-        list.items.iter().for_each(|page| add_page(&mut inventory, page));
-        if list.continue_token.is_empty() {
-            break;
-        }
-        params.continue_token = list.continue_token;
+    if inventory.is_paged() {
+        let params = ListParams { limit: PAGES_AT_ONCE.into(), ..pages::of_parent(&stored.metadata.uid) };
+        for_each_served(&client.api(&INVENTORY_PAGES), "", params, |page| add_page(&mut inventory, &page)).await?;
     }
     Ok(inventory)
 }
