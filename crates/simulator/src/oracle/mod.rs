@@ -9,6 +9,7 @@ mod jobs;
 mod limits;
 mod nodes;
 mod replicas;
+mod rollbacks;
 
 use crate::outcome::Report;
 use crate::scenario::Operation;
@@ -38,5 +39,6 @@ pub fn invariants() -> Vec<Box<dyn Invariant>> {
         Box::<nodes::Nodes>::default(),
         Box::new(isolation::Isolation),
         Box::new(limits::Limits),
+        Box::new(rollbacks::Rollbacks),
     ]
 }
