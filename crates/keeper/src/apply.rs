@@ -162,10 +162,7 @@ impl Work<'_> {
         }
         let created = match plan::adopt(live, target, self.creation(target, desired, live), rivals) {
             Ok(created) => created,
-            Err(message) => match live.and_then(|live| self.reclaim(target, live)) {
-                Some(created) => created,
-                None => return Attempt::done(self.failed(item.clone(), &message)),
-            },
+            Err(message) => return Attempt::done(self.failed(item.clone(), &message)),
         };
         let plan = Plan { live, created, exact: conditional || (live.is_some() && !created) };
         let written = match self.write(target, desired, &plan, rivals).await {
@@ -226,24 +223,19 @@ impl Work<'_> {
         }
     }
 
-    /// Returns the effective creation policy: `Owner` may share an object that a peer created.
+    /// Returns the effective creation policy: `Owner` may share an object that a peer created, and may complete an apply
+    /// that was not recorded. A restricted parent may not do the latter for an object that limits its tenant.
     fn creation(&self, target: Target<'_>, desired: &Desired, live: Option<&Value>) -> Creation {
         let key = target.item.identity.object();
+        let is_limit = key.group.is_empty() && matches!(key.kind.as_str(), "ResourceQuota" | "LimitRange");
+        let is_unrecorded = live.is_some_and(|live| plan::is_unrecorded(live, target))
+            && !(is_limit && self.keeper.is_restricted(&self.parent.key));
         let index = self.keeper.shared.index.lock();
-        match live.is_some_and(|live| index.is_created_by_peer(&key, live, &self.parent.key, target.manager)) {
+        let is_shared = live.is_some_and(|live| index.is_created_by_peer(&key, live, &self.parent.key, target.manager));
+        match is_shared || is_unrecorded {
             true => Creation::Merge,
             false => desired.policy.creation,
         }
-    }
-
-    /// Runs [`plan::reclaim`]. A restricted parent may not adopt the objects that limit its tenant, so it takes none back.
-    fn reclaim(&self, target: Target<'_>, live: &Value) -> Option<bool> {
-        let key = target.item.identity.object();
-        let is_limit = key.group.is_empty() && matches!(key.kind.as_str(), "ResourceQuota" | "LimitRange");
-        if is_limit && self.keeper.is_restricted(&self.parent.key) {
-            return None;
-        }
-        plan::reclaim(live, target, self.keeper.shared.prune_rules.lock().bears_data(&key))
     }
 
     /// What keeps the target from being applied, although nothing is wrong.
@@ -376,6 +368,9 @@ impl Work<'_> {
     ) -> Done {
         let mut item = target.item.clone();
         let is_ours = live.is_some_and(|live| managed::applied(live, target.manager).is_some());
+        if let Some(message) = self.future_conflict(target, desired, live.filter(|_| is_ours), rivals) {
+            return self.failed(item, &message);
+        }
         let inherited = rivals.handed_over && is_ours && !item.state.created && !self.dry_run;
         item.state.created |= inherited;
         let key = item.identity.object();
@@ -395,6 +390,21 @@ impl Work<'_> {
         item.state.ready = Some(true);
         item.state.message = "ConditionNotMet: apply skipped".to_owned();
         Done { inherited, ..Done::kept(item, 0) }
+    }
+
+    /// Returns why a skipped target cannot be applied once its condition is true. `live` has fields of this manager, so an
+    /// earlier parent of the same name orphaned it.
+    fn future_conflict(
+        &self,
+        target: Target<'_>,
+        desired: &Desired,
+        live: Option<&Value>,
+        rivals: Rivals,
+    ) -> Option<String> {
+        let message = plan::adopt(live, target, self.creation(target, desired, live), rivals).err()?;
+        // A condition such as `object == null` is false for any object, and never leads to an apply.
+        let is_create_only = desired.condition.as_ref()?(Some(&object::Map::new().into())) == Ok(false);
+        (!is_create_only).then(|| format!("{message}; set policy.creation to Merge to manage it again"))
     }
 
     /// Changes nothing but tracking.

@@ -52,11 +52,6 @@ fn is_first(live: &Value, entry: &Value) -> bool {
     !has_subresource(entry) && entry.get("time").and_then(Value::as_str) == born
 }
 
-/// Returns whether some replication owns fields of the object.
-pub(crate) fn is_replicated(live: &Value) -> bool {
-    entries(live).iter().any(|entry| entry.str_at(&["manager"]).is_some_and(names::is_replication_manager))
-}
-
 /// Returns whether anyone but `manager` owns fields outside the metadata. Subresources do not count.
 pub(crate) fn has_other_author(live: &Value, manager: &str) -> bool {
     entries(live).iter().any(|entry| !is_applied_by(entry, manager) && !has_subresource(entry) && has_body(entry))

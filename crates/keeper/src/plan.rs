@@ -76,21 +76,13 @@ pub fn adopt(live: Option<&Value>, target: Target<'_>, creation: Creation, rival
     }
 }
 
-/// Decides whether a replication takes back an object that [`adopt`] rejects: one that a replication has orphaned, or one
-/// that it has applied without recording that. Returns whether the object then counts as created.
-///
-/// Nothing records who created an orphan. It therefore counts as adopted, and is never deleted, unless it bears no data
-/// and has no content but this parent's.
-pub(crate) fn reclaim(live: &Value, Target { manager, parent, .. }: Target<'_>, bears_data: bool) -> Option<bool> {
-    let is_applied = managed::applied(live, manager).is_some();
-    let is_reclaimed = match live.label(tracking::MANAGED_BY) {
-        None => managed::is_replicated(live),
-        Some(tracking::OF_ANOTHER) => false,
-        // An apply that includes the provenance was meant to create the object, and lost the race to its owner.
-        Some(_) => is_applied && !managed::owns_provenance(live, manager),
-    };
-    let is_own = is_applied && managed::came_first(live, manager) && !managed::has_other_author(live, manager);
-    (is_reclaimed && parent.family == Family::Replications).then_some(is_own && !bears_data)
+/// Returns whether a replication has applied a managed object without recording that, for example before a crash. An apply
+/// that includes the provenance does not count: it was meant to create the object, and lost the race to its owner.
+pub(crate) fn is_unrecorded(live: &Value, Target { manager, parent, .. }: Target<'_>) -> bool {
+    parent.family == Family::Replications
+        && live.label(tracking::MANAGED_BY).is_some()
+        && managed::applied(live, manager).is_some()
+        && !managed::owns_provenance(live, manager)
 }
 
 /// Whether a conflict about fields may be settled by force although the policy does not ask for it: when those who own
@@ -174,6 +166,11 @@ pub fn release(
     }
     // Without heirs, another item's record of the creation is outdated, and must not keep the object alive.
     let created = is_created(live, target, Rivals { created: rivals.created && heirs != Heirs::None, ..rivals });
+    // The fields of an orphan that this item has never applied belong to an earlier parent of the same name.
+    let is_untouched = !created && item.state.last_apply.is_none() && live.label(tracking::MANAGED_BY).is_none();
+    if is_untouched && parent.family == Family::Replications {
+        return Release::Forget;
+    }
     let deleting = live.at(&["metadata", "deletionTimestamp"]).is_some();
     match (heirs, deletion(item, parent)) {
         (Heirs::Waiting, Deletion::Remove) => Release::Wait("waiting for another parent to adopt the object"),

@@ -142,7 +142,7 @@ impl Work<'_> {
                         answer => _ = answer?,
                     }
                 }
-                // An orphan that was taken back may consist of the parent's fields, and its data depends on them.
+                // An adopted orphan may consist of the parent's fields, and its data depends on them.
                 let bears_data = shared.prune_rules.lock().bears_data(&id.object());
                 let is_sole_author = managed::applied(live, manager).is_some_and(managed::has_body)
                     && !managed::has_other_author(live, manager);

@@ -340,7 +340,7 @@ async fn what_is_handed_over_is_the_heirs_whatever_request_is_the_last() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_orphan_moves_to_another_parent_whatever_request_is_the_last() {
+async fn a_shared_orphan_stays_with_its_other_parent_whatever_request_is_the_last() {
     let policy = Policy { deletion: Deletion::Orphan, ..OWNER };
     let party = |name| Party {
         parent: parent(name),
@@ -354,13 +354,18 @@ async fn an_orphan_moves_to_another_parent_whatever_request_is_the_last() {
         let uid = f.live("a").await.unwrap().meta_str("uid").to_owned();
         let crashing =
             Crashing { client: &f.client, recorded: &heir.recorded, left: AtomicUsize::new(last), carried_out: true };
+        let version = async || f.live("a").await.unwrap().meta_str("resourceVersion").to_owned();
+        let before = version().await;
         _ = heir.run(&crashing, &keeper, &crashing).await;
+        // If the heir has not written yet, it finds an orphan, which only Merge adopts.
+        let is_shared = version().await != before;
         maker.wants.clear();
         let keeper = started([&maker, &heir]);
         for party in [&maker, &heir] {
             party.run(&f.client, &keeper, &party.recorded).await.unwrap();
         }
-        assert_eq!(heir.recorded.state("a"), (false, Some(true), String::new()), "request {last}");
+        let (created, ready, _) = heir.recorded.state("a");
+        assert_eq!((created, ready), (false, Some(is_shared)), "request {last}");
         assert_eq!(f.live("a").await.unwrap().meta_str("uid"), uid, "request {last}");
         if !crashing.is_dead() {
             break;

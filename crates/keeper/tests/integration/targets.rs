@@ -78,24 +78,15 @@ async fn an_orphan_keeps_its_fields_and_loses_its_marks() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_orphan_is_taken_back_and_deleted_only_by_its_sole_author() {
-    let (ours, theirs) = (r#"{"k":"1"}"#, r#"{"theirs":"1"}"#);
-    for (heir, is_foreign, is_taken, remainder) in [
-        (parent("p"), false, true, ""),
-        (parent("p"), true, true, theirs),
-        (parent("other"), false, true, ours),
-        (permit("other"), false, false, ours),
-    ] {
-        let (f, recorded) = (Fixture::new().await, Recorded::default());
-        if is_foreign {
-            f.foreign("a", theirs).await;
-        }
-        f.run(&parent("p"), &recorded, vec![map("a", ours, Policy { creation: Creation::Merge, ..ORPHAN })]).await;
+async fn an_orphan_is_not_adopted_without_merge() {
+    for heir in [parent("p"), parent("other"), permit("other")] {
+        let (f, recorded, data) = (Fixture::new().await, Recorded::default(), r#"{"k":"1"}"#);
+        f.run(&parent("p"), &recorded, vec![map("a", data, ORPHAN)]).await;
         f.run(&parent("p"), &recorded, vec![]).await;
-        f.run(&heir, &recorded, vec![map("a", ours, OWNER)]).await;
-        assert_eq!(recorded.state("a").1, Some(is_taken), "{}", heir.key);
+        f.run(&heir, &recorded, vec![map("a", r#"{"k":"2"}"#, Policy { force: true, ..OWNER })]).await;
+        assert_eq!(recorded.state("a").1, Some(false), "{}", heir.key);
         f.run(&heir, &recorded, vec![]).await;
-        assert_eq!(f.data("a").await, remainder, "{}", heir.key);
+        assert_eq!(f.data("a").await, data, "{}", heir.key);
     }
 }
 

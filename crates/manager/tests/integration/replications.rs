@@ -450,13 +450,13 @@ async fn a_reverted_remove_policy_is_not_recorded_late() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_orphaned_claim_is_taken_back_and_never_deleted() {
+async fn an_adopted_orphan_that_bears_data_is_never_deleted() {
     for heir in ["r", "other"] {
         let f = Fixture::new().await;
         declare(&f, "r", &block("deletion: Orphan", CLAIM)).await;
         let (uid, _) = claim_state(&f).await.unwrap();
         declare(&f, "r", "resources: []").await;
-        declare(&f, heir, &block("", CLAIM)).await;
+        declare(&f, heir, &block("creation: Merge", CLAIM)).await;
         assert_eq!(claim_state(&f).await, Some((uid.clone(), true)), "{heir}");
         declare(&f, heir, "resources: []").await;
         assert_eq!(claim_state(&f).await, Some((uid, false)), "{heir}");

@@ -41,7 +41,7 @@ fn spec(dice: &mut Dice, parent: &Id) -> Value {
     let removable =
         [json!({"rawItems": [own], "policy": {"protect": dice.percent(50)}}), json!({"rawItems": [shared]})];
     // This block keeps its position. In the place of another one, it would ask to keep that block's claim.
-    let policy = json!({"creation": dice.pick(&["Merge", "Owner"]), "deletion": "Orphan"});
+    let policy = json!({"creation": "Merge", "deletion": "Orphan"});
     let mut blocks = vec![json!({"rawItems": dice.subset(&[retained], 55), "policy": policy})];
     blocks.extend(dice.subset(&removable, 55));
     json!({"resyncPeriod": "24h", "resources": blocks})
