@@ -223,21 +223,21 @@ def test_an_administrator_restores_a_protected_object(c: Cluster) -> None:
     assert c.create(saved).ok
 
 
-def test_a_recreated_parent_takes_its_orphan_back(c: Cluster) -> None:
+def test_a_recreated_parent_reports_an_orphan_that_it_cannot_adopt(c: Cluster) -> None:
     c.tenant("again")
 
-    def parent(condition: str, value: str) -> Json:
-        block = {"policy": {"deletion": "Orphan", "condition": condition}, "rawItems": [new("ConfigMap", "ring", data={"a": value})]}
+    def parent(condition: str, **policy: str) -> Json:
+        block = {"policy": {"deletion": "Orphan", "condition": condition, **policy}, "rawItems": [new("ConfigMap", "ring", data={"a": "1"})]}
         return replication("again", "again", block)
 
     due = "object == null || !has(object.data)"
-    c.reconcile(parent(due, "1"))
+    c.reconcile(parent(due))
     assert c.delete("GlobalTenantResource", "again").ok
     eventually(lambda: c.get("GlobalTenantResource", "again"), {})
-    c.reconcile(parent(due, "2"))
-    assert c.get("ConfigMap", "again-1/ring")["data"] == {"a": "1"}
-    c.reconcile(parent("true", "2"))
-    assert c.get("ConfigMap", "again-1/ring")["data"] == {"a": "2"}
+    c.apply(parent(due))
+    eventually(lambda: "cannot be adopted" in str(c.get("GlobalTenantResource", "again")["status"]["processedItems"]))
+    c.reconcile(parent("object == null"))
+    c.reconcile(parent(due, creation="Merge"))
 
 
 def test_objects_follow_their_namespace_to_another_tenant(c: Cluster) -> None:
