@@ -138,26 +138,35 @@ impl<F: Fn(Effects) + Send> Feed<F> {
             options.at = Some(page.revision);
             tokio::task::yield_now().await;
         };
-        let mut found = HashSet::new();
-        {
-            let mut graph = self.graph.lock();
-            graph.unreadable.retain(|key| !key.starts_with(prefix));
-            graph.unreadable.append(&mut unreadable);
-            if again {
-                found.extend(linked.iter().map(|seen| seen.uid.clone()));
-                found.extend(graph.unreadable_uids().map(|(uid, _)| uid.clone()));
-            }
-        }
-        for seen in linked {
-            (self.effects)(self.graph.lock().seen(seen));
-        }
-        if again && prefix == ALL {
-            let mut graph = self.graph.lock();
-            let gone: Vec<Uid> = graph.uids().filter(|uid| !found.contains(uid)).cloned().collect();
-            gone.iter().for_each(|uid| (self.effects)(graph.gone(uid)));
-        }
+        let effects = link(&mut self.graph.lock(), prefix, linked, unreadable, again);
+        effects.into_iter().for_each(&self.effects);
         Ok(revision)
     }
+}
+
+/// Adds the references that a list of `prefix` has found, and replaces its `unreadable` keys. `again` means that the graph
+/// had objects before the list.
+///
+/// This must be one step: a worker that orphaned an owner in between would miss dependents, which would then be collected.
+fn link(
+    graph: &mut Graph,
+    prefix: &str,
+    linked: Vec<Seen>,
+    mut unreadable: BTreeSet<Arc<str>>,
+    again: bool,
+) -> Vec<Effects> {
+    graph.unreadable.retain(|key| !key.starts_with(prefix));
+    graph.unreadable.append(&mut unreadable);
+    let mut gone = Vec::new();
+    if again && prefix == ALL {
+        let unreadable = graph.unreadable_uids().map(|(uid, _)| uid);
+        let found: HashSet<&Uid> = linked.iter().map(|seen| &seen.uid).chain(unreadable).collect();
+        gone.extend(graph.uids().filter(|uid| !found.contains(uid)).cloned());
+    }
+    let mut effects: Vec<Effects> = linked.into_iter().map(|seen| graph.seen(seen)).collect();
+    effects.extend(gone.iter().map(|uid| graph.gone(uid)));
+    effects.retain(|effects| *effects != Effects::default());
+    effects
 }
 
 impl Types {
