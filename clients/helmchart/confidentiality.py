@@ -273,15 +273,22 @@ def test_a_lost_key_is_reported_and_applies_no_ciphertext(_: Environment) -> Non
         assert value(c, "copies/encoded") == encode("rotated")
 
 
+def deploy_and_rotate(c: Cluster) -> tuple[Json, Json]:
+    """Deploys a copy of the Secret, and requests a second version with another password. Returns the first version and its status."""
+    app = referring("refer")
+    del app["metadata"]["annotations"], app["spec"]["workflow"]
+    deploy(c, app)
+    first = c.get("Application", "shop-1/refer")["status"]
+    c.apply(new("Secret", "vault/database", stringData={"password": "rotated"}))
+    assert c.patch("Application", "shop-1/refer", {"spec": {"policies": [topology("copies") | {"name": "again"}]}}).ok
+    return app, first
+
+
 def test_a_rollback_restores_the_recorded_secret_and_its_preview_is_true(_: Environment) -> None:
     with Cluster() as c:
         start(c)
         prepare(c)
-        app = referring("refer")
-        del app["metadata"]["annotations"], app["spec"]["workflow"]
-        deploy(c, app)
-        c.apply(new("Secret", "vault/database", stringData={"password": "rotated"}))
-        assert c.patch("Application", "shop-1/refer", {"spec": {"policies": [topology("copies") | {"name": "again"}]}}).ok
+        app, _status = deploy_and_rotate(c)
         eventually(lambda: (value(c, "copies/database"), outcome(c, app)), ("rotated", "succeeded"))
         rollback = ["app", "rollback", "refer", "--namespace=shop-1"]
         assert b"password: '*** (after)'" in run(c, *rollback, "--dry-run")
@@ -294,12 +301,7 @@ def test_a_rollback_and_its_preview_do_not_trust_a_late_status(_: Environment) -
     with Cluster() as c:
         start(c)
         prepare(c)
-        app = referring("refer")
-        del app["metadata"]["annotations"], app["spec"]["workflow"]
-        deploy(c, app)
-        first = c.get("Application", "shop-1/refer")["status"]
-        c.apply(new("Secret", "vault/database", stringData={"password": "rotated"}))
-        assert c.patch("Application", "shop-1/refer", {"spec": {"policies": [topology("copies") | {"name": "again"}]}}).ok
+        app, first = deploy_and_rotate(c)
         eventually(lambda: c.get("Application", "shop-1/refer")["status"]["latestRevision"]["name"], "refer-v2")
         eventually(lambda: (value(c, "copies/database"), outcome(c, app)), ("rotated", "succeeded"))
         # This is the state after a crash before the status is written, and either before or after the revision is closed.
