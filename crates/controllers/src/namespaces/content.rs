@@ -69,7 +69,7 @@ impl Kind {
         let (mut targets, mut grace) = (Vec::new(), 0);
         for_each_listed(&api, name, paged(!self.is_pods()), |object| {
             if self.is_pods() {
-                grace = grace.max(graceful(std::slice::from_ref(&object), namespace, context.now()));
+                grace = grace.max(grace_period(&object));
             }
             targets.extend(needs_deletion(&object).then(|| identity(&object)));
         })
@@ -88,7 +88,7 @@ impl Kind {
             left.push(object);
         })
         .await?;
-        Ok(self.remaining(name, &left, grace))
+        Ok(self.remaining(name, &left, seconds_left(grace, namespace, context.now())))
     }
 
     fn remaining(&self, namespace: &str, left: &[Value], grace: u64) -> Remaining {
@@ -131,14 +131,17 @@ async fn delete(api: Api, namespace: String, name: String, uid: String) -> Resul
     Handle::new(&api, object).delete(DeleteParams::background()).await.map(drop)
 }
 
-/// How many seconds the pods of a namespace may still take to end (upstream's `estimateGracefulTerminationForPods`).
-fn graceful(pods: &[Value], namespace: &Value, now: jiff::Timestamp) -> u64 {
-    let ended = |pod: &Value| matches!(pod.str_at(&["status", "phase"]), Some("Succeeded" | "Failed"));
-    let grace = |pod: &Value| pod.at(&["spec", "terminationGracePeriodSeconds"]).and_then(Value::as_int);
-    let longest = pods.iter().filter(|pod| !ended(pod)).filter_map(grace).max().unwrap_or(0);
+/// Returns how many seconds a Pod may take to stop.
+fn grace_period(pod: &Value) -> i64 {
+    let seconds = pod.at(&["spec", "terminationGracePeriodSeconds"]).and_then(Value::as_int);
+    seconds.filter(|_| !crate::pods::is_terminal(pod)).unwrap_or(0)
+}
+
+/// Returns how much remains of a grace period that began with the deletion of a namespace.
+fn seconds_left(grace: i64, namespace: &Value, now: jiff::Timestamp) -> u64 {
     let deleted = namespace.meta_str("deletionTimestamp").parse::<jiff::Timestamp>().unwrap_or(now);
-    let over = now.duration_since(deleted).as_secs();
-    u64::try_from(longest - over).unwrap_or(0)
+    let elapsed = now.duration_since(deleted).as_secs().max(0);
+    u64::try_from(grace.saturating_sub(elapsed)).unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -167,14 +170,15 @@ mod tests {
     }
 
     #[test]
-    fn pods_take_as_long_as_the_slowest() {
+    fn the_grace_period_of_a_running_pod_counts_from_the_namespace_deletion() {
         let pods = [
             object(r#"{"spec":{"terminationGracePeriodSeconds":30}}"#),
             object(r#"{"spec":{"terminationGracePeriodSeconds":90},"status":{"phase":"Failed"}}"#),
         ];
+        assert_eq!(pods.each_ref().map(grace_period), [30, 0]);
         let namespace = object(r#"{"metadata":{"deletionTimestamp":"1970-01-01T00:00:10Z"}}"#);
-        for (now, expected) in [(10, 30), (20, 20), (100, 0)] {
-            assert_eq!(graceful(&pods, &namespace, jiff::Timestamp::from_second(now).unwrap()), expected);
+        for (now, expected) in [(5, 30), (10, 30), (20, 20), (100, 0)] {
+            assert_eq!(seconds_left(30, &namespace, jiff::Timestamp::from_second(now).unwrap()), expected);
         }
     }
 }
