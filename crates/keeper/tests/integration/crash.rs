@@ -364,8 +364,10 @@ async fn a_shared_orphan_stays_with_its_other_parent_whatever_request_is_the_las
         for party in [&maker, &heir] {
             party.run(&f.client, &keeper, &party.recorded).await.unwrap();
         }
-        let (created, ready, _) = heir.recorded.state("a");
+        let (created, ready, message) = heir.recorded.state("a");
         assert_eq!((created, ready), (false, Some(is_shared)), "request {last}");
+        let is_expected = if is_shared { message.is_empty() } else { message.ends_with("cannot be adopted") };
+        assert!(is_expected, "request {last}: {message}");
         assert_eq!(f.live("a").await.unwrap().meta_str("uid"), uid, "request {last}");
         if !crashing.is_dead() {
             break;
