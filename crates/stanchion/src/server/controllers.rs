@@ -35,18 +35,25 @@ pub enum Events {
     Warnings,
 }
 
-/// A list as upstream takes it: `*` for all, a name for one, `-` and a name for all but that one.
+/// The controllers that remove the finalizers which admission adds to storage objects.
+const STORAGE_PROTECTION: [&str; 3] = [
+    "persistentvolumeclaim-protection-controller",
+    "persistentvolume-protection-controller",
+    "volumeattributesclass-protection-controller",
+];
+
+/// A selection of controllers: `*` enables the defaults, `NAME` enables one, and `-NAME` disables one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Controllers {
     words: Vec<String>,
     workloads: Workloads,
+    has_manager: bool,
     pub kubelet_mode: KubeletMode,
     pub kubelet_events: KubeletEvents,
 }
 
 impl Controllers {
-    /// Reads the words of a list; the error says which names there are. `*` means the workloads' controllers only if
-    /// they are asked for.
+    /// Parses a selection. An unknown name is an error that lists the supported ones.
     pub fn new(words: &[String], workloads: Workloads) -> Result<Self, String> {
         let names: Vec<&str> = REGISTRY.iter().chain(NODE_CONTROLLERS).map(|entry| entry.name).collect();
         for word in words {
@@ -59,7 +66,12 @@ impl Controllers {
             }
         }
         let (kubelet_mode, kubelet_events) = Default::default();
-        Ok(Controllers { words: words.to_vec(), workloads, kubelet_mode, kubelet_events })
+        Ok(Controllers { words: words.to_vec(), workloads, has_manager: false, kubelet_mode, kubelet_events })
+    }
+
+    /// Adds storage protection to the defaults if the manager runs, which waits until the objects that it deletes are gone.
+    pub fn with_manager(self, has_manager: bool) -> Self {
+        Controllers { has_manager, ..self }
     }
 
     /// Selects the mode of the simulated kubelet. Strict mode without that controller is an error.
@@ -95,6 +107,7 @@ impl Controllers {
         let given = |word: &str| self.words.iter().any(|w| w == word);
         let is_default = match REGISTRY.iter().find(|entry| entry.name == name).map(|entry| entry.area) {
             Some(Area::Base) => true,
+            Some(Area::Workloads) if self.has_manager && STORAGE_PROTECTION.contains(&name) => true,
             Some(Area::Workloads) => self.workloads != Workloads::Off,
             Some(Area::Simulated) => self.workloads == Workloads::Simulated,
             None => self.workloads == Workloads::Real && NODE_CONTROLLERS.iter().any(|entry| entry.name == name),
@@ -130,6 +143,18 @@ mod tests {
         assert!(real.contains(&name) && real.contains(&"job-controller") && !real.contains(&"simulated-nodes"));
         assert!(!running(&["*"], Workloads::Controllers).contains(&name));
         assert!(running(&["*", name], Workloads::Controllers).contains(&name));
+    }
+
+    #[test]
+    fn the_manager_adds_storage_protection_to_the_defaults() {
+        for name in STORAGE_PROTECTION {
+            let has = |words: &[String], manager| {
+                Controllers::new(words, Workloads::Off).unwrap().with_manager(manager).has(name)
+            };
+            let words = ["*".to_owned(), format!("-{name}")];
+            assert!(has(&words[..1], true), "{name}");
+            assert!(!has(&words[..1], false) && !has(&words, true) && !has(&[], true), "{name}");
+        }
     }
 
     #[test]

@@ -335,6 +335,7 @@ async fn serve(
     let listener = Listener::over(socket, Some(tls.clone()), authenticator);
     let authorizer = authorization::open(authorizers, &store, &webhooks).await?;
     let controllers = controllers::Controllers::new(&args.controllers, args.workloads)?
+        .with_manager(args.manager)
         .with_kubelet(args.simulated_kubelet)?
         .with_events(args.simulated_events)?;
     let managed = args.applications.admission();
