@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 /// The position of a cache in the server's history.
 #[derive(Default)]
 pub(super) struct Progress {
-    /// The resource version of the latest list or event.
+    /// The highest resource version of the latest list and the events since.
     version: u64,
     lists_begun: u64,
     /// The number of the latest list that is complete.
@@ -34,7 +34,8 @@ impl Progress {
     }
 
     pub fn event(&mut self, key: &str, version: &str) {
-        self.version = version.parse().unwrap_or_default();
+        // A proxy can deliver the events of different objects out of order.
+        self.version = self.version.max(version.parse().unwrap_or_default());
         self.waiting.remove(key);
     }
 
@@ -201,4 +202,19 @@ fn is_finalized(object: &Value) -> bool {
         && is_empty(&["metadata", "finalizers"])
         && is_empty(&["spec", "finalizers"])
         && object.at(&["metadata", "deletionGracePeriodSeconds"]).and_then(Value::as_int).unwrap_or(0) == 0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_list_lowers_the_version() {
+        let mut progress = Progress::default();
+        progress.event("a", "9");
+        progress.event("b", "7");
+        assert_eq!(progress.version, 9);
+        progress.end_list("3");
+        assert_eq!(progress.version, 3);
+    }
 }
