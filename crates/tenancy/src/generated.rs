@@ -100,7 +100,7 @@ impl Generated {
         self.cache.get(desired.namespace(), desired.name()).is_some_and(|live| self.update(&live, desired).is_none())
     }
 
-    /// Deletes an object unless it has changed.
+    /// Deletes exactly this version of an object.
     pub async fn delete(&self, object: &Value) -> Result<(), Error> {
         delete_unchanged(self.api()?, object).await
     }
@@ -215,12 +215,12 @@ pub fn reference(resource: &Resource, owner: &Value) -> Value {
     map! { "apiVersion" => resource.api_version(), "kind" => &*resource.kind, "name" => owner.name(), "uid" => owner.meta_str("uid") }.into()
 }
 
-/// Deletes an object unless it changed since it was read. The change itself triggers another reconciliation.
+/// Deletes an object. Fails with a conflict if it has changed since it was read, so that its parent keeps its finalizer.
 pub async fn delete_unchanged(api: &Api, object: &Value) -> Result<(), Error> {
     let resource_version = object.meta_str("resourceVersion").to_owned();
     let params = DeleteParams { resource_version, ..DeleteParams::background().with_uid(object.meta_str("uid")) };
     match api.delete(object.namespace(), object.name(), &params).await {
-        Err(error) if !is_lost_race(&error) => Err(error),
+        Err(error) if !error.is_not_found() => Err(error),
         _ => Ok(()),
     }
 }

@@ -1,19 +1,21 @@
 //! Updates the tenant labels of objects whose namespace joins, leaves or changes its tenant. capsule-proxy selects objects by
 //! these labels, and admission sets them only on writes. A namespace without a tenant also loses what Tenants have applied.
+//! One that joins a tenant loses the objects that an orphaning deletion of its former Tenant has left in it.
 //!
 //! Admission annotates a namespace in the write that moves it, so no move is missed while no controller runs. For a move
 //! that admission has not seen, the label of the default ServiceAccount shows whether the work is done.
 
-use crate::api::labels::{CONTROLLER, MANAGED_BY, RELABEL, TENANT_LABELS, UNRECORDED};
+use crate::api::labels::{self, CONTROLLER, MANAGED_BY, RELABEL, TENANT_LABELS, UNRECORDED};
 use crate::api::metadata::Field;
 use crate::api::rule::NAMESPACE;
 use crate::api::tenant::Tenant;
 use crate::api::{TENANTS, discovery};
+use crate::generated::delete_unchanged;
 use crate::index::{TENANT_LABEL, is_terminating, without_former_owners};
 use crate::shared::Shared;
 use crate::tenant::keys::Keys;
 use crate::tenant::{metadata, rule_status};
-use client::resources::{NAMESPACES, SERVICE_ACCOUNTS};
+use client::resources::{NAMESPACES, ROLE_BINDINGS, SERVICE_ACCOUNTS};
 use client::{ListParams, Patch, PatchParams, Queue, Resource};
 use object::{Map, Value, map};
 use runtime::internal::controller::{Error, Handle, Live, ignore_gone};
@@ -82,7 +84,8 @@ impl Relabeler {
             let mut resources = discovery::patchable(client).await?;
             // The core group serves the same Events.
             resources.retain(|resource| resource.group != "events.k8s.io");
-            resources.sort_by_key(|resource| *resource == SERVICE_ACCOUNTS);
+            // Access ends before its limits do.
+            resources.sort_by_key(|resource| (*resource != ROLE_BINDINGS, *resource == SERVICE_ACCOUNTS));
             for resource in &resources {
                 self.relabel(resource, name, tenant).await?;
             }
@@ -90,10 +93,7 @@ impl Relabeler {
         let is_abandoned = match tenant {
             // No Tenant withdraws anything after a move to one that does not exist.
             Some(tenant) if [RELABEL, UNRECORDED].iter().all(|key| namespace.annotation(key).is_some()) => {
-                !object::names::dns1123_subdomain(tenant).is_empty()
-                    || Live::read(&client.api(&TENANTS), "", tenant)
-                        .await?
-                        .is_none_or(|it| runtime::status::is_deleted(&it))
+                self.is_gone(tenant).await?
             }
             _ => has_leftovers(namespace),
         };
@@ -118,6 +118,28 @@ impl Relabeler {
         handle.write(&PatchParams::default(), &finish).await
     }
 
+    /// Returns whether the server lacks a Tenant, or is deleting it.
+    async fn is_gone(&self, tenant: &str) -> Result<bool, Error> {
+        Ok(!object::names::dns1123_subdomain(tenant).is_empty()
+            || Live::read(&self.shared.client.api(&TENANTS), "", tenant)
+                .await?
+                .is_none_or(|it| runtime::status::is_deleted(&it)))
+    }
+
+    /// Deletes an object of a namespace in `tenant` if another Tenant has generated it and can no longer delete it.
+    async fn prune(&self, resource: &Resource, object: &Value, tenant: &str) -> Result<(), Error> {
+        let client = &self.shared.client;
+        let Some(former) = generator(object).filter(|former| *former != tenant) else { return Ok(()) };
+        if !self.is_gone(former).await? {
+            return Ok(());
+        }
+        let namespace = Live::read(&client.api(&NAMESPACES), "", object.namespace()).await?;
+        if namespace.is_some_and(|it| it.label(TENANT_LABEL) == Some(tenant)) {
+            delete_unchanged(&client.api(resource), object).await?;
+        }
+        Ok(())
+    }
+
     async fn default_accounts(&self, namespace: &str) -> Result<Vec<Value>, client::Error> {
         let field_selector = "metadata.name=default".to_owned();
         let params = ListParams { field_selector, metadata_only: true, ..ListParams::default() };
@@ -136,6 +158,11 @@ impl Relabeler {
             }
             listed => listed?,
         };
+        if let Some(tenant) = tenant {
+            for object in &objects {
+                self.prune(resource, object, tenant).await?;
+            }
+        }
         let labels: Map = TENANT_LABELS.into_iter().map(|label| (label, Value::from(tenant))).collect();
         let patch = Value::from(map! { "metadata" => map! { "labels" => labels } });
         // The former Tenant finds its generated objects by their labels, and deletes them.
@@ -156,6 +183,13 @@ impl Relabeler {
         }
         Ok(())
     }
+}
+
+/// Returns the Tenant that has generated a RoleBinding, LimitRange, NetworkPolicy or ResourceQuota.
+fn generator(object: &Value) -> Option<&str> {
+    let markers = [labels::ROLE_BINDING, labels::LIMIT_RANGE, labels::NETWORK_POLICY, labels::RESOURCE_QUOTA];
+    let is_marked = markers.iter().any(|marker| object.label(marker).is_some());
+    object.label(labels::TENANT).filter(|_| is_marked && object.label(MANAGED_BY) == Some(CONTROLLER))
 }
 
 /// Returns whether a namespace without a tenant has metadata that a Tenant has applied.

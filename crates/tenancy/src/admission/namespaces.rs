@@ -4,7 +4,7 @@
 
 use super::protection::is_part_of_the_cluster;
 use crate::api::TENANTS;
-use crate::api::labels::TENANT_LABELS;
+use crate::api::labels::{CONTROLLER, MANAGED_BY, TENANT_LABELS};
 use crate::api::matching::regex;
 use crate::api::objects::OwnerReference;
 use crate::api::subject::{is_superuser, split_account};
@@ -173,6 +173,9 @@ pub(super) fn stamp(shared: &Shared, request: &Request<'_>, object: &mut Value) 
     if request.namespace.is_empty() || !request.subresource.is_empty() || object.metadata().is_none() {
         return false;
     }
+    if names_its_generator(shared, request, object) {
+        return false;
+    }
     let Some(tenant) = shared.tenancy.tenant_of(request.namespace) else { return false };
     let mut changed = false;
     for label in TENANT_LABELS {
@@ -182,6 +185,16 @@ pub(super) fn stamp(shared: &Shared, request: &Request<'_>, object: &mut Value) 
         }
     }
     changed
+}
+
+/// Returns whether an object has the labels of the Tenant that generated it. They identify it after its namespace has moved.
+fn names_its_generator(shared: &Shared, request: &Request<'_>, object: &Value) -> bool {
+    let is_generated = |it: &Value| it.label(MANAGED_BY) == Some(CONTROLLER) && it.label(TENANT_LABEL).is_some();
+    let is_kept =
+        |old: &Value| is_generated(old) && TENANT_LABELS.iter().all(|key| old.label(key) == object.label(key));
+    let is_written =
+        || shared.is_controller(request.user) && OwnerReference::of(object).any(|it| it.kind == TENANTS.kind);
+    is_generated(object) && (request.old.is_some_and(is_kept) || is_written())
 }
 
 /// Returns whether the manager or a component of the cluster sent the request.

@@ -168,11 +168,13 @@ impl Pools {
             object = store(handle, &object, fields).await?;
         }
         let failures = self.write_quotas(&object, pool, allocation).await;
-        let mut errors: Vec<Error> = Vec::new();
+        let (quotas, mut errors) = (self.shared.client.api(&RESOURCE_QUOTAS), Vec::new());
         for quota in &plan.obsolete {
-            errors.extend(self.delete_quota(&object, quota).await.err().map(Error::from));
+            errors.extend(delete_unchanged(&quotas, quota).await.err().map(Error::from));
         }
+        let race = errors.extract_if(.., |error| error.is_race()).last();
         errors.extend(self.update_claims(&object, pool, &plan, &failures).await);
+        race.map_or(Ok(()), Err)?;
         errors.extend(failures.into_values());
 
         if allocation.limits.is_empty() && allocation.grants.is_empty() && errors.is_empty() {
@@ -192,16 +194,6 @@ impl Pools {
         extend_status(&mut fields, &status);
         store(handle, &object, fields).await?;
         errors.into_iter().next().map_or(Ok(again), Err)
-    }
-
-    /// Deletes an obsolete ResourceQuota. A deleted pool is not reconciled again, so it also deletes one that has changed.
-    async fn delete_quota(&self, pool: &Value, quota: &Value) -> Result<(), client::Error> {
-        let api = self.shared.client.api(&RESOURCE_QUOTAS);
-        if !is_deleted(pool) {
-            return delete_unchanged(&api, quota).await;
-        }
-        let params = client::DeleteParams::background().with_uid(quota.meta_str("uid"));
-        generated::ignore_gone(api.delete(quota.namespace(), quota.name(), &params).await)
     }
 
     /// Returns the conditions of a pool, and its `observedGeneration`. `idle` describes the entries that limit nothing.

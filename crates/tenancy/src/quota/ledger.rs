@@ -14,7 +14,7 @@ use crate::api::amounts::{Amounts, add, excess, get};
 use crate::api::ledger::{Reservation, State, StoredLedger};
 use crate::api::subject::split_account;
 use crate::api::{LEDGERS, labels};
-use crate::generated::{delete_unchanged, reference};
+use crate::generated::{delete_unchanged, is_lost_race, reference};
 use crate::shared::Shared;
 use crate::shared::watches::Watch;
 use client::resources::NAMESPACES;
@@ -297,7 +297,8 @@ async fn create(shared: &Shared, budget: &Budget) -> Result<(), Error> {
         // If the cache is behind, the ledger may be that of the quota's successor.
         let live = shared.client.api(&resource).find(owner.namespace(), owner.name()).await?;
         let is_current = live.is_some_and(|live| live.meta_str("uid") == budget.uid);
-        return if is_current { delete_unchanged(&api, &other.object).await } else { Ok(()) };
+        let deleted = if is_current { delete_unchanged(&api, &other.object).await } else { Ok(()) };
+        return deleted.or_else(|error| if is_lost_race(&error) { Ok(()) } else { Err(error) });
     }
     let metadata = map! {
         "name" => name, "labels" => map! { labels::MANAGED_BY => labels::CONTROLLER },

@@ -82,6 +82,7 @@ impl<'a> Execution<'a> {
                 self.handle.patch(|_| Some(patch.clone().into())).await
             }
             Step::SetFinalizer(false) | Step::Finalize(_) if self.interruption.is_some() => Ok(()),
+            Step::SetFinalizer(false) if !self.errors.is_empty() => Ok(()),
             Step::SetFinalizer(is_wanted) => self.handle.set_finalizer(FINALIZER, *is_wanted).await,
             Step::Configure(configuration) => match self.configure(configuration).await {
                 Err(Error::Request(error)) => Ok(ignore_gone::<()>(Err(error))?),
