@@ -40,6 +40,8 @@ pub(crate) struct Claim {
     pub protects: Option<crate::names::Family>,
     /// Since when the parent wants it no more.
     pub leaving: Option<Timestamp>,
+    /// Whether the parent is releasing the object with the policy `Orphan`.
+    pub orphans: bool,
     /// A digest of what was last applied; 0 if it is not known.
     pub content: u64,
     /// Somebody else changed or deleted the object since: what was applied last need not be there any more.
@@ -259,9 +261,16 @@ impl Index {
         self.claims(key).any(|claim| *claim.manager == *manager && claim.leaving.is_some())
     }
 
+    /// Returns whether another replication has released the object with the policy `Orphan`, or is about to. That policy
+    /// leaves the replication's field manager behind, so the answer does not depend on who is released first.
+    pub fn is_orphaned_by_other(&self, key: &ObjectKey, live: &Value, manager: &str) -> bool {
+        managed::other_replications(live, manager)
+            .any(|other| self.claims(key).find(|claim| *claim.manager == *other).is_none_or(|claim| claim.orphans))
+    }
+
     /// Returns who else wants the object that `manager` releases, and notifies those who have yet to take it. If it is
     /// `bequeathed`, one of them has to know durably that it now owns the object: from its record, or from the object.
-    /// The wait ends when it `is_overdue`, except for an heir that already holds an object which `bears_data`: without that
+    /// The wait ends when it is overdue, except for an heir that already holds an object which `bears_data`: without that
     /// knowledge, it would never delete the object.
     pub fn heirs(
         &mut self,
@@ -269,7 +278,7 @@ impl Index {
         live: &Value,
         manager: &str,
         bequeathed: bool,
-        is_overdue: bool,
+        now: Timestamp,
         bears_data: bool,
     ) -> Heirs {
         // After a lost response, only the object shows who created it.
@@ -279,13 +288,14 @@ impl Index {
         let holds = |claim: &Claim| managed::applied(live, &claim.manager).is_some();
         let is_held = self.claims(key).filter(staying).any(holds);
         let is_held = is_held || managed::other_permits(live, manager).any(|permit| !self.is_leaving(key, permit));
-        let knows = |claim: &Claim| claim.is_recorded || managed::inherits(live, &claim.manager, manager);
+        let is_shown = |heir: &str| managed::inherits(live, heir, manager) && managed::is_origin_final(live, heir, now);
+        let knows = |claim: &Claim| claim.is_recorded || is_shown(&claim.manager);
         if is_held && (!bequeathed || self.claims(key).filter(staying).any(|claim| holds(claim) && knows(claim))) {
             return Heirs::Holding;
         }
         // What becomes of it when nobody takes it in time.
         let late = if is_held { Heirs::Holding } else { Heirs::None };
-        if is_overdue && !(is_held && bears_data) {
+        if self.is_overdue(key, manager, now) && !(is_held && bears_data) {
             return late;
         }
         let waiting: Vec<Arc<str>> = self.claims(key).filter(staying).map(|claim| claim.parent.clone()).collect();

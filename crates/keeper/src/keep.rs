@@ -23,6 +23,7 @@ impl Keeper {
                 is_recorded: false,
                 protects: None,
                 leaving: None,
+                orphans: false,
                 content: 0,
                 disturbed: false,
             };

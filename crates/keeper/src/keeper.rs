@@ -419,6 +419,7 @@ impl Keeper {
                 is_recorded: item.state.created && !is_orphaned,
                 protects: protects.then_some(parent.family),
                 leaving: is_leaving.then_some(now),
+                orphans: is_orphaned,
                 content: 0,
                 disturbed: false,
             };

@@ -41,6 +41,14 @@ pub fn inherits(live: &Value, heir: &str, leaving: &str) -> bool {
     owns_provenance(live, heir) && came_first_without(live, heir, leaving)
 }
 
+/// Returns whether later writes cannot change what [`came_first`] says of `manager`. Anyone who writes in the second of the
+/// creation looks like the creator, and an apply that changed nothing has no time.
+pub(crate) fn is_origin_final(live: &Value, manager: &str, now: jiff::Timestamp) -> bool {
+    let created = live.meta_str("creationTimestamp").parse::<jiff::Timestamp>();
+    applied(live, manager).is_some_and(|entry| is_first(live, entry))
+        || created.is_ok_and(|created| now.duration_since(created).as_secs() > 1)
+}
+
 fn came_first_without(live: &Value, manager: &str, leaving: &str) -> bool {
     let is_other = |entry: &&Value| !is_applied_by(entry, manager) && !is_applied_by(entry, leaving);
     let is_foreign = |entry: &&Value| !entry.str_at(&["manager"]).is_some_and(names::is_keeper_manager);
@@ -68,6 +76,12 @@ pub fn other_permits<'a>(live: &'a Value, manager: &'a str) -> impl Iterator<Ite
         let other = entry.get("manager")?.as_str()?;
         (other != manager && names::is_permit_manager(other)).then_some(other)
     })
+}
+
+/// Returns the field managers of the replications, other than `manager`, that have applied the object.
+pub(crate) fn other_replications<'a>(live: &'a Value, manager: &'a str) -> impl Iterator<Item = &'a str> {
+    let managers = entries(live).iter().filter_map(|it| it.get("manager")?.as_str().filter(|by| is_applied_by(it, by)));
+    managers.filter(move |other| *other != manager && names::is_replication_manager(other))
 }
 
 /// Whether somebody other than `manager` owns the label or annotation `key`.

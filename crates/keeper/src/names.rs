@@ -123,9 +123,13 @@ pub(crate) fn is_permit_manager(manager: &str) -> bool {
 
 /// Returns whether a field manager has the form of those that the keeper writes with.
 pub(crate) fn is_keeper_manager(manager: &str) -> bool {
+    is_replication_manager(manager) || is_permit_manager(manager) || manager == LIFECYCLE_MANAGER
+}
+
+/// Returns whether a field manager has the form of those that replications write with.
+pub(crate) fn is_replication_manager(manager: &str) -> bool {
     let slot = manager.strip_suffix('/').and_then(|rest| rest.rsplit_once('/'));
-    let is_replication = slot.is_some_and(|(rest, slot)| rest.contains('/') && slot.parse::<u32>().is_ok());
-    is_replication || is_permit_manager(manager) || manager == LIFECYCLE_MANAGER
+    slot.is_some_and(|(rest, slot)| rest.contains('/') && slot.parse::<u32>().is_ok())
 }
 
 /// FNV-1a (64 bits) of two texts with a NUL between, in base 36.

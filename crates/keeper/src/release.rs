@@ -13,7 +13,7 @@ use crate::keeper::{Done, Work, manager};
 use crate::managed;
 use crate::plan::{self, Heirs, Release, Rivals, Target};
 use crate::policy::Deletion;
-use crate::tracking::MANAGED_BY;
+use crate::tracking::{self, MANAGED_BY};
 
 /// What releasing a target takes, and the state on which that is based.
 pub(crate) struct Planned {
@@ -82,28 +82,31 @@ impl Work<'_> {
         let key = id.object();
         let target = Target { item, manager, parent: self.parent };
         let is_orphaned = plan::deletion(item, self.parent) == Deletion::Orphan;
-        let (heirs, rivals, family_protects) = {
+        let (heirs, rivals, family_protects, is_retained) = {
             let shared = &self.keeper.shared;
             let bears_data = shared.prune_rules.lock().bears_data(&key);
             let mut index = shared.index.lock();
-            let is_overdue = index.is_overdue(&key, manager, shared.now());
             let rivals = index.rivals(&key, manager);
             let heirs = live.as_ref().map_or(Heirs::None, |live| {
                 let bequeathed = !is_orphaned && plan::is_created(live, target, rivals);
-                index.heirs(&key, live, manager, bequeathed, is_overdue, bears_data)
+                index.heirs(&key, live, manager, bequeathed, shared.now(), bears_data)
             });
             let family_protects = index.family_protects(&key, manager, self.parent.family);
-            (heirs, rivals, family_protects)
+            let is_retained =
+                bears_data && live.as_ref().is_some_and(|it| index.is_orphaned_by_other(&key, it, manager));
+            (heirs, rivals, family_protects, is_retained)
         };
         if heirs == Heirs::Waiting {
             self.keeper.shared.drifted.notify_one();
         }
-        Ok(Planned {
-            release: plan::release(live.as_ref(), target, heirs, rivals, family_protects),
-            live,
-            heirs,
-            rivals,
-        })
+        let release = match (plan::release(live.as_ref(), target, heirs, rivals, family_protects), &live) {
+            (Release::Delete { .. }, Some(live)) if is_retained => {
+                tracing::info!(object = %id, "retaining an object that another replication has orphaned");
+                Release::Disown { operations: tracking::orphan(live, self.parent), fields: false }
+            }
+            (release, _) => release,
+        };
+        Ok(Planned { release, live, heirs, rivals })
     }
 
     /// Releases a target. Returns what it waits for if that cannot be completed yet.

@@ -9,6 +9,7 @@ fn claim(parent: &str) -> Claim {
         is_recorded: false,
         protects: None,
         leaving: None,
+        orphans: false,
         content: 1,
         disturbed: false,
     }

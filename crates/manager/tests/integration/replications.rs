@@ -450,6 +450,29 @@ async fn a_reverted_remove_policy_is_not_recorded_late() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_shared_claim_is_deleted_only_if_no_replication_orphans_it() {
+    for policy in ["Orphan", "Remove"] {
+        for (order, waits) in [(["a", "b"], false), (["b", "a"], false), (["a", "b"], true), (["b", "a"], true)] {
+            let f = Fixture::new().await;
+            declare(&f, "a", &block("", CLAIM)).await;
+            declare(&f, "b", &block(&format!("creation: Merge, deletion: {policy}"), CLAIM)).await;
+            let (uid, _) = claim_state(&f).await.unwrap();
+            for name in order {
+                f.delete(TR, "solar-a", name).await;
+                if waits {
+                    f.until(TR, "solar-a", name, |it| it.is_none()).await;
+                }
+            }
+            for name in order {
+                f.until(TR, "solar-a", name, |it| it.is_none()).await;
+            }
+            let expected = (policy == "Orphan").then_some((uid, false));
+            assert_eq!(claim_state(&f).await, expected, "{policy} {order:?} {waits}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_adopted_orphan_that_bears_data_is_never_deleted() {
     for heir in ["r", "other"] {
         let f = Fixture::new().await;
