@@ -16,6 +16,8 @@ use tokio::time::Instant;
 /// How long a node must be missing. A kubelet may be about to register it again.
 const QUARANTINE: Duration = Duration::from_secs(40);
 const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
+/// The reason of the condition that precedes the deletion of a Pod without a node.
+const COLLECTED: &str = "DeletionByPodGC";
 /// The key that stands for the finished Pods.
 const FINISHED: &str = "";
 
@@ -36,6 +38,8 @@ enum Reason {
     Unscheduled,
     NodeMissing,
     NodeOutOfService,
+    /// The Pod was failed because its node was missing, and the node registered before the Pod was deleted.
+    Interrupted,
 }
 
 /// A finished Pod. The smallest is deleted first.
@@ -135,7 +139,7 @@ impl PodGarbageCollector {
             let mut status = map! { "phase" => "Failed" };
             if cached == Reason::NodeMissing {
                 let (message, now) = ("PodGC: node no longer exists", self.context.now());
-                status.insert("conditions", with_disruption(latest, "DeletionByPodGC", message, now));
+                status.insert("conditions", with_disruption(latest, COLLECTED, message, now));
             }
             (!pods::is_terminal(latest)).then(|| map! { "status" => status }.into())
         })
@@ -177,8 +181,14 @@ fn reason(pod: &Value, node: Option<&Value>) -> Option<Reason> {
         _ if awaits_finalizers => None,
         _ if node_name(pod).is_empty() => pods::is_deleting(pod).then_some(Reason::Unscheduled),
         None => Some(Reason::NodeMissing),
+        Some(_) if is_collected(pod) => Some(Reason::Interrupted),
         Some(node) => (pods::is_deleting(pod) && is_out_of_service(node)).then_some(Reason::NodeOutOfService),
     }
+}
+
+fn is_collected(pod: &Value) -> bool {
+    pods::is_terminal(pod)
+        && runtime::status::condition(pod, "DisruptionTarget").is_some_and(|it| it.text("reason") == COLLECTED)
 }
 
 fn is_out_of_service(node: &Value) -> bool {
