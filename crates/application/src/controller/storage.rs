@@ -1,13 +1,17 @@
 //! Loads, adopts and releases the trackers of an Application.
 
+use std::sync::Arc;
+
 use client::events::EventType;
 use object::{Value, map};
 use runtime::internal::controller::{Handle, Live, ignore_gone};
 use runtime::status::is_deleted;
 
 use super::Controller;
+use super::pass::Reported;
 use crate::api::error::Error;
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
+use crate::api::names;
 use crate::dispatch::record::update;
 use crate::tracker::{Tracker, Trackers, load, parts};
 
@@ -27,13 +31,13 @@ impl Controller {
         {
             return Ok(trackers);
         }
-        let mut objects = Vec::new();
-        if is_deleted(application) {
-            // A tracker that the cache does not have yet would leak its objects.
+        let (cached, mut objects) = (self.trackers.indexed("application", &object.key()), Vec::new());
+        if is_deleted(application) || lacks_reported_tracker(application, &cached) {
+            // A tracker that the cache does not have yet would leak its objects, or make its workflow run again.
             objects = load::list(&self.client, application).await?;
         } else {
-            for cached in self.trackers.indexed("application", &object.key()) {
-                objects.extend(self.client.api(&TRACKERS).find("", cached.name()).await?);
+            for tracker in cached {
+                objects.extend(self.client.api(&TRACKERS).find("", tracker.name()).await?);
             }
         }
         let mut all = load::decode(&self.client, application.namespace(), &objects).await?;
@@ -115,6 +119,13 @@ impl Controller {
         }
         Ok(())
     }
+}
+
+/// Returns whether the status reports the results of a run whose tracker is not among the `cached` ones.
+fn lacks_reported_tracker(application: &Value, cached: &[Arc<Value>]) -> bool {
+    let Reported { run, has_applied, .. } = Reported::read(application);
+    let keys = cached.iter().flat_map(|it| [it.label(names::APP_REVISION), it.annotation(names::PUBLISH_VERSION)]);
+    (has_applied || run.is_over()) && !keys.flatten().any(|key| key == run.key)
 }
 
 /// Returns whether trackers give no occasion to delete anything. Garbage collection never relies on a cache.

@@ -70,6 +70,9 @@ pub fn scenario(seed: u64) -> (&'static str, Scenario) {
     (workload.name, Scenario { seed, topology, target: workload.target, ineffective: 0, steps: generator.steps })
 }
 
+/// How many seconds a stalled watch lasts. A controller waits for a cache for two minutes, and then continues without it.
+const STALL: u64 = 150;
+
 #[derive(Clone, Copy, PartialEq)]
 enum FaultKind {
     LoseResponse,
@@ -170,6 +173,7 @@ impl Generator<'_> {
                 seconds: seconds.min(10),
             },
             FaultKind::LateWatch => {
+                let seconds = if seconds > 10 && dice.percent(30) { STALL } else { seconds };
                 Fault::LateWatch { resource: resource.to_owned(), seconds, expires: dice.percent(50) }
             }
             FaultKind::Crash => Fault::Crash { seconds: seconds.min(4) },
@@ -177,8 +181,12 @@ impl Generator<'_> {
             FaultKind::FreezeMember => Fault::FreezeMember { seconds },
         };
         let is_leader_lost = matches!(fault, Fault::Crash { .. } | Fault::PauseLeader { .. });
+        let is_stalled = matches!(fault, Fault::LateWatch { seconds: STALL, .. });
         self.steps.push(Step::Inject(fault));
-        if is_leader_lost {
+        if is_stalled {
+            self.add_operation();
+            self.steps.push(Step::Wait(Wait::Millis((STALL - 20) * 1000)));
+        } else if is_leader_lost {
             // Without this, users would spend most of their operations on a cluster without a leader.
             self.add_operation();
             let wait = self.dice.pick(&[Wait::Millis(100), Wait::Millis(20_000), Wait::Millis(20_000)]);

@@ -105,6 +105,8 @@ pub struct History {
     unowned: BTreeSet<String>,
     /// The Applications whose labels last changed apart from their spec. Labels alone create no version.
     relabelled: BTreeSet<String>,
+    /// The name and spec of each Application that was ever relabelled. The manager may miss the edits in between.
+    relabelled_specs: BTreeSet<(String, String)>,
 }
 
 /// The annotation that requests the RoleBindings of a tenant's user, as a path in a view.
@@ -125,10 +127,14 @@ impl History {
         if id.kind == "Application" {
             let changes =
                 |path| before.as_deref().map(|it| it.pointer(path)) != after.as_deref().map(|it| it.pointer(path));
+            let spec = || (id.name.clone(), after.as_deref().map(|it| it["spec"].to_string()).unwrap_or_default());
             match (changes("/spec"), changes("/metadata/labels/release")) {
-                (true, true) => _ = self.relabelled.remove(&id.name),
+                (true, true) if !self.relabelled_specs.contains(&spec()) => _ = self.relabelled.remove(&id.name),
                 (false, false) => {}
-                _ => _ = self.relabelled.insert(id.name.clone()),
+                _ => {
+                    self.relabelled.insert(id.name.clone());
+                    self.relabelled_specs.insert(spec());
+                }
             }
         } else if id.kind == "Namespace" && old != new {
             self.unowned.remove(&id.name);
@@ -164,7 +170,9 @@ impl History {
         };
         // StatefulSets leave their claims behind too.
         let is_retained = |id: &Id| self.retained_claims.contains(&id.name) || id.name.starts_with("state-");
-        actual.retain(|id, _| is_compared(id) && (fresh.contains_key(id) || !is_retained(id)));
+        actual.retain(|id, _| {
+            is_from_other_tenant(state, id) || is_compared(id) && (fresh.contains_key(id) || !is_retained(id))
+        });
         fresh.retain(|id, _| is_compared(id));
         // A tenant's user keeps its RoleBindings once a member's object has needed them.
         let is_requested = |view: &View| view.values().any(|fields| fields.contains_key(TENANT_USER));
@@ -186,6 +194,18 @@ impl History {
         // A claim that is declared again is adopted instead of created, which its labels record.
         actual.iter_mut().chain(fresh).filter(|(id, _)| is_retained(id)).for_each(|(_, fields)| fields.clear());
     }
+}
+
+/// Returns whether a Tenant has generated a RoleBinding or NetworkPolicy in a namespace that now belongs to another one.
+fn is_from_other_tenant(state: &State, id: &Id) -> bool {
+    let (Some(object), Some(namespace)) = (state.get(id), state.get(&Id::new("Namespace", &id.namespace))) else {
+        return false;
+    };
+    let tenants = [label(object, TENANT), label(namespace, TENANT)];
+    matches!(id.kind.as_str(), "RoleBinding" | "NetworkPolicy")
+        && label(object, "projectcapsule.dev/managed-by") == "controller"
+        && !tenants.contains(&"")
+        && tenants[0] != tenants[1]
 }
 
 /// Reports each kind of difference between two views.

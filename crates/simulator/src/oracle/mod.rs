@@ -9,6 +9,7 @@ mod jobs;
 mod limits;
 mod nodes;
 mod replicas;
+mod reruns;
 mod rollbacks;
 
 use crate::outcome::Report;
@@ -39,6 +40,7 @@ pub fn invariants() -> Vec<Box<dyn Invariant>> {
         Box::<nodes::Nodes>::default(),
         Box::new(isolation::Isolation),
         Box::new(limits::Limits),
+        Box::new(reruns::Reruns),
         Box::new(rollbacks::Rollbacks),
     ]
 }
