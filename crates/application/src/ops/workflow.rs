@@ -72,6 +72,12 @@ fn controlled(application: &Value, control: Control<'_>) -> Result<(Value, Vec<S
         Control::Resume(_) if is_edited => {
             return Err("belongs to an earlier version; review it again once the manager has seen the edit".to_owned());
         }
+        Control::Resume(_) if workflow.get("terminated") == Some(&Value::Bool(true)) => {
+            return Err("is being terminated".to_owned());
+        }
+        Control::Resume(_) if application.annotation(names::RESTART_WORKFLOW) == Some("true") => {
+            return Err("is about to restart; review it again once the manager has started the new run".to_owned());
+        }
         Control::Suspend => workflow.set_at(&["suspend"], true.into()),
         Control::Terminate => workflow.set_at(&["terminated"], true.into()),
         Control::Resume(step) => {
@@ -126,4 +132,24 @@ pub async fn restart(client: &Client, namespace: &str, name: &str) -> Result<(),
     let patch = map! { "metadata" => map! { "annotations" => map! { names::RESTART_WORKFLOW => "true" } } };
     client.api(&APPLICATIONS).patch(namespace, name, &Patch::Merge(patch.into()), &PatchParams::default()).await?;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_that_is_about_to_end_cannot_be_resumed() {
+        let status = b"status: {workflow: {suspend: true, steps: [{name: approve, phase: suspending}]}}";
+        let suspended = object::yaml::parse(status).unwrap();
+        assert_eq!(controlled(&suspended, Control::Resume(None)).unwrap().1, ["approve"]);
+        for (path, value, reason) in [
+            (["status", "workflow", "terminated"], Value::from(true), "is being terminated"),
+            (["metadata", "annotations", names::RESTART_WORKFLOW], "true".into(), "is about to restart"),
+        ] {
+            let mut application = suspended.clone();
+            application.set_at(&path, value);
+            assert!(controlled(&application, Control::Resume(None)).unwrap_err().starts_with(reason));
+        }
+    }
 }
