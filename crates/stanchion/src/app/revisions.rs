@@ -51,7 +51,11 @@ impl Session {
             return Ok(());
         }
         let to = text(&preview, &["to"]);
-        say!("{name} would roll back from {} to {to}", text(&preview, &["from"]));
+        match text(&preview, &["from"]) {
+            // The spec that the rollback replaces has no revision yet.
+            from if from == to => say!("{name} would roll back to {to}"),
+            from => say!("{name} would roll back from {from} to {to}"),
+        }
         changes::print_hunks(list(&preview, &["spec"]), "spec", ["current", to]);
         changes::print_forecast(&preview);
         if !changes::has_changes(&preview) {
