@@ -9,6 +9,11 @@ use object::Value;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
+
+/// A watch that has not reported a write after this time has stalled.
+const OVERDUE: Duration = Duration::from_secs(60);
 
 tokio::task_local! {
     static CURRENT: Writes;
@@ -113,14 +118,18 @@ impl Written {
         position.1
     }
 
-    /// Waits until every working cache of the same client shows the writes.
+    /// Waits until every working cache of the same client shows the writes. A cache that is overdue lists again.
     pub async fn cached(&mut self) {
+        let deadline = Instant::now() + OVERDUE;
         while let Some(((_, key), mut awaited)) = self.awaited.pop_first() {
             if awaited.needs_read {
                 Box::pin(awaited.read(&key)).await;
             }
-            while let Some(event) = awaited.follower.next_event(&key, &awaited.expected) {
-                _ = event.await;
+            while let Some(mut event) = awaited.follower.next_event(&key, &awaited.expected) {
+                if timeout_at(deadline, &mut event).await.is_err() {
+                    awaited.follower.relist(&awaited.expected);
+                    _ = event.await;
+                }
             }
         }
     }

@@ -22,7 +22,7 @@ use tracing::Instrument;
 #[doc(hidden)]
 pub const PERSISTENT_AFTER: u32 = 5;
 
-/// How long a key waits for a cache that lacks its writes. A watch that has silently stalled must not stop all work.
+/// How long a key waits for a cache that lacks its writes. A cache that cannot even list must not stop all work.
 const LONGEST_HOLD: Duration = Duration::from_secs(120);
 
 /// The logic of a controller that queues its keys itself.

@@ -19,13 +19,18 @@ pub(super) struct Progress {
     /// The number of the latest list that is complete.
     listed: u64,
     is_closed: bool,
+    /// Ends the watch that follows the latest list when it is dropped.
+    watch: Option<oneshot::Sender<()>>,
     /// The tasks that wait for an event of an object, by its key.
     waiting: HashMap<String, Vec<oneshot::Sender<()>>>,
 }
 
 impl Progress {
-    pub fn begin_list(&mut self) {
-        self.lists_begun += 1;
+    /// Returns a signal that a writer needs another list.
+    pub fn begin_list(&mut self) -> oneshot::Receiver<()> {
+        let (sender, receiver) = oneshot::channel();
+        (self.lists_begun, self.watch) = (self.lists_begun + 1, Some(sender));
+        receiver
     }
 
     pub fn end_list(&mut self, version: &str) {
@@ -165,6 +170,15 @@ impl Follower {
 
     fn lists_begun(&self) -> u64 {
         self.shared.upgrade().map_or(0, |shared| shared.progress.lock().lists_begun)
+    }
+
+    /// Replaces the watch by a new list, unless one has begun since the write.
+    pub fn relist(&self, expected: &Expected) {
+        let Some(shared) = self.shared.upgrade() else { return };
+        let mut progress = shared.progress.lock();
+        if progress.lists_begun <= expected.list {
+            progress.watch = None;
+        }
     }
 
     /// Returns `None` if there is nothing to wait for, and otherwise a signal of the object's next event. Nothing waits

@@ -63,10 +63,10 @@ struct Reflector {
 }
 
 impl Reflector {
-    /// Lists, then watches until the next periodic resync. Any error leads to a new list, because the server may have been
-    /// restored from a backup in the meantime.
+    /// Lists, then watches until the next periodic resync, or until a write is overdue. Any error leads to a new list,
+    /// because the server may have been restored from a backup in the meantime.
     async fn list_and_watch(&mut self) -> Result<()> {
-        self.shared.progress.lock().begin_list();
+        let is_late = self.shared.progress.lock().begin_list();
         let (items, mut version) = list(&self.api, &self.selection, self.reduce).await?;
         self.is_missing = false;
         self.shared.replace(items, &version);
@@ -82,7 +82,13 @@ impl Reflector {
                 }
             }
         };
-        within(period.map(|period| period.max(2 * ESTABLISHED)), follow).await.unwrap_or(Ok(()))
+        tokio::select! {
+            biased;
+            _ = is_late => {}
+            outcome = within(period.map(|period| period.max(2 * ESTABLISHED)), follow) => return outcome.unwrap_or(Ok(())),
+        }
+        tracing::warn!(resource = self.name, "the watch has not reported a write; listing again");
+        Ok(())
     }
 
     /// Switches to another served version of the resource. Returns whether there is one.

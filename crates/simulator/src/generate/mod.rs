@@ -70,7 +70,7 @@ pub fn scenario(seed: u64) -> (&'static str, Scenario) {
     (workload.name, Scenario { seed, topology, target: workload.target, ineffective: 0, steps: generator.steps })
 }
 
-/// How many seconds a stalled watch lasts. A controller waits for a cache for two minutes, and then continues without it.
+/// How many seconds a stalled watch lasts. This is longer than a controller waits for a cache.
 const STALL: u64 = 150;
 
 #[derive(Clone, Copy, PartialEq)]
