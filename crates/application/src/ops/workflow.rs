@@ -65,18 +65,18 @@ fn controlled(application: &Value, control: Control<'_>) -> Result<(Value, Vec<S
         _ if workflow.get("finished") == Some(&Value::Bool(true)) => {
             return Err(format!("has already finished: {}", text(&workflow, "status")));
         }
+        _ if application.annotation(names::RESTART_WORKFLOW) == Some("true") => {
+            return Err("is about to restart; review it again once the manager has started the new run".to_owned());
+        }
         Control::Suspend if is_suspended => return Err("is already suspended".to_owned()),
         Control::Resume(_) if !is_suspended && suspended_steps(&workflow).is_empty() => {
             return Err("is not suspended".to_owned());
         }
-        Control::Resume(_) if is_edited => {
+        _ if is_edited => {
             return Err("belongs to an earlier version; review it again once the manager has seen the edit".to_owned());
         }
         Control::Resume(_) if workflow.get("terminated") == Some(&Value::Bool(true)) => {
             return Err("is being terminated".to_owned());
-        }
-        Control::Resume(_) if application.annotation(names::RESTART_WORKFLOW) == Some("true") => {
-            return Err("is about to restart; review it again once the manager has started the new run".to_owned());
         }
         Control::Suspend => workflow.set_at(&["suspend"], true.into()),
         Control::Terminate => workflow.set_at(&["terminated"], true.into()),
@@ -137,6 +137,21 @@ pub async fn restart(client: &Client, namespace: &str, name: &str) -> Result<(),
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_run_that_is_about_to_be_replaced_cannot_be_controlled() {
+        let running =
+            object::yaml::parse(b"{metadata: {generation: 1}, status: {observedGeneration: 1, workflow: {}}}");
+        let running = running.unwrap();
+        let (mut edited, mut restarted) = (running.clone(), running.clone());
+        edited.set_at(&["metadata", "generation"], 2.into());
+        restarted.set_at(&["metadata", "annotations", names::RESTART_WORKFLOW], "true".into());
+        for control in [Control::Suspend, Control::Terminate] {
+            assert!(controlled(&running, control).is_ok());
+            assert!(controlled(&edited, control).unwrap_err().starts_with("belongs to an earlier version"));
+            assert!(controlled(&restarted, control).unwrap_err().starts_with("is about to restart"));
+        }
+    }
 
     #[test]
     fn a_run_that_is_about_to_end_cannot_be_resumed() {
