@@ -355,6 +355,44 @@ async fn a_claim_stays_in_a_namespace_that_leaves_for_no_tenant() {
     assert_eq!((claim.meta_str("deletionTimestamp"), claim.label("projectcapsule.dev/managed-by")), ("", None));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_moved_namespace_keeps_its_claim_and_loses_other_copies() {
+    let unrenderable = format!("dependsOn: [{{name: missing}}]\n{}", block("", &format!("{CLAIM}, {MAP}")));
+    for account in ["", "serviceAccount: {name: runner}\n"] {
+        for edit in [None, Some(&unrenderable)] {
+            let f = Fixture::new().await;
+            f.apply("{apiVersion: v1, kind: ServiceAccount, metadata: {name: runner, namespace: solar-a}}").await;
+            f.apply("{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: runner}, roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}, subjects: [{kind: ServiceAccount, name: runner, namespace: solar-a}]}").await;
+            declare(&f, "r", &format!("{account}{}", block("", &format!("{CLAIM}, {MAP}")))).await;
+            let (uid, _) = claim_state(&f).await.unwrap();
+            if let Some(edit) = edit {
+                f.apply(&tr("r", &format!("{account}{edit}"))).await;
+                f.ready(TR, "solar-a", "r", "False", "dependency missing not found").await;
+                f.delete("rbac.authorization.k8s.io/v1/ClusterRoleBinding", "", "runner").await;
+            }
+            f.merge("Namespace", "", "solar-b", "metadata: {labels: {capsule.clastix.io/tenant: wind}}").await;
+            f.until(TR, "solar-a", "r", |r| r.is_some_and(|r| r.at(&["status", "size"]) == Some(&Value::Int(2)))).await;
+            f.gone("solar-b", "cm").await;
+            f.there("solar-a", "cm").await;
+            assert_eq!(claim_state(&f).await, Some((uid, false)), "{account} {edit:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_global_claim_outlives_an_orphaning_deletion_of_its_tenant() {
+    let f = Fixture::new().await;
+    f.apply(&gtr("g", &block("", &format!("{CLAIM}, {MAP}")))).await;
+    f.ready(GTR, "", "g", "True", "").await;
+    let (uid, _) = claim_state(&f).await.unwrap();
+    let tenant = f.find("capsule.clastix.io/v1beta2/Tenant", "", "solar").await.unwrap();
+    let params = client::DeleteParams { propagation: Some(client::Propagation::Orphan), ..Default::default() };
+    f.client.api(&f.resource(&tenant).await).delete("", "solar", &params).await.unwrap();
+    f.until(GTR, "", "g", |g| g.is_some_and(|g| g.at(&["status", "size"]) == Some(&Value::Int(2)))).await;
+    f.gone("solar-b", "cm").await;
+    assert_eq!(claim_state(&f).await, Some((uid, false)));
+}
+
 /// Returns `resources` with one block.
 fn block(policy: &str, items: &str) -> String {
     format!("resources: [{{policy: {{{policy}}}, rawItems: [{items}]}}]")
@@ -457,15 +495,15 @@ async fn a_shared_claim_is_deleted_only_if_no_replication_orphans_it() {
             declare(&f, "a", &block("", CLAIM)).await;
             declare(&f, "b", &block(&format!("creation: Merge, deletion: {policy}"), CLAIM)).await;
             let (uid, _) = claim_state(&f).await.unwrap();
-            for name in order {
-                f.delete(TR, "solar-a", name).await;
-                if waits {
-                    f.until(TR, "solar-a", name, |it| it.is_none()).await;
-                }
+            f.delete(TR, "solar-a", order[0]).await;
+            if waits {
+                f.until(TR, "solar-a", order[0], |it| it.is_none()).await;
             }
-            for name in order {
-                f.until(TR, "solar-a", name, |it| it.is_none()).await;
-            }
+            f.delete(TR, "solar-a", order[1]).await;
+            // No controller removes the finalizer of a deleted claim here, so its replication stays.
+            let is_gone = async |name| f.find(TR, "solar-a", name).await.is_none();
+            let has_ended = async || claim_state(&f).await.is_none() || is_gone("a").await && is_gone("b").await;
+            test_kit::until("the claim is released", has_ended).await;
             let expected = (policy == "Orphan").then_some((uid, false));
             assert_eq!(claim_state(&f).await, expected, "{policy} {order:?} {waits}");
         }

@@ -1,8 +1,9 @@
 //! The controller of TenantResource and GlobalTenantResource.
 
+use super::departures::{has_departed, releaser, spare_foreign, withdrawer};
 use super::failures::Unrenderable;
 use super::inventory::{Inventory, Limits};
-use super::pass::{Inputs, Pass, Stop, Totals, releaser, spare_foreign};
+use super::pass::{Inputs, Pass, Stop, Totals};
 use super::record::{Store, is_current, read_inventory, set_finalizer, write_status};
 use super::successors::Declarations;
 use super::{Replication, Scope, held};
@@ -19,7 +20,7 @@ use crate::shared::{REPLICATION_PREFIX, Shared};
 use client::{Cache, ListParams, Resource};
 use keeper::internal::Slice;
 use keeper::internal::prune::DELETION_HELD;
-use keeper::{Deletion, Extent, Family, Item, Naming, Outcome, Parent, Policy, Run, State};
+use keeper::{Cluster, Deletion, Extent, Family, Item, Naming, Outcome, Parent, Policy, Run, State};
 use object::{Map, Value, map};
 use parking_lot::Mutex;
 use runtime::internal::controller::{Controller, Error, Handle, Live, ignore_gone};
@@ -270,6 +271,7 @@ impl Replications {
             if declared.namespace.is_empty() { shared.tenancy.select(&declared.tenants) } else { Vec::new() };
         let tenants: Vec<String> = selected.iter().map(|tenant| tenant.name().to_owned()).collect();
         let store = Store::new(handle, &job.stored, job.obstacle, inventory, self.limits, &tenants);
+        let again = Box::pin(job.withdraw(&executor, &store)).await?;
         let retry = match job.apply(declared, request, &executor, &store, tenants).await {
             Ok(retry) => retry,
             Err(Stop::Failed { message, retry }) => job.fail(message).await.map(|()| retry)?,
@@ -279,33 +281,23 @@ impl Replications {
         let inventory = store.inventory.into_inner();
         set_finalizer(handle, inventory.len() > 0).await?;
         self.retain(object, &job.stored, inventory);
-        Ok(retry)
+        Ok(retry.into_iter().chain(again).min())
     }
 
     /// Releases all items of a deleted parent, and then removes its finalizer.
     async fn clean_up(&self, job: &Job<'_>) -> Result<Option<Duration>, Error> {
-        let (shared, Job { handle, stored, parent, .. }, object) = (job.shared, job, job.handle.seen());
+        let (shared, Job { handle, stored, .. }, object) = (job.shared, job, job.handle.seen());
         let inventory = self.inventory(job, true).await?;
-        let items: Vec<Item> = inventory.items().cloned().collect();
         let store =
             Store::new(handle, &job.stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
         // The account that applied the objects is tried first.
         let account = Account::of(&stored.status.service_account, "").filter(|it| !shared.is_controller(&it.user()));
         let executor = Executor::of(object, account, &shared.tenancy);
+        Box::pin(job.withdraw(&executor, &store)).await?;
+        let items: Vec<Item> = store.inventory.lock().items().cloned().collect();
         let mut outcome = Outcome::default();
         if !items.is_empty() {
-            let journal = store.journal(&items);
-            let mut inventory = inventory::without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
-            inventory::honor_orphans(&stored.spec, &mut inventory);
-            spare_foreign(shared, object, &executor, &mut inventory);
-            shared.acts_as(&parent.key, &executor);
-            let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
-            let (releaser, holds) = (releaser(shared, object, &executor), Default::default());
-            let successors = Declarations::new(shared, object, parent.family);
-            let slice = Slice { releaser: releaser.as_deref(), ..Slice::releasing(&holds, &successors) };
-            (outcome, _) =
-                shared.keeper.reconcile_slice(&executor.client(&shared.client), run, &journal, &slice).await?;
-            journal.replace(&outcome.items, &holds);
+            outcome = job.release(&executor, releaser(shared, object, &executor), &store, items).await?;
             store.save(job.conditions(&[verdict(&outcome, None)])).await?;
         }
         self.retain(object, stored, store.inventory.into_inner());
@@ -396,6 +388,45 @@ impl Job<'_> {
         let has_new_room = *rejected > 0 && store.inventory.lock().len() < size;
         let retry = (has_new_room || *is_newly_granted && !is_ready).then_some(AUTHORIZATION_DELAY);
         Ok(outcome.retry_after.into_iter().chain(retry).chain(pass.collector.retry_after()).min())
+    }
+
+    /// Releases the items outside the tenant, whether or not the replication can be rendered. Returns when to retry.
+    async fn withdraw(&self, executor: &Executor, store: &Store<'_>) -> Result<Option<Duration>, Error> {
+        let (shared, object) = (self.shared, self.handle.seen());
+        if object.namespace().is_empty() {
+            return Ok(None);
+        }
+        let items: Vec<Item> =
+            store.inventory.lock().items().filter(|it| has_departed(shared, object, it)).cloned().collect();
+        if items.is_empty() {
+            return Ok(None);
+        }
+        let outcome = self.release(executor, withdrawer(shared, object, executor), store, items).await?;
+        store.save(Map::new()).await?;
+        Ok(outcome.retry_after)
+    }
+
+    /// Releases items without rendering anything. The caller saves the inventory.
+    async fn release(
+        &self,
+        executor: &Executor,
+        releaser: Option<Box<dyn Cluster>>,
+        store: &Store<'_>,
+        items: Vec<Item>,
+    ) -> Result<Outcome, Error> {
+        let (Job { shared, stored, parent, .. }, object) = (self, self.handle.seen());
+        let journal = store.journal(&items);
+        let mut inventory = inventory::without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
+        inventory::honor_orphans(&stored.spec, &mut inventory);
+        spare_foreign(shared, object, executor, &mut inventory);
+        shared.acts_as(&parent.key, executor);
+        let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
+        let (holds, successors) = (Default::default(), Declarations::new(shared, object, parent.family));
+        let slice = Slice { releaser: releaser.as_deref(), ..Slice::releasing(&holds, &successors) };
+        let (outcome, _) =
+            shared.keeper.reconcile_slice(&executor.client(&shared.client), run, &journal, &slice).await?;
+        journal.replace(&outcome.items, &holds);
+        Ok(outcome)
     }
 
     fn conditions(&self, changed: &[Condition]) -> Map {

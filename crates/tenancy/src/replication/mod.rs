@@ -1,6 +1,7 @@
 //! TenantResource and GlobalTenantResource: what their objects say.
 
 pub(crate) mod controller;
+mod departures;
 mod failures;
 mod held;
 pub(crate) mod inventory;

@@ -3,6 +3,7 @@
 //! A replication that fits its status needs one batch. A paged one has small batches, and serves the namespaces that are
 //! requested meanwhile between them.
 
+use super::departures::{releaser, spare_foreign, spare_survivors};
 use super::failures::Unrenderable;
 use super::inventory::key;
 use super::record::Store;
@@ -13,17 +14,15 @@ use crate::api::replication::Stored;
 use crate::resources::boundary::declares;
 use crate::resources::executor::Executor;
 use crate::resources::inventory::without_deleted_namespaces;
-use crate::resources::territory::TenantTerritory;
 use crate::shared::{REPLICATION_PREFIX, Shared};
 use crate::tenant::identity;
 use client::Client;
-use keeper::internal::{Cleanup, Remainder, Slice};
-use keeper::{Cluster, Deletion, Desired, Extent, Identity, Item, Kind, Outcome, Parent, Run, tracking};
+use keeper::internal::{Remainder, Slice};
+use keeper::{Desired, Extent, Identity, Item, Kind, Outcome, Parent, Run, tracking};
 use object::{Map, Value, json};
 use runtime::internal::controller::Error;
 use runtime::status::{generation, is_deleted};
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
-use std::sync::Arc;
 use std::time::Duration;
 
 /// The most bytes of cluster-scoped targets, which wait for the last batch.
@@ -263,6 +262,7 @@ impl<'a> Pass<'a> {
         let (journal, guard, failures) = (store.journal(&items), shared.keeper.guard(object), &self.collector.failures);
         let mut inventory = without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
         spare_foreign(shared, object, executor, &mut inventory);
+        spare_survivors(shared, object, declared, &mut inventory);
         let releaser = releaser(shared, object, executor);
         let room = capacity.saturating_sub(store.inventory.lock().len());
         let is_retained = |item: &Item| failures.covers(item);
@@ -287,34 +287,5 @@ impl<'a> Pass<'a> {
         self.inputs.shared.replication(&known.namespace, &known.name).is_none_or(|cached| {
             cached.meta_str("uid") != known.uid || generation(&cached) > known.generation || is_deleted(&cached)
         })
-    }
-}
-
-/// Returns the cluster that prunes for a tenant's user. Clean-up must finish even if the tenant has lost its permissions.
-pub fn releaser(shared: &Shared, parent: &Value, executor: &Executor) -> Option<Box<dyn Cluster>> {
-    matches!(executor, Executor::Tenant(_)).then(|| {
-        Box::new(Cleanup {
-            tenant: Some(Arc::new(executor.client(&shared.client))),
-            manager: Arc::new(shared.client.clone()),
-            territory: Arc::new(TenantTerritory::new(&shared.client, parent.namespace())),
-        }) as _
-    })
-}
-
-/// Makes a TenantResource orphan its objects in namespaces that now belong to another tenant. One that an administrator
-/// wrote orphans only data, and withdraws its other copies, such as credentials. Data also stays in a namespace that has
-/// left for no tenant.
-pub fn spare_foreign(shared: &Shared, parent: &Value, executor: &Executor, items: &mut [Item]) {
-    if parent.namespace().is_empty() || matches!(executor, Executor::Account(_)) {
-        return;
-    }
-    let (own, rules) = (shared.tenancy.tenant_of(parent.namespace()), shared.keeper.guard(parent).rules);
-    for item in items {
-        let Some(namespace) = shared.tenancy.namespace(&item.identity.namespace) else { continue };
-        let tenant = namespace.label(crate::index::TENANT_LABEL);
-        let is_spared = rules.bears_data(&item.identity.object()) || tenant.is_some() && *executor != Executor::Manager;
-        if tenant != own.as_deref() && is_spared {
-            item.state.policy.get_or_insert_default().deletion = Deletion::Orphan;
-        }
     }
 }
