@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 
 from cluster import Cluster, Json, eventually, new, stanchion
 from fixture import Environment, Release, hook
+from local_server import LocalServer
 
 WORKLOAD = "shop-helm-release"
 
@@ -32,17 +33,16 @@ class Kill(NamedTuple):
     meanwhile: str
 
 
-class Trigger(http.server.ThreadingHTTPServer):
+class Trigger(LocalServer):
     """Runs a manager, and kills it at a given write."""
 
     def __init__(self, cluster: Cluster, flags: list[str]) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
+        super().__init__(Handler)
         self.cluster, self.flags = cluster, flags
         self.lock, self.fired = threading.Lock(), threading.Event()
         self.writes: list[str] = []
         self.kill: Kill | None = None
         self.register()
-        threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def register(self) -> None:
         file = self.cluster.directory / "webhook.pem"
@@ -51,7 +51,7 @@ class Trigger(http.server.ThreadingHTTPServer):
         subprocess.run(["openssl", *request.split()], capture_output=True, check=True)
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(file, f"{file}.key")
-        self.socket = tls.wrap_socket(self.socket, server_side=True)
+        self.start(tls)
         resources = ["configmaps", "secrets", "resourcetrackers", "applications/status"]
         webhook = {
             "name": "kill.example.com",

@@ -295,6 +295,7 @@ def share(cluster: Cluster, web: Web, kind: str) -> None:
 def main(*patterns: str) -> int:
     with Cluster() as cluster:
         web = Web(cluster.directory)
+        cluster.callback(web.close)
         proxy = f"http://reader:word@{web.proxy(BASIC)}"
         environment = {"SSL_CERT_DIR": str(cluster.directory / "trusted"), "HTTPS_PROXY": proxy, "HTTP_PROXY": proxy, "NO_PROXY": "localhost"}
         (cluster.directory / "trusted").mkdir()

@@ -1,5 +1,6 @@
 """Scripted web servers, registries and a proxy on loopback, with certificates from one private CA."""
 
+import concurrent.futures
 import contextlib
 import hashlib
 import http.server
@@ -9,13 +10,13 @@ import select
 import socket
 import ssl
 import subprocess
-import threading
 import urllib.parse
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from email.message import Message
 from typing import Any
 
+from local_server import LocalServer
 from repository import archive
 
 MANIFEST = "application/vnd.oci.image.manifest.v1+json"
@@ -57,12 +58,13 @@ def digest(content: bytes) -> str:
 
 
 class Web:
-    """Starts servers, which end with the process."""
+    """Starts servers, which run until `close` is called."""
 
     def __init__(self, directory: pathlib.Path) -> None:
         self.directory, self.ca = directory, directory / "ca.crt"
         # The loopback port for each name that only the proxy can resolve.
         self.names: dict[str, int] = {}
+        self.servers: list[Server] = []
         new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
         names = "subjectAltName=IP:127.0.0.1,DNS:localhost,DNS:*.charts.invalid,DNS:denied.invalid"
         for command in [
@@ -90,13 +92,19 @@ class Web:
             def log_message(self, *_: Any) -> None:
                 pass
 
-        server = Server(("127.0.0.1", 0), Adapter)
+        context = None
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(self.directory / f"{certificate}.crt", self.directory / f"{certificate}.key")
-            server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        server = Server(Adapter)
+        self.servers.append(server)
+        server.start(context)
         return f"127.0.0.1:{server.server_port}"
+
+    def close(self) -> None:
+        """Closes the servers in parallel, because each needs up to half a second."""
+        with concurrent.futures.ThreadPoolExecutor(len(self.servers) + 1) as pool:
+            list(pool.map(Server.server_close, self.servers))
 
     def behind_proxy(self, name: str, handle: Handler, certificate: str = "web") -> str:
         """Starts a server that only the proxy finds under a name, and returns that name."""
@@ -127,7 +135,7 @@ class Web:
         return self.serve(handle, "")
 
 
-class Server(http.server.ThreadingHTTPServer):
+class Server(LocalServer):
     def handle_error(self, *_: Any) -> None:
         """Ignores clients that reject the certificate or hang up."""
 

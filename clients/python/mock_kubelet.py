@@ -4,15 +4,21 @@ import base64
 import hashlib
 import io
 import json
+import os
 import ssl
 import struct
+import sys
 import tarfile
 import threading
 import zlib
 from collections.abc import Iterator
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 from typing import NamedTuple
 from urllib.parse import parse_qs, urlsplit
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tenancy"))
+
+from local_server import LocalServer
 
 FILE = bytes(range(256)) * 8192
 STDOUT, STATUS = 1, 3
@@ -28,16 +34,14 @@ class Received(NamedTuple):
     certificate: str
 
 
-class Kubelet(ThreadingHTTPServer):
+class Kubelet(LocalServer):
     """Without TLS, it stands in for a Pod."""
 
     def __init__(self, tls: ssl.SSLContext | None) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
+        super().__init__(Handler)
         self.received: list[Received] = []
         self.disconnected = threading.Event()
-        if tls:
-            self.socket = tls.wrap_socket(self.socket, server_side=True)
-        threading.Thread(target=self.serve_forever, daemon=True).start()
+        self.start(tls)
 
 
 class Handler(BaseHTTPRequestHandler):

@@ -58,7 +58,7 @@ class Case(unittest.TestCase):
     @classmethod
     def mock(cls, tls: ssl.SSLContext | None) -> Kubelet:
         kubelet = Kubelet(tls)
-        cls.addClassCleanup(lambda: (kubelet.shutdown(), kubelet.server_close()))
+        cls.addClassCleanup(kubelet.server_close)
         return kubelet
 
     @classmethod

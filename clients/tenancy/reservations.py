@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from cluster import Cluster, Json, eventually, new, pod
 from custom_quotas import SECRETS, SIZES, WEBHOOKS, create_in_parallel, quota, sized, used
+from local_server import LocalServer
 from quotas import limited, reservations
 
 # A reservation that nothing releases expires after 40 seconds.
@@ -36,9 +37,8 @@ def policy_engine(c: Cluster, namespace: str, resource: str, allows: Callable[[J
     subprocess.run(["openssl", "req", "-x509", *flags.split()], check=True, capture_output=True)
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(certificate, key)
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Engine) as server:
-        server.socket = tls.wrap_socket(server.socket, server_side=True)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+    with LocalServer(Engine) as server:
+        server.start(tls)
         webhook = {
             "name": "policy.example.com",
             "admissionReviewVersions": ["v1"],
@@ -55,7 +55,6 @@ def policy_engine(c: Cluster, namespace: str, resource: str, allows: Callable[[J
             yield
         finally:
             c.delete(WEBHOOKS, f"z-{namespace}")
-            server.shutdown()
 
 
 def reserved(c: Cluster, key: str) -> str:
