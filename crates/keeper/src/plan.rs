@@ -69,9 +69,14 @@ pub fn adopt(live: Option<&Value>, target: Target<'_>, creation: Creation, rival
         ));
     }
     let was_adopted = target.item.state.last_apply.is_some() && managed::applied(live, target.manager).is_some();
+    let is_own_orphan = live.label(tracking::MANAGED_BY).is_none() && managed::applied(live, target.manager).is_some();
     match creation {
         Creation::Merge => Ok(false),
         Creation::Owner if was_adopted => Ok(false),
+        Creation::Owner if is_own_orphan => Err(format!(
+            "object {} exists and cannot be adopted; it was orphaned, and `creation: Merge` manages it again",
+            Described(target.item)
+        )),
         Creation::Owner => Err(format!("object {} exists and cannot be adopted", Described(target.item))),
     }
 }

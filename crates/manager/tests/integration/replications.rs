@@ -358,16 +358,17 @@ async fn a_claim_stays_in_a_namespace_that_leaves_for_no_tenant() {
 #[tokio::test(start_paused = true)]
 async fn a_moved_namespace_keeps_its_claim_and_loses_other_copies() {
     let unrenderable = format!("dependsOn: [{{name: missing}}]\n{}", block("", &format!("{CLAIM}, {MAP}")));
+    let cordoned = format!("cordoned: true\n{}", block("", &format!("{CLAIM}, {MAP}")));
     for account in ["", "serviceAccount: {name: runner}\n"] {
-        for edit in [None, Some(&unrenderable)] {
+        for edit in [None, Some((&unrenderable, "dependency missing not found")), Some((&cordoned, "is cordoned"))] {
             let f = Fixture::new().await;
             f.apply("{apiVersion: v1, kind: ServiceAccount, metadata: {name: runner, namespace: solar-a}}").await;
             f.apply("{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: runner}, roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}, subjects: [{kind: ServiceAccount, name: runner, namespace: solar-a}]}").await;
             declare(&f, "r", &format!("{account}{}", block("", &format!("{CLAIM}, {MAP}")))).await;
             let (uid, _) = claim_state(&f).await.unwrap();
-            if let Some(edit) = edit {
+            if let Some((edit, sign)) = edit {
                 f.apply(&tr("r", &format!("{account}{edit}"))).await;
-                f.ready(TR, "solar-a", "r", "False", "dependency missing not found").await;
+                f.until(TR, "solar-a", "r", |r| r.is_some_and(|r| object::json::to_string(r).contains(sign))).await;
                 f.delete("rbac.authorization.k8s.io/v1/ClusterRoleBinding", "", "runner").await;
             }
             f.merge("Namespace", "", "solar-b", "metadata: {labels: {capsule.clastix.io/tenant: wind}}").await;
@@ -391,6 +392,56 @@ async fn a_global_claim_outlives_an_orphaning_deletion_of_its_tenant() {
     f.until(GTR, "", "g", |g| g.is_some_and(|g| g.at(&["status", "size"]) == Some(&Value::Int(2)))).await;
     f.gone("solar-b", "cm").await;
     assert_eq!(claim_state(&f).await, Some((uid, false)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_global_claim_stays_in_a_namespace_that_leaves_the_selection() {
+    for tenant in ["wind", "null"] {
+        let f = Fixture::new().await;
+        let selector = "tenantSelector: {matchLabels: {kubernetes.io/metadata.name: solar}}";
+        f.apply(&gtr("g", &format!("{selector}\n{}", block("", &format!("{CLAIM}, {MAP}"))))).await;
+        f.ready(GTR, "", "g", "True", "").await;
+        let (uid, _) = claim_state(&f).await.unwrap();
+        let labels = format!("{{capsule.clastix.io/tenant: {tenant}}}");
+        f.merge("Namespace", "", "solar-b", &format!("metadata: {{labels: {labels}, ownerReferences: null}}")).await;
+        f.until(GTR, "", "g", |g| g.is_some_and(|g| g.at(&["status", "size"]) == Some(&Value::Int(2)))).await;
+        f.gone("solar-b", "cm").await;
+        assert_eq!(claim_state(&f).await, Some((uid, false)), "{tenant}");
+        f.merge("Namespace", "", "solar-b", "metadata: {labels: {capsule.clastix.io/tenant: solar}}").await;
+        let has_hint = |g: &Value| object::json::to_string(g).contains("`creation: Merge` manages it again");
+        f.until(GTR, "", "g", |g| g.is_some_and(has_hint)).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unapplied_orphan_declaration_of_a_shared_claim_cannot_be_withdrawn() {
+    let slow = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: slow-1, annotations: {{{HELD}: x}}}}}}");
+    let unrelated = CLAIM.replace("name: data", "name: other");
+    for (is_deletion, claim) in [(false, CLAIM), (true, CLAIM), (false, &unrelated), (true, &unrelated)] {
+        let f = Fixture::new().await;
+        let administrator = f.client.acting_as("admin", &["system:masters"]);
+        let api = administrator.api(&f.resource(&declare(&f, "a", &block("", CLAIM)).await).await);
+        let (uid, _) = claim_state(&f).await.unwrap();
+        // The controller is busy with the first version of b while the others arrive.
+        f.hold();
+        f.apply(&tr("b", &block("", &slow))).await;
+        f.until_held(1).await;
+        f.apply(&tr("b", &block("deletion: Orphan", claim))).await;
+        f.apply(&tr("a", "resources: []")).await;
+        let withdraw = async || match is_deletion {
+            true => api.delete("solar-a", "b", &client::DeleteParams::default()).await.map(drop),
+            false => f.try_apply(&tr("b", "resources: []")).await.map(drop),
+        };
+        if claim == unrelated {
+            withdraw().await.unwrap();
+            continue;
+        }
+        assert!(withdraw().await.unwrap_err().to_string().contains("is not recorded yet"), "{is_deletion}");
+        f.release();
+        test_kit::until("the withdrawal is accepted", async || withdraw().await.is_ok()).await;
+        test_kit::until("the claim is released", async || claim_state(&f).await != Some((uid.clone(), true))).await;
+        assert_eq!(claim_state(&f).await, Some((uid, false)), "{is_deletion}");
+    }
 }
 
 /// Returns `resources` with one block.

@@ -212,10 +212,10 @@ impl Admission {
         if pools::concerns(request) {
             Box::pin(pools::validate(shared, request, object, context)).await?;
         }
+        if request.group == GROUP && request.subresource.is_empty() {
+            Box::pin(specs::review(shared, request, object, context)).await?;
+        }
         if let Some(object) = object {
-            if request.group == GROUP && request.subresource.is_empty() {
-                Box::pin(specs::review(shared, request, object, context)).await?;
-            }
             if confinement::concerns(request) {
                 Box::pin(confinement::validate(shared, request, object, context)).await?;
             }

@@ -25,6 +25,11 @@ const ALL: &[&str] = &["CREATE", "UPDATE", "DELETE"];
 const SUPERUSER: &str = "'system:masters' in request.userInfo.groups";
 const NOT_EPHEMERAL: &str = "!(request.resource.resource == 'events' && request.resource.group in ['', 'events.k8s.io']) \
     && request.resource.group != 'authorization.k8s.io'";
+/// Selects few deletions, so that the others work while no manager runs.
+const HAS_UNAPPLIED_ORPHANS: &str = "oldObject.?status.?observedGeneration.orValue(0) != oldObject.metadata.generation \
+    && !oldObject.?spec.?cordoned.orValue(false) \
+    && (!oldObject.?spec.?pruningOnDelete.orValue(true) \
+    || oldObject.?spec.?resources.orValue([]).exists(block, block.?policy.?deletion.orValue('') == 'Orphan'))";
 
 /// Returns the mutating webhooks of a manager that authenticates as `user`.
 pub fn mutating(user: &str) -> Vec<Value> {
@@ -98,6 +103,9 @@ pub fn validating(user: &str) -> Vec<Value> {
             .fail_open(),
         accounts("other-accounts").fail_open(),
         unlabelled("other-subresources").fail_open(),
+        Hook::new("replication-deletion", GROUP, &["tenantresources", "globaltenantresources"], &["DELETE"])
+            .unless_cluster()
+            .when("has-an-unapplied-orphan-policy", HAS_UNAPPLIED_ORPHANS.to_owned()),
     ];
     // Validation reserves quota and records events.
     hooks.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0).into()

@@ -54,7 +54,7 @@ struct Settings {
     force: bool,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, PartialEq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Block {
     pub policy: Option<Policy>,
@@ -66,14 +66,14 @@ pub struct Block {
     pub additional_metadata: AdditionalMetadata,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, PartialEq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Generator {
     pub template: String,
     pub missing_key: MissingKey,
 }
 
-#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MissingKey {
     Invalid,
@@ -83,7 +83,7 @@ pub enum MissingKey {
     Zero,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct AdditionalMetadata {
     pub labels: BTreeMap<String, String>,
@@ -152,7 +152,12 @@ impl Spec {
 
     /// Returns whether the deletion policy of any block is `Orphan`.
     pub fn has_orphans(&self) -> bool {
-        (0..self.resources.len()).any(|position| self.orphans(position))
+        self.orphan_blocks().next().is_some()
+    }
+
+    /// Returns the blocks whose deletion policy is `Orphan`.
+    pub fn orphan_blocks(&self) -> impl Iterator<Item = &Block> {
+        self.resources.iter().enumerate().filter(|(position, _)| self.orphans(*position)).map(|(_, block)| block)
     }
 
     /// Returns the policy of the blocks that have none, which follows from the deprecated fields.

@@ -27,7 +27,7 @@ pub struct AccountReference {
 }
 
 /// How the objects of a block are created, protected and deleted.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Policy {
     #[serde(with = "Creation")]
@@ -62,14 +62,14 @@ impl Policy {
 }
 
 /// The objects to load for templates.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Context {
     pub resources: Vec<Reference>,
 }
 
 /// Objects by name or labels. Only a context has an index.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Reference {
     pub api_version: String,

@@ -200,10 +200,14 @@ impl Replications {
         }
         let mut declared = match Replication::compile(stored) {
             Ok(declared) => declared,
-            Err(error) => return job.fail(error).await.map(|()| None),
+            Err(error) => {
+                job.fail(error).await?;
+                return Box::pin(self.only_withdraw(job)).await;
+            }
         };
         if declared.cordoned {
-            return write_status(handle, job.conditions(&[Condition::cordoned(true)])).await.map(|()| None);
+            write_status(handle, job.conditions(&[Condition::cordoned(true)])).await?;
+            return Box::pin(self.only_withdraw(job)).await;
         }
         declared.account = shared.defaults().resolve(declared.account.as_ref(), &metadata.namespace);
         let (started, requested) = (Instant::now(), handle.seen().annotation(REQUESTED_AT));
@@ -284,15 +288,22 @@ impl Replications {
         Ok(retry.into_iter().chain(again).min())
     }
 
+    /// Releases the departed items of a parent that is cordoned or invalid, because a copy may grant access.
+    async fn only_withdraw(&self, job: &Job<'_>) -> Result<Option<Duration>, Error> {
+        let (Job { handle, stored, .. }, inventory) = (job, self.inventory(job, true).await?);
+        let store = Store::new(handle, stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
+        let retry = job.withdraw(&job.recorded_executor(), &store).await?;
+        self.retain(handle.seen(), stored, store.inventory.into_inner());
+        Ok(retry)
+    }
+
     /// Releases all items of a deleted parent, and then removes its finalizer.
     async fn clean_up(&self, job: &Job<'_>) -> Result<Option<Duration>, Error> {
         let (shared, Job { handle, stored, .. }, object) = (job.shared, job, job.handle.seen());
         let inventory = self.inventory(job, true).await?;
         let store =
             Store::new(handle, &job.stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
-        // The account that applied the objects is tried first.
-        let account = Account::of(&stored.status.service_account, "").filter(|it| !shared.is_controller(&it.user()));
-        let executor = Executor::of(object, account, &shared.tenancy);
+        let executor = job.recorded_executor();
         Box::pin(job.withdraw(&executor, &store)).await?;
         let items: Vec<Item> = store.inventory.lock().items().cloned().collect();
         let mut outcome = Outcome::default();
@@ -388,6 +399,13 @@ impl Job<'_> {
         let has_new_room = *rejected > 0 && store.inventory.lock().len() < size;
         let retry = (has_new_room || *is_newly_granted && !is_ready).then_some(AUTHORIZATION_DELAY);
         Ok(outcome.retry_after.into_iter().chain(retry).chain(pass.collector.retry_after()).min())
+    }
+
+    /// Returns the executor that has applied the objects, whatever the spec says now.
+    fn recorded_executor(&self) -> Executor {
+        let account = Account::of(&self.stored.status.service_account, "");
+        let account = account.filter(|it| !self.shared.is_controller(&it.user()));
+        Executor::of(self.handle.seen(), account, &self.shared.tenancy)
     }
 
     /// Releases the items outside the tenant, whether or not the replication can be rendered. Returns when to retry.

@@ -27,17 +27,18 @@ pub fn spare_foreign(shared: &Shared, parent: &Value, executor: &Executor, items
     }
 }
 
-/// Makes a GlobalTenantResource orphan its data in namespaces that have outlived their Tenant, unless it selects their new one.
+/// Makes a GlobalTenantResource orphan its data in namespaces that have left or outlived their Tenant, unless it selects
+/// their new one.
 pub fn spare_survivors(shared: &Shared, parent: &Value, declared: &Replication, items: &mut [Item]) {
     if !parent.namespace().is_empty() || declared.scope != Scope::Namespace {
         return;
     }
     let (tenancy, rules) = (&shared.tenancy, shared.keeper.guard(parent).rules);
-    for item in items.iter_mut().filter(|it| !it.tenant.is_empty() && tenancy.tenant(&it.tenant).is_none()) {
+    for item in items.iter_mut().filter(|it| !it.tenant.is_empty()) {
         let Some(namespace) = tenancy.namespace(&item.identity.namespace) else { continue };
         let next = namespace.label(TENANT_LABEL).and_then(|name| tenancy.tenant(name));
-        let is_selected = next.is_some_and(|next| declared.tenants.matches_object(&next));
-        if !is_selected && rules.bears_data(&item.identity.object()) {
+        let is_covered = next.is_some_and(|next| next.name() == item.tenant || declared.tenants.matches_object(&next));
+        if !is_covered && rules.bears_data(&item.identity.object()) {
             orphan(item);
         }
     }
@@ -53,23 +54,22 @@ pub fn has_departed(shared: &Shared, parent: &Value, item: &Item) -> bool {
 
 /// Returns the cluster that prunes for a tenant's user. Clean-up must finish even if the tenant has lost its permissions.
 pub fn releaser(shared: &Shared, parent: &Value, executor: &Executor) -> Option<Box<dyn Cluster>> {
-    matches!(executor, Executor::Tenant(_)).then(|| {
-        Box::new(Cleanup {
-            tenant: Some(Arc::new(executor.client(&shared.client))),
-            manager: Arc::new(shared.client.clone()),
-            territory: Arc::new(TenantTerritory::new(&shared.client, parent.namespace())),
-        }) as _
-    })
+    matches!(executor, Executor::Tenant(_))
+        .then(|| cleanup(shared, executor, TenantTerritory::new(&shared.client, parent.namespace())))
 }
 
 /// Returns the cluster that releases departed items. A ServiceAccount usually loses its roles along with the namespace.
 pub fn withdrawer(shared: &Shared, parent: &Value, executor: &Executor) -> Option<Box<dyn Cluster>> {
     let Executor::Account(_) = executor else { return releaser(shared, parent, executor) };
-    Some(Box::new(Cleanup {
+    Some(cleanup(shared, executor, Departed))
+}
+
+fn cleanup(shared: &Shared, executor: &Executor, territory: impl Territory + 'static) -> Box<dyn Cluster> {
+    Box::new(Cleanup {
         tenant: Some(Arc::new(executor.client(&shared.client))),
         manager: Arc::new(shared.client.clone()),
-        territory: Arc::new(Departed),
-    }))
+        territory: Arc::new(territory),
+    })
 }
 
 /// The namespaces that have left. Nothing in them may keep a copy alive, because it may grant access.

@@ -113,23 +113,27 @@ impl<'a> Declarations<'a> {
     /// Returns the message about the first of `parents` that declares an object.
     async fn declarer(&self, parents: &[Arc<Value>], id: &Identity) -> Option<String> {
         for object in parents {
-            if !self.reaches(object, id) {
-                continue;
-            }
-            let Ok(stored) = typed::read::<Stored>(object) else { continue };
-            let is_mentioned = stored.spec.resources.iter().any(|block| block.mentions(&id.kind.kind, &id.name));
-            if !is_mentioned && stored.spec.resources.iter().all(|block| block.generators.is_empty()) {
-                continue;
-            }
-            let relation = match self.render(object, &stored, &id.namespace).await {
-                Some(objects) if objects.contains(&id.object()) => "declares",
-                None if is_mentioned => "cannot be rendered and may declare",
-                _ => continue,
-            };
+            let Some(relation) = self.relation(object, id).await else { continue };
             let kind = if object.namespace().is_empty() { "GlobalTenantResource" } else { "TenantResource" };
             return Some(format!("waiting for {kind} {}, which {relation} the object", client::cache::key(object)));
         }
         None
+    }
+
+    /// Returns the words for a message if a replication declares an object, or may do so.
+    pub async fn relation(&self, parent: &Value, id: &Identity) -> Option<&'static str> {
+        if !self.reaches(parent, id) {
+            return None;
+        }
+        let stored = typed::read::<Stored>(parent).ok()?;
+        let is_mentioned = stored.spec.resources.iter().any(|block| block.mentions(&id.kind.kind, &id.name));
+        if !is_mentioned && stored.spec.resources.iter().all(|block| block.generators.is_empty()) {
+            return None;
+        }
+        match self.render(parent, &stored, &id.namespace).await {
+            Some(objects) => objects.contains(&id.object()).then_some("declares"),
+            None => is_mentioned.then_some("cannot be rendered and may declare"),
+        }
     }
 
     /// Renders a replication for one namespace, or for all if that is empty.

@@ -8,6 +8,7 @@ mod rules;
 mod tenants;
 
 use super::Context;
+use super::protection::is_part_of_the_cluster;
 use super::rejection::Rejection;
 use crate::api::configuration::{Configuration, NodeMetadata};
 use crate::api::matching::{Selector, regex};
@@ -93,21 +94,24 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
     }
 }
 
-/// Runs the checks that need requests, and warns about fields without effect.
+/// Runs the checks that need requests, and warns about fields without effect. `object` is absent for a deletion.
 pub(super) async fn review(
     shared: &Shared,
     request: &Request<'_>,
-    object: &Value,
+    object: Option<&Value>,
     context: &mut Context<'_>,
 ) -> Result<(), Rejection> {
-    if let ("tenantresources" | "globaltenantresources", Some(old)) = (request.resource, request.old)
-        && !is_spec_unchanged(request, object)
-    {
-        orphans::review(shared, old, object).await?;
+    if let ("tenantresources" | "globaltenantresources", Some(old)) = (request.resource, request.old) {
+        match object {
+            Some(new) if !is_spec_unchanged(request, new) => {
+                orphans::review_own(shared, old, new).await?;
+                orphans::review_shared(shared, old, object).await?;
+            }
+            None if !is_part_of_the_cluster(request.user) => orphans::review_shared(shared, old, None).await?,
+            _ => {}
+        }
     }
-    if shared.is_controller(request.user) {
-        return Ok(());
-    }
+    let Some(object) = object.filter(|_| !shared.is_controller(request.user)) else { return Ok(()) };
     context.warnings.extend(shared.schema_warnings.get().and_then(|all| all.get(request.resource)).cloned());
     if !is_spec_unchanged(request, object) {
         quotas::warn(shared, request, object, context).await;

@@ -1,22 +1,30 @@
-//! Rejects an edit of a replication that would delete data although the user has asked to keep it.
+//! Rejects a change of a replication that would delete data although the user has asked to keep it.
 //!
 //! The controller may see only the last of two quick edits. If the first sets `deletion: Orphan` and the second removes the
-//! block, nothing is left that shows the policy. The same is true for one edit that disables `pruningOnDelete` instead.
+//! block, nothing is left that shows the policy. The same is true for one edit that disables `pruningOnDelete` instead, and
+//! for an `Orphan` declaration of another replication's object that is withdrawn before it is applied.
 
 use crate::admission::rejection::Rejection;
-use crate::api::replication::Stored;
+use crate::api::replication::{Block, Spec, Stored};
+use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
 use crate::replication::inventory::key;
 use crate::replication::record::read_inventory;
-use crate::resources::inventory::{declaring_block, is_at_risk, late_orphans};
+use crate::replication::successors::Declarations;
+use crate::resources::inventory::{declaring_block, is_at_risk, late_orphans, status_items};
 use crate::shared::Shared;
-use keeper::Item;
+use client::ListParams;
+use keeper::{Family, Item};
 use object::Value;
 use runtime::internal::controller::Error;
-use runtime::internal::typed;
+use runtime::internal::{for_each_served, typed};
+use runtime::status::is_deleted;
 use std::collections::BTreeSet;
 
+/// The number of replications, each with a large inventory, that are listed in one request.
+const PAGE: u32 = 50;
+
 /// Rejects an edit that withdraws an `Orphan` policy before the controller has recorded it.
-pub(super) async fn review(shared: &Shared, old: &Value, new: &Value) -> Result<(), Rejection> {
+pub(super) async fn review_own(shared: &Shared, old: &Value, new: &Value) -> Result<(), Rejection> {
     // The controller changes nothing for a replication that cannot be parsed, and an edit must be able to repair it.
     let (Ok(before), Ok(after)) = (typed::read::<Stored>(old), typed::read::<Stored>(new)) else { return Ok(()) };
     let stops_pruning = before.spec.prunes() && !after.spec.prunes();
@@ -36,4 +44,78 @@ pub(super) async fn review(shared: &Shared, old: &Value, new: &Value) -> Result<
             item.identity
         )))
     })
+}
+
+/// Rejects the withdrawal of an unapplied `Orphan` block that declares data which another replication would delete. `new` is
+/// absent for a deletion.
+pub(super) async fn review_shared(shared: &Shared, old: &Value, new: Option<&Value>) -> Result<(), Rejection> {
+    let Ok(stored) = typed::read::<Stored>(old) else { return Ok(()) };
+    // These will not be applied, so the user could wait forever.
+    if stored.is_observed() || stored.spec.cordoned || is_deleted(old) {
+        return Ok(());
+    }
+    let after = new.and_then(|new| typed::read::<Stored>(new).ok());
+    let withdrawn = withdrawn_blocks(&stored.spec, after.as_ref().map(|after| &after.spec));
+    if withdrawn.is_empty() {
+        return Ok(());
+    }
+    let mut exposed = exposed_items(shared, &stored, &withdrawn).await.map_err(Error::from)?;
+    if exposed.is_empty() {
+        return Ok(());
+    }
+    let own = read_inventory(&shared.client, old, &stored).await.map_err(Error::from)?;
+    let applied: BTreeSet<_> =
+        own.items().filter(|item| item.state.last_apply.is_some()).map(|item| item.identity.object()).collect();
+    exposed.retain(|item| !applied.contains(&item.identity.object()));
+    let declarations = Declarations::new(shared, old, Family::Replications);
+    for Item { identity, .. } in exposed {
+        if declarations.relation(old, &identity).await.is_some() {
+            return Err(Rejection::Denied(format!(
+                "another replication could delete {identity}, because the policy `deletion: Orphan` is not recorded yet; \
+                 keep its block unchanged until status.observedGeneration is current"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the `Orphan` blocks that the new spec does not keep as they are.
+fn withdrawn_blocks<'a>(old: &'a Spec, new: Option<&Spec>) -> Vec<&'a Block> {
+    let new = new.filter(|new| (&new.tenant_selector, new.scope) == (&old.tenant_selector, old.scope));
+    let is_kept = |block: &Block| new.is_some_and(|new| new.orphan_blocks().any(|kept| kept == block));
+    old.orphan_blocks().filter(|block| !is_kept(block)).collect()
+}
+
+/// Returns the data that other replications may delete, and that one of `blocks` mentions. The cache has no inventories.
+async fn exposed_items(shared: &Shared, own: &Stored, blocks: &[&Block]) -> Result<Vec<Item>, client::Error> {
+    let exposed = |parent: &Value, stored: &Stored, mut items: Vec<Item>| {
+        let rules = shared.keeper.guard(parent).rules;
+        let is_mentioned =
+            |it: &Item| blocks.iter().any(|block| block.mentions(&it.identity.kind.kind, &it.identity.name));
+        items.retain(|item| is_at_risk(&stored.spec, &rules, item) && is_mentioned(item));
+        items
+    };
+    let (mut found, mut paged) = (Vec::new(), Vec::new());
+    for kind in [&TENANT_RESOURCES, &GLOBAL_TENANT_RESOURCES] {
+        let params = ListParams { limit: PAGE, ..ListParams::default() };
+        for_each_served(&shared.client.api(kind), "", params, |parent| {
+            match typed::read::<Stored>(&parent).ok().filter(|other| other.metadata.uid != own.metadata.uid) {
+                Some(stored) if stored.status.is_paged() => paged.push((parent, stored)),
+                Some(stored) => {
+                    found.extend(exposed(
+                        &parent,
+                        &stored,
+                        status_items(&parent).into_iter().map(|(it, _)| it).collect(),
+                    ));
+                }
+                None => {}
+            }
+        })
+        .await?;
+    }
+    for (parent, stored) in paged {
+        let inventory = read_inventory(&shared.client, &parent, &stored).await?;
+        found.extend(exposed(&parent, &stored, inventory.items().cloned().collect()));
+    }
+    Ok(found)
 }
