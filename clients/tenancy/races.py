@@ -1,6 +1,6 @@
 """Tenants under late caches and slow writes, and the records of what they have applied."""
 
-from cluster import MERGE, TENANT, Cluster, Json, eventually, new, path, user
+from cluster import MERGE, TENANT, Cluster, Json, eventually, new, path, replication, user
 
 UNRECORDED = "tenancy.stanchion.dev/unrecorded-metadata"
 GOLD = {"additionalMetadata": {"labels": {"tier": "gold"}}}
@@ -30,6 +30,21 @@ def test_a_recreated_tenant_never_has_the_status_of_its_predecessor(_: Cluster) 
         c.apply(new("Tenant", "again", spec={"owners": [user("bob")]}))
         eventually(lambda: "owners" in c.get("Tenant", "again")["status"])
         assert [owner["name"] for owner in c.get("Tenant", "again")["status"]["owners"]] == ["bob"]
+
+
+def test_a_replication_cannot_be_deleted_before_it_has_protected_a_shared_claim(_: Cluster) -> None:
+    claim = new("PersistentVolumeClaim", "data", spec={"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
+    with Cluster() as c:
+        c.start_with_fault("fault: internal-error, resources: [globaltenantresources.capsule.clastix.io/status], names: [heir]")
+        c.tenant("shop")
+        c.reconcile(replication("maker", "shop", {"rawItems": [claim]}))
+        c.apply(replication("heir", "shop", {"policy": {"deletion": "Orphan"}, "rawItems": [claim]}))
+        assert "is not recorded yet" in c.delete("GlobalTenantResource", "heir").message
+        assert c.patch("GlobalTenantResource", "heir", {"spec": {"cordoned": True}}).ok
+        # These deletions do not need the webhook.
+        c.stop("manager")
+        assert c.delete("GlobalTenantResource", "heir").ok
+        assert c.delete("GlobalTenantResource", "maker").ok
 
 
 def test_the_record_on_a_namespace_is_temporary_and_owners_cannot_set_it(c: Cluster) -> None:
