@@ -302,7 +302,9 @@ impl Index {
         if waiting.is_empty() {
             return late;
         }
-        for parent in waiting {
+        // The releasing parent retries by itself. A notification would repeat its failing writes without a pause.
+        let own = self.claims(key).find(|claim| *claim.manager == *manager).map(|claim| claim.parent.clone());
+        for parent in waiting.into_iter().filter(|parent| Some(parent) != own.as_ref()) {
             self.drifted.entry(parent).or_default().insert(key.clone());
         }
         Heirs::Waiting
@@ -463,7 +465,8 @@ impl Index {
 
     /// The parents that protect an object.
     pub fn protectors(&self, key: &ObjectKey) -> Vec<Arc<str>> {
-        self.claims(key).filter(|claim| claim.protects.is_some()).map(|claim| claim.parent.clone()).collect()
+        let protects = |claim: &&Claim| claim.protects.is_some() && claim.leaving.is_none();
+        self.claims(key).filter(protects).map(|claim| claim.parent.clone()).collect()
     }
 
     /// The parents that declare an object.

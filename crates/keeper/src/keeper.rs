@@ -312,7 +312,8 @@ impl Keeper {
 
         let mut outcome = Outcome::default();
         let (parent, successors) = (run.parent, slice.map(|slice| slice.successors));
-        let work = Work { keeper: self, cluster, parent, dry_run, verify: run.verify, needs_proof: false, successors };
+        let (verify, privileged) = (run.verify, slice.map(|slice| slice.manager));
+        let work = Work { keeper: self, cluster, parent, dry_run, verify, needs_proof: false, successors, privileged };
         let (width, work, mut inherited) = (self.shared.options.width.max(1), &work, false);
         let apply = |group: Vec<(Item, Desired)>| async move {
             let mut done = Vec::with_capacity(group.len());
@@ -445,6 +446,8 @@ pub(crate) struct Work<'a> {
     /// Whether `cluster` has more permissions than the identity that applied the targets.
     pub needs_proof: bool,
     pub successors: Option<&'a dyn Successors>,
+    /// The cluster that passes the protection of other parents.
+    pub privileged: Option<&'a dyn Cluster>,
 }
 
 /// What became of one target.

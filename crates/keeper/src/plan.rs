@@ -183,7 +183,8 @@ pub fn release(
             Release::Disown { operations: tracking::reprotect(live, parent, false, family_protects), fields: true }
         }
         (Heirs::Holding | Heirs::Waiting, Deletion::Orphan) => {
-            Release::Disown { operations: tracking::disown(live, manager, created), fields: false }
+            // An heir that has recorded the object as its own would only put the provenance back.
+            Release::Disown { operations: tracking::disown(live, manager, created && !rivals.created), fields: false }
         }
         (Heirs::None, Deletion::Orphan) => {
             Release::Disown { operations: tracking::orphan(live, parent), fields: false }

@@ -13,7 +13,7 @@ use crate::keeper::{Done, Work, manager};
 use crate::managed;
 use crate::plan::{self, Heirs, Release, Rivals, Target};
 use crate::policy::Deletion;
-use crate::tracking::{self, MANAGED_BY};
+use crate::tracking::{self, MANAGED_BY, Operations};
 
 /// What releasing a target takes, and the state on which that is based.
 pub(crate) struct Planned {
@@ -27,11 +27,13 @@ pub(crate) struct Planned {
 struct Waiting {
     message: String,
     delay: Duration,
+    /// Whether another parent has to take data over, which the item's protection would prevent.
+    is_for_heir: bool,
 }
 
 impl Waiting {
     fn briefly(message: &str) -> Self {
-        Waiting { message: message.to_owned(), delay: SOON }
+        Waiting { message: message.to_owned(), delay: SOON, is_for_heir: false }
     }
 }
 
@@ -53,7 +55,10 @@ impl Work<'_> {
         let writes = total.into_inner();
         let why = match outcome {
             Ok(None) => return Done::dropped(writes),
-            Ok(Some(Waiting { message, delay })) => {
+            Ok(Some(Waiting { message, delay, is_for_heir })) => {
+                if is_for_heir {
+                    item.state.policy.get_or_insert_default().protect = false;
+                }
                 // Waiting is no failure.
                 (item.state.ready, item.state.message) = (None, message);
                 return Done { retry_after: Some(delay), ..Done::kept(item, writes) };
@@ -116,17 +121,20 @@ impl Work<'_> {
         let is_orphaned = plan::deletion(item, self.parent) == Deletion::Orphan;
         let shared = &self.keeper.shared;
         let is_overdue = shared.index.lock().is_overdue(&id.object(), manager, shared.now());
+        // Any other object is deleted after a short wait, and its heir then creates it.
+        let is_for_heir = live.as_ref().is_some_and(|live| shared.prune_rules.lock().destroys_data(&id.object(), live));
         match (release, &live) {
             (Release::Forget, _) | (_, None) => Ok(None),
-            (Release::Wait(why), _) if heirs == Heirs::Waiting && is_overdue => {
-                Ok(Some(Waiting { message: why.to_owned(), delay: self.retry_delay(item) }))
+            (Release::Wait(why), _) if heirs == Heirs::Waiting => {
+                let delay = if is_overdue { self.retry_delay(item) } else { SOON };
+                Ok(Some(Waiting { message: why.to_owned(), delay, is_for_heir }))
             }
             (Release::Wait(why), _) => Ok(Some(Waiting::briefly(why))),
             (Release::Delete { uid, resource_version }, Some(live)) => {
                 if let Some(successors) = self.successors
                     && let Some(message) = successors.objection(item, live, is_overdue).await?
                 {
-                    return Ok(Some(Waiting { message, delay: self.retry_delay(item) }));
+                    return Ok(Some(Waiting { message, delay: self.retry_delay(item), is_for_heir }));
                 }
                 match self.delete(id, &uid, &resource_version).await {
                     Ok(deleted) => {
@@ -138,25 +146,17 @@ impl Work<'_> {
                 }
             }
             (Release::Disown { operations, fields }, Some(live)) => {
-                if !operations.is_empty() {
-                    *writes += 1;
-                    match self.patch_tracking(id, operations).await {
-                        Err(error) if error.is_not_found() => return Ok(None),
-                        answer => _ = answer?,
-                    }
+                let mut outcome = self.disown(target, live, operations.clone(), fields, writes).await;
+                let is_protected = || !shared.index.lock().protectors(&id.object()).is_empty();
+                if let Some(cluster) = self.privileged
+                    && outcome.as_ref().is_err_and(Error::is_forbidden)
+                    && heirs == Heirs::Holding
+                    && is_protected()
+                {
+                    outcome = Work { cluster, ..*self }.disown(target, live, operations, fields, writes).await;
                 }
-                // An adopted orphan may consist of the parent's fields, and its data depends on them.
-                let bears_data = shared.prune_rules.lock().bears_data(&id.object());
-                let is_sole_author = managed::applied(live, manager).is_some_and(managed::has_body)
-                    && !managed::has_other_author(live, manager);
-                if fields && !(bears_data && is_sole_author) {
-                    *writes += 1;
-                    match self.take_fields(target, live).await {
-                        Err(error) if bears_data && error.is_invalid() => {
-                            tracing::warn!(object = %id, %error, "keeping the fields of a released object");
-                        }
-                        response => _ = response?,
-                    }
+                if !outcome? {
+                    return Ok(None);
                 }
                 if heirs == Heirs::Holding && !is_orphaned && plan::is_created(live, target, rivals) {
                     shared.index.lock().hand_over(&id.object());
@@ -164,5 +164,38 @@ impl Work<'_> {
                 Ok(None)
             }
         }
+    }
+
+    /// Changes the tracking of an object, and removes the parent's `fields`. Returns whether the object still exists.
+    async fn disown(
+        &self,
+        target: Target<'_>,
+        live: &Value,
+        operations: Operations,
+        fields: bool,
+        writes: &mut usize,
+    ) -> Result<bool, Error> {
+        let (id, manager) = (&target.item.identity, target.manager);
+        if !operations.is_empty() {
+            *writes += 1;
+            match self.patch_tracking(id, operations).await {
+                Err(error) if error.is_not_found() => return Ok(false),
+                response => _ = response?,
+            }
+        }
+        // An adopted orphan may consist of the parent's fields, and its data depends on them.
+        let bears_data = self.keeper.shared.prune_rules.lock().bears_data(&id.object());
+        let is_sole_author =
+            managed::applied(live, manager).is_some_and(managed::has_body) && !managed::has_other_author(live, manager);
+        if fields && !(bears_data && is_sole_author) {
+            *writes += 1;
+            match self.take_fields(target, live).await {
+                Err(error) if bears_data && error.is_invalid() => {
+                    tracing::warn!(object = %id, %error, "keeping the fields of a released object");
+                }
+                response => _ = response?,
+            }
+        }
+        Ok(true)
     }
 }

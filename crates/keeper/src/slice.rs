@@ -32,12 +32,14 @@ pub struct Slice<'a> {
     /// Releases items in place of the run's cluster, with more permissions. It changes only objects that the parent
     /// created or that are still labelled as managed.
     pub releaser: Option<&'a dyn Cluster>,
+    /// The cluster with the manager's identity. It removes the parent's fields from an object that an heir protects.
+    pub manager: &'a dyn Cluster,
 }
 
 impl<'a> Slice<'a> {
     /// Returns the settings of a run that releases all its items, without the deletion guard.
-    pub fn releasing(holds: &'a Holds, successors: &'a dyn Successors) -> Self {
-        Slice { is_retained: &|_| false, guard: None, holds, successors, total: 0, room: 0, releaser: None }
+    pub fn releasing(holds: &'a Holds, successors: &'a dyn Successors, manager: &'a dyn Cluster) -> Self {
+        Slice { is_retained: &|_| false, guard: None, holds, successors, total: 0, room: 0, releaser: None, manager }
     }
 }
 

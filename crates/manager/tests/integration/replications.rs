@@ -414,13 +414,83 @@ async fn a_global_claim_stays_in_a_namespace_that_leaves_the_selection() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_global_replication_that_cannot_work_withdraws_from_a_moved_namespace() {
+    for (obstacle, sign) in [("cordoned: true", "is cordoned"), ("dependsOn: [{name: missing}]", "missing not found")] {
+        let f = Fixture::new().await;
+        f.apply(&gtr("g", &block("", &format!("{CLAIM}, {MAP}")))).await;
+        f.ready(GTR, "", "g", "True", "").await;
+        let (uid, _) = claim_state(&f).await.unwrap();
+        f.merge(GTR, "", "g", &format!("spec: {{{obstacle}}}")).await;
+        f.until(GTR, "", "g", |g| g.is_some_and(|g| object::json::to_string(g).contains(sign))).await;
+        f.merge("Namespace", "", "solar-b", "metadata: {labels: {capsule.clastix.io/tenant: wind}}").await;
+        f.gone("solar-b", "cm").await;
+        f.there("solar-a", "cm").await;
+        f.delete(GTR, "", "g").await;
+        test_kit::until("the claim is released", async || claim_state(&f).await != Some((uid.clone(), true))).await;
+        assert_eq!(claim_state(&f).await, Some((uid, false)), "{obstacle}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_that_is_named_after_the_former_tenant_is_orphaned_and_another_is_handed_over() {
+    let f = Fixture::new().await;
+    let named = CLAIM.replace("name: data", "name: '{{tenant.name}}'");
+    f.apply(&gtr("g", &block("", &format!("{CLAIM}, {named}")))).await;
+    f.ready(GTR, "", "g", "True", "").await;
+    let before = claim_state(&f).await;
+    f.merge("Namespace", "", "solar-b", "metadata: {labels: {capsule.clastix.io/tenant: wind}}").await;
+    let is_orphan = |claim: &Value| claim.label("projectcapsule.dev/managed-by").is_none();
+    let old = f.until("PersistentVolumeClaim", "solar-b", "solar", |claim| claim.is_some_and(is_orphan)).await;
+    assert_eq!(old.meta_str("deletionTimestamp"), "");
+    f.until(GTR, "", "g", |g| g.is_some_and(|g| g.at(&["status", "size"]) == Some(&Value::Int(6)))).await;
+    f.ready(GTR, "", "g", "True", "").await;
+    assert_eq!(claim_state(&f).await, before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn copies_are_withdrawn_from_a_replications_own_namespace_when_that_moves() {
+    let f = Fixture::new().await;
+    f.apply("{apiVersion: v1, kind: ServiceAccount, metadata: {name: runner, namespace: solar-a}}").await;
+    f.apply("{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: runner}, roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}, subjects: [{kind: ServiceAccount, name: runner, namespace: solar-a}]}").await;
+    declare(&f, "r", &format!("serviceAccount: {{name: runner}}\n{}", block("", MAP))).await;
+    f.delete("rbac.authorization.k8s.io/v1/ClusterRoleBinding", "", "runner").await;
+    f.merge("Namespace", "", "solar-a", "metadata: {labels: {capsule.clastix.io/tenant: wind}}").await;
+    f.gone("solar-b", "cm").await;
+    f.gone("solar-a", "cm").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_protected_claim_moves_between_replications_with_different_identities() {
+    let spec = |account: &str, policy| format!("resyncPeriod: 24h\n{account}\n{}", block(policy, CLAIM));
+    let (one, two) = ("serviceAccount: {name: one}", "serviceAccount: {name: two}");
+    for (old, new) in [("", one), (one, ""), (one, two)] {
+        let f = Fixture::new().await;
+        f.apply("{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: runners}, roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}, subjects: [{kind: Group, name: 'system:serviceaccounts:solar-a'}]}").await;
+        for name in ["one", "two"] {
+            f.apply(&format!(
+                "{{apiVersion: v1, kind: ServiceAccount, metadata: {{name: {name}, namespace: solar-a}}}}"
+            ))
+            .await;
+        }
+        declare(&f, "old", &spec(old, "")).await;
+        let before = claim_state(&f).await;
+        f.apply(&tr("new", &spec(new, "creation: Merge"))).await;
+        f.until(TR, "solar-a", "new", |it| it.is_some_and(|it| it.at(&["status", "observedGeneration"]).is_some()))
+            .await;
+        f.delete(TR, "solar-a", "old").await;
+        f.until(TR, "solar-a", "old", |it| it.is_none()).await;
+        f.ready(TR, "solar-a", "new", "True", "").await;
+        assert_eq!(claim_state(&f).await, before, "{old} {new}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_unapplied_orphan_declaration_of_a_shared_claim_cannot_be_withdrawn() {
     let slow = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: slow-1, annotations: {{{HELD}: x}}}}}}");
     let unrelated = CLAIM.replace("name: data", "name: other");
     for (is_deletion, claim) in [(false, CLAIM), (true, CLAIM), (false, &unrelated), (true, &unrelated)] {
         let f = Fixture::new().await;
-        let administrator = f.client.acting_as("admin", &["system:masters"]);
-        let api = administrator.api(&f.resource(&declare(&f, "a", &block("", CLAIM)).await).await);
+        let api = f.client.api(&f.resource(&declare(&f, "a", &block("", CLAIM)).await).await);
         let (uid, _) = claim_state(&f).await.unwrap();
         // The controller is busy with the first version of b while the others arrive.
         f.hold();

@@ -4,6 +4,7 @@
 
 mod applications;
 mod builtin;
+mod departures;
 mod dice;
 mod limits;
 mod manifests;
@@ -33,9 +34,10 @@ struct Workload {
     next: fn(&mut Dice) -> (User, Operation),
 }
 
-const WORKLOADS: [Workload; 9] = [
+const WORKLOADS: [Workload; 10] = [
     tenants::WORKLOAD,
     replications::WORKLOAD,
+    departures::WORKLOAD,
     applications::WORKLOAD,
     applications::IN_TENANTS,
     permits::WORKLOAD,

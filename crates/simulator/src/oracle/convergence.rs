@@ -22,6 +22,8 @@ const HISTORICAL_KINDS: [&str; 8] = [
 /// The cluster-scoped kinds that users write or cause.
 const CLUSTER_KINDS: [&str; 6] =
     ["Namespace", "Tenant", "GlobalTenantResource", "GlobalResourceQuota", "GlobalCustomQuota", "ResourcePool"];
+/// The kinds of replications and of their copies.
+const REPLICATION_KINDS: [&str; 4] = ["TenantResource", "GlobalTenantResource", "ConfigMap", "PersistentVolumeClaim"];
 /// Parts of the paths of fields that record history, or that the server allocates.
 const HISTORICAL_FIELDS: [&str; 18] = [
     "evision",
@@ -101,6 +103,8 @@ pub struct History {
     pub namespaces: BTreeSet<String>,
     /// The names of the claims that a user has declared with `deletion: Orphan`.
     pub retained_claims: BTreeSet<String>,
+    /// Whether replications may have been cordoned. They then keep what they had applied.
+    has_paused_replications: bool,
     /// The namespaces that were labelled with a Tenant that did not exist or was being deleted. No Tenant adopts them.
     unowned: BTreeSet<String>,
     /// The Applications whose labels last changed apart from their spec. Labels alone create no version.
@@ -115,6 +119,8 @@ const TENANT_USER: &str = ".annotations.tenancy.stanchion.dev/user";
 impl History {
     /// Notes a manifest that a user has applied.
     pub fn note_applied(&mut self, object: &Value) {
+        self.has_paused_replications |=
+            text(object, "/kind").ends_with("TenantResource") && object["spec"]["cordoned"].is_boolean();
         for block in items(object, "/spec/resources").iter().filter(|block| block["policy"]["deletion"] == "Orphan") {
             self.retained_claims
                 .extend(items(block, "/rawItems").iter().map(|item| text(item, "/metadata/name").to_owned()));
@@ -166,6 +172,7 @@ impl History {
             |id: &Id| state.get(&Id::new("Namespace", &id.namespace)).is_some_and(|it| !label(it, "pool").is_empty());
         let is_compared = |id: &Id| {
             !self.namespaces.contains(if id.kind == "Namespace" { &id.name } else { &id.namespace })
+                && !(self.has_paused_replications && REPLICATION_KINDS.contains(&id.kind.as_str()))
                 && !(is_exhausted && (id.kind == "ResourcePool" || in_pool(id)))
         };
         // StatefulSets leave their claims behind too.
@@ -196,11 +203,16 @@ impl History {
     }
 }
 
-/// Returns whether a Tenant has generated a RoleBinding or NetworkPolicy in a namespace that now belongs to another one.
+/// Returns whether a Tenant has generated a RoleBinding or NetworkPolicy in a namespace that now belongs to another one, or a
+/// replication still has a copy there.
 fn is_from_other_tenant(state: &State, id: &Id) -> bool {
     let (Some(object), Some(namespace)) = (state.get(id), state.get(&Id::new("Namespace", &id.namespace))) else {
         return false;
     };
+    let rendered_for = text(object, "/data/renderedFor");
+    if !rendered_for.is_empty() {
+        return rendered_for != label(namespace, TENANT);
+    }
     let tenants = [label(object, TENANT), label(namespace, TENANT)];
     matches!(id.kind.as_str(), "RoleBinding" | "NetworkPolicy")
         && label(object, "projectcapsule.dev/managed-by") == "controller"

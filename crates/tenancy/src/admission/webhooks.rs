@@ -104,7 +104,6 @@ pub fn validating(user: &str) -> Vec<Value> {
         accounts("other-accounts").fail_open(),
         unlabelled("other-subresources").fail_open(),
         Hook::new("replication-deletion", GROUP, &["tenantresources", "globaltenantresources"], &["DELETE"])
-            .unless_cluster()
             .when("has-an-unapplied-orphan-policy", HAS_UNAPPLIED_ORPHANS.to_owned()),
     ];
     // Validation reserves quota and records events.

@@ -132,6 +132,11 @@ impl Stored {
         if self.metadata.namespace.is_empty() { "GlobalTenantResource" } else { "TenantResource" }
     }
 
+    /// Returns for what the blocks are rendered. A TenantResource has no choice.
+    pub fn scope(&self) -> Scope {
+        self.spec.scope.filter(|_| self.metadata.namespace.is_empty()).unwrap_or(Scope::Namespace)
+    }
+
     /// Returns whether the status is about the current spec.
     pub fn is_observed(&self) -> bool {
         self.status.observed_generation == self.metadata.generation

@@ -1,8 +1,8 @@
 //! The controller of TenantResource and GlobalTenantResource.
 
-use super::departures::{has_departed, releaser, spare_foreign, withdrawer};
+use super::departures::{has_departed, has_moved, releaser, spare_foreign, spare_moved, withdrawer};
 use super::failures::Unrenderable;
-use super::inventory::{Inventory, Limits};
+use super::inventory::{Inventory, Limits, key};
 use super::pass::{Inputs, Pass, Stop, Totals};
 use super::record::{Store, is_current, read_inventory, set_finalizer, write_status};
 use super::successors::Declarations;
@@ -26,7 +26,7 @@ use parking_lot::Mutex;
 use runtime::internal::controller::{Controller, Error, Handle, Live, ignore_gone};
 use runtime::internal::{resync_after, typed};
 use runtime::status::{self, Condition, is_deleted};
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -275,24 +275,41 @@ impl Replications {
             if declared.namespace.is_empty() { shared.tenancy.select(&declared.tenants) } else { Vec::new() };
         let tenants: Vec<String> = selected.iter().map(|tenant| tenant.name().to_owned()).collect();
         let store = Store::new(handle, &job.stored, job.obstacle, inventory, self.limits, &tenants);
-        let again = Box::pin(job.withdraw(&executor, &store)).await?;
+        let departed = select(&store, &request, |item| has_departed(shared, object, item));
+        let mut again = Box::pin(job.withdraw(&executor, &store, departed)).await?;
+        // The pass gets the first chance to hand these over. It may not know of a namespace that moves later.
+        let mut moved: BTreeSet<_> =
+            select(&store, &request, |item| has_moved(shared, &job.stored, item)).iter().map(key).collect();
         let retry = match job.apply(declared, request, &executor, &store, tenants).await {
             Ok(retry) => retry,
             Err(Stop::Failed { message, retry }) => job.fail(message).await.map(|()| retry)?,
-            Err(Stop::Superseded) => Some(Duration::from_secs(1)),
+            Err(Stop::Superseded) => {
+                moved.clear();
+                Some(Duration::from_secs(1))
+            }
             Err(Stop::Error(error)) => return Err(error),
         };
+        if !moved.is_empty() {
+            let size = store.inventory.lock().len();
+            let rest = select(&store, &Request::whole(), |item| moved.contains(&key(item)) && job.is_left_over(item));
+            let waiting = Box::pin(job.withdraw(&executor, &store, rest)).await?;
+            // The conditions may still report the items that were released.
+            let refresh = (store.inventory.lock().len() < size).then_some(Duration::from_secs(1));
+            again = [again, waiting, refresh].into_iter().flatten().min();
+        }
         let inventory = store.inventory.into_inner();
         set_finalizer(handle, inventory.len() > 0).await?;
         self.retain(object, &job.stored, inventory);
         Ok(retry.into_iter().chain(again).min())
     }
 
-    /// Releases the departed items of a parent that is cordoned or invalid, because a copy may grant access.
+    /// Releases a former tenant's items of a parent that is cordoned or invalid, because a copy may grant access.
     async fn only_withdraw(&self, job: &Job<'_>) -> Result<Option<Duration>, Error> {
         let (Job { handle, stored, .. }, inventory) = (job, self.inventory(job, true).await?);
         let store = Store::new(handle, stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
-        let retry = job.withdraw(&job.recorded_executor(), &store).await?;
+        let is_withdrawn = |item: &Item| has_departed(job.shared, handle.seen(), item) || job.is_left_over(item);
+        let items = select(&store, &Request::whole(), is_withdrawn);
+        let retry = job.withdraw(&job.recorded_executor(), &store, items).await?;
         self.retain(handle.seen(), stored, store.inventory.into_inner());
         Ok(retry)
     }
@@ -304,7 +321,9 @@ impl Replications {
         let store =
             Store::new(handle, &job.stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
         let executor = job.recorded_executor();
-        Box::pin(job.withdraw(&executor, &store)).await?;
+        let is_withdrawn = |item: &Item| has_departed(shared, object, item) || has_moved(shared, stored, item);
+        let withdrawn = select(&store, &Request::whole(), is_withdrawn);
+        Box::pin(job.withdraw(&executor, &store, withdrawn)).await?;
         let items: Vec<Item> = store.inventory.lock().items().cloned().collect();
         let mut outcome = Outcome::default();
         if !items.is_empty() {
@@ -408,18 +427,26 @@ impl Job<'_> {
         Executor::of(self.handle.seen(), account, &self.shared.tenancy)
     }
 
-    /// Releases the items outside the tenant, whether or not the replication can be rendered. Returns when to retry.
-    async fn withdraw(&self, executor: &Executor, store: &Store<'_>) -> Result<Option<Duration>, Error> {
-        let (shared, object) = (self.shared, self.handle.seen());
-        if object.namespace().is_empty() {
-            return Ok(None);
-        }
-        let items: Vec<Item> =
-            store.inventory.lock().items().filter(|it| has_departed(shared, object, it)).cloned().collect();
+    /// Returns whether an item of a moved namespace must go even if nothing can be applied. Other data waits for a pass, which
+    /// may hand it to the new tenant.
+    fn is_left_over(&self, item: &Item) -> bool {
+        let is_orphan = item.state.policy.is_some_and(|policy| policy.deletion == Deletion::Orphan);
+        has_moved(self.shared, &self.stored, item)
+            && (is_orphan || !self.shared.keeper.guard(self.handle.seen()).rules.bears_data(&item.identity.object()))
+    }
+
+    /// Releases items of a former tenant, whatever the spec and the executor's permissions are. Returns when to retry.
+    async fn withdraw(
+        &self,
+        executor: &Executor,
+        store: &Store<'_>,
+        items: Vec<Item>,
+    ) -> Result<Option<Duration>, Error> {
         if items.is_empty() {
             return Ok(None);
         }
-        let outcome = self.release(executor, withdrawer(shared, object, executor), store, items).await?;
+        let outcome =
+            self.release(executor, withdrawer(self.shared, self.handle.seen(), executor), store, items).await?;
         store.save(Map::new()).await?;
         Ok(outcome.retry_after)
     }
@@ -437,10 +464,11 @@ impl Job<'_> {
         let mut inventory = inventory::without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
         inventory::honor_orphans(&stored.spec, &mut inventory);
         spare_foreign(shared, object, executor, &mut inventory);
+        spare_moved(shared, object, stored, &mut inventory, |_| false);
         shared.acts_as(&parent.key, executor);
         let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
         let (holds, successors) = (Default::default(), Declarations::new(shared, object, parent.family));
-        let slice = Slice { releaser: releaser.as_deref(), ..Slice::releasing(&holds, &successors) };
+        let slice = Slice { releaser: releaser.as_deref(), ..Slice::releasing(&holds, &successors, &shared.client) };
         let (outcome, _) =
             shared.keeper.reconcile_slice(&executor.client(&shared.client), run, &journal, &slice).await?;
         journal.replace(&outcome.items, &holds);
@@ -467,6 +495,15 @@ impl Job<'_> {
             self.shared.warn(self.handle.seen(), "ReconcileFailed", &ready.message);
         }
     }
+}
+
+/// Returns the items that match, within the namespaces of a request.
+fn select(store: &Store<'_>, request: &Request, matches: impl Fn(&Item) -> bool) -> Vec<Item> {
+    let inventory = store.inventory.lock();
+    if request.is_whole {
+        return inventory.items().filter(|it| matches(it)).cloned().collect();
+    }
+    request.namespaces.iter().flat_map(|name| inventory.in_namespace(name)).filter(|it| matches(it)).cloned().collect()
 }
 
 /// Returns the Ready condition for an outcome and a further problem.

@@ -1,6 +1,6 @@
 //! What becomes of a replication's objects when their namespace leaves its tenant, or outlives it.
 
-use super::{Replication, Scope};
+use crate::api::replication::{Scope, Stored};
 use crate::index::TENANT_LABEL;
 use crate::resources::executor::Executor;
 use crate::resources::territory::TenantTerritory;
@@ -27,25 +27,45 @@ pub fn spare_foreign(shared: &Shared, parent: &Value, executor: &Executor, items
     }
 }
 
-/// Makes a GlobalTenantResource orphan its data in namespaces that have left or outlived their Tenant, unless it selects
-/// their new one.
-pub fn spare_survivors(shared: &Shared, parent: &Value, declared: &Replication, items: &mut [Item]) {
-    if !parent.namespace().is_empty() || declared.scope != Scope::Namespace {
-        return;
-    }
+/// Makes a replication orphan its data in namespaces that have moved, and a GlobalTenantResource also in those that have
+/// outlived their Tenant. `is_kept` excepts the items that the replication may still declare for the new tenant.
+pub fn spare_moved(
+    shared: &Shared,
+    parent: &Value,
+    stored: &Stored,
+    items: &mut [Item],
+    is_kept: impl Fn(&Item) -> bool,
+) {
     let (tenancy, rules) = (&shared.tenancy, shared.keeper.guard(parent).rules);
-    for item in items.iter_mut().filter(|it| !it.tenant.is_empty()) {
-        let Some(namespace) = tenancy.namespace(&item.identity.namespace) else { continue };
-        let next = namespace.label(TENANT_LABEL).and_then(|name| tenancy.tenant(name));
-        let is_covered = next.is_some_and(|next| next.name() == item.tenant || declared.tenants.matches_object(&next));
-        if !is_covered && rules.bears_data(&item.identity.object()) {
+    let has_outlived = |item: &Item| {
+        parent.namespace().is_empty() && is_for_namespace(stored, item) && tenancy.tenant(&item.tenant).is_none()
+    };
+    for item in items.iter_mut().filter(|item| rules.bears_data(&item.identity.object())) {
+        if (has_moved(shared, stored, item) || has_outlived(item)) && !is_kept(item) {
             orphan(item);
         }
     }
 }
 
+/// Returns whether an item's namespace is no longer in the tenant for which the item was rendered. For a TenantResource,
+/// [`has_departed`] decides about a namespace without a tenant.
+pub fn has_moved(shared: &Shared, stored: &Stored, item: &Item) -> bool {
+    is_for_namespace(stored, item)
+        && shared.tenancy.namespace(&item.identity.namespace).is_some_and(|namespace| {
+            namespace.label(TENANT_LABEL).map_or(stored.metadata.namespace.is_empty(), |tenant| tenant != item.tenant)
+        })
+}
+
+/// Returns whether an item was rendered for the namespace that it is in.
+fn is_for_namespace(stored: &Stored, item: &Item) -> bool {
+    stored.scope() == Scope::Namespace && !item.tenant.is_empty() && !item.identity.namespace.is_empty()
+}
+
 /// Returns whether an item is outside the tenant of its TenantResource. One without a tenant keeps the items that have not moved.
 pub fn has_departed(shared: &Shared, parent: &Value, item: &Item) -> bool {
+    if parent.namespace().is_empty() {
+        return false;
+    }
     let [home, namespace] = [parent.namespace(), &item.identity.namespace].map(|name| shared.tenancy.namespace(name));
     let (Some(home), Some(namespace)) = (home, namespace) else { return false };
     let (own, tenant) = (home.label(TENANT_LABEL), namespace.label(TENANT_LABEL));

@@ -58,7 +58,8 @@ impl Replication {
     }
 
     /// Runs [`Replication::read`] for a parsed object.
-    pub(crate) fn compile(Stored { metadata, spec, .. }: &Stored) -> Result<Self, String> {
+    pub(crate) fn compile(stored: &Stored) -> Result<Self, String> {
+        let Stored { metadata, spec, .. } = stored;
         let blocks = spec.resources.iter().enumerate().map(|(i, block)| {
             Block::compile(block, spec.default_policy()).map_err(|e| format!("spec.resources[{i}].{e}"))
         });
@@ -67,7 +68,7 @@ impl Replication {
         Ok(Replication {
             namespace: metadata.namespace.clone(),
             name: metadata.name.clone(),
-            scope: spec.scope.filter(|_| metadata.namespace.is_empty()).unwrap_or(Scope::Namespace),
+            scope: stored.scope(),
             tenants: selector(spec.tenant_selector.as_ref()).map_err(|e| format!("spec.tenantSelector: {e}"))?,
             blocks,
             resync: duration::go(period).map_err(|e| format!("spec.resyncPeriod: {e}"))?.max(Duration::from_secs(1)),

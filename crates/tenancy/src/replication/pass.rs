@@ -3,7 +3,7 @@
 //! A replication that fits its status needs one batch. A paged one has small batches, and serves the namespaces that are
 //! requested meanwhile between them.
 
-use super::departures::{releaser, spare_foreign, spare_survivors};
+use super::departures::{has_moved, releaser, spare_foreign, spare_moved};
 use super::failures::Unrenderable;
 use super::inventory::key;
 use super::record::Store;
@@ -22,6 +22,7 @@ use keeper::{Desired, Extent, Identity, Item, Kind, Outcome, Parent, Run, tracki
 use object::{Map, Value, json};
 use runtime::internal::controller::Error;
 use runtime::status::{generation, is_deleted};
+use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
@@ -248,7 +249,7 @@ impl<'a> Pass<'a> {
         extent: Extent,
         total: usize,
     ) -> Result<Vec<Item>, Stop> {
-        let Inputs { shared, declared, object, parent, executor, store, capacity, verify, .. } = self.inputs;
+        let Inputs { shared, declared, object, stored, parent, executor, store, capacity, verify } = self.inputs;
         if object.label(tracking::MANAGED_BY).is_some() && desired.iter().any(|target| declares(&target.object)) {
             return Err(Unrenderable(
                 "a generated replication cannot create further replications or permits".to_owned(),
@@ -262,13 +263,25 @@ impl<'a> Pass<'a> {
         let (journal, guard, failures) = (store.journal(&items), shared.keeper.guard(object), &self.collector.failures);
         let mut inventory = without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
         spare_foreign(shared, object, executor, &mut inventory);
-        spare_survivors(shared, object, declared, &mut inventory);
+        let rendered = LazyCell::new(|| {
+            desired.iter().filter_map(|target| Some(Identity::of(&target.object)?.object())).collect::<HashSet<_>>()
+        });
+        spare_moved(shared, object, stored, &mut inventory, |item| {
+            let key = item.identity.object();
+            // An earlier batch may have applied the object for the new tenant.
+            let is_heir = |other: &Item| {
+                other.tenant != item.tenant && other.identity.object() == key && !has_moved(shared, stored, other)
+            };
+            failures.covers(item)
+                || rendered.contains(&key)
+                || store.inventory.lock().in_namespace(&item.identity.namespace).any(is_heir)
+        });
         let releaser = releaser(shared, object, executor);
         let room = capacity.saturating_sub(store.inventory.lock().len());
         let is_retained = |item: &Item| failures.covers(item);
         let (holds, successors) = (&journal.holds, &Declarations::new(shared, object, parent.family));
-        let (guard, releaser) = (Some(&guard), releaser.as_deref());
-        let slice = Slice { is_retained: &is_retained, guard, holds, successors, total, room, releaser };
+        let (guard, releaser, manager) = (Some(&guard), releaser.as_deref(), &shared.client);
+        let slice = Slice { is_retained: &is_retained, guard, holds, successors, total, room, releaser, manager };
         let run = Run { parent, inventory, desired, extent, verify };
         let (outcome, Remainder { unwanted, rejected, holds }) =
             shared.keeper.reconcile_slice(&self.client, run, &journal, &slice).await?;

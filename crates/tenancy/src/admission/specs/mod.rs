@@ -8,7 +8,6 @@ mod rules;
 mod tenants;
 
 use super::Context;
-use super::protection::is_part_of_the_cluster;
 use super::rejection::Rejection;
 use crate::api::configuration::{Configuration, NodeMetadata};
 use crate::api::matching::{Selector, regex};
@@ -107,8 +106,8 @@ pub(super) async fn review(
                 orphans::review_own(shared, old, new).await?;
                 orphans::review_shared(shared, old, object).await?;
             }
-            None if !is_part_of_the_cluster(request.user) => orphans::review_shared(shared, old, None).await?,
-            _ => {}
+            None => orphans::review_shared(shared, old, None).await?,
+            Some(_) => {}
         }
     }
     let Some(object) = object.filter(|_| !shared.is_controller(request.user)) else { return Ok(()) };

@@ -60,7 +60,12 @@ impl Step<'_> {
         let (parent, holds) = (&parent(self.object), Holds::new());
         let successors = Declarations::new(self.shared, self.object, parent.family);
         let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
-        Ok(self.shared.keeper.reconcile_slice(client, run, self, &Slice::releasing(&holds, &successors)).await?.0)
+        Ok(self
+            .shared
+            .keeper
+            .reconcile_slice(client, run, self, &Slice::releasing(&holds, &successors, &self.shared.client))
+            .await?
+            .0)
     }
 
     /// Announces a run to the keeper and to admission, and returns its inventory.
