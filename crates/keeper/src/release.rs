@@ -27,13 +27,11 @@ pub(crate) struct Planned {
 struct Waiting {
     message: String,
     delay: Duration,
-    /// Whether another parent has to take data over, which the item's protection would prevent.
-    is_for_heir: bool,
 }
 
 impl Waiting {
     fn briefly(message: &str) -> Self {
-        Waiting { message: message.to_owned(), delay: SOON, is_for_heir: false }
+        Waiting { message: message.to_owned(), delay: SOON }
     }
 }
 
@@ -55,10 +53,7 @@ impl Work<'_> {
         let writes = total.into_inner();
         let why = match outcome {
             Ok(None) => return Done::dropped(writes),
-            Ok(Some(Waiting { message, delay, is_for_heir })) => {
-                if is_for_heir {
-                    item.state.policy.get_or_insert_default().protect = false;
-                }
+            Ok(Some(Waiting { message, delay })) => {
                 // Waiting is no failure.
                 (item.state.ready, item.state.message) = (None, message);
                 return Done { retry_after: Some(delay), ..Done::kept(item, writes) };
@@ -121,20 +116,18 @@ impl Work<'_> {
         let is_orphaned = plan::deletion(item, self.parent) == Deletion::Orphan;
         let shared = &self.keeper.shared;
         let is_overdue = shared.index.lock().is_overdue(&id.object(), manager, shared.now());
-        // Any other object is deleted after a short wait, and its heir then creates it.
-        let is_for_heir = live.as_ref().is_some_and(|live| shared.prune_rules.lock().destroys_data(&id.object(), live));
         match (release, &live) {
             (Release::Forget, _) | (_, None) => Ok(None),
             (Release::Wait(why), _) if heirs == Heirs::Waiting => {
                 let delay = if is_overdue { self.retry_delay(item) } else { SOON };
-                Ok(Some(Waiting { message: why.to_owned(), delay, is_for_heir }))
+                Ok(Some(Waiting { message: why.to_owned(), delay }))
             }
             (Release::Wait(why), _) => Ok(Some(Waiting::briefly(why))),
             (Release::Delete { uid, resource_version }, Some(live)) => {
                 if let Some(successors) = self.successors
                     && let Some(message) = successors.objection(item, live, is_overdue).await?
                 {
-                    return Ok(Some(Waiting { message, delay: self.retry_delay(item), is_for_heir }));
+                    return Ok(Some(Waiting { message, delay: self.retry_delay(item) }));
                 }
                 match self.delete(id, &uid, &resource_version).await {
                     Ok(deleted) => {

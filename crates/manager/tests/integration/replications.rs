@@ -485,6 +485,20 @@ async fn a_protected_claim_moves_between_replications_with_different_identities(
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_claim_stays_protected_while_it_waits_for_its_heir() {
+    let f = Fixture::new().await;
+    declare(&f, "old", &block("", CLAIM)).await;
+    f.apply(&tr("new", &format!("cordoned: true\n{}", block("", CLAIM)))).await;
+    f.delete(TR, "solar-a", "old").await;
+    let is_waiting = |old: &Value| object::json::to_string(old).contains("which declares the object");
+    f.until(TR, "solar-a", "old", |old| old.is_some_and(is_waiting)).await;
+    let claim = f.find("PersistentVolumeClaim", "solar-b", "data").await.unwrap();
+    let api = f.person("carol").await.api(&f.resource(&claim).await);
+    let error = api.delete("solar-b", "data", &client::DeleteParams::default()).await.unwrap_err();
+    assert!(error.to_string().contains("protected by TenantResource solar-a/old"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_unapplied_orphan_declaration_of_a_shared_claim_cannot_be_withdrawn() {
     let slow = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: slow-1, annotations: {{{HELD}: x}}}}}}");
     let unrelated = CLAIM.replace("name: data", "name: other");

@@ -8,6 +8,7 @@ use crate::api::{INVENTORY_PAGES, PERMITS};
 use crate::index::is_terminating;
 use crate::permit::record::phase;
 use crate::permit::{Phase, controller as permit_controller};
+use crate::resources::boundary::is_restricted;
 use crate::resources::executor::{Executor, TENANT_USERS, is_tenant_executor};
 use crate::resources::identity::Account;
 use crate::resources::pages;
@@ -28,10 +29,13 @@ const BY_PROTECTED: &str = "protected";
 const BY_PENDING: &str = "pending";
 /// The index of parents by the targets that they have failed to update.
 const BY_FAILED: &str = "failed";
+/// The index of parents by the targets whose release is waiting or held.
+const BY_LEAVING: &str = "leaving";
 /// Where a parent in a cache notes digests of what it protects, and of what it is about to write.
 const DIGESTS: &str = "protects";
 const PENDING: &str = "pends";
 const FAILED: &str = "fails";
+const LEAVING: &str = "leaves";
 /// Where a cached parent notes that its inventory continues in pages.
 const PAGED: &str = "isPaged";
 /// The label by which a protected object is known.
@@ -44,6 +48,7 @@ pub(crate) fn index_parents(cache: &Cache) {
     cache.index(BY_PROTECTED, protected);
     cache.index(BY_PENDING, pending);
     cache.index(BY_FAILED, |parent| noted(parent, FAILED, has_failed));
+    cache.index(BY_LEAVING, |parent| noted(parent, LEAVING, is_leaving));
 }
 
 /// Opens the cache of InventoryPages as soon as a replication has some.
@@ -87,6 +92,11 @@ fn has_failed(item: &Item) -> bool {
     item.state.created && item.state.ready == Some(false)
 }
 
+/// Only a release that waits or is held makes the state of an applied item unknown.
+fn is_leaving(item: &Item) -> bool {
+    item.state.ready.is_none() && item.state.last_apply.is_some()
+}
+
 fn is_pending(item: &Item) -> bool {
     !item.state.created && (item.state.policy.is_none() || item.state.last_apply.is_none())
 }
@@ -98,7 +108,12 @@ pub(crate) fn reduce(parent: &mut Value) {
         parent.set_at(&["status", PAGED], true.into());
     }
     parent.remove_at(&["status", "processedItems"]);
-    for (member, is) in [(DIGESTS, is_protected as fn(&Item) -> bool), (PENDING, is_pending), (FAILED, has_failed)] {
+    for (member, is) in [
+        (DIGESTS, is_protected as fn(&Item) -> bool),
+        (PENDING, is_pending),
+        (FAILED, has_failed),
+        (LEAVING, is_leaving),
+    ] {
         let digests: Vec<Value> = digests(&items, is).into_iter().map(Value::Int).collect();
         parent.set_at(&["status", member], digests.into());
     }
@@ -166,7 +181,26 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     if is_account && parents.iter().any(|parent| is_sender(request, account(shared, parent))) {
         return Ok(());
     }
+    // Any other object is deleted after a short wait, and its heir then creates it.
+    let is_data = || shared.keeper.guard(parent).rules.destroys_data(&target, old);
+    if is_account && request.operation == "UPDATE" && is_data() && is_heir(shared, request, &key) {
+        return Ok(());
+    }
     Err(refusal(kind(parent), &client::cache::key(parent)))
+}
+
+/// Returns whether a request comes from a parent that takes an object over from the parents that are releasing it. Those
+/// wait for it, so their protection must not keep it out.
+fn is_heir(shared: &Shared, request: &Request<'_>, key: &str) -> bool {
+    let leaving = all_indexed(shared, BY_LEAVING, key);
+    let mut staying = all_indexed(shared, BY_PROTECTED, key);
+    staying.retain(|parent| !leaving.iter().any(|other| other.meta_str("uid") == parent.meta_str("uid")));
+    if staying.is_empty() {
+        staying = all_indexed(shared, BY_PENDING, key);
+    }
+    most_privileged(staying, |parent| is_restricted(parent))
+        .iter()
+        .any(|parent| is_sender(request, account(shared, parent)))
 }
 
 /// Between the write of an object and the record of its outcome in a status, the keeper knows who protects what bears a
@@ -209,6 +243,10 @@ pub(super) fn protectors(shared: &Shared, object: &ObjectKey) -> Vec<Arc<Value>>
 }
 
 fn indexed(shared: &Shared, index: &str, key: &str) -> Vec<Arc<Value>> {
+    most_privileged(all_indexed(shared, index, key), |parent| is_restricted(parent))
+}
+
+fn all_indexed(shared: &Shared, index: &str, key: &str) -> Vec<Arc<Value>> {
     let mut parents: Vec<_> = shared.parents().iter().flat_map(|cache| cache.indexed(index, key)).collect();
     for page in shared.inventory_pages.get().map(|pages| pages.indexed(index, key)).unwrap_or_default() {
         let reference = typed::read::<Page>(&page).unwrap_or_default().spec.parent;
@@ -217,7 +255,7 @@ fn indexed(shared: &Shared, index: &str, key: &str) -> Vec<Arc<Value>> {
         };
         parents.extend(shared.replication(&reference.namespace, &reference.name).filter(counts));
     }
-    most_privileged(parents, |parent| crate::resources::boundary::is_restricted(parent))
+    parents
 }
 
 /// Drops the restricted parents if there are others, so that declaring an object does not entitle an account to change it.
