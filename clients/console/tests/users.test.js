@@ -170,7 +170,8 @@ test("a failing Pod has its Events and its log with escapes, for those who may r
   assert.equal(JSON.parse(await read(reader, "pod", pod)).code, 403);
   await hub.kubectl("create role pods -n solar-web --verb get --resource pods");
   await hub.kubectl("create rolebinding pods -n solar-web --role pods --user rita");
-  const { events, logs } = JSON.parse(await read(reader, "pod", pod));
+  const { events, logs, message } = JSON.parse(await read(reader, "pod", pod));
+  assert.equal(message, undefined);
   for (const { items, reason } of [events, logs[0].lines])
     assert.deepEqual([items, /forbidden/.test(reason)], [null, true]);
 });

@@ -3,7 +3,7 @@
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 
 use crate::{
     Claim, Entry, Event, ListOptions, Page, Range, ReadError, Replica, Revision, Stats, WatchError, Write, WriteError,
@@ -117,6 +117,13 @@ impl Watch {
         self.source.poll_next(context)
     }
 
+    /// Returns the next events that are already committed, or `None` if there are no more. A poll is no substitute,
+    /// because it reports a commit only after the watch has been woken for it.
+    #[doc(hidden)]
+    pub fn try_next(&mut self) -> Result<Option<Batch>, WatchError> {
+        self.source.try_next()
+    }
+
     /// The revision up to which the watch has returned every event of its range: the one to put in a bookmark. It
     /// advances with the store even if nothing happens in the range.
     pub fn delivered(&self) -> Revision {
@@ -134,6 +141,15 @@ impl std::fmt::Debug for Watch {
 pub trait WatchSource: Send + Sync {
     /// See [`Watch::next`].
     fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Result<Batch, WatchError>>;
+
+    /// See [`Watch::try_next`].
+    #[doc(hidden)]
+    fn try_next(&mut self) -> Result<Option<Batch>, WatchError> {
+        match self.poll_next(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(batch) => batch.map(Some),
+            Poll::Pending => Ok(None),
+        }
+    }
 
     /// See [`Watch::delivered`].
     fn delivered(&self) -> Revision;

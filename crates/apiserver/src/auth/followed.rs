@@ -7,7 +7,6 @@ use object::Value;
 use parking_lot::{RwLock, RwLockReadGuard};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::task::{Context, Poll, Waker};
 use store::{ListOptions, Range, ReadError, Revision, Store, Watch, WatchError};
 use tokio::sync::Mutex;
 
@@ -70,11 +69,10 @@ impl<I: Follow> Followed<I> {
 
     /// Applies the pending events.
     fn drain(&self, feeds: &mut [Feed<I>]) -> Result<(), WatchError> {
-        let mut context = Context::from_waker(Waker::noop());
         for feed in feeds {
-            while let Poll::Ready(batch) = feed.watch.poll_next(&mut context) {
+            while let Some(batch) = feed.watch.try_next()? {
                 let mut index = self.index.write();
-                for event in batch?.events.iter() {
+                for event in batch.events.iter() {
                     feed.apply(&mut index, &event.key, event.value.as_ref());
                 }
             }

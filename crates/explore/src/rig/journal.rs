@@ -5,7 +5,6 @@ use crate::state::{Checkpoint, Id, Object, Rules, differing, is_lock, items, tex
 use apiserver::registry::Stored;
 use bytes::Bytes;
 use confidential::Redactor;
-use futures_util::FutureExt;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -109,8 +108,8 @@ impl Journal {
 
     /// Reads the writes since the last call. An error is permanent.
     pub fn catch_up(&mut self) -> Result<(), WatchError> {
-        while let Some(batch) = tokio::task::unconstrained(self.watch.next()).now_or_never() {
-            for event in batch?.events.iter().filter(|event| !event.key.starts_with("/registry/events/")) {
+        while let Some(batch) = self.watch.try_next()? {
+            for event in batch.events.iter().filter(|event| !event.key.starts_with("/registry/events/")) {
                 self.record(event);
             }
         }

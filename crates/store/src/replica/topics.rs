@@ -278,9 +278,8 @@ impl Topic {
 }
 
 impl Inner {
-    /// The next events that a watch of a group sees; moves it behind them.
-    fn after(&mut self, group: usize, filter: Option<&Range>, cursor: &mut Revision) -> Option<Batch> {
-        let visible = if self.closed { Revision::MAX } else { self.rounds.visible(group) };
+    /// Returns the next events up to the revision `visible`, and advances the cursor.
+    fn after(&mut self, visible: Revision, filter: Option<&Range>, cursor: &mut Revision) -> Option<Batch> {
         let from = *cursor;
         if from >= visible {
             return None;
@@ -347,8 +346,9 @@ pub(crate) struct TopicWatch {
     end: Option<WatchError>,
 }
 
-impl WatchSource for TopicWatch {
-    fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Result<Batch, WatchError>> {
+impl TopicWatch {
+    /// Reads the next events. With a waker, the watch waits for the turn of its group.
+    fn read(&mut self, waker: Option<&Waker>) -> Poll<Result<Batch, WatchError>> {
         if let Some(end) = &self.end {
             return Poll::Ready(Err(end.clone()));
         }
@@ -358,18 +358,31 @@ impl WatchSource for TopicWatch {
             self.end = Some(end.clone());
             return Poll::Ready(Err(end));
         }
-        if let Some(batch) = inner.after(self.group, self.filter.as_ref(), &mut self.cursor) {
+        let visible = if inner.closed || waker.is_none() { Revision::MAX } else { inner.rounds.visible(self.group) };
+        if let Some(batch) = inner.after(visible, self.filter.as_ref(), &mut self.cursor) {
             return Poll::Ready(Ok(batch));
         }
         if inner.closed {
             self.end = Some(WatchError::Closed);
             return Poll::Ready(Err(WatchError::Closed));
         }
-        let waker = context.waker();
-        if let Some(waiters) = inner.waiters.get_mut(self.group) {
+        if let (Some(waker), Some(waiters)) = (waker, inner.waiters.get_mut(self.group)) {
             waiters.entry(self.id).and_modify(|known| known.clone_from(waker)).or_insert_with(|| waker.clone());
         }
         Poll::Pending
+    }
+}
+
+impl WatchSource for TopicWatch {
+    fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Result<Batch, WatchError>> {
+        self.read(Some(context.waker()))
+    }
+
+    fn try_next(&mut self) -> Result<Option<Batch>, WatchError> {
+        match self.read(None) {
+            Poll::Ready(batch) => batch.map(Some),
+            Poll::Pending => Ok(None),
+        }
     }
 
     fn delivered(&self) -> Revision {

@@ -165,6 +165,23 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn changes_are_in_force_at_once_while_the_store_paces_many_watches() {
+        let store: Arc<dyn Store> = Arc::new(Embedded::in_memory(Options::default()));
+        put(&*store, "roles/a/r", RULES).await;
+        let (rbac, mut watches) = (Rbac::open(store.clone()).await.unwrap(), Vec::new());
+        for _ in 0..1000 {
+            let range = store::Range::prefix(Kind::RoleBinding.prefix());
+            watches.push(store.watch(&range, store.revision()).await.unwrap());
+        }
+        for _ in 0..50 {
+            put(&*store, "rolebindings/a/b", &binding("r", "u")).await;
+            assert!(may(&rbac, "u", "a").await);
+            delete(&*store, "rolebindings/a/b").await;
+            assert!(!may(&rbac, "u", "a").await);
+        }
+    }
+
+    #[tokio::test]
     async fn missed_events_cause_a_reload() {
         let store: Arc<dyn Store> =
             Arc::new(Embedded::in_memory(Options { history_bytes: 2000, ..Options::default() }));

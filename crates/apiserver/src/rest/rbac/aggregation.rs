@@ -8,7 +8,6 @@ use bytes::Bytes;
 use object::selector::Labels;
 use object::{Map, Status, Value, map};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
-use std::task::{Context, Poll, Waker};
 use store::{Expect, ListOptions, Range, Watch, Write, WriteError};
 
 /// The field manager of aggregated rules, named after upstream's controller.
@@ -163,12 +162,11 @@ impl Aggregator {
     /// Applies the writes since the last run. Returns false if the watch has failed.
     fn catch_up(&mut self) -> bool {
         let Some(changes) = &mut self.changes else { return false };
-        let mut context = Context::from_waker(Waker::noop());
         loop {
-            match changes.poll_next(&mut context) {
-                Poll::Pending => return true,
-                Poll::Ready(Err(_)) => return false,
-                Poll::Ready(Ok(batch)) => {
+            match changes.try_next() {
+                Ok(None) => return true,
+                Err(_) => return false,
+                Ok(Some(batch)) => {
                     for event in batch.events.iter() {
                         self.sources.take(&event.key, event.value.clone());
                     }
