@@ -194,7 +194,7 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
 fn is_heir(shared: &Shared, request: &Request<'_>, key: &str) -> bool {
     let leaving = all_indexed(shared, BY_LEAVING, key);
     let mut staying = all_indexed(shared, BY_PROTECTED, key);
-    staying.retain(|parent| !leaving.iter().any(|other| other.meta_str("uid") == parent.meta_str("uid")));
+    staying.retain(|parent| !leaving.iter().any(|other| Arc::ptr_eq(other, parent)));
     if staying.is_empty() {
         staying = all_indexed(shared, BY_PENDING, key);
     }
