@@ -463,10 +463,14 @@ impl Index {
             .any(|claim| managed::owns_provenance(live, &claim.manager) && managed::came_first(live, &claim.manager))
     }
 
-    /// The parents that protect an object.
+    /// Returns the parents that protect an object, including those that are still releasing it.
     pub fn protectors(&self, key: &ObjectKey) -> Vec<Arc<str>> {
-        let protects = |claim: &&Claim| claim.protects.is_some() && claim.leaving.is_none();
-        self.claims(key).filter(protects).map(|claim| claim.parent.clone()).collect()
+        self.claims(key).filter(|claim| claim.protects.is_some()).map(|claim| claim.parent.clone()).collect()
+    }
+
+    /// Returns whether a parent that keeps an object protects it.
+    pub fn stays_protected(&self, key: &ObjectKey) -> bool {
+        self.claims(key).any(|claim| claim.protects.is_some() && claim.leaving.is_none())
     }
 
     /// The parents that declare an object.

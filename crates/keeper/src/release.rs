@@ -118,9 +118,8 @@ impl Work<'_> {
         let is_overdue = shared.index.lock().is_overdue(&id.object(), manager, shared.now());
         match (release, &live) {
             (Release::Forget, _) | (_, None) => Ok(None),
-            (Release::Wait(why), _) if heirs == Heirs::Waiting => {
-                let delay = if is_overdue { self.retry_delay(item) } else { SOON };
-                Ok(Some(Waiting { message: why.to_owned(), delay }))
+            (Release::Wait(why), _) if heirs == Heirs::Waiting && is_overdue => {
+                Ok(Some(Waiting { message: why.to_owned(), delay: self.retry_delay(item) }))
             }
             (Release::Wait(why), _) => Ok(Some(Waiting::briefly(why))),
             (Release::Delete { uid, resource_version }, Some(live)) => {
@@ -140,11 +139,10 @@ impl Work<'_> {
             }
             (Release::Disown { operations, fields }, Some(live)) => {
                 let mut outcome = self.disown(target, live, operations.clone(), fields, writes).await;
-                let is_protected = || !shared.index.lock().protectors(&id.object()).is_empty();
                 if let Some(cluster) = self.privileged
                     && outcome.as_ref().is_err_and(Error::is_forbidden)
                     && heirs == Heirs::Holding
-                    && is_protected()
+                    && shared.index.lock().stays_protected(&id.object())
                 {
                     outcome = Work { cluster, ..*self }.disown(target, live, operations, fields, writes).await;
                 }

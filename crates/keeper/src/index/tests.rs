@@ -41,3 +41,19 @@ fn a_shared_object_that_is_deleted_during_a_write_is_not_settled_by_another_pare
     finish(&mut index, "first", "13");
     assert!(index.is_settled(&key, "first", 1));
 }
+
+#[test]
+fn a_parent_protects_an_object_until_its_release_is_complete() {
+    let key = ObjectKey { group: "".into(), kind: "Secret".into(), namespace: "default".into(), name: "moved".into() };
+    let protecting = |parent| Claim { protects: Some(crate::names::Family::Replications), ..claim(parent) };
+    let mut index = Index::default();
+    index.add_claim(key.clone(), "v1".into(), Claim { leaving: Some(Timestamp::UNIX_EPOCH), ..protecting("old") });
+    index.add_claim(key.clone(), "v1".into(), claim("new"));
+    assert_eq!(index.protectors(&key), [Arc::from("old")]);
+    assert!(!index.stays_protected(&key));
+
+    index.add_claim(key.clone(), "v1".into(), protecting("new"));
+    index.remove_claim(&"old".into(), &key, "old");
+    assert_eq!(index.protectors(&key), [Arc::from("new")]);
+    assert!(index.stays_protected(&key));
+}
