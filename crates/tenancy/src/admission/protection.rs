@@ -192,9 +192,10 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
 /// Returns whether a request comes from a parent that takes an object over from the parents that are releasing it. Those
 /// wait for it, so their protection must not keep it out.
 fn is_heir(shared: &Shared, request: &Request<'_>, key: &str) -> bool {
-    let leaving = all_indexed(shared, BY_LEAVING, key);
+    let name = |parent: &Arc<Value>| (kind(parent).to_owned(), client::cache::key(parent));
+    let leaving: Vec<_> = all_indexed(shared, BY_LEAVING, key).iter().map(name).collect();
     let mut staying = all_indexed(shared, BY_PROTECTED, key);
-    staying.retain(|parent| !leaving.iter().any(|other| Arc::ptr_eq(other, parent)));
+    staying.retain(|parent| !leaving.contains(&name(parent)));
     if staying.is_empty() {
         staying = all_indexed(shared, BY_PENDING, key);
     }
