@@ -1,10 +1,10 @@
 //! The controller of TenantResource and GlobalTenantResource.
 
-use super::departures::{has_departed, has_moved, releaser, spare_foreign, spare_moved, withdrawer};
+use super::departures::{has_departed, has_moved, left_over, releaser, spare_foreign, spare_moved, withdrawer};
 use super::failures::Unrenderable;
 use super::inventory::{Inventory, Limits, key};
 use super::pass::{Inputs, Pass, Stop, Totals};
-use super::record::{Store, is_current, read_inventory, set_finalizer, write_status};
+use super::record::{PARENTS_AT_ONCE, Store, is_current, read_inventory, set_finalizer, write_status};
 use super::successors::Declarations;
 use super::{Replication, Scope, held};
 use crate::api::replication::Stored;
@@ -31,8 +31,6 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The number of parents, each with a large inventory, that are listed in one request.
-const PAGE: u32 = 50;
 /// The annotation with which users request a reconciliation.
 const REQUESTED_AT: &str = "reconcile.projectcapsule.dev/requestedAt";
 /// The time that an API server gets to honor new RoleBindings.
@@ -120,7 +118,7 @@ impl Replications {
 
     async fn load_all(&self, kind: &Resource) -> Result<(), client::Error> {
         let Shared { client, keeper, .. } = &*self.shared;
-        let mut params = ListParams { limit: PAGE, ..ListParams::default() };
+        let mut params = ListParams { limit: PARENTS_AT_ONCE, ..ListParams::default() };
         loop {
             let list = match client.api(kind).list("", &params).await {
                 Err(error) if error.is_unserved() => return Ok(()),
@@ -290,8 +288,8 @@ impl Replications {
             Err(Stop::Error(error)) => return Err(error),
         };
         if !moved.is_empty() {
-            let size = store.inventory.lock().len();
-            let rest = select(&store, &Request::whole(), |item| moved.contains(&key(item)) && job.is_left_over(item));
+            let (size, is_left_over) = (store.inventory.lock().len(), left_over(shared, object, &job.stored));
+            let rest = select(&store, &Request::whole(), |item| moved.contains(&key(item)) && is_left_over(item));
             let waiting = Box::pin(job.withdraw(&executor, &store, rest)).await?;
             // The conditions may still report the items that were released.
             let refresh = (store.inventory.lock().len() < size).then_some(Duration::from_secs(1));
@@ -307,7 +305,8 @@ impl Replications {
     async fn only_withdraw(&self, job: &Job<'_>) -> Result<Option<Duration>, Error> {
         let (Job { handle, stored, .. }, inventory) = (job, self.inventory(job, true).await?);
         let store = Store::new(handle, stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
-        let is_withdrawn = |item: &Item| has_departed(job.shared, handle.seen(), item) || job.is_left_over(item);
+        let is_left_over = left_over(job.shared, handle.seen(), stored);
+        let is_withdrawn = |item: &Item| has_departed(job.shared, handle.seen(), item) || is_left_over(item);
         let items = select(&store, &Request::whole(), is_withdrawn);
         let retry = job.withdraw(&job.recorded_executor(), &store, items).await?;
         self.retain(handle.seen(), stored, store.inventory.into_inner());
@@ -425,14 +424,6 @@ impl Job<'_> {
         let account = Account::of(&self.stored.status.service_account, "");
         let account = account.filter(|it| !self.shared.is_controller(&it.user()));
         Executor::of(self.handle.seen(), account, &self.shared.tenancy)
-    }
-
-    /// Returns whether an item of a moved namespace must go even if nothing can be applied. Other data waits for a pass, which
-    /// may hand it to the new tenant.
-    fn is_left_over(&self, item: &Item) -> bool {
-        let is_orphan = item.state.policy.is_some_and(|policy| policy.deletion == Deletion::Orphan);
-        has_moved(self.shared, &self.stored, item)
-            && (is_orphan || !self.shared.keeper.guard(self.handle.seen()).rules.bears_data(&item.identity.object()))
     }
 
     /// Releases items of a former tenant, whatever the spec and the executor's permissions are. Returns when to retry.

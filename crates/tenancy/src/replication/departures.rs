@@ -56,6 +56,16 @@ pub fn has_moved(shared: &Shared, stored: &Stored, item: &Item) -> bool {
         })
 }
 
+/// Returns a test for the items of moved namespaces that must go even if nothing can be applied. Other data waits for a pass,
+/// which may hand it to the new tenant.
+pub fn left_over(shared: &Shared, parent: &Value, stored: &Stored) -> impl Fn(&Item) -> bool {
+    let rules = shared.keeper.guard(parent).rules;
+    move |item| {
+        let is_orphan = item.state.policy.is_some_and(|policy| policy.deletion == Deletion::Orphan);
+        has_moved(shared, stored, item) && (is_orphan || !rules.bears_data(&item.identity.object()))
+    }
+}
+
 /// Returns whether an item was rendered for the namespace that it is in.
 fn is_for_namespace(stored: &Stored, item: &Item) -> bool {
     stored.scope() == Scope::Namespace && !item.tenant.is_empty() && !item.identity.namespace.is_empty()

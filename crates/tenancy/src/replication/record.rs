@@ -22,6 +22,8 @@ use std::sync::OnceLock;
 
 /// The finalizer of older versions.
 const LEGACY_FINALIZER: &str = "capsule.clastix.io/resources";
+/// The number of parents, each with a large inventory, that are listed in one request.
+pub const PARENTS_AT_ONCE: u32 = 50;
 /// The number of pages that are read in one request, and that are written at the same time.
 const PAGES_AT_ONCE: u16 = 8;
 

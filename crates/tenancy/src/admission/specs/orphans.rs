@@ -8,7 +8,7 @@ use crate::admission::rejection::Rejection;
 use crate::api::replication::{Block, Spec, Stored};
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
 use crate::replication::inventory::key;
-use crate::replication::record::read_inventory;
+use crate::replication::record::{PARENTS_AT_ONCE, read_inventory};
 use crate::replication::successors::Declarations;
 use crate::resources::inventory::{declaring_block, is_at_risk, late_orphans, status_items};
 use crate::shared::Shared;
@@ -19,9 +19,6 @@ use runtime::internal::controller::Error;
 use runtime::internal::{for_each_served, typed};
 use runtime::status::is_deleted;
 use std::collections::BTreeSet;
-
-/// The number of replications, each with a large inventory, that are listed in one request.
-const PAGE: u32 = 50;
 
 /// Rejects an edit that withdraws an `Orphan` policy before the controller has recorded it.
 pub(super) async fn review_own(shared: &Shared, old: &Value, new: &Value) -> Result<(), Rejection> {
@@ -97,7 +94,7 @@ async fn exposed_items(shared: &Shared, own: &Stored, blocks: &[&Block]) -> Resu
     };
     let (mut found, mut paged) = (Vec::new(), Vec::new());
     for kind in [&TENANT_RESOURCES, &GLOBAL_TENANT_RESOURCES] {
-        let params = ListParams { limit: PAGE, ..ListParams::default() };
+        let params = ListParams { limit: PARENTS_AT_ONCE, ..ListParams::default() };
         for_each_served(&shared.client.api(kind), "", params, |parent| {
             match typed::read::<Stored>(&parent).ok().filter(|other| other.metadata.uid != own.metadata.uid) {
                 Some(stored) if stored.status.is_paged() => paged.push((parent, stored)),
