@@ -9,6 +9,7 @@ use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
 use crate::api::spec::{list, text};
 use crate::api::suggestion::did_you_mean;
+use crate::version::publish_version;
 
 /// A change to a workflow that has not finished.
 #[derive(Clone, Copy, Debug)]
@@ -61,6 +62,8 @@ fn controlled(application: &Value, control: Control<'_>) -> Result<(Value, Vec<S
     let (is_suspended, mut resumed) = (can_resume(application), Vec::new());
     let observed = application.at(&["status", "observedGeneration"]).and_then(Value::as_int);
     let is_edited = observed.is_some_and(|observed| observed < runtime::status::generation(application));
+    // An annotation does not change the generation.
+    let is_republished = !["", &text(&workflow, "appRevision")].contains(&publish_version(application));
     match control {
         _ if workflow.get("finished") == Some(&Value::Bool(true)) => {
             return Err(format!("has already finished: {}", text(&workflow, "status")));
@@ -72,7 +75,7 @@ fn controlled(application: &Value, control: Control<'_>) -> Result<(Value, Vec<S
         Control::Resume(_) if !is_suspended && suspended_steps(&workflow).is_empty() => {
             return Err("is not suspended".to_owned());
         }
-        _ if is_edited => {
+        _ if is_edited || is_republished && matches!(control, Control::Resume(_)) => {
             return Err("belongs to an earlier version; review it again once the manager has seen the edit".to_owned());
         }
         Control::Resume(_) if workflow.get("terminated") == Some(&Value::Bool(true)) => {
@@ -151,6 +154,16 @@ mod tests {
             assert!(controlled(&edited, control).unwrap_err().starts_with("belongs to an earlier version"));
             assert!(controlled(&restarted, control).unwrap_err().starts_with("is about to restart"));
         }
+    }
+
+    #[test]
+    fn a_run_of_an_earlier_publish_version_cannot_be_resumed() {
+        let mut application = object::yaml::parse(b"status: {workflow: {suspend: true, appRevision: one}}").unwrap();
+        application.set_at(&["metadata", "annotations", names::PUBLISH_VERSION], "one".into());
+        assert!(controlled(&application, Control::Resume(None)).is_ok());
+        application.set_at(&["metadata", "annotations", names::PUBLISH_VERSION], "two".into());
+        let error = controlled(&application, Control::Resume(None)).unwrap_err();
+        assert!(error.starts_with("belongs to an earlier version"), "{error}");
     }
 
     #[test]
