@@ -140,18 +140,25 @@ impl Work<'_> {
         let rivals = self.keeper.shared.index.lock().rivals(&key, manager);
         let target = Target { item, manager, parent: self.parent };
         if let Some(condition) = &desired.condition {
-            match condition(live) {
-                Ok(true) => {
-                    let mut item = item.clone();
-                    if !self.dry_run && item.state.anticipate(desired.policy) {
-                        return Attempt::done(Done { needs_record: true, ..Done::kept(item, 0) });
-                    }
-                }
-                Ok(false) => return Attempt::done(self.skip(target, desired, live, rivals, writes).await),
-                Err(_) => {
-                    let message = "ConditionEvaluationFailed: expression could not be evaluated";
-                    return Attempt::done(self.failed(item.clone(), message));
-                }
+            let Ok(is_met) = condition(live) else {
+                let message = "ConditionEvaluationFailed: expression could not be evaluated";
+                return Attempt::done(self.failed(item.clone(), message));
+            };
+            let inheritance =
+                live.filter(|_| !is_met && rivals.handed_over).and_then(|it| self.inheritance(target, desired, it));
+            let mut anticipated = item.clone();
+            if (is_met || inheritance.is_some()) && !self.dry_run && anticipated.state.anticipate(desired.policy) {
+                return Attempt::done(Done { needs_record: true, ..Done::kept(anticipated, 0) });
+            }
+            if let Some(operations) = inheritance {
+                *writes += 1;
+                return Attempt::done(match self.patch_tracking(&item.identity, operations).await {
+                    Ok(live) => self.skip(target, desired, Some(&live), rivals, writes).await,
+                    Err(error) => self.tracking_failed(item.clone(), "taking over the object failed", &error),
+                });
+            }
+            if !is_met {
+                return Attempt::done(self.skip(target, desired, live, rivals, writes).await);
             }
         }
         let protector =
@@ -372,11 +379,14 @@ impl Work<'_> {
             return self.failed(item, &message);
         }
         let inherited = rivals.handed_over && is_ours && !item.state.created && !self.dry_run;
-        item.state.created |= inherited;
+        if inherited {
+            item.state.created = true;
+            item.state.last_apply.get_or_insert_with(|| seconds(self.keeper.shared.now()));
+        }
         let key = item.identity.object();
         let family_protects = self.keeper.shared.index.lock().family_protects(&key, target.manager, self.parent.family);
         if !self.dry_run {
-            self.keeper.shared.index.lock().skipped(&key, target.manager);
+            self.keeper.shared.index.lock().skipped(&key, target.manager, inherited);
         }
         if let Some(operations) = plan::skip(live, target, desired.policy, family_protects) {
             if !operations.is_empty() {

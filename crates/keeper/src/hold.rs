@@ -43,6 +43,22 @@ impl Hold {
     }
 }
 
+/// Whether the release of an item may delete its object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Clearance {
+    /// The guard allows that, or does not apply.
+    MayDelete,
+    /// No deletion was planned when the guard looked. If an heir has left since, the guard decides in the next run.
+    Unjudged,
+}
+
+impl Clearance {
+    /// Clears all of `items` for deletion.
+    pub fn all(items: Vec<Item>) -> Vec<(Item, Clearance)> {
+        items.into_iter().map(|item| (item, Clearance::MayDelete)).collect()
+    }
+}
+
 impl Work<'_> {
     /// Splits unwanted items into those to release and those that are held, and updates `holds`. `inventory` is the
     /// number of items before the run.
@@ -52,9 +68,9 @@ impl Work<'_> {
         unwanted: Vec<Item>,
         holds: &mut Holds,
         inventory: usize,
-    ) -> (Vec<Item>, Vec<Item>) {
+    ) -> (Vec<(Item, Clearance)>, Vec<Item>) {
         if !guard.has_limits() && holds.is_empty() {
-            return (unwanted, Vec::new());
+            return (Clearance::all(unwanted), Vec::new());
         }
         let (mut released, mut doomed) = (Vec::new(), Vec::<(Item, Value)>::new());
         let inspect = |item: Item| async move {
@@ -69,7 +85,7 @@ impl Work<'_> {
         let items = unwanted.into_iter().map(|item| (item.tenant.clone(), item));
         in_turns(items, self.keeper.shared.options.width.max(1), inspect, |(item, object)| match object {
             Some(object) => doomed.push((item, object)),
-            None => released.push(item),
+            None => released.push((item, Clearance::Unjudged)),
         })
         .await;
         let candidates = doomed.iter().map(|(item, object)| Candidate {
@@ -85,10 +101,10 @@ impl Work<'_> {
             let (key, uid) = (item.identity.object(), object.meta_str("uid"));
             holds.remove(&key);
             match verdict {
-                Verdict::Delete => released.push(item),
+                Verdict::Delete => released.push((item, Clearance::MayDelete)),
                 Verdict::Release => {
                     item.state.policy.get_or_insert_default().deletion = Deletion::Orphan;
-                    released.push(item);
+                    released.push((item, Clearance::Unjudged));
                 }
                 Verdict::Hold(reason) => {
                     item.state.ready = None;

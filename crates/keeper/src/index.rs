@@ -261,6 +261,22 @@ impl Index {
         self.claims(key).any(|claim| *claim.manager == *manager && claim.leaving.is_some())
     }
 
+    /// Returns the field managers that have created an object and are releasing it with the policy `Remove`.
+    pub fn leaving_creators(&self, key: &ObjectKey) -> impl Iterator<Item = &str> {
+        self.claims(key).filter(|claim| claim.created && claim.leaving.is_some()).map(|claim| &*claim.manager)
+    }
+
+    /// Notifies the other parents that have not applied an object which `parent` has released, because it may have been in
+    /// their way. Returns whether there are any.
+    pub fn notify_unapplied(&mut self, key: &ObjectKey, parent: &str) -> bool {
+        let is_unapplied = |claim: &&Claim| *claim.parent != *parent && claim.leaving.is_none() && claim.content == 0;
+        let parents: Vec<_> = self.claims(key).filter(is_unapplied).map(|claim| claim.parent.clone()).collect();
+        for parent in &parents {
+            self.drifted.entry(parent.clone()).or_default().insert(key.clone());
+        }
+        !parents.is_empty()
+    }
+
     /// Returns whether another replication has released the object with the policy `Orphan`, or is about to. That policy
     /// leaves the replication's field manager behind, so the answer does not depend on who is released first.
     pub fn is_orphaned_by_other(&self, key: &ObjectKey, live: &Value, manager: &str) -> bool {
@@ -430,9 +446,13 @@ impl Index {
     }
 
     /// Records a skipped apply, after which the object no longer corresponds to any applied digest.
-    pub fn skipped(&mut self, key: &ObjectKey, manager: &str) {
-        let claims = self.objects.get_mut(key).into_iter().flat_map(|entry| &mut entry.claims);
-        claims.filter(|claim| *claim.manager == *manager).for_each(|claim| claim.content = SKIPPED);
+    pub fn skipped(&mut self, key: &ObjectKey, manager: &str, has_inherited: bool) {
+        let Some(entry) = self.objects.get_mut(key) else { return };
+        entry.handed_over &= !has_inherited;
+        for claim in entry.claims.iter_mut().filter(|claim| *claim.manager == *manager) {
+            claim.content = SKIPPED;
+            claim.created |= has_inherited;
+        }
     }
 
     /// Returns a parent that protects `live` and is more privileged than `parent`.

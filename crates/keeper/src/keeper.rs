@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 use client::{Clock, Error};
 
 use crate::cluster::{Cluster, Scope};
+use crate::hold::Clearance;
 use crate::identity::{Identity, Kind, ObjectKey};
 use crate::index::{Claim, Index};
 use crate::item::{Item, State};
@@ -351,20 +352,23 @@ impl Keeper {
         }
         let releaser = slice.and_then(|slice| slice.releaser);
         let work = &Work { cluster: releaser.unwrap_or(cluster), needs_proof: releaser.is_some(), ..*work };
-        if let Some(&Slice { guard: Some(guard), total, .. }) = slice.filter(|_| run.extent == Extent::Whole) {
-            let held;
-            (matched.unwanted, held) = work.screen(guard, matched.unwanted, &mut remainder.holds, total).await;
-            match held.len() {
-                0 => self.shared.held.lock().remove(run.parent.key.as_str()),
-                count => self.shared.held.lock().insert(run.parent.key.to_string(), count),
+        let unwanted =
+            if let Some(&Slice { guard: Some(guard), total, .. }) = slice.filter(|_| run.extent == Extent::Whole) {
+                let (released, held) = work.screen(guard, matched.unwanted, &mut remainder.holds, total).await;
+                match held.len() {
+                    0 => self.shared.held.lock().remove(run.parent.key.as_str()),
+                    count => self.shared.held.lock().insert(run.parent.key.to_string(), count),
+                };
+                outcome.items.extend(held);
+                released
+            } else {
+                Clearance::all(matched.unwanted)
             };
-            outcome.items.extend(held);
-        }
-        let unwanted = matched.unwanted.into_iter().map(|item| (item.tenant.clone(), item));
+        let unwanted = unwanted.into_iter().map(|cleared| (cleared.0.tenant.clone(), cleared));
         in_turns(
             unwanted,
             width,
-            |item| work.release(item),
+            |(item, clearance)| work.release(item, clearance),
             |done: Done| {
                 outcome.release_failures += usize::from(done.is_failure());
                 outcome.take(done);

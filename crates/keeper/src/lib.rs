@@ -35,6 +35,7 @@ pub mod guard;
 mod hold;
 mod identity;
 mod index;
+mod inherit;
 mod item;
 mod keep;
 mod keeper;

@@ -132,6 +132,12 @@ pub(crate) fn is_replication_manager(manager: &str) -> bool {
     slot.is_some_and(|(rest, slot)| rest.contains('/') && slot.parse::<u32>().is_ok())
 }
 
+/// Returns whether the field manager of a replication is one for this namespace and tenant.
+pub(crate) fn is_manager_for(manager: &str, namespace: &str, tenant: &str) -> bool {
+    let place = || Some(manager.split_once('/')?.1.strip_suffix('/')?.rsplit_once('/')?.0);
+    place().is_some_and(|place| place.split_once('/') == Some((namespace, tenant)) || place == hash(namespace, tenant))
+}
+
 /// FNV-1a (64 bits) of two texts with a NUL between, in base 36.
 fn hash(first: &str, second: &str) -> CompactString {
     let bytes = first.bytes().chain([0]).chain(second.bytes());
@@ -166,6 +172,16 @@ mod tests {
             assert!(manager.len() <= MANAGER_LENGTH, "{manager}");
         }
         assert_ne!(parent("a").manager(&long, &long, 0), parent("a").manager(&long, &"y".repeat(63), 0));
+    }
+
+    #[test]
+    fn a_manager_shows_its_tenant_even_if_that_is_hashed() {
+        let (parent, long) = (Naming::Replication { namespace: "a".into(), name: "b".into() }, "x".repeat(63));
+        for (namespace, tenant) in [("web", "solar"), ("web", ""), ("", "solar"), (&long, &long)] {
+            let manager = parent.manager(namespace, tenant, 3);
+            assert!(is_manager_for(&manager, namespace, tenant), "{manager}");
+            assert!(!is_manager_for(&manager, namespace, "wind"), "{manager}");
+        }
     }
 
     #[test]

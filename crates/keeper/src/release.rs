@@ -1,4 +1,4 @@
-//! Letting go of one target.
+//! Releases one target.
 
 use crate::apply::SOON;
 use client::Error;
@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use crate::cluster::Deleted;
 use crate::guard::{WriteError, retry_on_conflict};
+use crate::hold::Clearance;
 use crate::item::Item;
 use crate::keeper::{Done, Work, manager};
 use crate::managed;
@@ -36,13 +37,13 @@ impl Waiting {
 }
 
 impl Work<'_> {
-    /// Lets go of one target: the entry goes when nothing is left to be done.
-    pub async fn release(&self, mut item: Item) -> Done {
+    /// Releases a target, and drops its item once nothing is left to do.
+    pub async fn release(&self, mut item: Item, clearance: Clearance) -> Done {
         let manager = manager(self.parent, &item);
         let total = AtomicUsize::new(0);
         let outcome = retry_on_conflict(|_| async {
             let mut writes = 0;
-            let outcome = self.try_release(&item, &manager, &mut writes).await;
+            let outcome = self.try_release(&item, &manager, clearance, &mut writes).await;
             total.fetch_add(writes, Ordering::Relaxed);
             // The server reports a failed `test` operation of a JSON patch as Invalid.
             outcome.map_err(|e| {
@@ -52,7 +53,13 @@ impl Work<'_> {
         .await;
         let writes = total.into_inner();
         let why = match outcome {
-            Ok(None) => return Done::dropped(writes),
+            Ok(None) => {
+                let shared = &self.keeper.shared;
+                if !self.dry_run && shared.index.lock().notify_unapplied(&item.identity.object(), &self.parent.key) {
+                    shared.drifted.notify_one();
+                }
+                return Done::dropped(writes);
+            }
             Ok(Some(Waiting { message, delay })) => {
                 // Waiting is no failure.
                 (item.state.ready, item.state.message) = (None, message);
@@ -110,7 +117,13 @@ impl Work<'_> {
     }
 
     /// Releases a target. Returns what it waits for if that cannot be completed yet.
-    async fn try_release(&self, item: &Item, manager: &str, writes: &mut usize) -> Result<Option<Waiting>, Error> {
+    async fn try_release(
+        &self,
+        item: &Item,
+        manager: &str,
+        clearance: Clearance,
+        writes: &mut usize,
+    ) -> Result<Option<Waiting>, Error> {
         let Planned { release, live, heirs, rivals } = self.plan_release(item, manager).await?;
         let (id, target) = (&item.identity, Target { item, manager, parent: self.parent });
         let is_orphaned = plan::deletion(item, self.parent) == Deletion::Orphan;
@@ -122,6 +135,9 @@ impl Work<'_> {
                 Ok(Some(Waiting { message: why.to_owned(), delay: self.retry_delay(item) }))
             }
             (Release::Wait(why), _) => Ok(Some(Waiting::briefly(why))),
+            (Release::Delete { .. }, _) if clearance == Clearance::Unjudged => {
+                Ok(Some(Waiting::briefly("waiting for the deletion guard")))
+            }
             (Release::Delete { uid, resource_version }, Some(live)) => {
                 if let Some(successors) = self.successors
                     && let Some(message) = successors.objection(item, live, is_overdue).await?

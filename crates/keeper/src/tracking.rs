@@ -110,6 +110,17 @@ pub(crate) fn rename_manager(live: &Value, position: usize, manager: &str) -> Op
     guarded(live, vec![operation("replace", &path, Some(manager.into()))])
 }
 
+/// Returns the patch that gives the fields at `position` of `managedFields` to `heir`. It removes the owner references to
+/// replications, through which the garbage collector would delete the object with its former parent.
+pub(crate) fn inherit(live: &Value, position: usize, heir: &str) -> Operations {
+    let references = live.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
+    let former = references.iter().enumerate().filter(|(_, it)| it.str_at(&["kind"]) == Some("GlobalTenantResource"));
+    let remove = |index: usize| operation("remove", &["metadata", "ownerReferences", &index.to_string()], None);
+    let mut operations = rename_manager(live, position, heir);
+    operations.extend(former.rev().map(|(index, _)| remove(index)));
+    operations
+}
+
 fn forget_except(live: &Value, parent: &Parent, retained: Option<&str>) -> Operations {
     let mut operations = Vec::new();
     let application = live.label(APPLICATION).filter(|value| Some(*value) == parent.family.application());

@@ -5,16 +5,28 @@ use std::sync::Arc;
 
 use crate::common::{Fixture, Recorded, map, parent, run};
 use client::{BoxFuture, Client, DeleteParams, List, Patch, PatchParams, WriteParams};
+use keeper::internal::prune::{Guard, Rules};
+use keeper::internal::{Holds, Slice, Successors};
 use keeper::{
-    Answer, Cluster, Condition, Creation, Deleted, Deletion, Desired, Events, Extent, Identity, Kind, Policy, Scope,
+    Answer, Cluster, Condition, Creation, Deleted, Deletion, Desired, Events, Extent, Identity, Item, Kind, Policy,
+    Run, Scope,
 };
 use object::Value;
 use parking_lot::Mutex;
 
-/// A cluster in which something happens right after the first look at an object.
+/// A cluster in which something happens right after one of the reads of an object.
 struct Between<'a> {
     client: &'a Client,
-    then: Mutex<Option<BoxFuture<'a, ()>>>,
+    /// What happens after each of the next reads, last first.
+    then: Mutex<Vec<BoxFuture<'a, ()>>>,
+}
+
+impl<'a> Between<'a> {
+    fn new(client: &'a Client, nth_read: usize, then: BoxFuture<'a, ()>) -> Self {
+        let mut steps = vec![then];
+        steps.resize_with(nth_read, || Box::pin(async {}));
+        Between { client, then: Mutex::new(steps) }
+    }
 }
 
 impl Cluster for Between<'_> {
@@ -25,7 +37,7 @@ impl Cluster for Between<'_> {
     fn get<'a>(&'a self, id: &'a Identity) -> Answer<'a, Option<Value>> {
         Box::pin(async move {
             let live = Cluster::get(self.client, id).await;
-            let then = self.then.lock().take();
+            let then = self.then.lock().pop();
             if let Some(then) = then {
                 then.await;
             }
@@ -93,7 +105,7 @@ async fn what_others_make_meanwhile_is_theirs() {
     ] {
         let f = Fixture::new().await;
         let (p, recorded) = (parent("p"), Recorded::default());
-        let between = Between { client: &f.client, then: Mutex::new(Some(made(&f))) };
+        let between = Between::new(&f.client, 1, made(&f));
         let name = format!("{policy:?} {} {extent:?}", condition.is_some());
         let desired = wanted(r#"{"k":"1"}"#, policy, condition);
         let outcome = run(&f.keeper, &between, &p, &recorded, desired, extent).await.unwrap();
@@ -133,7 +145,7 @@ async fn what_a_condition_judged_is_written_only_as_it_was_judged() {
         let (p, recorded) = (parent("p"), Recorded::default());
         f.run(&p, &recorded, wanted(r#"{"k":"1"}"#, OWNER, None)).await;
         let edited = Box::pin(f.edit("a", r#"{"data":{"e":"1"}}"#));
-        let between = Between { client: &f.client, then: Mutex::new(Some(edited)) };
+        let between = Between::new(&f.client, 1, edited);
         let desired = || wanted(r#"{"k":"2"}"#, policy, condition.clone());
         run(&f.keeper, &between, &p, &recorded, desired(), Extent::Whole).await.unwrap();
         let (_, ready, message) = recorded.state("a");
@@ -170,9 +182,37 @@ async fn a_policy_change_that_meets_a_concurrent_write_is_retried() {
     f.run(&p, &recorded, wanted("{}", OWNER, None)).await;
     let protected = || wanted("{}", PROTECT, Some(always(false)));
     let edit = Box::pin(f.edit("a", r#"{"data":{"theirs":"1"}}"#));
-    let between = Between { client: &f.client, then: Mutex::new(Some(edit)) };
+    let between = Between::new(&f.client, 1, edit);
     let outcome = run(&f.keeper, &between, &p, &recorded, protected(), Extent::Whole).await.unwrap();
     assert_eq!((outcome.apply_failures, outcome.retry_after.is_some()), (1, true));
     let outcome = f.run(&p, &recorded, protected()).await;
     assert_eq!((outcome.apply_failures, outcome.retry_after), (0, None));
+}
+
+struct NoSuccessors;
+
+impl Successors for NoSuccessors {
+    fn objection<'a>(&'a self, _: &'a Item, _: &'a Value, _: bool) -> Answer<'a, Option<String>> {
+        Box::pin(async { Ok(None) })
+    }
+}
+
+#[tokio::test]
+async fn an_heir_that_leaves_after_the_guard_has_looked_does_not_let_a_deletion_pass() {
+    let (f, old, recorded) = (Fixture::new().await, parent("old"), Recorded::default());
+    f.run(&old, &recorded, wanted("{}", OWNER, None)).await;
+    f.run(&parent("new"), &Recorded::default(), wanted("{}", OWNER, Some(always(false)))).await;
+    let rules = Rules { data_kinds: vec!["ConfigMap".into()], confirm: true, ..Rules::default() };
+    let (guard, holds) = (Guard::of(&rules, &Value::Null), Holds::new());
+    let slice = Slice { guard: Some(&guard), ..Slice::releasing(&holds, &NoSuccessors, &f.client) };
+    let prune = async |cluster: &dyn Cluster| {
+        let run =
+            Run { parent: &old, inventory: recorded.items(), desired: vec![], extent: Extent::Whole, verify: false };
+        f.keeper.reconcile_slice(cluster, run, &recorded, &slice).await.unwrap()
+    };
+
+    // The guard makes the first read, and the release the second.
+    let (outcome, _) = prune(&Between::new(&f.client, 2, Box::pin(async { f.keeper.forget("new") }))).await;
+    assert!(f.live("a").await.is_some() && outcome.retry_after.is_some());
+    assert_eq!(prune(&f.client).await.1.holds.len(), 1);
 }

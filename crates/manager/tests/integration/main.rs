@@ -6,6 +6,7 @@ mod applications;
 mod clusters;
 mod common;
 mod fairness;
+mod handovers;
 mod hostile;
 mod inventory_model;
 mod namespaces;

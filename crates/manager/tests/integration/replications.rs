@@ -3,7 +3,7 @@
 use crate::common::{Fixture, GTR, HELD, TR, data, gtr, tr};
 use object::Value;
 
-const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
+pub const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
 const MAP: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: 'cm', namespace: elsewhere}, data: {tenant: '{{tenant.name}}', ns: '{{ namespace }}', none: '{{nothing}}'}}";
 
 #[tokio::test(start_paused = true)]
@@ -460,45 +460,6 @@ async fn copies_are_withdrawn_from_a_replications_own_namespace_when_that_moves(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_protected_claim_moves_between_replications_with_different_identities() {
-    let spec = |account: &str, policy| format!("resyncPeriod: 24h\n{account}\n{}", block(policy, CLAIM));
-    let (one, two) = ("serviceAccount: {name: one}", "serviceAccount: {name: two}");
-    for (old, new) in [("", one), (one, ""), (one, two)] {
-        let f = Fixture::new().await;
-        f.apply("{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: runners}, roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}, subjects: [{kind: Group, name: 'system:serviceaccounts:solar-a'}]}").await;
-        for name in ["one", "two"] {
-            f.apply(&format!(
-                "{{apiVersion: v1, kind: ServiceAccount, metadata: {{name: {name}, namespace: solar-a}}}}"
-            ))
-            .await;
-        }
-        declare(&f, "old", &spec(old, "")).await;
-        let before = claim_state(&f).await;
-        f.apply(&tr("new", &spec(new, "creation: Merge"))).await;
-        f.until(TR, "solar-a", "new", |it| it.is_some_and(|it| it.at(&["status", "observedGeneration"]).is_some()))
-            .await;
-        f.delete(TR, "solar-a", "old").await;
-        f.until(TR, "solar-a", "old", |it| it.is_none()).await;
-        f.ready(TR, "solar-a", "new", "True", "").await;
-        assert_eq!(claim_state(&f).await, before, "{old} {new}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_claim_stays_protected_while_it_waits_for_its_heir() {
-    let f = Fixture::new().await;
-    declare(&f, "old", &block("", CLAIM)).await;
-    f.apply(&tr("new", &format!("cordoned: true\n{}", block("", CLAIM)))).await;
-    f.delete(TR, "solar-a", "old").await;
-    let is_waiting = |old: &Value| object::json::to_string(old).contains("which declares the object");
-    f.until(TR, "solar-a", "old", |old| old.is_some_and(is_waiting)).await;
-    let claim = f.find("PersistentVolumeClaim", "solar-b", "data").await.unwrap();
-    let api = f.person("carol").await.api(&f.resource(&claim).await);
-    let error = api.delete("solar-b", "data", &client::DeleteParams::default()).await.unwrap_err();
-    assert!(error.to_string().contains("protected by TenantResource solar-a/old"), "{error}");
-}
-
-#[tokio::test(start_paused = true)]
 async fn an_unapplied_orphan_declaration_of_a_shared_claim_cannot_be_withdrawn() {
     let slow = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: slow-1, annotations: {{{HELD}: x}}}}}}");
     let unrelated = CLAIM.replace("name: data", "name: other");
@@ -529,7 +490,7 @@ async fn an_unapplied_orphan_declaration_of_a_shared_claim_cannot_be_withdrawn()
 }
 
 /// Returns `resources` with one block.
-fn block(policy: &str, items: &str) -> String {
+pub fn block(policy: &str, items: &str) -> String {
     format!("resources: [{{policy: {{{policy}}}, rawItems: [{items}]}}]")
 }
 
@@ -540,13 +501,13 @@ fn slow_block() -> String {
 }
 
 /// Declares a spec, and waits until it is applied.
-async fn declare(f: &Fixture, name: &str, spec: &str) -> Value {
+pub async fn declare(f: &Fixture, name: &str, spec: &str) -> Value {
     f.apply(&tr(name, spec)).await;
     f.ready(TR, "solar-a", name, "True", "").await
 }
 
 /// Returns the UID of the claim in `solar-b`, unless that is being deleted, and whether a replication manages it.
-async fn claim_state(f: &Fixture) -> Option<(String, bool)> {
+pub async fn claim_state(f: &Fixture) -> Option<(String, bool)> {
     let claim = f.find("PersistentVolumeClaim", "solar-b", "data").await?;
     let state = (claim.meta_str("uid").to_owned(), claim.label("projectcapsule.dev/managed-by").is_some());
     claim.meta_str("deletionTimestamp").is_empty().then_some(state)

@@ -19,6 +19,7 @@ use keeper::{Item, ObjectKey};
 use kinds::read::Read;
 use object::Value;
 use runtime::admission::Request;
+use runtime::internal::confinement::is_confined;
 use runtime::internal::typed;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
@@ -181,17 +182,22 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     if is_account && parents.iter().any(|parent| is_sender(request, account(shared, parent))) {
         return Ok(());
     }
-    // Any other object is deleted after a short wait, and its heir then creates it.
-    let is_data = || shared.keeper.guard(parent).rules.destroys_data(&target, old);
-    if is_account && request.operation == "UPDATE" && is_data() && is_heir(shared, request, &key) {
+    let message = refusal(kind(parent), &client::cache::key(parent));
+    let heirs = if is_account && request.operation == "UPDATE" { heirs(shared, request, &key) } else { Vec::new() };
+    if heirs.is_empty() {
+        return Err(message);
+    }
+    // A member could otherwise take, and then delete, what an administrator is moving or has not approved for deletion.
+    let is_members = |parent: &Arc<Value>| is_restricted(parent) && is_confined(parent);
+    if heirs.iter().any(|heir| is_trusted(heir)) || all_indexed(shared, BY_PROTECTED, &key).iter().all(is_members) {
         return Ok(());
     }
-    Err(refusal(kind(parent), &client::cache::key(parent)))
+    Err(format!("{message}; an administrator must orphan it before a tenant member can adopt it"))
 }
 
-/// Returns whether a request comes from a parent that takes an object over from the parents that are releasing it. Those
-/// wait for it, so their protection must not keep it out.
-fn is_heir(shared: &Shared, request: &Request<'_>, key: &str) -> bool {
+/// Returns the parents for which a request takes an object over from those that are releasing it. Those wait for an heir, so
+/// their protection must not keep it out.
+fn heirs(shared: &Shared, request: &Request<'_>, key: &str) -> Vec<Arc<Value>> {
     let name = |parent: &Arc<Value>| (kind(parent).to_owned(), client::cache::key(parent));
     let leaving: Vec<_> = all_indexed(shared, BY_LEAVING, key).iter().map(name).collect();
     let mut staying = all_indexed(shared, BY_PROTECTED, key);
@@ -199,9 +205,15 @@ fn is_heir(shared: &Shared, request: &Request<'_>, key: &str) -> bool {
     if staying.is_empty() {
         staying = all_indexed(shared, BY_PENDING, key);
     }
-    most_privileged(staying, |parent| is_restricted(parent))
-        .iter()
-        .any(|parent| is_sender(request, account(shared, parent)))
+    let mut heirs = most_privileged(staying, |parent| is_restricted(parent));
+    heirs.retain(|parent| is_sender(request, account(shared, parent)));
+    heirs
+}
+
+/// Returns whether an administrator has written what a parent declares. A permit with a ServiceAccount is not labelled if its
+/// template is a member's.
+fn is_trusted(parent: &Value) -> bool {
+    !is_restricted(parent) || kind(parent) != PERMITS.kind && !is_confined(parent)
 }
 
 /// Between the write of an object and the record of its outcome in a status, the keeper knows who protects what bears a
