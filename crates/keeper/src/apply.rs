@@ -10,7 +10,7 @@ use client::{DeleteParams, Error, Patch, PatchParams, WriteParams};
 
 use crate::cluster::{self, Deleted, FieldConflict};
 use crate::guard::{WriteError, delete_if_unchanged, retry_on_conflict};
-use crate::identity::Identity;
+use crate::identity::{Identity, ObjectKey};
 use crate::item::Item;
 use crate::keeper::{Desired, Done, Work, digest, manager};
 use crate::managed;
@@ -19,6 +19,7 @@ use crate::outage::is_transient;
 use crate::parent::Parent;
 use crate::plan::{self, Rivals, Target};
 use crate::policy::{Creation, Deletion};
+use crate::secrets;
 use crate::tracking::{self, Operations, Others};
 
 /// When what waits for others is looked at again.
@@ -189,9 +190,8 @@ impl Work<'_> {
         };
         let is_changed = live.is_none_or(|live| is_written(live, &written));
         *writes += usize::from(is_changed);
-        if desired.policy.force && is_changed && !self.dry_run {
-            self.keeper.shared.index.lock().displace_others(&key, manager);
-            self.keeper.shared.drifted.notify_one();
+        if desired.policy.force && is_changed {
+            self.displace_others(&key, manager, true);
         }
         if live.is_none() && !managed::is_sole(&written, manager) {
             return self.lost_race(target, desired, &written, writes).await;
@@ -275,6 +275,7 @@ impl Work<'_> {
             plan.live.is_some_and(|live| self.keeper.shared.index.lock().is_created_by_other(&key, live, manager));
         let others = Others { created: rivals.created || rivals.handed_over || is_shared };
         let mut object = self.marked(desired, plan.live, plan.created, others);
+        secrets::encode(&item.identity.kind, &mut object, plan.live);
         if !item.identity.namespace.is_empty() {
             object.set_at(&["metadata", "namespace"], item.identity.namespace.clone().into());
         }
@@ -292,15 +293,34 @@ impl Work<'_> {
             let first = self.cluster.patch(&item.identity, &apply, &params).await;
             let (Err(error), Some(live)) = (&first, plan.live) else { return first };
             let is_leaving = |manager: &str| self.keeper.shared.index.lock().is_leaving(&key, manager);
-            if force || !plan::is_drift(live, plan.created, &FieldConflict::read(error), is_leaving) {
+            if force {
+                self.displace_others(&key, manager, false);
+                return first;
+            }
+            let conflicts = FieldConflict::read(error);
+            let takes_from_parent = conflicts.iter().any(|conflict| is_leaving(conflict.manager));
+            if !plan::is_drift(live, plan.created, &conflicts, is_leaving) {
                 return first;
             }
             if let Patch::Apply { force, .. } = &mut apply {
                 *force = true;
             }
-            self.cluster.patch(&item.identity, &apply, &params).await
+            let forced = self.cluster.patch(&item.identity, &apply, &params).await;
+            if takes_from_parent {
+                self.displace_others(&key, manager, forced.is_ok());
+            }
+            forced
         })
         .await
+    }
+
+    /// Makes the other parents verify an object after a forced write. If that has failed, it may still have been stored, but
+    /// a notification would make two failing parents retry each other without a pause.
+    fn displace_others(&self, key: &ObjectKey, manager: &str, has_succeeded: bool) {
+        if !self.dry_run {
+            self.keeper.shared.index.lock().displace_others(key, manager, has_succeeded);
+            self.keeper.shared.drifted.notify_one();
+        }
     }
 
     /// What was believed absent was made by somebody else at the same moment, and now has fields of both.

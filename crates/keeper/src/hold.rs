@@ -7,7 +7,7 @@ use object::{Value, map};
 use crate::identity::ObjectKey;
 use crate::item::Item;
 use crate::keeper::{Work, manager};
-use crate::plan::Release;
+use crate::plan::{Heirs, Release};
 use crate::policy::Deletion;
 use crate::prune::{Candidate, Cause, Guard, Reason, Verdict};
 use crate::turns::in_turns;
@@ -73,9 +73,14 @@ impl Work<'_> {
             return (Clearance::all(unwanted), Vec::new());
         }
         let (mut released, mut doomed) = (Vec::new(), Vec::<(Item, Value)>::new());
+        let known = &*holds;
         let inspect = |item: Item| async move {
             let object = match self.plan_release(&item, &manager(self.parent, &item)).await {
                 Ok(planned) if matches!(planned.release, Release::Delete { .. }) => planned.live,
+                // A decision about a held object applies even while an heir is awaited.
+                Ok(planned) if planned.heirs == Heirs::Waiting && known.contains_key(&item.identity.object()) => {
+                    planned.live.filter(|_| matches!(planned.release, Release::Wait(_)))
+                }
                 Ok(_) => None,
                 // The next request may succeed, and delete it.
                 Err(_) => Some(item.identity.to_object()),

@@ -339,13 +339,19 @@ impl Index {
         }
     }
 
-    /// The inventory of a parent is recorded as it is now.
+    /// Notes that a parent's inventory is stored, and notifies the parents that have waited for it to inherit an object.
     pub fn recorded(&mut self, parent: &str) {
         for key in self.parents.get(parent).into_iter().flatten() {
-            let claims = self.objects.get_mut(key).map(|entry| entry.claims.iter_mut());
-            claims.into_iter().flatten().filter(|claim| *claim.parent == *parent).for_each(|claim| {
+            let Some(entry) = self.objects.get_mut(key) else { continue };
+            let mut has_inherited = false;
+            for claim in entry.claims.iter_mut().filter(|claim| *claim.parent == *parent) {
+                has_inherited |= claim.created && !claim.is_recorded;
                 claim.is_recorded = claim.created;
-            });
+            }
+            let is_waiting = |claim: &&Claim| has_inherited && *claim.parent != *parent && claim.leaving.is_some();
+            for claim in entry.claims.iter().filter(is_waiting) {
+                self.drifted.entry(claim.parent.clone()).or_default().insert(ObjectKey::clone(key));
+            }
         }
     }
 
@@ -435,13 +441,14 @@ impl Index {
         }
     }
 
-    /// `manager` took fields by force: the other parents look whether they were theirs.
-    pub fn displace_others(&mut self, key: &ObjectKey, manager: &str) {
+    /// Records that `manager` may have taken fields from the other claims. A leaving one counts too, because it can return.
+    pub fn displace_others(&mut self, key: &ObjectKey, manager: &str, notifies: bool) {
         let Some(entry) = self.objects.get_mut(key) else { return };
-        let others = entry.claims.iter_mut().filter(|claim| *claim.manager != *manager && claim.leaving.is_none());
-        for claim in others.filter(|claim| claim.content != 0) {
+        for claim in entry.claims.iter_mut().filter(|claim| *claim.manager != *manager && claim.content != 0) {
             claim.disturbed = true;
-            self.drifted.entry(claim.parent.clone()).or_default().insert(key.clone());
+            if notifies && claim.leaving.is_none() {
+                self.drifted.entry(claim.parent.clone()).or_default().insert(key.clone());
+            }
         }
     }
 

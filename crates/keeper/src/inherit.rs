@@ -25,7 +25,7 @@ impl Work<'_> {
         }
         let is_eligible = |creator: &&str| {
             let is_for = |tenant| names::is_manager_for(creator, &key.namespace, tenant);
-            names::is_replication_manager(creator) && (is_data || is_for(&item.tenant) || is_for(""))
+            is_data || names::is_replication_manager(creator) && (is_for(&item.tenant) || is_for(""))
         };
         let index = shared.index.lock();
         if index.privileged_protector(&key, live, &parent.key).is_some() {

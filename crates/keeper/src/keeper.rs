@@ -345,6 +345,7 @@ impl Keeper {
             // Whoever hands an object over lets go of it when this is recorded, and not before.
             journal.record(&sorted([&outcome.items[..], &matched.unwanted, &kept].concat())).await?;
             self.shared.index.lock().recorded(&run.parent.key);
+            self.shared.drifted.notify_one();
         }
         if run.extent != Extent::Whole {
             remainder.unwanted = std::mem::take(&mut matched.unwanted);

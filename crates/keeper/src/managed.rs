@@ -65,6 +65,12 @@ pub(crate) fn has_other_author(live: &Value, manager: &str) -> bool {
     entries(live).iter().any(|entry| !is_applied_by(entry, manager) && !has_subresource(entry) && has_body(entry))
 }
 
+/// Returns whether a field manager other than the keeper's owns a key of `data`.
+pub(crate) fn has_foreign_key(live: &Value, key: &str) -> bool {
+    let owners = entries(live).iter().filter(|entry| entry.at(&["fieldsV1", "f:data", &format!("f:{key}")]).is_some());
+    owners.filter_map(|entry| entry.str_at(&["manager"])).any(|manager| !names::is_keeper_manager(manager))
+}
+
 /// Returns whether an entry owns fields outside the metadata.
 pub(crate) fn has_body(entry: &Value) -> bool {
     entry.get("fieldsV1").and_then(Value::as_object).is_some_and(|fields| fields.keys().any(|key| key != "f:metadata"))

@@ -20,7 +20,7 @@ use crate::tracking::{self, MANAGED_BY, Operations};
 pub(crate) struct Planned {
     pub release: Release,
     pub live: Option<Value>,
-    heirs: Heirs,
+    pub heirs: Heirs,
     rivals: Rivals,
 }
 
@@ -183,11 +183,12 @@ impl Work<'_> {
         writes: &mut usize,
     ) -> Result<bool, Error> {
         let (id, manager) = (&target.item.identity, target.manager);
+        let mut latest = None;
         if !operations.is_empty() {
             *writes += 1;
             match self.patch_tracking(id, operations).await {
                 Err(error) if error.is_not_found() => return Ok(false),
-                response => _ = response?,
+                response => latest = Some(response?),
             }
         }
         // An adopted orphan may consist of the parent's fields, and its data depends on them.
@@ -200,8 +201,15 @@ impl Work<'_> {
                 Err(error) if bears_data && error.is_invalid() => {
                     tracing::warn!(object = %id, %error, "keeping the fields of a released object");
                 }
-                response => _ = response?,
+                response => latest = Some(response?),
             }
+        }
+        // If the parent's fields stay, its owner reference must not: the garbage collector would delete the object with it.
+        let removal = tracking::remove_owner_reference(latest.as_ref().unwrap_or(live), self.parent);
+        let is_kept = || self.keeper.claimants(&id.object()).iter().any(|parent| **parent == *self.parent.key);
+        if !removal.is_empty() && !is_kept() {
+            *writes += 1;
+            self.patch_tracking(id, removal).await?;
         }
         Ok(true)
     }

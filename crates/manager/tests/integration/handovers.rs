@@ -145,3 +145,49 @@ async fn an_object_that_cannot_be_taken_over_is_created_again_without_a_resync()
             .await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_that_is_orphaned_while_it_waits_loses_the_reference_to_its_parent() {
+    let f = with_accounts().await;
+    f.apply(&gtr("old", &spec("", "", CLAIM))).await;
+    f.ready(GTR, "", "old", "True", "").await;
+    f.apply(&confined(&spec(ONE, "creation: Merge", CLAIM))).await;
+    f.ready(TR, "solar-a", "new", "False", "").await;
+    f.delete(GTR, "", "old").await;
+    f.until(GTR, "", "old", |old| old.is_some_and(|old| mentions(old, "waiting for another parent"))).await;
+    f.apply(&gtr("old", &spec("", "deletion: Orphan", CLAIM))).await;
+    f.until(GTR, "", "old", |old| old.is_none()).await;
+    let claim = f.find("PersistentVolumeClaim", "solar-b", "data").await.unwrap();
+    assert!(!mentions(&claim, "GlobalTenantResource"), "the garbage collector would delete the claim");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_held_claim_can_be_released_while_a_member_declares_it() {
+    let f = with_accounts().await;
+    declare(&f, "old", &spec("", "", CLAIM)).await;
+    let (uid, _) = claim_state(&f).await.unwrap();
+    let edit = "{metadata: {annotations: {prune.stanchion.dev/confirm: 'true'}}, spec: {resources: []}}";
+    f.merge(TR, "solar-a", "old", edit).await;
+    f.until(TR, "solar-a", "old", |old| old.is_some_and(|old| mentions(old, "deletion is held"))).await;
+    f.apply(&confined(&spec(ONE, "", CLAIM))).await;
+    f.ready(TR, "solar-a", "new", "False", "").await;
+    f.merge(TR, "solar-a", "old", &format!("metadata: {{annotations: {{prune.stanchion.dev/release: '{uid}'}}}}"))
+        .await;
+    f.until(TR, "solar-a", "old", |old| old.is_some_and(|old| !mentions(old, &uid))).await;
+    assert_eq!(claim_state(&f).await.unwrap().0, uid);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_keys_of_string_data_are_removed_with_their_declaration() {
+    let secret = |keys| format!("{{apiVersion: v1, kind: Secret, metadata: {{name: token}}, stringData: {{{keys}}}}}");
+    let f = Fixture::new().await;
+    let keys = async || {
+        let secret = f.find("Secret", "solar-b", "token").await.unwrap();
+        Vec::from_iter(secret.get("data").and_then(Value::as_object).unwrap().keys().map(str::to_owned))
+    };
+    declare(&f, "old", &spec("", "", &secret("first: a, second: b"))).await;
+    declare(&f, "old", &spec("", "", &secret("second: b"))).await;
+    assert_eq!(keys().await, ["second"]);
+    move_to(&f, &spec("", "", &secret("third: c"))).await;
+    assert_eq!(keys().await, ["third"]);
+}
