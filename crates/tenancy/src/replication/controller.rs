@@ -280,7 +280,10 @@ impl Replications {
             select(&store, &request, |item| has_moved(shared, &job.stored, item)).iter().map(key).collect();
         let retry = match job.apply(declared, request, &executor, &store, tenants).await {
             Ok(retry) => retry,
-            Err(Stop::Failed { message, retry }) => job.fail(message).await.map(|()| retry)?,
+            Err(Stop::Failed { message, retry }) => {
+                job.fail(message).await?;
+                Box::pin(job.forget_deleted(&store)).await.map(|()| retry)?
+            }
             Err(Stop::Superseded) => {
                 moved.clear();
                 Some(Duration::from_secs(1))
@@ -305,6 +308,7 @@ impl Replications {
     async fn only_withdraw(&self, job: &Job<'_>) -> Result<Option<Duration>, Error> {
         let (Job { handle, stored, .. }, inventory) = (job, self.inventory(job, true).await?);
         let store = Store::new(handle, stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
+        job.forget_deleted(&store).await?;
         let is_left_over = left_over(job.shared, handle.seen(), stored);
         let is_withdrawn = |item: &Item| has_departed(job.shared, handle.seen(), item) || is_left_over(item);
         let items = select(&store, &Request::whole(), is_withdrawn);
@@ -424,6 +428,22 @@ impl Job<'_> {
         let account = Account::of(&self.stored.status.service_account, "");
         let account = account.filter(|it| !self.shared.is_controller(&it.user()));
         Executor::of(self.handle.seen(), account, &self.shared.tenancy)
+    }
+
+    /// Drops the items of deleted namespaces when no pass does. They would protect the objects of a new namespace of that name.
+    async fn forget_deleted(&self, store: &Store<'_>) -> Result<(), Error> {
+        let Shared { client, keeper, tenancy, .. } = self.shared;
+        let is_missing = |name: &str| !name.is_empty() && tenancy.namespace(name).is_none();
+        let items = select(store, &Request::whole(), |item| is_missing(&item.identity.namespace));
+        let (journal, count) = (store.journal(&items), items.len());
+        let remaining = inventory::without_deleted_namespaces(client, tenancy, items).await?;
+        if remaining.len() == count {
+            return Ok(());
+        }
+        journal.replace(&remaining, &journal.holds);
+        store.save(Map::new()).await?;
+        keeper.retain(&self.parent, store.inventory.lock().items());
+        Ok(())
     }
 
     /// Releases items of a former tenant, whatever the spec and the executor's permissions are. Returns when to retry.

@@ -57,6 +57,12 @@ fn on_namespace(shared: &Shared, change: &Change) {
         for tenant in change.old.iter().chain(&change.new).filter_map(|it| it.label(TENANT_LABEL)) {
             enqueue(shared, tenant, &BTreeSet::from([name.to_owned()]), change.old.is_some());
         }
+        // A global replication that cannot run a pass still has the data of a namespace that has lost its tenant.
+        if change.new.is_none() && change.object().label(TENANT_LABEL).is_none() {
+            for global in shared.global_tenant_resources.list() {
+                shared.enqueue_namespaces(&key(&global), BTreeSet::from([name.to_owned()]), false);
+            }
+        }
         // The namespace may have left the tenant of its own TenantResources, or changed their executor.
         shared.tenant_resources.in_namespace(name).iter().for_each(|own| shared.enqueue(&key(own)));
     }
