@@ -219,6 +219,9 @@ impl Admission {
             if confinement::concerns(request) {
                 Box::pin(confinement::validate(shared, request, object, context)).await?;
             }
+            if namespaces::changes_stamp(shared, request, object) {
+                Box::pin(namespaces::confirm_stamp(shared, request, object)).await?;
+            }
             rules::validate(shared, request, object, context).await?;
             if is(request, &NAMESPACES) {
                 Box::pin(quota::selection::validate(shared, request, object, context)).await?;

@@ -17,6 +17,7 @@ use client::resources::NAMESPACES;
 use object::Value;
 use parking_lot::Mutex;
 use runtime::admission::Request;
+use runtime::internal::controller::{Error, Live};
 use runtime::status::is_deleted;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -185,6 +186,25 @@ pub(super) fn stamp(shared: &Shared, request: &Request<'_>, object: &mut Value) 
         }
     }
     changed
+}
+
+/// Returns whether [`stamp`] has changed the tenant label of a stored object.
+pub(super) fn changes_stamp(shared: &Shared, request: &Request<'_>, object: &Value) -> bool {
+    let label = object.label(TENANT_LABEL);
+    request.subresource.is_empty()
+        && label.is_some()
+        && request.old.is_some_and(|old| old.label(TENANT_LABEL) != label)
+        && shared.tenancy.tenant_of(request.namespace).is_some()
+        && !names_its_generator(shared, request, object)
+}
+
+/// Checks a changed tenant label against the live namespace. A replica with a late cache would undo the relabelling after a move.
+pub(super) async fn confirm_stamp(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), Error> {
+    let live = Live::read(&shared.client.api(&NAMESPACES), "", request.namespace).await?;
+    if live.is_none_or(|live| live.label(TENANT_LABEL) == object.label(TENANT_LABEL)) {
+        return Ok(());
+    }
+    Err(Error::transient(format!("the manager has not observed the move of {} yet; try again", request.namespace)))
 }
 
 /// Returns whether an object has the labels of the Tenant that generated it. They identify it after its namespace has moved.
