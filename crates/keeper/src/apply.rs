@@ -12,13 +12,14 @@ use crate::cluster::{self, Deleted, FieldConflict};
 use crate::guard::{WriteError, delete_if_unchanged, retry_on_conflict};
 use crate::identity::{Identity, ObjectKey};
 use crate::item::Item;
-use crate::keeper::{Desired, Done, Work, digest, manager};
+use crate::keeper::Desired;
 use crate::managed;
 use crate::names::{LIFECYCLE_MANAGER, REPLICA};
 use crate::outage::is_transient;
 use crate::parent::Parent;
 use crate::plan::{self, Rivals, Target};
 use crate::policy::{Creation, Deletion};
+use crate::run::{Done, Work, digest, manager};
 use crate::secrets;
 use crate::tracking::{self, Operations, Others};
 

@@ -6,10 +6,10 @@ use object::{Value, map};
 
 use crate::identity::ObjectKey;
 use crate::item::Item;
-use crate::keeper::{Work, manager};
 use crate::plan::{Heirs, Release};
 use crate::policy::Deletion;
 use crate::prune::{Candidate, Cause, Guard, Reason, Verdict};
+use crate::run::{Work, manager};
 use crate::turns::in_turns;
 
 /// The start of the message of a held item. The reason and the UID follow. Release 0.3.0 stored only this message, and a

@@ -2,6 +2,8 @@
 //! to be repaired. Memory grows with the inventories, not with the cluster.
 
 mod claims;
+mod drift;
+mod sharing;
 #[cfg(test)]
 mod tests;
 
@@ -9,18 +11,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use jiff::{SignedDuration, Timestamp};
-use object::Value;
+use jiff::Timestamp;
 
 use crate::fight::Fight;
 use crate::identity::{Kind, ObjectKey};
-use crate::managed;
-use crate::names::is_permit_manager;
-use crate::plan::{Heirs, Rivals};
 use crate::seen::Seen;
-
-/// How long an object is kept for somebody who wants it and has not taken it yet.
-const HAND_OVER: SignedDuration = SignedDuration::from_secs(10);
 
 /// The content digest of a claim whose last apply was skipped.
 const SKIPPED: u64 = u64::MAX;
@@ -240,121 +235,6 @@ impl Index {
         self.objects.len()
     }
 
-    /// What other claims mean for `manager` of `parent`.
-    pub fn rivals(&self, key: &ObjectKey, manager: &str) -> Rivals {
-        let Some(entry) = self.objects.get(key) else { return Rivals::default() };
-        let others = entry.claims.iter().filter(|claim| *claim.manager != *manager);
-        let (leaving, staying): (Vec<&Claim>, Vec<&Claim>) = others.partition(|claim| claim.leaving.is_some());
-        let created = staying.iter().any(|claim| claim.created);
-        let handed_over = !created && (entry.handed_over || leaving.iter().any(|claim| claim.created));
-        Rivals { created, handed_over }
-    }
-
-    /// Whether another claim of the family than `manager`'s protects the object.
-    pub fn family_protects(&self, key: &ObjectKey, manager: &str, family: crate::names::Family) -> bool {
-        self.claims(key)
-            .any(|claim| *claim.manager != *manager && claim.leaving.is_none() && claim.protects == Some(family))
-    }
-
-    /// Whether `manager`'s claim is being given up.
-    pub fn is_leaving(&self, key: &ObjectKey, manager: &str) -> bool {
-        self.claims(key).any(|claim| *claim.manager == *manager && claim.leaving.is_some())
-    }
-
-    /// Returns the field managers that have created an object and are releasing it with the policy `Remove`.
-    pub fn leaving_creators(&self, key: &ObjectKey) -> impl Iterator<Item = &str> {
-        self.claims(key).filter(|claim| claim.created && claim.leaving.is_some()).map(|claim| &*claim.manager)
-    }
-
-    /// Notifies the other parents that have not applied an object which `parent` has released, because it may have been in
-    /// their way. Returns whether there are any.
-    pub fn notify_unapplied(&mut self, key: &ObjectKey, parent: &str) -> bool {
-        let is_unapplied = |claim: &&Claim| *claim.parent != *parent && claim.leaving.is_none() && claim.content == 0;
-        let parents: Vec<_> = self.claims(key).filter(is_unapplied).map(|claim| claim.parent.clone()).collect();
-        for parent in &parents {
-            self.drifted.entry(parent.clone()).or_default().insert(key.clone());
-        }
-        !parents.is_empty()
-    }
-
-    /// Returns whether another replication has released the object with the policy `Orphan`, or is about to. That policy
-    /// leaves the replication's field manager behind, so the answer does not depend on who is released first.
-    pub fn is_orphaned_by_other(&self, key: &ObjectKey, live: &Value, manager: &str) -> bool {
-        managed::other_replications(live, manager)
-            .any(|other| self.claims(key).find(|claim| *claim.manager == *other).is_none_or(|claim| claim.orphans))
-    }
-
-    /// Returns who else wants the object that `manager` releases, and notifies those who have yet to take it. If it is
-    /// `bequeathed`, one of them has to know durably that it now owns the object: from its record, or from the object.
-    /// The wait ends when it is overdue, except for an heir that already holds an object which `bears_data`: without that
-    /// knowledge, it would never delete the object.
-    pub fn heirs(
-        &mut self,
-        key: &ObjectKey,
-        live: &Value,
-        manager: &str,
-        bequeathed: bool,
-        now: Timestamp,
-        bears_data: bool,
-    ) -> Heirs {
-        // After a lost response, only the object shows who created it.
-        let claims = self.objects.get_mut(key).into_iter().flat_map(|entry| &mut entry.claims);
-        claims.filter(|claim| *claim.manager == *manager).for_each(|claim| claim.created |= bequeathed);
-        let staying = |claim: &&Claim| *claim.manager != *manager && claim.leaving.is_none();
-        let holds = |claim: &Claim| managed::applied(live, &claim.manager).is_some();
-        let is_held = self.claims(key).filter(staying).any(holds);
-        let is_held = is_held || managed::other_permits(live, manager).any(|permit| !self.is_leaving(key, permit));
-        let is_shown = |heir: &str| managed::inherits(live, heir, manager) && managed::is_origin_final(live, heir, now);
-        let knows = |claim: &Claim| claim.is_recorded || is_shown(&claim.manager);
-        if is_held && (!bequeathed || self.claims(key).filter(staying).any(|claim| holds(claim) && knows(claim))) {
-            return Heirs::Holding;
-        }
-        // What becomes of it when nobody takes it in time.
-        let late = if is_held { Heirs::Holding } else { Heirs::None };
-        if self.is_overdue(key, manager, now) && !(is_held && bears_data) {
-            return late;
-        }
-        let waiting: Vec<Arc<str>> = self.claims(key).filter(staying).map(|claim| claim.parent.clone()).collect();
-        if waiting.is_empty() {
-            return late;
-        }
-        // The releasing parent retries by itself. A notification would repeat its failing writes without a pause.
-        let own = self.claims(key).find(|claim| *claim.manager == *manager).map(|claim| claim.parent.clone());
-        for parent in waiting.into_iter().filter(|parent| Some(parent) != own.as_ref()) {
-            self.drifted.entry(parent).or_default().insert(key.clone());
-        }
-        Heirs::Waiting
-    }
-
-    /// Returns whether the time has passed in which others can take over an object that `manager` releases.
-    pub fn is_overdue(&self, key: &ObjectKey, manager: &str, now: Timestamp) -> bool {
-        let since = self.claims(key).find(|claim| *claim.manager == *manager).and_then(|claim| claim.leaving);
-        since.is_none_or(|since| now.duration_since(since) > HAND_OVER)
-    }
-
-    /// The creator of the object has let go of it, and others hold it: it is theirs.
-    pub fn hand_over(&mut self, key: &ObjectKey) {
-        if let Some(entry) = self.objects.get_mut(key) {
-            entry.handed_over = true;
-        }
-    }
-
-    /// Notes that a parent's inventory is stored, and notifies the parents that have waited for it to inherit an object.
-    pub fn recorded(&mut self, parent: &str) {
-        for key in self.parents.get(parent).into_iter().flatten() {
-            let Some(entry) = self.objects.get_mut(key) else { continue };
-            let mut has_inherited = false;
-            for claim in entry.claims.iter_mut().filter(|claim| *claim.parent == *parent) {
-                has_inherited |= claim.created && !claim.is_recorded;
-                claim.is_recorded = claim.created;
-            }
-            let is_waiting = |claim: &&Claim| has_inherited && *claim.parent != *parent && claim.leaving.is_some();
-            for claim in entry.claims.iter().filter(is_waiting) {
-                self.drifted.entry(claim.parent.clone()).or_default().insert(ObjectKey::clone(key));
-            }
-        }
-    }
-
     /// Whether nothing has to be asked: a watch covers the kind, the object is as it was left, and `content` is what
     /// was applied last.
     pub fn is_settled(&self, key: &ObjectKey, manager: &str, content: u64) -> bool {
@@ -388,40 +268,6 @@ impl Index {
     /// Until when the object is left alone, because somebody changes it back again and again.
     pub fn is_fought_over(&self, key: &ObjectKey, now: Timestamp) -> Option<Timestamp> {
         self.objects.get(key)?.fight.as_ref()?.until(now)
-    }
-
-    /// A write begins; events until its end may be its own.
-    pub fn write_begins(&mut self, key: &ObjectKey) {
-        if let Some(entry) = self.objects.get_mut(key) {
-            entry.has_drifted &= entry.writing > 0;
-            entry.writing += 1;
-        }
-    }
-
-    /// A write ended: with the object as it then was, or in an error (`None`). Whether the object changed since.
-    pub fn write_ends(&mut self, key: &ObjectKey, written: Option<Seen>, now: Timestamp) -> bool {
-        let Some(entry) = self.objects.get_mut(key) else { return false };
-        entry.writing = entry.writing.saturating_sub(1);
-        let told = entry.during_write.take();
-        let is_newer = |told: &Seen, written: &Seen| told.is_after(written) && !told.differs_in_status_only(written);
-        let is_gone = entry.gone_during_write.take().is_some_and(|gone| match (&gone, &written) {
-            // What was deleted before it was written, so that it could be made anew, is there.
-            (Some(gone), Some(written)) => gone.is_after(written),
-            (_, written) => written.is_some(),
-        });
-        let changed = match (&told, &written) {
-            (Some(told), Some(written)) => is_gone || is_newer(told, written),
-            _ => is_gone,
-        };
-        entry.clean = match (told, written) {
-            // The status has changed since the response.
-            (Some(told), Some(written)) if told.is_known_after(&written) == Some(true) => Some(*told),
-            (_, written) => written,
-        };
-        if changed {
-            self.drift(key, now);
-        }
-        changed
     }
 
     /// Records the content that `manager` applied.
@@ -462,49 +308,6 @@ impl Index {
         }
     }
 
-    /// Returns a parent that protects `live` and is more privileged than `parent`.
-    pub fn privileged_protector(&self, key: &ObjectKey, live: &Value, parent: &str) -> Option<Arc<str>> {
-        self.restricted.get(parent)?;
-        self.claims(key)
-            .filter(|claim| claim.protects.is_some() && claim.leaving.is_none())
-            .filter(|claim| !self.restricted.contains(&claim.parent))
-            .find(|claim| claim.created || managed::applied(live, &claim.manager).is_some())
-            .map(|claim| claim.parent.clone())
-    }
-
-    /// Returns whether another item of `parent`, or an equally privileged replication, created `live`.
-    pub fn is_created_by_peer(&self, key: &ObjectKey, live: &Value, parent: &str, manager: &str) -> bool {
-        let is_peer = |claim: &Claim| {
-            let are_replications = !is_permit_manager(manager) && !is_permit_manager(&claim.manager);
-            *claim.parent == *parent
-                || are_replications && self.restricted.contains(parent) == self.restricted.contains(&claim.parent)
-        };
-        self.claims(key)
-            .any(|claim| *claim.manager != *manager && is_peer(claim) && managed::owns_provenance(live, &claim.manager))
-    }
-
-    /// Returns whether `live` itself shows that an item other than `manager`'s created or inherited it.
-    pub fn is_created_by_other(&self, key: &ObjectKey, live: &Value, manager: &str) -> bool {
-        self.claims(key)
-            .filter(|claim| *claim.manager != *manager)
-            .any(|claim| managed::owns_provenance(live, &claim.manager) && managed::came_first(live, &claim.manager))
-    }
-
-    /// Returns the parents that protect an object, including those that are still releasing it.
-    pub fn protectors(&self, key: &ObjectKey) -> Vec<Arc<str>> {
-        self.claims(key).filter(|claim| claim.protects.is_some()).map(|claim| claim.parent.clone()).collect()
-    }
-
-    /// Returns whether a parent that keeps an object protects it.
-    pub fn stays_protected(&self, key: &ObjectKey) -> bool {
-        self.claims(key).any(|claim| claim.protects.is_some() && claim.leaving.is_none())
-    }
-
-    /// The parents that declare an object.
-    pub fn claimants(&self, key: &ObjectKey) -> Vec<Arc<str>> {
-        self.claims(key).filter(|claim| claim.leaving.is_none()).map(|claim| claim.parent.clone()).collect()
-    }
-
     /// Notes that the object had to be repaired; from the count of repairs follows for how long it is left alone.
     pub fn repaired(&mut self, key: &ObjectKey, now: Timestamp) {
         if let Some(entry) = self.objects.get_mut(key) {
@@ -515,111 +318,6 @@ impl Index {
     /// What `manager` applied last; 0 if it is not known.
     pub fn content(&self, key: &ObjectKey, manager: &str) -> u64 {
         self.claims(key).find(|claim| *claim.manager == *manager).map_or(0, |claim| claim.content)
-    }
-
-    /// A watch tells of an object.
-    pub fn saw(&mut self, key: &ObjectKey, seen: Seen, now: Timestamp) {
-        let Some(entry) = self.objects.get_mut(key) else { return };
-        entry.report(Some(&seen));
-        if entry.writing > 0 {
-            entry.during_write = Some(Box::new(seen));
-            return;
-        }
-        let Some(clean) = &mut entry.clean else { return };
-        if !seen.is_after(clean) {
-            return;
-        }
-        if seen.differs_in_status_only(clean) {
-            *clean = seen;
-        } else {
-            self.drift(key, now);
-        }
-    }
-
-    /// A watch tells that an object is gone, or no longer carries its labels.
-    /// `last` is how it was then, if that is known.
-    pub fn lost(&mut self, key: &ObjectKey, last: Option<Seen>, now: Timestamp) {
-        let Some(entry) = self.objects.get_mut(key) else { return };
-        entry.report(last.as_ref());
-        // What was written since is there again.
-        if let (Some(clean), Some(last)) = (&entry.clean, &last)
-            && clean.is_known_after(last) == Some(true)
-        {
-            return;
-        }
-        if entry.writing > 0 {
-            entry.gone_during_write = Some(last.map(Box::new));
-        }
-        if entry.is_expected || entry.claims.iter().any(|claim| claim.content != 0) {
-            self.drift(key, now);
-        }
-    }
-
-    /// A list of a kind begins.
-    pub fn list_begins(&mut self, kind: &Kind) {
-        self.of_kind(kind).for_each(|(_, entry)| entry.is_listed = false);
-    }
-
-    /// The list that is under way has an object.
-    pub fn found(&mut self, key: &ObjectKey, seen: Seen, now: Timestamp) {
-        if let Some(entry) = self.objects.get_mut(key) {
-            entry.is_listed = true;
-        }
-        self.saw(key, seen, now);
-    }
-
-    /// A list of a kind, of this version, is through, and a watch goes on from there: what it did not have is lost,
-    /// unless it was written since.
-    pub fn list_ends(&mut self, kind: &Kind, version: &str, now: Timestamp) {
-        let missing: Vec<Arc<ObjectKey>> =
-            self.of_kind(kind).filter(|(_, entry)| !entry.is_listed).map(|(key, _)| key.clone()).collect();
-        if let Some(watched) = self.kinds.get_mut(&(kind.group.clone(), kind.kind.clone())) {
-            watched.is_live = true;
-        }
-        for key in missing {
-            self.lost(&key, Some(Seen::missing(version)), now);
-        }
-    }
-
-    /// The watch of a kind may have missed something.
-    pub fn watch_is_lost(&mut self, kind: &Kind) {
-        if let Some(watched) = self.kinds.get_mut(&(kind.group.clone(), kind.kind.clone())) {
-            watched.is_live = false;
-        }
-    }
-
-    fn of_kind<'a>(&'a mut self, kind: &'a Kind) -> impl Iterator<Item = (&'a Arc<ObjectKey>, &'a mut Box<Entry>)> {
-        self.objects.iter_mut().filter(|(key, _)| key.group == kind.group && key.kind == kind.kind)
-    }
-
-    /// An object is not as it should be: those who claim it are told, at once or, in a fight, when it is time.
-    fn drift(&mut self, key: &ObjectKey, now: Timestamp) {
-        let Some(entry) = self.objects.get_mut(key) else { return };
-        (entry.clean, entry.has_drifted) = (None, true);
-        // The first parent to repair the object restores only its own fields.
-        entry.claims.iter_mut().for_each(|claim| claim.disturbed = true);
-        if let Some(until) = entry.fight.as_ref().and_then(|fight| fight.until(now)) {
-            self.delayed.entry(until).or_default().push(key.clone());
-            return;
-        }
-        for claim in entry.claims.iter().filter(|claim| claim.leaving.is_none()) {
-            self.drifted.entry(claim.parent.clone()).or_default().insert(key.clone());
-        }
-    }
-
-    /// Moves what was delayed until `now` to what drifted; when the next is due.
-    pub fn due(&mut self, now: Timestamp) -> Option<Timestamp> {
-        while let Some(first) = self.delayed.first_entry().filter(|first| *first.key() <= now) {
-            for key in first.remove() {
-                self.drift(&key, now);
-            }
-        }
-        self.delayed.keys().next().copied()
-    }
-
-    /// The next parent whose objects drifted, and which.
-    pub fn next_drift(&mut self) -> Option<(Arc<str>, BTreeSet<ObjectKey>)> {
-        self.drifted.pop_first()
     }
 
     fn claims(&self, key: &ObjectKey) -> impl Iterator<Item = &Claim> {

@@ -5,8 +5,9 @@
 
 use object::Value;
 
-use crate::keeper::{Desired, Work};
+use crate::keeper::Desired;
 use crate::plan::Target;
+use crate::run::Work;
 use crate::tracking::{self, Operations};
 use crate::{managed, names};
 

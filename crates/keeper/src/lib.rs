@@ -52,6 +52,7 @@ mod policy;
 pub mod prune;
 mod release;
 mod resync;
+mod run;
 mod secrets;
 mod seen;
 mod slice;

@@ -11,7 +11,8 @@ use runtime::internal::for_each_listed;
 
 use crate::identity::{Identity, Kind};
 use crate::item::Item;
-use crate::keeper::{Desired, Keeper, Work};
+use crate::keeper::{Desired, Keeper};
+use crate::run::Work;
 use crate::seen::Seen;
 use crate::tracking::Others;
 

@@ -7,8 +7,8 @@ use client::Error;
 use object::Value;
 
 use crate::item::Item;
-use crate::keeper::Work;
 use crate::names::Naming;
+use crate::run::Work;
 use crate::{managed, tracking};
 
 impl Work<'_> {

@@ -10,10 +10,10 @@ use crate::cluster::Deleted;
 use crate::guard::{WriteError, retry_on_conflict};
 use crate::hold::Clearance;
 use crate::item::Item;
-use crate::keeper::{Done, Work, manager};
 use crate::managed;
 use crate::plan::{self, Heirs, Release, Rivals, Target};
 use crate::policy::Deletion;
+use crate::run::{Done, Work, manager};
 use crate::tracking::{self, MANAGED_BY, Operations};
 
 /// What releasing a target takes, and the state on which that is based.

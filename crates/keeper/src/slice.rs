@@ -9,10 +9,11 @@ use crate::cluster::{Answer, Cluster};
 use crate::hold::Holds;
 use crate::identity::ObjectKey;
 use crate::item::Item;
-use crate::keeper::{Desired, Journal, Keeper, Outcome, Run, manager};
+use crate::keeper::{Desired, Journal, Keeper, Outcome, Run};
 use crate::matching::Matched;
 use crate::parent::Parent;
 use crate::prune::Guard;
+use crate::run::manager;
 
 /// The settings of a run whose inventory may be only a part of the parent's. Claims for other items are not touched, and
 /// the journal receives only this part.
