@@ -85,11 +85,10 @@ impl Tenancy {
             Err(error) if error.is_not_found() => None,
             read => Some(read.map_err(|error| Error::transient(format!("failed to get {kind} {name}: {error}")))?),
         };
-        let version = |object: &Value| object.meta_str("resourceVersion").parse::<u64>().ok();
         let was_cached =
             |it: &Value| before.as_ref().is_some_and(|before| before.meta_str("uid") == it.meta_str("uid"));
         let is_current = || match (cache.get("", name), &live) {
-            (Some(cached), Some(live)) => version(&cached) >= version(live),
+            (Some(cached), Some(live)) => resource_version(&cached) >= resource_version(live),
             (Some(cached), None) => !was_cached(&cached),
             (None, live) => live.as_ref().is_none_or(was_cached),
         };
@@ -141,6 +140,11 @@ impl Tenancy {
     pub fn every_namespace(&self) -> Vec<Arc<Value>> {
         self.namespaces.list()
     }
+}
+
+/// Returns the resourceVersion of an object as a number.
+pub(crate) fn resource_version(object: &Value) -> Option<u64> {
+    object.meta_str("resourceVersion").parse().ok()
 }
 
 /// Whether a namespace is being deleted.

@@ -13,15 +13,10 @@ use std::sync::Arc;
 /// Makes a TenantResource orphan its data in namespaces that have left its tenant. A confined one orphans all its objects in
 /// another tenant. Any other withdraws its remaining copies, such as credentials.
 pub fn spare_foreign(shared: &Shared, parent: &Value, executor: &Executor, items: &mut [Item]) {
-    if parent.namespace().is_empty() {
-        return;
-    }
-    let (own, rules) = (shared.tenancy.tenant_of(parent.namespace()), shared.keeper.guard(parent).rules);
-    let is_confined = matches!(executor, Executor::Tenant(_));
-    for item in items {
-        let Some(namespace) = shared.tenancy.namespace(&item.identity.namespace) else { continue };
-        let tenant = namespace.label(TENANT_LABEL);
-        if tenant != own.as_deref() && (rules.bears_data(&item.identity.object()) || tenant.is_some() && is_confined) {
+    let (rules, is_confined) = (shared.keeper.guard(parent).rules, matches!(executor, Executor::Tenant(_)));
+    for item in items.iter_mut().filter(|item| is_foreign(shared, parent, item)) {
+        let has_tenant = shared.tenancy.tenant_of(&item.identity.namespace).is_some();
+        if rules.bears_data(&item.identity.object()) || has_tenant && is_confined {
             orphan(item);
         }
     }
@@ -36,15 +31,32 @@ pub fn spare_moved(
     items: &mut [Item],
     is_kept: impl Fn(&Item) -> bool,
 ) {
-    let (tenancy, rules) = (&shared.tenancy, shared.keeper.guard(parent).rules);
-    let has_outlived = |item: &Item| {
-        parent.namespace().is_empty() && is_for_namespace(stored, item) && tenancy.tenant(&item.tenant).is_none()
-    };
+    let rules = shared.keeper.guard(parent).rules;
     for item in items.iter_mut().filter(|item| rules.bears_data(&item.identity.object())) {
-        if (has_moved(shared, stored, item) || has_outlived(item)) && !is_kept(item) {
+        if (has_moved(shared, stored, item) || has_outlived(shared, stored, item)) && !is_kept(item) {
             orphan(item);
         }
     }
+}
+
+/// Returns whether [`spare_foreign`] or [`spare_moved`] would orphan an item's data now, unless it has an heir.
+pub fn is_stranded(shared: &Shared, parent: &Value, stored: &Stored, item: &Item) -> bool {
+    is_foreign(shared, parent, item) || has_moved(shared, stored, item) || has_outlived(shared, stored, item)
+}
+
+/// Returns whether an item of a TenantResource is in a namespace of another tenant than the TenantResource, or of none.
+fn is_foreign(shared: &Shared, parent: &Value, item: &Item) -> bool {
+    !parent.namespace().is_empty()
+        && shared.tenancy.namespace(&item.identity.namespace).is_some_and(|namespace| {
+            namespace.label(TENANT_LABEL) != shared.tenancy.tenant_of(parent.namespace()).as_deref()
+        })
+}
+
+/// Returns whether a GlobalTenantResource has rendered an item for a namespace of a Tenant that is gone.
+fn has_outlived(shared: &Shared, stored: &Stored, item: &Item) -> bool {
+    stored.metadata.namespace.is_empty()
+        && is_for_namespace(stored, item)
+        && shared.tenancy.tenant(&item.tenant).is_none()
 }
 
 /// Returns whether an item's namespace is no longer in the tenant for which the item was rendered. For a TenantResource,

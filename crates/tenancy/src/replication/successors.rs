@@ -3,10 +3,11 @@
 //! The keeper knows a parent's objects only once that parent has been reconciled. An object that a user moves from one
 //! parent to another would be deleted if the first were faster, so the specs of the others are rendered here.
 
+use super::departures::is_stranded;
 use super::{Replication, Scope, targets};
 use crate::api::replication::Stored;
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
-use crate::index::TENANT_LABEL;
+use crate::index::{TENANT_LABEL, resource_version};
 use crate::resources::executor::Executor;
 use crate::resources::render::Moment;
 use crate::shared::Shared;
@@ -25,6 +26,9 @@ use std::sync::{Arc, OnceLock};
 /// The objects of a rendering, or `None` if it failed.
 type Rendering = Option<Arc<HashSet<ObjectKey>>>;
 
+/// The cached resourceVersions of an object's namespace and of a replication's own.
+type Versions = [Option<u64>; 2];
+
 /// The declarations of all replications, for one prune.
 pub struct Declarations<'a> {
     shared: &'a Shared,
@@ -36,8 +40,8 @@ pub struct Declarations<'a> {
     listed: tokio::sync::OnceCell<Vec<Live>>,
     /// The other cached replications that have not been reconciled since their last edit.
     unobserved: OnceLock<Vec<Arc<Value>>>,
-    /// By the UID of the replication and the namespace.
-    renderings: Mutex<HashMap<(String, String), Rendering>>,
+    /// By the UID of the replication, the namespace, and the versions that the rendering began with.
+    renderings: Mutex<HashMap<(String, String, Versions), Rendering>>,
 }
 
 impl Successors for Declarations<'_> {
@@ -74,7 +78,7 @@ impl<'a> Declarations<'a> {
                 return waiting(name);
             }
         }
-        let mut parents = Vec::new();
+        let (versions, mut parents) = (self.versions(self.pruner, &id.namespace), Vec::new());
         for live in self.listed.get_or_try_init(|| self.list()).await? {
             if is_deleted(live) || !self.reaches(live, id) {
                 continue;
@@ -85,7 +89,26 @@ impl<'a> Declarations<'a> {
                 None => return waiting(&client::cache::key(live)),
             }
         }
-        Ok(self.declarer(&parents, id).await)
+        if let Some(message) = self.declarer(&parents, id).await {
+            return Ok(Some(message));
+        }
+        // The run chose between orphaning and deleting when it began, and a namespace may have moved since.
+        if versions != self.versions(self.pruner, &id.namespace) || self.would_orphan(item) {
+            return waiting(if id.namespace.is_empty() { self.pruner.namespace() } else { &id.namespace });
+        }
+        Ok(None)
+    }
+
+    fn versions(&self, parent: &Value, namespace: &str) -> Versions {
+        [namespace, parent.namespace()].map(|name| resource_version(&*self.shared.tenancy.namespace(name)?))
+    }
+
+    /// Returns whether a run that began now would orphan an item.
+    fn would_orphan(&self, item: &Item) -> bool {
+        let is_stranded = |stored| is_stranded(self.shared, self.pruner, &stored, item);
+        self.family == Family::Replications
+            && self.rules.bears_data(&item.identity.object())
+            && typed::read::<Stored>(self.pruner).ok().is_none_or(is_stranded)
     }
 
     async fn list(&self) -> Result<Vec<Live>, Error> {
@@ -141,7 +164,7 @@ impl<'a> Declarations<'a> {
         let shared = self.shared;
         let mut declared = Replication::compile(stored).ok()?;
         let namespace = if declared.scope == Scope::Namespace { namespace } else { "" };
-        let key = (stored.metadata.uid.clone(), namespace.to_owned());
+        let key = (stored.metadata.uid.clone(), namespace.to_owned(), self.versions(object, namespace));
         if let Some(known) = self.renderings.lock().get(&key).cloned() {
             return known;
         }
