@@ -8,6 +8,7 @@ use apiserver::catalogue::Resource;
 use client::Client;
 use object::{Status, Value};
 use std::sync::Arc;
+use tenancy::internal::Rejection;
 
 /// One phase of the manager's admission.
 pub struct Managed(pub super::Admission, pub Phase);
@@ -24,7 +25,7 @@ impl Admission for Managed {
             let Some(object) = object.filter(|_| self.1 == Phase::Mutate) else { return Ok(false) };
             let request = request(&attributes);
             let submitted = (request.resource == "namespaces").then(|| object.clone());
-            let changed = self.0.mutate_request(&request, object).await.map_err(|why| forbidden(&attributes, &why))?;
+            let changed = self.0.prepare(&request, object).await.map_err(|why| failure(&attributes, why))?;
             warnings.extend(submitted.and_then(|it| tenancy::internal::restoration_warning(&request, &it, object)));
             Ok(changed)
         })
@@ -42,9 +43,7 @@ impl Admission for Managed {
                 return Ok(());
             }
             let mut context = Context { dry_run: attributes.dry_run, warnings };
-            let admitted = self.0.admit(&request(&attributes), object, &mut context).await;
-            let status = |why: String| Status::forbidden(attributes.resource.qualified(), attributes.name, &why);
-            admitted.map_err(|rejection| rejection.into_status(status).into())
+            self.0.admit(&request(&attributes), object, &mut context).await.map_err(|why| failure(&attributes, why))
         })
     }
 
@@ -79,12 +78,9 @@ impl Admission for Unmanaged {
         object: Option<&'a Value>,
         _: &'a mut Vec<String>,
     ) -> Step<'a, ()> {
-        Box::pin(async move {
-            self.0
-                .validate(&request(&attributes), object)
-                .await
-                .map_err(|it| forbidden(&attributes, &it.into_message()))
-        })
+        Box::pin(
+            async move { self.0.validate(&request(&attributes), object).await.map_err(|it| failure(&attributes, it)) },
+        )
     }
 
     fn concerns(&self, _: &Resource) -> bool {
@@ -112,6 +108,6 @@ fn request<'a>(attributes: &Attributes<'a>) -> Request<'a> {
     }
 }
 
-fn forbidden(attributes: &Attributes<'_>, why: &str) -> Failure {
-    Status::forbidden(attributes.resource.qualified(), attributes.name, why).into()
+fn failure(attributes: &Attributes<'_>, rejection: Rejection) -> Failure {
+    rejection.into_status(|why| Status::forbidden(attributes.resource.qualified(), attributes.name, &why)).into()
 }

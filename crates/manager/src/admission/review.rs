@@ -32,14 +32,10 @@ pub async fn respond(admission: &Admission, step: Step, review: &Value, now: Tim
         (Step::Mutate, None) => Ok(Vec::new()),
         (Step::Mutate, Some(object)) => {
             let mut changed = object.clone();
-            admission
-                .mutate_request(&request, &mut changed)
-                .await
-                .map(|_| {
-                    warnings.extend(restoration_warning(&request, object, &changed));
-                    patch(object, &changed)
-                })
-                .map_err(Rejection::Denied)
+            admission.prepare(&request, &mut changed).await.map(|_| {
+                warnings.extend(restoration_warning(&request, object, &changed));
+                patch(object, &changed)
+            })
         }
     };
     Ok(response(&review, result, warnings))

@@ -8,6 +8,7 @@ use client::resources::CONFIG_MAPS;
 use client::{Client, DeleteParams, Error, Response, Transport};
 use futures_util::StreamExt;
 use futures_util::future::join_all;
+use manager::admission::review;
 use object::{Value, yaml};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -35,11 +36,11 @@ impl Admission for Balancer {
     }
 }
 
-/// A connection whose watches of Ingresses never deliver an event.
-async fn lagging(inner: Arc<dyn Transport>, request: Request) -> Result<Response, Error> {
+/// A connection whose watches never deliver an event if their URI contains `pattern`.
+async fn stalling(pattern: &str, inner: Arc<dyn Transport>, request: Request) -> Result<Response, Error> {
     let uri = request.uri().to_string();
     let response = inner.send(request).await?;
-    let is_stalled = uri.contains("/ingresses?") && uri.contains("watch=");
+    let is_stalled = uri.contains(pattern) && uri.contains("watch=");
     Ok(if is_stalled { response.map(|_| futures_util::stream::pending().boxed()) } else { response })
 }
 
@@ -62,7 +63,8 @@ async fn start() -> (Client, JoinSet<()>) {
     manager::kinds::install(&own).await.unwrap();
     let [leader, follower] =
         replicas.map(|admission| manager::Options { admission, install: false, ..Default::default() });
-    manager::Manager::open(intercept(&own, lagging), follower).await.unwrap();
+    let lagging = intercept(&own, |inner, request| stalling("/ingresses?", inner, request));
+    manager::Manager::open(lagging, follower).await.unwrap();
     let mut tasks = JoinSet::new();
     tasks.spawn(manager::Manager::open(intercept(&own, preempted), leader).await.unwrap().run());
     let tenant = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: a}, spec: {
@@ -216,4 +218,20 @@ async fn a_late_replica_catches_up_before_it_rejects_a_service_account() {
         let verdict = admission.validate_request(&request, Some(&copy), &mut context).await;
         assert_eq!(verdict.is_ok(), is_allowed, "{account}: {verdict:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_mutation_that_waits_for_a_cache_in_vain_tells_the_client_to_retry() {
+    let server = test_kit::server(apiserver::Options::default()).await;
+    let options = manager::Options::default();
+    let (own, admission) = (test_kit::superuser(&server, &options.user), options.admission.clone());
+    let late = intercept(&own, |inner, request| stalling("/tenants?", inner, request));
+    let _replica = manager::Manager::open(late, options).await.unwrap();
+    create(&own, "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: a}}".into()).await.unwrap();
+
+    let text = b"request: {uid: u, operation: CREATE, resource: {resource: namespaces}, kind: {kind: Namespace},
+        userInfo: {username: alice}, object: {metadata: {name: a0, labels: {capsule.clastix.io/tenant: a}}}}";
+    let (body, step) = (yaml::parse(text).unwrap(), review::Step::Mutate);
+    let answer = review::respond(&admission, step, &body, jiff::Timestamp::UNIX_EPOCH).await.unwrap();
+    assert_eq!(answer.at(&["response", "status", "code"]), Some(&Value::Int(503)), "{answer:?}");
 }

@@ -132,6 +132,12 @@ impl Admission {
     ///
     /// The reason for rejecting the write.
     pub async fn mutate_request(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
+        self.prepare(request, object).await.map_err(Rejection::into_message)
+    }
+
+    /// Runs [`Admission::mutate_request`], and also reports whether the client should retry.
+    #[doc(hidden)]
+    pub async fn prepare(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, Rejection> {
         let request = &normalize(request, None);
         let Some(shared) = self.synced(request, Some(object)).await? else { return Ok(false) };
         if inquiry::concerns(&normalize(request, Some(object))) {
@@ -143,7 +149,7 @@ impl Admission {
             && let Some(tenant) = namespaces::intended_tenant(shared, request, object)
             && confirmed.as_ref() != Some(&tenant)
         {
-            Box::pin(shared.tenancy.catch_up(&shared.tenancy.tenants, &tenant)).await.map_err(Rejection::from)?;
+            Box::pin(shared.tenancy.catch_up(&shared.tenancy.tenants, &tenant)).await?;
             confirmed = Some(tenant);
         }
         let mut changed = self.mutate(request, object)? | rules::mutate(shared, request, object).await?;
