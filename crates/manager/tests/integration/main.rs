@@ -16,3 +16,4 @@ mod pools;
 mod replicas;
 mod replications;
 mod tables;
+mod unapplied_orphans;

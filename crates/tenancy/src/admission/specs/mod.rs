@@ -104,9 +104,9 @@ pub(super) async fn review(
         match object {
             Some(new) if !is_spec_unchanged(request, new) => {
                 orphans::review_own(shared, old, new).await?;
-                orphans::review_shared(shared, old, object).await?;
+                orphans::review_shared(shared, request, object, context.warnings).await?;
             }
-            None => orphans::review_shared(shared, old, None).await?,
+            None => orphans::review_shared(shared, request, None, context.warnings).await?,
             Some(_) => {}
         }
     }

@@ -4,6 +4,7 @@
 //! block, nothing is left that shows the policy. The same is true for one edit that disables `pruningOnDelete` instead, and
 //! for an `Orphan` declaration of another replication's object that is withdrawn before it is applied.
 
+use crate::admission::namespaces::is_exempt;
 use crate::admission::rejection::Rejection;
 use crate::api::replication::{Block, Spec, Stored};
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
@@ -13,11 +14,13 @@ use crate::replication::successors::Declarations;
 use crate::resources::inventory::{declaring_block, is_at_risk, late_orphans, status_items};
 use crate::shared::Shared;
 use client::ListParams;
-use keeper::{Family, Item};
+use client::resources::NAMESPACES;
+use keeper::{Family, Identity, Item};
 use object::Value;
-use runtime::internal::controller::Error;
+use runtime::admission::Request;
+use runtime::internal::controller::{Error, Live};
 use runtime::internal::{for_each_served, typed};
-use runtime::status::is_deleted;
+use runtime::status::{is_deleted, is_ready};
 use std::collections::BTreeSet;
 
 /// Rejects an edit that withdraws an `Orphan` policy before the controller has recorded it.
@@ -43,37 +46,94 @@ pub(super) async fn review_own(shared: &Shared, old: &Value, new: &Value) -> Res
     })
 }
 
-/// Rejects the withdrawal of an unapplied `Orphan` block that declares data which another replication would delete. `new` is
+/// The state of an `Orphan` declaration that has not been applied.
+#[derive(Clone, Copy, PartialEq)]
+enum Unapplied {
+    /// The controller has yet to see it.
+    Unobserved,
+    /// Its condition is false. The replication is Ready, so the user has no reason to doubt the policy.
+    Skipped,
+    /// Its replication is cordoned or fails.
+    Blocked,
+}
+
+/// Data that another replication may delete.
+struct Exposed {
+    identity: Identity,
+    /// Whether that replication no longer wants it.
+    is_leaving: bool,
+}
+
+/// Reviews the withdrawal of an unapplied `Orphan` block that declares data which another replication would delete. `new` is
 /// absent for a deletion.
-pub(super) async fn review_shared(shared: &Shared, old: &Value, new: Option<&Value>) -> Result<(), Rejection> {
+pub(super) async fn review_shared(
+    shared: &Shared,
+    request: &Request<'_>,
+    new: Option<&Value>,
+    warnings: &mut Vec<String>,
+) -> Result<(), Rejection> {
+    let Some(old) = request.old.filter(|old| !is_deleted(old)) else { return Ok(()) };
     let Ok(stored) = typed::read::<Stored>(old) else { return Ok(()) };
-    // These will not be applied, so the user could wait forever.
-    if stored.is_observed() || stored.spec.cordoned || is_deleted(old) {
-        return Ok(());
-    }
     let after = new.and_then(|new| typed::read::<Stored>(new).ok());
     let withdrawn = withdrawn_blocks(&stored.spec, after.as_ref().map(|after| &after.spec));
-    if withdrawn.is_empty() {
-        return Ok(());
-    }
-    let mut exposed = exposed_items(shared, &stored, &withdrawn).await.map_err(Error::from)?;
-    if exposed.is_empty() {
+    let state = match (stored.spec.cordoned, stored.is_observed()) {
+        (false, false) => Unapplied::Unobserved,
+        (false, true) if is_ready(old) => Unapplied::Skipped,
+        _ => Unapplied::Blocked,
+    };
+    if withdrawn.is_empty() || state != Unapplied::Unobserved && is_clean_up(shared, request).await? {
         return Ok(());
     }
     let own = read_inventory(&shared.client, old, &stored).await.map_err(Error::from)?;
+    let rules = shared.keeper.guard(old).rules;
+    let is_skipped = |item: &Item| item.state.last_apply.is_none() && rules.bears_data(&item.identity.object());
+    if state == Unapplied::Skipped && !own.items().any(is_skipped) {
+        return Ok(());
+    }
     let applied: BTreeSet<_> =
         own.items().filter(|item| item.state.last_apply.is_some()).map(|item| item.identity.object()).collect();
-    exposed.retain(|item| !applied.contains(&item.identity.object()));
-    let declarations = Declarations::new(shared, old, Family::Replications);
-    for Item { identity, .. } in exposed {
-        if declarations.relation(old, &identity).await.is_some() {
-            return Err(Rejection::Denied(format!(
-                "another replication could delete {identity}, because the policy `deletion: Orphan` is not recorded yet; \
-                 keep its block unchanged until status.observedGeneration is current"
-            )));
+    let mut exposed = exposed_data(shared, &stored, &withdrawn).await.map_err(Error::from)?;
+    exposed.retain(|data| !applied.contains(&data.identity.object()));
+    exposed.sort_by_key(|data| !data.is_leaving);
+    // Each caches the rendering of one version of the replication.
+    let [before, after] = [(); 2].map(|()| Declarations::new(shared, old, Family::Replications));
+    for data in exposed {
+        if before.relation(old, &data.identity).await.is_none() {
+            continue;
         }
+        // Waiting would not help in the other states, so the user can repair the block or give up its policy.
+        if let Some(new) = new.filter(|_| state != Unapplied::Unobserved)
+            && after.relation(new, &data.identity).await.is_some()
+        {
+            continue;
+        }
+        return judge(state, &data).map(|warning| warnings.push(warning));
     }
     Ok(())
+}
+
+/// Returns the rejection of a withdrawal, or else its warning.
+fn judge(state: Unapplied, Exposed { identity, is_leaving }: &Exposed) -> Result<String, Rejection> {
+    let risk = format!("another replication could delete {identity}, because the policy `deletion: Orphan`");
+    let remedy = "to keep the object, set that policy on the replication that manages it";
+    match state {
+        Unapplied::Unobserved => Err(Rejection::Denied(format!(
+            "{risk} is not recorded yet; keep its block unchanged until status.observedGeneration is current"
+        ))),
+        Unapplied::Blocked if !is_leaving => Ok(format!("{risk} was never applied to it; {remedy}")),
+        Unapplied::Blocked | Unapplied::Skipped => Err(Rejection::Denied(format!(
+            "{risk} was never applied to it; {remedy}; to give it up, first change this block to `deletion: Remove`"
+        ))),
+    }
+}
+
+/// Returns whether a request is part of a clean-up, which nobody could unblock by an edit.
+async fn is_clean_up(shared: &Shared, request: &Request<'_>) -> Result<bool, Error> {
+    if is_exempt(shared, request) {
+        return Ok(true);
+    }
+    Ok(!request.namespace.is_empty()
+        && Live::read(&shared.client.api(&NAMESPACES), "", request.namespace).await?.is_none_or(|it| is_deleted(&it)))
 }
 
 /// Returns the `Orphan` blocks that the new spec does not keep as they are.
@@ -84,13 +144,16 @@ fn withdrawn_blocks<'a>(old: &'a Spec, new: Option<&Spec>) -> Vec<&'a Block> {
 }
 
 /// Returns the data that other replications may delete, and that one of `blocks` mentions. The cache has no inventories.
-async fn exposed_items(shared: &Shared, own: &Stored, blocks: &[&Block]) -> Result<Vec<Item>, client::Error> {
+async fn exposed_data(shared: &Shared, own: &Stored, blocks: &[&Block]) -> Result<Vec<Exposed>, client::Error> {
     let exposed = |parent: &Value, stored: &Stored, mut items: Vec<Item>| {
         let rules = shared.keeper.guard(parent).rules;
         let is_mentioned =
             |it: &Item| blocks.iter().any(|block| block.mentions(&it.identity.kind.kind, &it.identity.name));
         items.retain(|item| is_at_risk(&stored.spec, &rules, item) && is_mentioned(item));
-        items
+        // An item whose deletion waits or is held has no readiness.
+        let is_leaving =
+            |it: &Item| is_deleted(parent) || it.state.ready.is_none() || declaring_block(&stored.spec, it).is_none();
+        Vec::from_iter(items.into_iter().map(|item| Exposed { is_leaving: is_leaving(&item), identity: item.identity }))
     };
     let (mut found, mut paged) = (Vec::new(), Vec::new());
     for kind in [&TENANT_RESOURCES, &GLOBAL_TENANT_RESOURCES] {

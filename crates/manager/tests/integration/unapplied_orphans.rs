@@ -1,0 +1,108 @@
+//! The withdrawal of an `Orphan` declaration that was never applied to another replication's claim.
+
+use crate::common::{Fixture, TR, tr};
+use crate::replications::{CLAIM, block, claim_state, declare};
+use client::DeleteParams;
+use std::sync::{Arc, Mutex};
+use tenancy::api::TENANT_RESOURCES;
+
+const ORPHAN: &str = "deletion: Orphan";
+const SKIPPED: &str = "deletion: Orphan, condition: 'object == null'";
+const OBSTACLES: [&str; 2] = ["cordoned: true", "dependsOn: [{name: missing}]"];
+const RISK: &str = "was never applied to it";
+
+/// Returns a fixture in which `old` has created the claim with the policy `Remove`, and `new` has been reconciled.
+async fn sharing(new: &str) -> Fixture {
+    let f = Fixture::new().await;
+    declare(&f, "old", &block("", CLAIM)).await;
+    f.apply(&tr("new", new)).await;
+    let is_seen = |text: String| text.contains("Cordoned");
+    f.until(TR, "solar-a", "new", |it| it.is_some_and(|it| is_seen(object::json::to_string(it)))).await;
+    f
+}
+
+/// Applies a spec as a user. The fixture's own client is a component of the cluster, which the guard exempts.
+async fn edit(f: &Fixture, name: &str, spec: &str) -> client::Result<()> {
+    f.apply_as(&f.person("carol").await, &tr(name, spec)).await.map(drop)
+}
+
+/// Deletes `new` as a user, and returns the warnings of the response or the rejection.
+async fn delete_new(f: &Fixture) -> Result<String, String> {
+    let warnings = Arc::new(Mutex::new(String::new()));
+    let sink = warnings.clone();
+    let client = test_kit::intercept(&f.person("carol").await, move |inner, request| {
+        let sink = sink.clone();
+        async move {
+            let response = inner.send(request).await?;
+            sink.lock().unwrap().extend(response.headers().get_all("warning").iter().map(|it| it.to_str().unwrap()));
+            Ok(response)
+        }
+    });
+    let deleted = client.api(&TENANT_RESOURCES).delete("solar-a", "new", &DeleteParams::default()).await;
+    deleted.map(|_| warnings.lock().unwrap().clone()).map_err(|error| error.to_string())
+}
+
+async fn delete_old(f: &Fixture) {
+    f.delete(TR, "solar-a", "old").await;
+    f.until(TR, "solar-a", "old", |it| it.is_none()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_skipped_declaration_stays_until_it_has_inherited_the_claim() {
+    let f = sharing(&block(SKIPPED, CLAIM)).await;
+    let (uid, _) = claim_state(&f).await.unwrap();
+    assert!(delete_new(&f).await.unwrap_err().contains(RISK));
+    let narrowed = block(SKIPPED, CLAIM).replace("rawItems", "namespaceSelector: {matchLabels: {a: b}}, rawItems");
+    for spec in ["resources: []", &narrowed] {
+        assert!(edit(&f, "new", spec).await.unwrap_err().to_string().contains(RISK), "{spec}");
+    }
+    delete_old(&f).await;
+    assert_eq!(delete_new(&f).await, Ok(String::new()));
+    f.until(TR, "solar-a", "new", |it| it.is_none()).await;
+    assert_eq!(claim_state(&f).await, Some((uid, false)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn either_remedy_of_the_message_allows_the_withdrawal() {
+    for (name, policy) in [("old", ORPHAN), ("new", "deletion: Remove, condition: 'object == null'")] {
+        let f = sharing(&block(SKIPPED, CLAIM)).await;
+        edit(&f, name, &block(policy, CLAIM)).await.unwrap();
+        f.ready(TR, "solar-a", name, "True", "").await;
+        assert_eq!(delete_new(&f).await, Ok(String::new()), "{name}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_blocked_declaration_stays_while_a_deletion_waits_for_it() {
+    for (obstacle, is_deleted) in OBSTACLES.into_iter().flat_map(|it| [(it, true), (it, false)]) {
+        let f = sharing(&format!("{obstacle}\n{}", block(ORPHAN, CLAIM))).await;
+        let (uid, _) = claim_state(&f).await.unwrap();
+        match is_deleted {
+            true => f.delete(TR, "solar-a", "old").await,
+            false => drop(f.apply(&tr("old", "resources: []")).await),
+        }
+        assert!(delete_new(&f).await.unwrap_err().contains(RISK), "{obstacle}");
+
+        // The repair may also change the block.
+        edit(&f, "new", &block("deletion: Orphan, creation: Merge", CLAIM)).await.unwrap();
+        f.ready(TR, "solar-a", "new", "True", "").await;
+        assert_eq!(delete_new(&f).await, Ok(String::new()), "{obstacle}");
+        test_kit::until("the claim is released", async || claim_state(&f).await != Some((uid.clone(), true))).await;
+        assert_eq!(claim_state(&f).await, Some((uid, false)), "{obstacle}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_move_that_has_not_begun_can_be_abandoned_with_a_warning() {
+    for obstacle in OBSTACLES {
+        let f = sharing(&format!("{obstacle}\n{}", block(ORPHAN, CLAIM))).await;
+        assert!(delete_new(&f).await.unwrap().contains(RISK), "{obstacle}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_declaration_does_not_block_the_deletion_of_its_namespace() {
+    let f = sharing(&block(SKIPPED, CLAIM)).await;
+    f.delete("Namespace", "", "solar-a").await;
+    assert_eq!(delete_new(&f).await, Ok(String::new()));
+}
