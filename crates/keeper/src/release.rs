@@ -84,7 +84,10 @@ impl Work<'_> {
         }
         // The field manager alone proves nothing: an earlier parent of the same name may have orphaned the object.
         let is_proven = |live: &Value| !self.needs_proof || item.state.created || live.label(MANAGED_BY).is_some();
-        let live = self.cluster.get(id).await?.filter(is_proven);
+        let live = match self.cluster.get(id).await {
+            Err(error) if error.is_forbidden() && self.is_unwritten(item, manager).await => None,
+            read => read?.filter(is_proven),
+        };
         let live = self.adopt_field_manager(item, manager, live.as_ref()).await?.or(live);
         let key = id.object();
         let target = Target { item, manager, parent: self.parent };
@@ -114,6 +117,16 @@ impl Work<'_> {
             (release, _) => release,
         };
         Ok(Planned { release, live, heirs, rivals })
+    }
+
+    /// Returns whether an item has never been written. An identity that could not apply it may not be able to read it either,
+    /// so the manager checks that no write has gone unrecorded.
+    async fn is_unwritten(&self, Item { identity, state, .. }: &Item, manager: &str) -> bool {
+        let Some(cluster) = self.privileged.filter(|_| state.last_apply.is_none() && !state.created) else {
+            return false;
+        };
+        let is_written = |live: Value| live.label(MANAGED_BY).is_some() && managed::applied(&live, manager).is_some();
+        cluster.get(identity).await.is_ok_and(|live| !live.is_some_and(is_written))
     }
 
     /// Releases a target. Returns what it waits for if that cannot be completed yet.

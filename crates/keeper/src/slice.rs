@@ -33,7 +33,8 @@ pub struct Slice<'a> {
     /// Releases items in place of the run's cluster, with more permissions. It changes only objects that the parent
     /// created or that are still labelled as managed.
     pub releaser: Option<&'a dyn Cluster>,
-    /// The cluster with the manager's identity. It removes the parent's fields from an object that an heir protects.
+    /// The cluster with the manager's identity. It removes the parent's fields from an object that an heir protects, and
+    /// reads the objects that the parent could neither read nor write.
     pub manager: &'a dyn Cluster,
 }
 
