@@ -395,6 +395,40 @@ async fn a_global_claim_outlives_an_orphaning_deletion_of_its_tenant() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_replication_that_has_lost_its_tenant_orphans_its_claim_when_it_is_deleted() {
+    for is_tenant_deleted in [false, true] {
+        let f = Fixture::new().await;
+        declare(&f, "r", &block("", &format!("{CLAIM}, {MAP}"))).await;
+        let api = f.client.api(&tenancy::api::TENANTS);
+        if is_tenant_deleted {
+            let params = client::DeleteParams { propagation: Some(client::Propagation::Orphan), ..Default::default() };
+            api.delete("", "solar", &params).await.unwrap();
+        } else {
+            let release = "metadata: {labels: {capsule.clastix.io/tenant: null}, ownerReferences: null}";
+            f.merge("Namespace", "", "solar-a", release).await;
+        }
+        f.ready(TR, "solar-a", "r", "False", "").await;
+        f.delete(TR, "solar-a", "r").await;
+        f.until(TR, "solar-a", "r", |r| r.is_none()).await;
+        f.gone("solar-a", "cm").await;
+        let claim = f.find("PersistentVolumeClaim", "solar-a", "data").await.unwrap();
+        assert_eq!((claim.meta_str("deletionTimestamp"), claim.label("projectcapsule.dev/managed-by")), ("", None));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replication_can_be_deleted_although_its_account_never_had_access() {
+    for policy in ["deletion: Remove", "deletion: Orphan"] {
+        let f = Fixture::new().await;
+        f.apply("{apiVersion: v1, kind: ServiceAccount, metadata: {name: runner, namespace: solar-a}}").await;
+        f.apply(&tr("r", &format!("serviceAccount: {{name: runner}}\n{}", block(policy, CLAIM)))).await;
+        f.ready(TR, "solar-a", "r", "False", "applying of 2 resources failed").await;
+        f.delete(TR, "solar-a", "r").await;
+        f.until(TR, "solar-a", "r", |r| r.is_none()).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_global_claim_stays_in_a_namespace_that_leaves_the_selection() {
     for tenant in ["wind", "null"] {
         let f = Fixture::new().await;

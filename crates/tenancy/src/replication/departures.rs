@@ -22,8 +22,8 @@ pub fn spare_foreign(shared: &Shared, parent: &Value, executor: &Executor, items
     }
 }
 
-/// Makes a replication orphan its data in namespaces that have moved, and a GlobalTenantResource also in those that have
-/// outlived their Tenant. `is_kept` excepts the items that the replication may still declare for the new tenant.
+/// Makes a replication orphan its data in namespaces that have moved or have outlived their Tenant. `is_kept` excepts the
+/// items that the replication may still declare for the new tenant.
 pub fn spare_moved(
     shared: &Shared,
     parent: &Value,
@@ -52,11 +52,11 @@ fn is_foreign(shared: &Shared, parent: &Value, item: &Item) -> bool {
         })
 }
 
-/// Returns whether a GlobalTenantResource has rendered an item for a namespace of a Tenant that is gone.
+/// Returns whether an item was rendered for a Tenant that is gone, or for a namespace that now has none.
 fn has_outlived(shared: &Shared, stored: &Stored, item: &Item) -> bool {
-    stored.metadata.namespace.is_empty()
-        && is_for_namespace(stored, item)
-        && shared.tenancy.tenant(&item.tenant).is_none()
+    let has_left =
+        shared.tenancy.namespace(&item.identity.namespace).is_some_and(|it| it.label(TENANT_LABEL).is_none());
+    is_for_namespace(stored, item) && (has_left || shared.tenancy.tenant(&item.tenant).is_none())
 }
 
 /// Returns whether an item's namespace is no longer in the tenant for which the item was rendered. For a TenantResource,
