@@ -106,3 +106,14 @@ async fn a_declaration_does_not_block_the_deletion_of_its_namespace() {
     f.delete("Namespace", "", "solar-a").await;
     assert_eq!(delete_new(&f).await, Ok(String::new()));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_that_the_other_replication_has_only_adopted_needs_no_guard() {
+    let f = Fixture::new().await;
+    for namespace in ["solar-a", "solar-b"] {
+        f.apply(&CLAIM.replace("name: data", &format!("name: data, namespace: {namespace}"))).await;
+    }
+    declare(&f, "old", &block("creation: Merge", CLAIM)).await;
+    declare(&f, "new", &block(SKIPPED, CLAIM)).await;
+    assert_eq!(delete_new(&f).await, Ok(String::new()));
+}

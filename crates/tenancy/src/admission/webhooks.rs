@@ -25,11 +25,14 @@ const ALL: &[&str] = &["CREATE", "UPDATE", "DELETE"];
 const SUPERUSER: &str = "'system:masters' in request.userInfo.groups";
 const NOT_EPHEMERAL: &str = "!(request.resource.resource == 'events' && request.resource.group in ['', 'events.k8s.io']) \
     && request.resource.group != 'authorization.k8s.io'";
-/// Selects few deletions, so that the others work while no manager runs.
-const HAS_UNAPPLIED_ORPHANS: &str = "oldObject.?status.?observedGeneration.orValue(0) != oldObject.metadata.generation \
-    && !oldObject.?spec.?cordoned.orValue(false) \
-    && (!oldObject.?spec.?pruningOnDelete.orValue(true) \
-    || oldObject.?spec.?resources.orValue([]).exists(block, block.?policy.?deletion.orValue('') == 'Orphan'))";
+/// Selects the replications that may not have applied an `Orphan` policy, which includes those with a paged inventory. Other
+/// deletions work while no manager runs.
+const HAS_UNAPPLIED_ORPHANS: &str = "(!oldObject.?spec.?pruningOnDelete.orValue(true) \
+    || oldObject.?spec.?resources.orValue([]).exists(block, block.?policy.?deletion.orValue('') == 'Orphan')) \
+    && (oldObject.?status.?observedGeneration.orValue(0) != oldObject.metadata.generation \
+    || !oldObject.?status.?conditions.orValue([]).exists(it, it.type == 'Ready' && it.status == 'True') \
+    || oldObject.?status.?size.orValue(0) > size(oldObject.?status.?processedItems.orValue([])) \
+    || oldObject.?status.?processedItems.orValue([]).exists(item, !item.?status.?lastApply.hasValue()))";
 
 /// Returns the mutating webhooks of a manager that authenticates as `user`.
 pub fn mutating(user: &str) -> Vec<Value> {
@@ -293,4 +296,34 @@ fn is_marked() -> String {
     any_object(&format!(
         "o.metadata.labels.exists(k, k == {protected} || k.startsWith({marker}) || k == {managed} && o.metadata.labels[k] == '{CONTROLLER}')"
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::HAS_UNAPPLIED_ORPHANS;
+    use crate::resources::condition::{ApplyCondition, Mode};
+
+    #[test]
+    fn the_deletion_of_a_replication_is_reviewed_unless_its_orphan_policy_is_applied() {
+        let condition = ApplyCondition::new(&HAS_UNAPPLIED_ORPHANS.replace("oldObject", "object"), Mode::New).unwrap();
+        let applied = "metadata: {generation: 2}
+spec: {resources: [{policy: {deletion: Orphan}}]}
+status: {observedGeneration: 2, conditions: [{type: Ready, status: 'True'}], size: 1, processedItems: [{status: {lastApply: x}}]}";
+        let is_reviewed = |text: &str| {
+            let object = object::yaml::parse(text.as_bytes()).unwrap();
+            condition.evaluate(Some(&object), jiff::Timestamp::UNIX_EPOCH).unwrap()
+        };
+        assert!(!is_reviewed(applied));
+        for (old, new) in [
+            ("observedGeneration: 2", "observedGeneration: 1"),
+            ("'True'", "'False'"),
+            ("size: 1", "size: 2"),
+            ("lastApply: x", ""),
+            ("status: {observedGeneration", "other: {observedGeneration"),
+        ] {
+            let unapplied = applied.replace(old, new);
+            assert!(is_reviewed(&unapplied), "{unapplied}");
+            assert!(!is_reviewed(&unapplied.replace("Orphan", "Remove")), "{unapplied}");
+        }
+    }
 }

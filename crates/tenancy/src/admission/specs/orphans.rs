@@ -60,6 +60,8 @@ enum Unapplied {
 /// Data that another replication may delete.
 struct Exposed {
     identity: Identity,
+    /// The kind and the key of that replication.
+    parent: String,
     /// Whether that replication no longer wants it.
     is_leaving: bool,
 }
@@ -113,9 +115,9 @@ pub(super) async fn review_shared(
 }
 
 /// Returns the rejection of a withdrawal, or else its warning.
-fn judge(state: Unapplied, Exposed { identity, is_leaving }: &Exposed) -> Result<String, Rejection> {
+fn judge(state: Unapplied, Exposed { identity, parent, is_leaving }: &Exposed) -> Result<String, Rejection> {
     let risk = format!("another replication could delete {identity}, because the policy `deletion: Orphan`");
-    let remedy = "to keep the object, set that policy on the replication that manages it";
+    let remedy = format!("to keep the object, declare it with that policy in {parent}");
     match state {
         Unapplied::Unobserved => Err(Rejection::Denied(format!(
             "{risk} is not recorded yet; keep its block unchanged until status.observedGeneration is current"
@@ -149,11 +151,17 @@ async fn exposed_data(shared: &Shared, own: &Stored, blocks: &[&Block]) -> Resul
         let rules = shared.keeper.guard(parent).rules;
         let is_mentioned =
             |it: &Item| blocks.iter().any(|block| block.mentions(&it.identity.kind.kind, &it.identity.name));
-        items.retain(|item| is_at_risk(&stored.spec, &rules, item) && is_mentioned(item));
+        let is_adopted = |it: &Item| it.state.last_apply.is_some() && !it.state.created;
+        items.retain(|item| is_at_risk(&stored.spec, &rules, item) && !is_adopted(item) && is_mentioned(item));
         // An item whose deletion waits or is held has no readiness.
         let is_leaving =
             |it: &Item| is_deleted(parent) || it.state.ready.is_none() || declaring_block(&stored.spec, it).is_none();
-        Vec::from_iter(items.into_iter().map(|item| Exposed { is_leaving: is_leaving(&item), identity: item.identity }))
+        let describe = |item: Item| Exposed {
+            parent: format!("{} {}", stored.kind(), client::cache::key(parent)),
+            is_leaving: is_leaving(&item),
+            identity: item.identity,
+        };
+        Vec::from_iter(items.into_iter().map(describe))
     };
     let (mut found, mut paged) = (Vec::new(), Vec::new());
     for kind in [&TENANT_RESOURCES, &GLOBAL_TENANT_RESOURCES] {
