@@ -20,6 +20,7 @@ use client::{ListParams, Patch, PatchParams, Queue, Resource};
 use object::{Map, Value, map};
 use runtime::internal::controller::{Error, Handle, Live, ignore_gone};
 use runtime::runner::Reconciler;
+use runtime::status::is_deleted;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -90,12 +91,14 @@ impl Relabeler {
                 self.relabel(resource, name, tenant).await?;
             }
         }
-        let is_abandoned = match tenant {
+        let (is_abandoned, is_final) = match tenant {
             // No Tenant withdraws anything after a move to one that does not exist.
             Some(tenant) if [RELABEL, UNRECORDED].iter().all(|key| namespace.annotation(key).is_some()) => {
-                self.is_gone(tenant).await?
+                let live = self.read_tenant(tenant).await?;
+                // Admission applies the keys of a terminating Tenant again, so they must stay listed.
+                (live.as_deref().is_none_or(is_deleted), live.is_none())
             }
-            _ => has_leftovers(namespace),
+            _ => (has_leftovers(namespace), true),
         };
         let withdrawn = is_abandoned.then(|| Keys::unrecorded(namespace));
         if let Some(keys) = &withdrawn {
@@ -111,26 +114,28 @@ impl Relabeler {
             Field::Annotations.remove(&mut desired, RELABEL);
             if let Some(keys) = &withdrawn {
                 keys.on(NAMESPACE).remove_from(&mut desired);
-                Field::Annotations.remove(&mut desired, UNRECORDED);
+                if is_final {
+                    Field::Annotations.remove(&mut desired, UNRECORDED);
+                }
             }
             Ok(metadata::patch(latest, &desired).map(Patch::Merge))
         };
         handle.write(&PatchParams::default(), &finish).await
     }
 
-    /// Returns whether the server lacks a Tenant, or is deleting it.
-    async fn is_gone(&self, tenant: &str) -> Result<bool, Error> {
-        Ok(!object::names::dns1123_subdomain(tenant).is_empty()
-            || Live::read(&self.shared.client.api(&TENANTS), "", tenant)
-                .await?
-                .is_none_or(|it| runtime::status::is_deleted(&it)))
+    /// Reads the Tenant that a label names. Not every label value is a valid name.
+    async fn read_tenant(&self, name: &str) -> Result<Option<Live>, Error> {
+        if !object::names::dns1123_subdomain(name).is_empty() {
+            return Ok(None);
+        }
+        Ok(Live::read(&self.shared.client.api(&TENANTS), "", name).await?)
     }
 
     /// Deletes an object of a namespace in `tenant` if another Tenant has generated it and can no longer delete it.
     async fn prune(&self, resource: &Resource, object: &Value, tenant: &str) -> Result<(), Error> {
         let client = &self.shared.client;
         let Some(former) = generator(object).filter(|former| *former != tenant) else { return Ok(()) };
-        if !self.is_gone(former).await? {
+        if self.read_tenant(former).await?.is_some_and(|it| !is_deleted(&it)) {
             return Ok(());
         }
         let namespace = Live::read(&client.api(&NAMESPACES), "", object.namespace()).await?;
