@@ -41,10 +41,14 @@ def test_a_replication_cannot_be_deleted_before_it_has_protected_a_shared_claim(
         c.apply(replication("heir", "shop", {"policy": {"deletion": "Orphan"}, "rawItems": [claim]}))
         assert "is not recorded yet" in c.delete("GlobalTenantResource", "heir").message
         assert c.patch("GlobalTenantResource", "heir", {"spec": {"cordoned": True}}).ok
+        assert c.delete("GlobalTenantResource", "maker").ok
+        assert "was never applied" in c.delete("GlobalTenantResource", "heir").message
+        c.reconcile(replication("applied", "shop", {"policy": {"deletion": "Orphan"}, "rawItems": [new("ConfigMap", "settings")]}))
+        assert c.patch("GlobalTenantResource", "heir", {"spec": {"resources": [{"policy": {"deletion": "Remove"}, "rawItems": [claim]}]}}).ok
         # These deletions do not need the webhook.
         c.stop("manager")
         assert c.delete("GlobalTenantResource", "heir").ok
-        assert c.delete("GlobalTenantResource", "maker").ok
+        assert c.delete("GlobalTenantResource", "applied").ok
 
 
 def test_the_record_on_a_namespace_is_temporary_and_owners_cannot_set_it(c: Cluster) -> None:
