@@ -118,9 +118,15 @@ impl Objects {
         Some(old)
     }
 
-    /// Makes these all objects; gives what that changed, deletions first.
+    /// Replaces all objects, and returns the changes, deletions first.
+    ///
+    /// An object that was deleted and created again is reported as a watch would report it, with two changes. A subscriber
+    /// that compares two versions would otherwise overlook it.
     pub(super) fn replace(&mut self, items: Vec<Value>) -> Vec<Change> {
-        let kept: BTreeSet<String> = items.iter().map(key).collect();
+        let is_same_object = |item: &&Value| {
+            self.all.get(key(item).as_str()).is_some_and(|old| old.meta_str("uid") == item.meta_str("uid"))
+        };
+        let kept: BTreeSet<String> = items.iter().filter(is_same_object).map(key).collect();
         let gone: Vec<Arc<str>> = self.all.keys().filter(|k| !kept.contains(&***k)).cloned().collect();
         let mut changes: Vec<Change> = gone.iter().map(|key| Change { old: self.remove(key), new: None }).collect();
         for item in items {
@@ -172,5 +178,25 @@ impl Objects {
     pub(super) fn indexed(&self, index: &str, text: &str) -> Vec<Arc<Value>> {
         let found = self.indexes.get(index).and_then(|index| index.found.get(text));
         found.map(Found::list).unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_reports_a_recreated_object_as_a_deletion_and_an_addition() {
+        let object = |name: &str, uid: &str, version: u32| {
+            let text = format!("metadata: {{name: {name}, uid: {uid}, resourceVersion: '{version}'}}");
+            object::yaml::parse(text.as_bytes()).unwrap()
+        };
+        let mut objects = Objects::default();
+        objects.replace(vec![object("edited", "a", 1), object("recreated", "b", 2), object("same", "c", 3)]);
+        let changes =
+            objects.replace(vec![object("edited", "a", 4), object("recreated", "d", 5), object("same", "c", 3)]);
+        let uids =
+            changes.iter().map(|it| [&it.old, &it.new].map(|it| it.as_ref().map_or("", |it| it.meta_str("uid"))));
+        assert_eq!(Vec::from_iter(uids), [["b", ""], ["a", "a"], ["", "d"]]);
     }
 }
