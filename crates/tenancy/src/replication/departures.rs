@@ -33,7 +33,7 @@ pub fn spare_moved(
 ) {
     let rules = shared.keeper.guard(parent).rules;
     for item in items.iter_mut().filter(|item| rules.bears_data(&item.identity.object())) {
-        if (has_moved(shared, stored, item) || has_outlived(shared, stored, item)) && !is_kept(item) {
+        if has_lost_tenant(shared, stored, item) && !is_kept(item) {
             orphan(item);
         }
     }
@@ -41,7 +41,7 @@ pub fn spare_moved(
 
 /// Returns whether [`spare_foreign`] or [`spare_moved`] would orphan an item's data now, unless it has an heir.
 pub fn is_stranded(shared: &Shared, parent: &Value, stored: &Stored, item: &Item) -> bool {
-    is_foreign(shared, parent, item) || has_moved(shared, stored, item) || has_outlived(shared, stored, item)
+    is_foreign(shared, parent, item) || has_lost_tenant(shared, stored, item)
 }
 
 /// Returns whether an item of a TenantResource is in a namespace of another tenant than the TenantResource, or of none.
@@ -52,10 +52,10 @@ fn is_foreign(shared: &Shared, parent: &Value, item: &Item) -> bool {
         })
 }
 
-/// Returns whether an item was rendered for a Tenant that is gone, or for a namespace that now has none.
-fn has_outlived(shared: &Shared, stored: &Stored, item: &Item) -> bool {
-    let has_left =
-        shared.tenancy.namespace(&item.identity.namespace).is_some_and(|it| it.label(TENANT_LABEL).is_none());
+/// Returns whether the Tenant for which an item was rendered is gone, or no longer has the item's namespace.
+fn has_lost_tenant(shared: &Shared, stored: &Stored, item: &Item) -> bool {
+    let namespace = shared.tenancy.namespace(&item.identity.namespace);
+    let has_left = namespace.is_some_and(|it| it.label(TENANT_LABEL) != Some(&item.tenant));
     is_for_namespace(stored, item) && (has_left || shared.tenancy.tenant(&item.tenant).is_none())
 }
 

@@ -34,6 +34,8 @@ pub struct Declarations<'a> {
     shared: &'a Shared,
     /// The parent that prunes.
     pruner: &'a Value,
+    /// The parsed pruner, or `None` if it is invalid.
+    parsed: OnceLock<Option<Stored>>,
     family: Family,
     rules: Rules,
     /// The metadata of all replications.
@@ -65,8 +67,9 @@ impl Successors for Declarations<'_> {
 
 impl<'a> Declarations<'a> {
     pub fn new(shared: &'a Shared, pruner: &'a Value, family: Family) -> Self {
-        let (rules, (listed, unobserved, renderings)) = (shared.keeper.guard(pruner).rules, Default::default());
-        Declarations { shared, pruner, family, rules, listed, unobserved, renderings }
+        let rules = shared.keeper.guard(pruner).rules;
+        let (parsed, listed, unobserved, renderings) = Default::default();
+        Declarations { shared, pruner, parsed, family, rules, listed, unobserved, renderings }
     }
 
     /// Decides from live reads. The pruner counts too: it may have been edited again, or rendered from an outdated cache.
@@ -105,10 +108,10 @@ impl<'a> Declarations<'a> {
 
     /// Returns whether a run that began now would orphan an item.
     fn would_orphan(&self, item: &Item) -> bool {
-        let is_stranded = |stored| is_stranded(self.shared, self.pruner, &stored, item);
+        let parsed = || self.parsed.get_or_init(|| typed::read(self.pruner).ok()).as_ref();
         self.family == Family::Replications
             && self.rules.bears_data(&item.identity.object())
-            && typed::read::<Stored>(self.pruner).ok().is_none_or(is_stranded)
+            && parsed().is_none_or(|stored| is_stranded(self.shared, self.pruner, stored, item))
     }
 
     async fn list(&self) -> Result<Vec<Live>, Error> {

@@ -97,21 +97,28 @@ pub(super) async fn review_shared(
     let mut exposed = exposed_data(shared, &stored, &withdrawn).await.map_err(Error::from)?;
     exposed.retain(|data| !applied.contains(&data.identity.object()));
     exposed.sort_by_key(|data| !data.is_leaving);
+    // Waiting would not help in the other states, so the user can repair the block or give up its policy.
+    let repaired = new.filter(|_| state != Unapplied::Unobserved);
+    if let Some(data) = find_withdrawn(shared, old, repaired, exposed).await {
+        warnings.push(judge(state, &data)?);
+    }
+    Ok(())
+}
+
+/// Returns the first of `exposed` that the old version of a replication declares, and that the new one does not.
+async fn find_withdrawn(shared: &Shared, old: &Value, new: Option<&Value>, exposed: Vec<Exposed>) -> Option<Exposed> {
     // Each caches the rendering of one version of the replication.
     let [before, after] = [(); 2].map(|()| Declarations::new(shared, old, Family::Replications));
     for data in exposed {
         if before.relation(old, &data.identity).await.is_none() {
             continue;
         }
-        // Waiting would not help in the other states, so the user can repair the block or give up its policy.
-        if let Some(new) = new.filter(|_| state != Unapplied::Unobserved)
-            && after.relation(new, &data.identity).await.is_some()
-        {
-            continue;
+        match new {
+            Some(new) if after.relation(new, &data.identity).await.is_some() => {}
+            _ => return Some(data),
         }
-        return judge(state, &data).map(|warning| warnings.push(warning));
     }
-    Ok(())
+    None
 }
 
 /// Returns the rejection of a withdrawal, or else its warning.
