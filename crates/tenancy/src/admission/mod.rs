@@ -152,6 +152,7 @@ impl Admission {
             Box::pin(shared.tenancy.catch_up(&shared.tenancy.tenants, &tenant)).await?;
             confirmed = Some(tenant);
         }
+        rules::catch_up(shared, request, object).await?;
         let mut changed = self.mutate(request, object)? | rules::mutate(shared, request, object).await?;
         if is(request, &NAMESPACES) {
             changed |= bookkeeping::mutate(shared, request, object);

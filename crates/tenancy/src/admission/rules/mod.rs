@@ -94,18 +94,29 @@ impl<'a> Write<'a> {
     }
 }
 
+/// Brings the caches up to date before a write to which they would apply managed metadata. The controller may already have
+/// withdrawn it, because the Tenant has changed or the namespace has moved, and would not do so again.
+pub(super) async fn catch_up(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), Rejection> {
+    if is(request, &NAMESPACES)
+        || !request.subresource.is_empty()
+        || Scope::of(shared, request, object)?.is_none_or(|scope| scope.managed_keys(request, object).is_empty())
+    {
+        return Ok(());
+    }
+    let tenancy = &shared.tenancy;
+    Box::pin(tenancy.catch_up(&tenancy.namespaces, request.namespace)).await?;
+    if let Some(tenant) = tenancy.tenant_of(request.namespace) {
+        Box::pin(tenancy.catch_up(&tenancy.tenants, &tenant)).await?;
+    }
+    Ok(())
+}
+
 /// Applies the tenant's defaults to an object. Returns whether it changed.
 pub(super) async fn mutate(shared: &Shared, request: &Request<'_>, object: &mut Value) -> Result<bool, Rejection> {
     if !request.subresource.is_empty() {
         return Ok(false);
     }
-    let Some(mut scope) = Scope::of(shared, request, object)? else { return Ok(false) };
-    // The controller may already have withdrawn what an outdated Tenant manages, and would not do so again.
-    if !scope.managed_keys(request, object).is_empty() {
-        Box::pin(shared.tenancy.catch_up(&shared.tenancy.tenants, scope.tenant.name())).await?;
-        let Some(current) = Scope::of(shared, request, object)? else { return Ok(false) };
-        scope = current;
-    }
+    let Some(scope) = Scope::of(shared, request, object)? else { return Ok(false) };
     let write = scope.write(shared, request, object);
     let changed = match (request.group, request.resource, request.old) {
         ("", "namespaces", _) => namespace_options::mutate(&write, object)?,
