@@ -7,12 +7,12 @@ const RP: &str = "capsule.clastix.io/v1beta2/ResourcePermit";
 const MAP: &str =
     "{apiVersion: v1, kind: ConfigMap, metadata: {name: 'cm-{{ .name }}'}, data: {by: '{{ .request.username }}'}}";
 
-async fn template(f: &Fixture, spec: &str) {
+pub async fn template(f: &Fixture, spec: &str) {
     f.apply(&format!("{{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermitTemplate, metadata: {{name: t, namespace: solar-a}}, spec: {spec}}}")).await;
     f.ready("capsule.clastix.io/v1beta2/ResourcePermitTemplate", "solar-a", "t", "True", "").await;
 }
 
-async fn request(f: &Fixture, name: &str, more: &str) {
+pub async fn request(f: &Fixture, name: &str, more: &str) {
     // The template may be a moment old where admission looks.
     soon(async || try_request(f, name, more).await).await;
 }
@@ -28,7 +28,7 @@ async fn try_request(f: &Fixture, name: &str, more: &str) -> client::Result<Valu
     f.apply_as(&bob, &format!("{{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermit, metadata: {{name: {name}, namespace: solar-a}}, spec: {{template: {{kind: ResourcePermitTemplate, name: t}}, requester: {{name: somebody-else, type: System}}{more}}}}}")).await
 }
 
-async fn move_to(f: &Fixture, name: &str, status: &str) {
+pub async fn move_to(f: &Fixture, name: &str, status: &str) {
     try_move(&f.client.acting_as("alice", &["system:masters"]), name, status).await.unwrap();
 }
 
@@ -38,7 +38,7 @@ async fn try_move(who: &client::Client, name: &str, status: &str) -> client::Res
     who.api(&resource).patch("solar-a", name, &patch, &client::PatchParams::status()).await
 }
 
-async fn phase(f: &Fixture, name: &str, phase: &str) -> Value {
+pub async fn phase(f: &Fixture, name: &str, phase: &str) -> Value {
     f.until(RP, "solar-a", name, |o| o.is_some_and(|o| o.str_at(&["status", "phase"]) == Some(phase))).await
 }
 

@@ -1,6 +1,7 @@
-//! The withdrawal of an `Orphan` declaration that was never applied to another replication's claim.
+//! The withdrawal of an `Orphan` declaration that was never applied to the claim of another replication or of a permit.
 
 use crate::common::{Fixture, TR, tr};
+use crate::permits;
 use crate::replications::{CLAIM, block, claim_state, declare};
 use client::DeleteParams;
 use std::sync::{Arc, Mutex};
@@ -89,6 +90,38 @@ async fn a_blocked_declaration_stays_while_a_deletion_waits_for_it() {
         assert_eq!(delete_new(&f).await, Ok(String::new()), "{obstacle}");
         test_kit::until("the claim is released", async || claim_state(&f).await != Some((uid.clone(), true))).await;
         assert_eq!(claim_state(&f).await, Some((uid, false)), "{obstacle}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_blocked_declaration_stays_while_an_expired_permit_waits_for_it() {
+    for obstacle in OBSTACLES {
+        let f = Fixture::new().await;
+        let spec = format!("{{resources: [{{targets: [{CLAIM}]}}], approvals: {{auto: true}}, defaultDuration: 1h}}");
+        permits::template(&f, &spec).await;
+        permits::request(&f, "p", "").await;
+        permits::phase(&f, "p", "Active").await;
+        let claim = async || f.find("PersistentVolumeClaim", "solar-a", "data").await.unwrap();
+        let uid = claim().await.meta_str("uid").to_owned();
+        f.apply(&tr("new", &format!("{obstacle}\n{}", block(ORPHAN, CLAIM)))).await;
+        f.until(TR, "solar-a", "new", |it| it.is_some_and(|it| object::json::to_string(it).contains("Cordoned"))).await;
+        permits::move_to(&f, "p", "{phase: Expired}").await;
+        for rejection in
+            [delete_new(&f).await.unwrap_err(), edit(&f, "new", "resources: []").await.unwrap_err().to_string()]
+        {
+            assert!(rejection.contains("ResourcePermit solar-a/p could delete"), "{obstacle}: {rejection}");
+        }
+
+        f.apply(&tr("new", &block("deletion: Orphan, creation: Merge", CLAIM))).await;
+        f.ready(TR, "solar-a", "new", "True", "").await;
+        assert_eq!(delete_new(&f).await, Ok(String::new()), "{obstacle}");
+        f.until(TR, "solar-a", "new", |it| it.is_none()).await;
+        test_kit::until("the claim is released", async || {
+            claim().await.label("projectcapsule.dev/managed-by").is_none()
+        })
+        .await;
+        let claim = claim().await;
+        assert_eq!((claim.meta_str("uid"), claim.meta_str("deletionTimestamp")), (uid.as_str(), ""), "{obstacle}");
     }
 }
 

@@ -1,6 +1,7 @@
 //! Defaults and validation of Capsule's own kinds, beyond their schemas.
 
 mod custom_quotas;
+mod exposure;
 mod orphans;
 mod quotas;
 mod replications;

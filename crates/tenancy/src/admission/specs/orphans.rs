@@ -2,24 +2,23 @@
 //!
 //! The controller may see only the last of two quick edits. If the first sets `deletion: Orphan` and the second removes the
 //! block, nothing is left that shows the policy. The same is true for one edit that disables `pruningOnDelete` instead, and
-//! for an `Orphan` declaration of another replication's object that is withdrawn before it is applied.
+//! for an `Orphan` declaration of another parent's object that is withdrawn before it is applied.
 
+use super::exposure::{Exposed, Holder, exposed_data};
 use crate::admission::namespaces::is_exempt;
 use crate::admission::rejection::Rejection;
 use crate::api::replication::{Block, Spec, Stored};
-use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
 use crate::replication::inventory::key;
-use crate::replication::record::{PARENTS_AT_ONCE, read_inventory};
+use crate::replication::record::read_inventory;
 use crate::replication::successors::Declarations;
-use crate::resources::inventory::{declaring_block, is_at_risk, late_orphans, status_items};
+use crate::resources::inventory::{declaring_block, is_at_risk, late_orphans};
 use crate::shared::Shared;
-use client::ListParams;
 use client::resources::NAMESPACES;
-use keeper::{Family, Identity, Item};
+use keeper::{Family, Item};
 use object::Value;
 use runtime::admission::Request;
 use runtime::internal::controller::{Error, Live};
-use runtime::internal::{for_each_served, typed};
+use runtime::internal::typed;
 use runtime::status::{is_deleted, is_ready};
 use std::collections::BTreeSet;
 
@@ -57,16 +56,7 @@ enum Unapplied {
     Blocked,
 }
 
-/// Data that another replication may delete.
-struct Exposed {
-    identity: Identity,
-    /// The kind and the key of that replication.
-    parent: String,
-    /// Whether that replication no longer wants it.
-    is_leaving: bool,
-}
-
-/// Reviews the withdrawal of an unapplied `Orphan` block that declares data which another replication would delete. `new` is
+/// Reviews the withdrawal of an unapplied `Orphan` block that declares data which another parent would delete. `new` is
 /// absent for a deletion.
 pub(super) async fn review_shared(
     shared: &Shared,
@@ -123,8 +113,14 @@ async fn find_withdrawn(shared: &Shared, old: &Value, new: Option<&Value>, expos
 
 /// Returns the rejection of a withdrawal, or else its warning.
 fn judge(state: Unapplied, Exposed { identity, parent, is_leaving }: &Exposed) -> Result<String, Rejection> {
-    let risk = format!("another replication could delete {identity}, because the policy `deletion: Orphan`");
-    let remedy = format!("to keep the object, declare it with that policy in {parent}");
+    let (other, remedy) = match parent {
+        Holder::Replication(name) => ("another replication", format!("declare it with that policy in {name}")),
+        Holder::Permit(name) => {
+            (name.as_str(), "let an administrator's replication apply it with that policy".to_owned())
+        }
+    };
+    let risk = format!("{other} could delete {identity}, because the policy `deletion: Orphan`");
+    let remedy = format!("to keep the object, {remedy}");
     match state {
         Unapplied::Unobserved => Err(Rejection::Denied(format!(
             "{risk} is not recorded yet; keep its block unchanged until status.observedGeneration is current"
@@ -150,47 +146,4 @@ fn withdrawn_blocks<'a>(old: &'a Spec, new: Option<&Spec>) -> Vec<&'a Block> {
     let new = new.filter(|new| (&new.tenant_selector, new.scope) == (&old.tenant_selector, old.scope));
     let is_kept = |block: &Block| new.is_some_and(|new| new.orphan_blocks().any(|kept| kept == block));
     old.orphan_blocks().filter(|block| !is_kept(block)).collect()
-}
-
-/// Returns the data that other replications may delete, and that one of `blocks` mentions. The cache has no inventories.
-async fn exposed_data(shared: &Shared, own: &Stored, blocks: &[&Block]) -> Result<Vec<Exposed>, client::Error> {
-    let exposed = |parent: &Value, stored: &Stored, mut items: Vec<Item>| {
-        let rules = shared.keeper.guard(parent).rules;
-        let is_mentioned =
-            |it: &Item| blocks.iter().any(|block| block.mentions(&it.identity.kind.kind, &it.identity.name));
-        let is_adopted = |it: &Item| it.state.last_apply.is_some() && !it.state.created;
-        items.retain(|item| is_at_risk(&stored.spec, &rules, item) && !is_adopted(item) && is_mentioned(item));
-        // An item whose deletion waits or is held has no readiness.
-        let is_leaving =
-            |it: &Item| is_deleted(parent) || it.state.ready.is_none() || declaring_block(&stored.spec, it).is_none();
-        let describe = |item: Item| Exposed {
-            parent: format!("{} {}", stored.kind(), client::cache::key(parent)),
-            is_leaving: is_leaving(&item),
-            identity: item.identity,
-        };
-        Vec::from_iter(items.into_iter().map(describe))
-    };
-    let (mut found, mut paged) = (Vec::new(), Vec::new());
-    for kind in [&TENANT_RESOURCES, &GLOBAL_TENANT_RESOURCES] {
-        let params = ListParams { limit: PARENTS_AT_ONCE, ..ListParams::default() };
-        for_each_served(&shared.client.api(kind), "", params, |parent| {
-            match typed::read::<Stored>(&parent).ok().filter(|other| other.metadata.uid != own.metadata.uid) {
-                Some(stored) if stored.status.is_paged() => paged.push((parent, stored)),
-                Some(stored) => {
-                    found.extend(exposed(
-                        &parent,
-                        &stored,
-                        status_items(&parent).into_iter().map(|(it, _)| it).collect(),
-                    ));
-                }
-                None => {}
-            }
-        })
-        .await?;
-    }
-    for (parent, stored) in paged {
-        let inventory = read_inventory(&shared.client, &parent, &stored).await?;
-        found.extend(exposed(&parent, &stored, inventory.items().cloned().collect()));
-    }
-    Ok(found)
 }

@@ -26,6 +26,7 @@ use runtime::status::{is_deleted, rfc3339};
 use std::sync::Arc;
 use std::time::Duration;
 use targets::problems;
+pub(crate) use targets::stored_items;
 
 /// The prefix of the keys of permits in the keeper.
 pub(crate) const PREFIX: &str = "permit/";

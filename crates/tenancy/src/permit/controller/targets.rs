@@ -94,7 +94,7 @@ impl Step<'_> {
 
 /// Returns the inventory. An item that an earlier release recorded without a policy gets that of the snapshot, because
 /// the keeper would otherwise leave its object in place.
-pub(super) fn stored_items(Permit { status, .. }: &Permit) -> Vec<Item> {
+pub(crate) fn stored_items(Permit { status, .. }: &Permit) -> Vec<Item> {
     let mut items: Vec<Item> = status.processed_items.iter().filter_map(|entry| Item::read(entry)).collect();
     for item in items.iter_mut().filter(|item| item.state.policy.is_none()) {
         let declares = |block: &&RenderedBlock| {
