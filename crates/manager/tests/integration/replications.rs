@@ -429,6 +429,32 @@ async fn a_replication_can_be_deleted_although_its_account_never_had_access() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_replication_can_be_deleted_although_its_account_has_lost_its_roles_with_the_tenant() {
+    for is_tenant_deleted in [false, true] {
+        let f = Fixture::new().await;
+        f.apply("{apiVersion: v1, kind: ServiceAccount, metadata: {name: runner, namespace: solar-a}}").await;
+        f.apply("{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: runner}, roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}, subjects: [{kind: ServiceAccount, name: runner, namespace: solar-a}]}").await;
+        declare(&f, "r", &format!("serviceAccount: {{name: runner}}\n{}", block("", &format!("{CLAIM}, {MAP}")))).await;
+        if is_tenant_deleted {
+            let params = client::DeleteParams { propagation: Some(client::Propagation::Orphan), ..Default::default() };
+            f.client.api(&tenancy::api::TENANTS).delete("", "solar", &params).await.unwrap();
+        } else {
+            let release = "metadata: {labels: {capsule.clastix.io/tenant: null}, ownerReferences: null}";
+            f.merge("Namespace", "", "solar-a", release).await;
+        }
+        f.delete("rbac.authorization.k8s.io/v1/ClusterRoleBinding", "", "runner").await;
+        f.ready(TR, "solar-a", "r", "False", "").await;
+        f.delete(TR, "solar-a", "r").await;
+        f.until(TR, "solar-a", "r", |r| r.is_none()).await;
+        for namespace in ["solar-a", "solar-b"] {
+            f.gone(namespace, "cm").await;
+            let claim = f.find("PersistentVolumeClaim", namespace, "data").await.unwrap();
+            assert_eq!((claim.meta_str("deletionTimestamp"), claim.label("projectcapsule.dev/managed-by")), ("", None));
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_global_claim_stays_in_a_namespace_that_leaves_the_selection() {
     for tenant in ["wind", "null"] {
         let f = Fixture::new().await;

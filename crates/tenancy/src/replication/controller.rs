@@ -1,6 +1,8 @@
 //! The controller of TenantResource and GlobalTenantResource.
 
-use super::departures::{has_departed, has_moved, left_over, releaser, spare_foreign, spare_moved, withdrawer};
+use super::departures::{
+    has_departed, has_moved, is_stranded, left_over, releaser, spare_foreign, spare_moved, withdrawer,
+};
 use super::failures::Unrenderable;
 use super::inventory::{Inventory, Limits, key};
 use super::pass::{Inputs, Pass, Stop, Totals};
@@ -324,14 +326,18 @@ impl Replications {
         let store =
             Store::new(handle, &job.stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
         let executor = job.recorded_executor();
-        let is_withdrawn = |item: &Item| has_departed(shared, object, item) || has_moved(shared, stored, item);
-        let withdrawn = select(&store, &Request::whole(), is_withdrawn);
+        let withdrawn = select(&store, &Request::whole(), |item| is_stranded(shared, object, stored, item));
         Box::pin(job.withdraw(&executor, &store, withdrawn)).await?;
         let items: Vec<Item> = store.inventory.lock().items().cloned().collect();
         let mut outcome = Outcome::default();
         if !items.is_empty() {
             outcome = job.release(&executor, releaser(shared, object, &executor), &store, items).await?;
-            store.save(job.conditions(&[verdict(&outcome, None)])).await?;
+            let mut condition = verdict(&outcome, None);
+            if outcome.release_failures > 0 && matches!(executor, Executor::Account(_)) {
+                condition.message +=
+                    "; if the ServiceAccount lacks a permission, grant it or change spec.serviceAccount";
+            }
+            store.save(job.conditions(&[condition])).await?;
         }
         self.retain(object, stored, store.inventory.into_inner());
         if outcome.items.is_empty() {

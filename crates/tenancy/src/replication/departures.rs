@@ -39,7 +39,8 @@ pub fn spare_moved(
     }
 }
 
-/// Returns whether [`spare_foreign`] or [`spare_moved`] would orphan an item's data now, unless it has an heir.
+/// Returns whether an item and its replication no longer share the tenant for which it was rendered. [`spare_foreign`] or
+/// [`spare_moved`] then orphans its data, unless it has an heir.
 pub fn is_stranded(shared: &Shared, parent: &Value, stored: &Stored, item: &Item) -> bool {
     is_foreign(shared, parent, item) || has_lost_tenant(shared, stored, item)
 }

@@ -244,7 +244,7 @@ async fn runs_are_set_off_as_in_2_9() {
             Declare("{resyncPeriod: 1s, serviceAccount: {name: NAME}, resources: [{rawItems: [{MAP}]}]}"),
             Delete("rbac.authorization.k8s.io/v1/ClusterRoleBinding NAME"),
             Delete(TR),
-            Is(TR, "{status: {conditions: [{status: 'False', message: ~pruning of 2 resources failed}, {}]}}"),
+            Is(TR, "{status: {conditions: [{status: 'False', message: '~pruning of 2 resources failed; if the ServiceAccount lacks'}, {}]}}"),
             Is("ConfigMap solar-b/NAME", "{}"),
         ]),
     ])
