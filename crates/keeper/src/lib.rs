@@ -48,6 +48,7 @@ mod outage;
 mod parent;
 pub mod plan;
 mod policy;
+mod promise;
 #[doc(hidden)]
 pub mod prune;
 mod release;
@@ -75,6 +76,7 @@ pub mod internal {
     pub use crate::cleanup::{Cleanup, Standing, Territory};
     pub use crate::hold::{Hold, Holds};
     pub use crate::outage::is_transient;
+    pub use crate::promise::Declarer;
     pub use crate::prune;
-    pub use crate::slice::{Remainder, Slice, Successors};
+    pub use crate::slice::{Objection, Remainder, Slice, Successors};
 }

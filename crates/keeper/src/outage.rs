@@ -1,6 +1,6 @@
 //! Backoff for parents whose requests fail for a reason that is likely to pass.
 
-use crate::identity::Identity;
+use crate::identity::{Identity, ObjectKey};
 use std::collections::HashMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -39,6 +39,11 @@ impl Outages {
     /// Returns whether a parent has an outage that started less than a minute ago.
     pub fn is_brief(&self, parent: &str) -> bool {
         self.0.get(parent).is_some_and(|outage| outage.since.elapsed() < LONGEST_DELAY)
+    }
+
+    /// Returns each parent that has an outage, with the object of its latest failure.
+    pub fn objects(&self) -> Vec<(String, ObjectKey)> {
+        self.0.iter().map(|(parent, outage)| (parent.clone(), outage.object.object())).collect()
     }
 
     pub fn forget(&mut self, parent: &str) {

@@ -13,7 +13,9 @@ use crate::item::Item;
 use crate::managed;
 use crate::plan::{self, Heirs, Release, Rivals, Target};
 use crate::policy::Deletion;
+use crate::promise::{self, Declarer};
 use crate::run::{Done, Work, manager};
+use crate::slice::Objection;
 use crate::tracking::{self, MANAGED_BY, Operations};
 
 /// What releasing a target takes, and the state on which that is based.
@@ -28,11 +30,12 @@ pub(crate) struct Planned {
 struct Waiting {
     message: String,
     delay: Duration,
+    declarers: Vec<Declarer>,
 }
 
 impl Waiting {
     fn briefly(message: &str) -> Self {
-        Waiting { message: message.to_owned(), delay: SOON }
+        Waiting { message: message.to_owned(), delay: SOON, declarers: Vec::new() }
     }
 }
 
@@ -60,7 +63,8 @@ impl Work<'_> {
                 }
                 return Done::dropped(writes);
             }
-            Ok(Some(Waiting { message, delay })) => {
+            Ok(Some(Waiting { message, delay, declarers })) => {
+                promise::observe(&mut item, &declarers);
                 // Waiting is no failure.
                 (item.state.ready, item.state.message) = (None, message);
                 return Done { retry_after: Some(delay), ..Done::kept(item, writes) };
@@ -144,18 +148,26 @@ impl Work<'_> {
         let is_overdue = shared.index.lock().is_overdue(&id.object(), manager, shared.now());
         match (release, &live) {
             (Release::Forget, _) | (_, None) => Ok(None),
-            (Release::Wait(why), _) if heirs == Heirs::Waiting && is_overdue => {
-                Ok(Some(Waiting { message: why.to_owned(), delay: self.retry_delay(item) }))
+            (Release::Wait(why), Some(live)) if heirs == Heirs::Waiting => {
+                let is_data = shared.prune_rules.lock().destroys_data(&id.object(), live);
+                let objection = if is_data { self.objection(item, live, false).await? } else { None };
+                let declarers = objection.map(|objection| objection.declarers).unwrap_or_default();
+                let delay = if is_overdue { self.retry_delay(item) } else { SOON };
+                Ok(Some(Waiting { message: why.to_owned(), delay, declarers }))
             }
             (Release::Wait(why), _) => Ok(Some(Waiting::briefly(why))),
             (Release::Delete { .. }, _) if clearance == Clearance::Unjudged => {
                 Ok(Some(Waiting::briefly("waiting for the deletion guard")))
             }
             (Release::Delete { uid, resource_version }, Some(live)) => {
-                if let Some(successors) = self.successors
-                    && let Some(message) = successors.objection(item, live, is_overdue).await?
-                {
-                    return Ok(Some(Waiting { message, delay: self.retry_delay(item) }));
+                if let Some(Objection { message, declarers }) = self.objection(item, live, is_overdue).await? {
+                    return Ok(Some(Waiting { message, delay: self.retry_delay(item), declarers }));
+                }
+                if let Some(promiser) = promise::promiser(item) {
+                    if self.disown(target, live, tracking::orphan(live, self.parent), false, writes).await? {
+                        self.successors.iter().for_each(|successors| successors.report_kept(item, promiser));
+                    }
+                    return Ok(None);
                 }
                 match self.delete(id, &uid, &resource_version).await {
                     Ok(deleted) => {
@@ -183,6 +195,13 @@ impl Work<'_> {
                 }
                 Ok(None)
             }
+        }
+    }
+
+    async fn objection(&self, item: &Item, live: &Value, is_overdue: bool) -> Result<Option<Objection>, Error> {
+        match self.successors {
+            Some(successors) => successors.objection(item, live, is_overdue).await,
+            None => Ok(None),
         }
     }
 

@@ -12,6 +12,7 @@ use crate::item::Item;
 use crate::keeper::{Desired, Journal, Keeper, Outcome, Run};
 use crate::matching::Matched;
 use crate::parent::Parent;
+use crate::promise::Declarer;
 use crate::prune::Guard;
 use crate::run::manager;
 
@@ -49,7 +50,19 @@ impl<'a> Slice<'a> {
 pub trait Successors: Send + Sync {
     /// Returns why the deletion of an item's object has to wait, if a parent declares it or may do so. `is_overdue` is set once the
     /// usual time for a hand-over has passed.
-    fn objection<'a>(&'a self, item: &'a Item, live: &'a Value, is_overdue: bool) -> Answer<'a, Option<String>>;
+    fn objection<'a>(&'a self, item: &'a Item, live: &'a Value, is_overdue: bool) -> Answer<'a, Option<Objection>>;
+
+    /// Reports that an object was orphaned, because the parent with this name had declared it with that policy.
+    fn report_kept(&self, item: &Item, promiser: &str);
+}
+
+/// The reason why a deletion has to wait.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Objection {
+    /// The message of the item.
+    pub message: String,
+    /// The parents that declare the object, if it bears data and they are known.
+    pub declarers: Vec<Declarer>,
 }
 
 /// The work that a run has left undone.
@@ -75,6 +88,17 @@ impl Keeper {
         slice: &Slice<'_>,
     ) -> Result<(Outcome, Remainder), Error> {
         self.execute(cluster, run, journal, Some(slice)).await
+    }
+
+    /// Notifies the parents that are waiting to retry a release, because a declaration has changed.
+    #[doc(hidden)]
+    pub fn retry_releases(&self) {
+        let waiting = self.shared.outages.lock().objects();
+        for (parent, key) in waiting {
+            if self.shared.index.lock().notify_leaving(&key, &parent) {
+                self.shared.drifted.notify_one();
+            }
+        }
     }
 
     /// Removes a parent's claims on everything but `inventory`.

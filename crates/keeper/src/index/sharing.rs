@@ -52,6 +52,15 @@ impl Index {
         !parents.is_empty()
     }
 
+    /// Notifies a parent if it is releasing an object. Returns whether it is.
+    pub fn notify_leaving(&mut self, key: &ObjectKey, parent: &str) -> bool {
+        let is_leaving = self.claims(key).any(|claim| *claim.parent == *parent && claim.leaving.is_some());
+        if is_leaving {
+            self.drifted.entry(parent.into()).or_default().insert(key.clone());
+        }
+        is_leaving
+    }
+
     /// Returns whether another replication has released the object with the policy `Orphan`, or is about to. That policy
     /// leaves the replication's field manager behind, so the answer does not depend on who is released first.
     pub fn is_orphaned_by_other(&self, key: &ObjectKey, live: &Value, manager: &str) -> bool {

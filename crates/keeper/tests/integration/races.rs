@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::common::{Fixture, Recorded, map, parent, run};
 use client::{BoxFuture, Client, DeleteParams, List, Patch, PatchParams, WriteParams};
 use keeper::internal::prune::{Guard, Rules};
-use keeper::internal::{Holds, Slice, Successors};
+use keeper::internal::{Holds, Objection, Slice, Successors};
 use keeper::{
     Answer, Cluster, Condition, Creation, Deleted, Deletion, Desired, Events, Extent, Identity, Item, Kind, Policy,
     Run, Scope,
@@ -192,9 +192,11 @@ async fn a_policy_change_that_meets_a_concurrent_write_is_retried() {
 struct NoSuccessors;
 
 impl Successors for NoSuccessors {
-    fn objection<'a>(&'a self, _: &'a Item, _: &'a Value, _: bool) -> Answer<'a, Option<String>> {
+    fn objection<'a>(&'a self, _: &'a Item, _: &'a Value, _: bool) -> Answer<'a, Option<Objection>> {
         Box::pin(async { Ok(None) })
     }
+
+    fn report_kept(&self, _: &Item, _: &str) {}
 }
 
 #[tokio::test]

@@ -1,10 +1,11 @@
 //! The withdrawal of an `Orphan` declaration that was never applied to the claim of another replication or of a permit.
 
-use crate::common::{Fixture, TR, tr};
+use crate::common::{Fixture, GTR, TR, gtr, tr};
 use crate::permits;
 use crate::replications::{CLAIM, block, claim_state, declare};
 use client::DeleteParams;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tenancy::api::TENANT_RESOURCES;
 
 const ORPHAN: &str = "deletion: Orphan";
@@ -123,6 +124,125 @@ async fn a_blocked_declaration_stays_while_an_expired_permit_waits_for_it() {
         let claim = claim().await;
         assert_eq!((claim.meta_str("uid"), claim.meta_str("deletionTimestamp")), (uid.as_str(), ""), "{obstacle}");
     }
+}
+
+/// The changes that end the declaration of `new` in `solar-a` without an edit that admission could reject.
+#[derive(Clone, Copy, Debug)]
+enum Loss {
+    HomeDeleted,
+    HomeMoved,
+    Deselected,
+}
+
+impl Loss {
+    const ALL: [Loss; 3] = [Loss::HomeDeleted, Loss::HomeMoved, Loss::Deselected];
+
+    async fn happen(self, f: &Fixture) {
+        match self {
+            Loss::HomeDeleted => {
+                f.delete("Namespace", "", "solar-a").await;
+                delete_new(f).await.unwrap();
+            }
+            Loss::HomeMoved => f.merge("Namespace", "", "solar-a", LEAVE).await,
+            Loss::Deselected => f.merge("Namespace", "", "solar-b", "{metadata: {labels: {name: other}}}").await,
+        }
+    }
+}
+
+const LEAVE: &str = "{metadata: {labels: {capsule.clastix.io/tenant: null}, ownerReferences: null}}";
+
+/// Returns a block that declares the claim in `solar-b` alone.
+fn narrow_block(policy: &str) -> String {
+    block(policy, CLAIM).replace("rawItems", "namespaceSelector: {matchLabels: {name: solar-b}}, rawItems")
+}
+
+/// Declares the claim in `solar-b` in the replication `new`, which cannot apply it. Without an obstacle, the
+/// server rejects its apply.
+async fn declare_blocked(f: &Fixture, obstacle: &str, policy: &str) {
+    let block = narrow_block(policy);
+    let spec = match obstacle {
+        "" => block.replace("apiVersion: v1,", "apiVersion: v1, unknown: field,"),
+        _ => format!("{obstacle}\n{block}"),
+    };
+    f.apply(&tr("new", &spec)).await;
+}
+
+/// Returns a fixture in which the deletion of the claim by the global replication `old` waits for `new`.
+async fn waiting(obstacle: &str, policy: &str) -> Fixture {
+    let f = Fixture::new().await;
+    f.apply(&gtr("old", &narrow_block(""))).await;
+    f.ready(GTR, "", "old", "True", "").await;
+    declare_blocked(&f, obstacle, policy).await;
+    f.until(TR, "solar-a", "new", |it| it.is_some_and(|it| object::json::to_string(it).contains("Cordoned"))).await;
+    f.apply(&gtr("old", "resources: []")).await;
+    until_promised(&f, policy == ORPHAN).await;
+    f
+}
+
+async fn until_promised(f: &Fixture, expected: bool) {
+    let is_reached = |text: String| {
+        text.contains("waiting for") && text.contains("(kept for TenantResource new in solar-a)") == expected
+    };
+    f.until(GTR, "", "old", |it| it.is_some_and(|it| is_reached(object::json::to_string(it)))).await;
+}
+
+/// Waits for longer than the longest pause between two attempts to delete.
+async fn retry_deletion() {
+    tokio::time::sleep(Duration::from_secs(90)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_is_orphaned_if_the_awaited_declaration_vanishes() {
+    for (obstacle, loss) in OBSTACLES.into_iter().chain([""]).flat_map(|it| Loss::ALL.map(|loss| (it, loss))) {
+        let f = waiting(obstacle, ORPHAN).await;
+        let (uid, _) = claim_state(&f).await.unwrap();
+        loss.happen(&f).await;
+        retry_deletion().await;
+        assert_eq!(claim_state(&f).await, Some((uid, false)), "{obstacle} {loss:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_is_deleted_if_the_awaited_declaration_had_no_orphan_policy() {
+    for (policy, loss) in [ORPHAN, ""].into_iter().flat_map(|it| Loss::ALL.map(|loss| (it, loss))) {
+        let f = waiting("cordoned: true", policy).await;
+        retry_deletion().await;
+        declare_blocked(&f, "cordoned: true", "deletion: Remove").await;
+        until_promised(&f, false).await;
+        loss.happen(&f).await;
+        retry_deletion().await;
+        assert_eq!(claim_state(&f).await, None, "{policy} {loss:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_that_is_declared_again_is_no_longer_kept() {
+    let f = waiting("cordoned: true", ORPHAN).await;
+    f.apply(&gtr("old", &narrow_block(""))).await;
+    f.ready(GTR, "", "old", "True", "").await;
+    delete_new(&f).await.unwrap();
+    f.apply(&gtr("old", "resources: []")).await;
+    test_kit::until("the claim is deleted", async || claim_state(&f).await.is_none()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_expired_permit_orphans_its_claim_if_the_awaited_declaration_vanishes() {
+    let f = Fixture::new().await;
+    let spec = format!("{{resources: [{{targets: [{CLAIM}]}}], approvals: {{auto: true}}, defaultDuration: 1h}}");
+    permits::template(&f, &spec).await;
+    permits::request(&f, "p", "").await;
+    permits::phase(&f, "p", "Active").await;
+    let claim = async || f.find("PersistentVolumeClaim", "solar-a", "data").await.unwrap();
+    let uid = claim().await.meta_str("uid").to_owned();
+    f.apply(&tr("new", &format!("cordoned: true\n{}", block(ORPHAN, CLAIM))).replace("solar-a", "solar-b")).await;
+    permits::move_to(&f, "p", "{phase: Expired}").await;
+    retry_deletion().await;
+    f.merge("Namespace", "", "solar-b", LEAVE).await;
+    retry_deletion().await;
+    let claim = claim().await;
+    let state =
+        (claim.meta_str("uid"), claim.meta_str("deletionTimestamp"), claim.label("projectcapsule.dev/managed-by"));
+    assert_eq!(state, (uid.as_str(), "", None));
 }
 
 #[tokio::test(start_paused = true)]

@@ -5,26 +5,33 @@
 
 use super::departures::is_stranded;
 use super::{Replication, Scope, targets};
-use crate::api::replication::Stored;
+use crate::api::replication::{Block, Stored};
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
 use crate::index::{TENANT_LABEL, resource_version};
 use crate::resources::executor::Executor;
 use crate::resources::render::Moment;
 use crate::shared::Shared;
 use client::{Cache, Change, Error, ListParams};
-use keeper::internal::Successors;
 use keeper::internal::prune::Rules;
-use keeper::{Answer, Family, Identity, Item, ObjectKey};
+use keeper::internal::{Declarer, Objection, Successors};
+use keeper::{Answer, Deletion, Desired, Family, Identity, Item, ObjectKey};
 use object::Value;
 use parking_lot::Mutex;
 use runtime::internal::controller::{Live, is_declared_change};
 use runtime::internal::typed;
 use runtime::status::{generation, is_deleted, is_observed};
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock};
 
-/// The objects of a rendering, or `None` if it failed.
-type Rendering = Option<Arc<HashSet<ObjectKey>>>;
+/// The objects of a rendering with their deletion policies, or `None` if it failed.
+type Rendering = Option<Arc<HashMap<ObjectKey, Deletion>>>;
+
+/// How a replication declares an object, or may do so.
+pub struct Relation {
+    declarer: Declarer,
+    /// The message of an item whose deletion waits for it.
+    message: String,
+}
 
 /// The cached resourceVersions of an object's namespace and of a replication's own.
 type Versions = [Option<u64>; 2];
@@ -47,7 +54,7 @@ pub struct Declarations<'a> {
 }
 
 impl Successors for Declarations<'_> {
-    fn objection<'a>(&'a self, item: &'a Item, live: &'a Value, is_overdue: bool) -> Answer<'a, Option<String>> {
+    fn objection<'a>(&'a self, item: &'a Item, live: &'a Value, is_overdue: bool) -> Answer<'a, Option<Objection>> {
         Box::pin(async move {
             let objection = if self.rules.destroys_data(&item.identity.object(), live) {
                 self.for_data(item).await?
@@ -55,13 +62,20 @@ impl Successors for Declarations<'_> {
                 // The object may grant access, so no other parent can prolong its life.
                 None
             } else {
-                self.declarer(self.unobserved.get_or_init(|| self.find_unobserved()), &item.identity).await
+                let unobserved = self.unobserved.get_or_init(|| self.find_unobserved());
+                let first = self.relations(unobserved, &item.identity).await.into_iter().next();
+                first.map(|Relation { message, .. }| Objection { message, declarers: Vec::new() })
             };
-            if let Some(message) = objection.as_ref().filter(|_| is_overdue) {
+            if let Some(Objection { message, .. }) = objection.as_ref().filter(|_| is_overdue) {
                 self.shared.warn(self.pruner, "DeletionWaiting", &format!("{}: {message}", item.identity.object()));
             }
             Ok(objection)
         })
+    }
+
+    fn report_kept(&self, item: &Item, promiser: &str) {
+        let message = format!("keeping {}: {promiser} had declared it with the policy Orphan", item.identity);
+        self.shared.warn(self.pruner, "Orphaned", &message);
     }
 }
 
@@ -73,9 +87,12 @@ impl<'a> Declarations<'a> {
     }
 
     /// Decides from live reads. The pruner counts too: it may have been edited again, or rendered from an outdated cache.
-    async fn for_data(&self, item: &Item) -> Result<Option<String>, Error> {
+    async fn for_data(&self, item: &Item) -> Result<Option<Objection>, Error> {
         let (shared, id) = (self.shared, &item.identity);
-        let waiting = |name: &str| Ok(Some(format!("waiting until the manager has seen the latest change of {name}")));
+        let waiting = |name: &str| {
+            let message = format!("waiting until the manager has seen the latest change of {name}");
+            Ok(Some(Objection { message, declarers: Vec::new() }))
+        };
         for (cache, name) in [(&shared.tenancy.namespaces, &id.namespace), (&shared.tenancy.tenants, &item.tenant)] {
             if !name.is_empty() && is_outdated(cache, name).await? {
                 return waiting(name);
@@ -92,8 +109,9 @@ impl<'a> Declarations<'a> {
                 None => return waiting(&client::cache::key(live)),
             }
         }
-        if let Some(message) = self.declarer(&parents, id).await {
-            return Ok(Some(message));
+        let relations = self.relations(&parents, id).await;
+        if let Some(message) = relations.first().map(|first| first.message.clone()) {
+            return Ok(Some(Objection { message, declarers: relations.into_iter().map(|it| it.declarer).collect() }));
         }
         // The run chose between orphaning and deleting when it began, and a namespace may have moved since.
         if versions != self.versions(self.pruner, &id.namespace) || self.would_orphan(item) {
@@ -136,30 +154,39 @@ impl<'a> Declarations<'a> {
             })
     }
 
-    /// Returns the message about the first of `parents` that declares an object.
-    async fn declarer(&self, parents: &[Arc<Value>], id: &Identity) -> Option<String> {
-        for object in parents {
-            let Some(relation) = self.relation(object, id).await else { continue };
-            let kind = if object.namespace().is_empty() { "GlobalTenantResource" } else { "TenantResource" };
-            return Some(format!("waiting for {kind} {}, which {relation} the object", client::cache::key(object)));
+    async fn relations(&self, parents: &[Arc<Value>], id: &Identity) -> Vec<Relation> {
+        let mut found = Vec::new();
+        for parent in parents {
+            found.extend(self.relation(parent, id).await);
         }
-        None
+        found
     }
 
-    /// Returns the words for a message if a replication declares an object, or may do so.
-    pub async fn relation(&self, parent: &Value, id: &Identity) -> Option<&'static str> {
+    /// Returns how a replication declares an object, if it does or may do so.
+    pub async fn relation(&self, parent: &Value, id: &Identity) -> Option<Relation> {
         if !self.reaches(parent, id) {
             return None;
         }
         let stored = typed::read::<Stored>(parent).ok()?;
-        let is_mentioned = stored.spec.resources.iter().any(|block| block.mentions(&id.kind.kind, &id.name));
+        let mentions = |block: &Block| block.mentions(&id.kind.kind, &id.name);
+        let is_mentioned = stored.spec.resources.iter().any(mentions);
         if !is_mentioned && stored.spec.resources.iter().all(|block| block.generators.is_empty()) {
             return None;
         }
-        match self.render(parent, &stored, &id.namespace).await {
-            Some(objects) => objects.contains(&id.object()).then_some("declares"),
-            None => is_mentioned.then_some("cannot be rendered and may declare"),
-        }
+        let (verb, deletion) = match self.render(parent, &stored, &id.namespace).await {
+            Some(objects) => ("declares", *objects.get(&id.object())?),
+            None if !is_mentioned => return None,
+            None => {
+                let may_orphan = stored.spec.orphan_blocks().any(mentions);
+                ("cannot be rendered and may declare", if may_orphan { Deletion::Orphan } else { Deletion::Remove })
+            }
+        };
+        let name = match parent.namespace() {
+            "" => format!("{} {}", stored.kind(), parent.name()),
+            namespace => format!("{} {} in {namespace}", stored.kind(), parent.name()),
+        };
+        let message = format!("waiting for {} {}, which {verb} the object", stored.kind(), client::cache::key(parent));
+        Some(Relation { declarer: Declarer { name, deletion }, message })
     }
 
     /// Renders a replication for one namespace, or for all if that is empty.
@@ -176,13 +203,22 @@ impl<'a> Declarations<'a> {
         let (only, moment) = (BTreeSet::from([namespace.to_owned()]), Moment::at(shared.now()));
         let only = (!namespace.is_empty()).then_some(&only);
         let collected = targets::collect(&declared, object, &shared.tenancy, client, &shared.clock, moment, only).await;
-        let keys = |all: targets::Collected| {
-            Arc::new(all.desired.iter().filter_map(|target| Some(Identity::of(&target.object)?.object())).collect())
-        };
-        let rendering: Rendering = collected.ok().map(keys);
+        let rendering: Rendering = collected.ok().map(|all| Arc::new(deletions(&all.desired)));
         self.renderings.lock().insert(key, rendering.clone());
         rendering
     }
+}
+
+/// Returns the deletion policy of each object. `Orphan` wins if several targets declare one.
+fn deletions(targets: &[Desired]) -> HashMap<ObjectKey, Deletion> {
+    let mut all = HashMap::new();
+    for (id, policy) in targets.iter().filter_map(|target| Some((Identity::of(&target.object)?, target.policy))) {
+        let known = all.entry(id.object()).or_insert(Deletion::Remove);
+        if policy.deletion == Deletion::Orphan {
+            *known = Deletion::Orphan;
+        }
+    }
+    all
 }
 
 /// Returns whether a cluster-scoped object differs from its cached version in more than its status.

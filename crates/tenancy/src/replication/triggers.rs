@@ -1,4 +1,4 @@
-//! Queues replications after changes of their dependencies, tenants, namespaces and default ServiceAccounts.
+//! Queues replications after changes of their dependencies, heirs, tenants, namespaces and default ServiceAccounts.
 
 use super::depends_on;
 use crate::index::TENANT_LABEL;
@@ -8,7 +8,7 @@ use client::cache::key;
 use client::{Cache, Change};
 use object::Value;
 use runtime::internal::controller::is_declared_change;
-use runtime::status::is_ready;
+use runtime::status::{generation, is_ready};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -18,8 +18,10 @@ pub fn subscribe(shared: &Arc<Shared>) {
         let shared = Arc::downgrade(shared);
         cache.subscribe(move |change| shared.upgrade().iter().for_each(|shared| react(shared, change)));
     };
-    follow(&shared.tenant_resources, on_dependency);
-    follow(&shared.global_tenant_resources, on_dependency);
+    for replications in [&shared.tenant_resources, &shared.global_tenant_resources] {
+        follow(replications, on_dependency);
+        follow(replications, on_heir);
+    }
     follow(&shared.tenancy.tenants, on_tenant);
     follow(&shared.tenancy.namespaces, on_namespace);
     follow(&shared.configurations, on_configuration);
@@ -35,6 +37,13 @@ fn on_dependency(shared: &Shared, change: &Change) {
         };
         let dependents = siblings.iter().filter(|it| depends_on(it).any(|name| name == change.object().name()));
         dependents.for_each(|dependent| shared.enqueue(&key(dependent)));
+    }
+}
+
+/// A deletion may be waiting for the replication that was edited or deleted.
+fn on_heir(shared: &Shared, change: &Change) {
+    if change.old.is_some() && change.old.as_deref().map(generation) != change.new.as_deref().map(generation) {
+        shared.keeper.retry_releases();
     }
 }
 
