@@ -94,7 +94,8 @@ impl Admission {
         self.applications.get_or_init(|| applications);
     }
 
-    /// Returns the same admission for requests whose sender may be forged. It records no trust.
+    /// Returns the same admission for requests whose sender may be forged. It records no trust, and waits for
+    /// [`Admission::record_trust`] to do so.
     #[doc(hidden)]
     pub fn without_trust(self) -> Self {
         Admission { skips_trust: true, ..self }
@@ -234,9 +235,11 @@ impl Admission {
                 Box::pin(quota::selection::validate(shared, request, object, context)).await?;
             }
         }
-        if let Some(object) = object.filter(|_| !self.skips_trust && shared.trust.kind(|it| is(request, it)).is_some())
-        {
-            Box::pin(trust::record(shared, request, object, context)).await?;
+        if let Some(object) = object.filter(|_| shared.trust.kind(|it| is(request, it)).is_some()) {
+            match self.skips_trust {
+                true => Box::pin(trust::await_record(shared, request, object, context)).await?,
+                false => Box::pin(trust::record(shared, request, object, context)).await?,
+            }
         }
         quota::admit(shared, &self.batches, request, object, context).await?;
         if let Some(limit) = object.filter(|_| !context.dry_run)

@@ -2,6 +2,8 @@
 
 use super::rejection::Rejection;
 use super::{Context, confinement, is};
+use crate::api::labels::FORMER_TENANT;
+use crate::index::TENANT_LABEL;
 use crate::shared::Shared;
 use crate::trust::content::{Content, UNTRUSTED_KEYS, contents, holds_values, is_revision};
 use crate::trust::record::{self, Basis, Entry};
@@ -9,14 +11,17 @@ use client::{Error, Resource};
 use jiff::{SignedDuration, Timestamp};
 use kinds::read::Read;
 use object::{Map, Value};
-use runtime::admission::Request;
+use runtime::admission::{Request, wait_until};
 use runtime::internal::confinement::{Author, UNCONFINE, is_confined};
 use runtime::status::generation;
+use std::time::Duration;
 
 /// The most entries that a record retains for versions other than the stored and the new one.
 const MOST_PENDING: usize = 64;
 /// The age up to which an entry is not renewed. Several webhooks report the same write.
 const FRESH: SignedDuration = SignedDuration::from_secs(60);
+/// How long [`await_record`] watches the cache before each live read. The sum is below the timeout of a webhook.
+const PATIENCE: [Duration; 3] = [Duration::from_millis(200), Duration::from_millis(1800), Duration::from_secs(6)];
 
 /// A write, as far as trust depends on it.
 struct Write<'a> {
@@ -32,25 +37,25 @@ struct Write<'a> {
     now: Timestamp,
 }
 
-/// Records the object of a write that admission has otherwise accepted.
-pub(super) async fn record(
+/// Returns the kind, the API group of its family and the description of a write, unless it cannot change a record.
+async fn describe<'a>(
     shared: &Shared,
-    request: &Request<'_>,
+    request: &Request<'a>,
     object: &Value,
-    context: &mut Context<'_>,
-) -> Result<(), Rejection> {
+    context: &Context<'_>,
+) -> Result<Option<(Resource, &'static str, Write<'a>)>, Rejection> {
     let trust = &shared.trust;
     let kind = trust.kind(|resource| is(request, resource));
     let Some((resource, group)) = kind.filter(|_| request.subresource.is_empty() && !context.dry_run) else {
-        return Ok(());
+        return Ok(None);
     };
     if !trust.is_guarded(request.namespace) || is_revision(&resource) && holds_confined(object) {
-        return Ok(());
+        return Ok(None);
     }
     let (mut new, cached) = (contents(&resource, object), trust.cached_entries(object));
     let mut old = request.old.map(|old| contents(&resource, old)).unwrap_or_default();
     if new.iter().all(|content| old.contains(content) && record::find(&cached, content).is_some()) {
-        return Ok(());
+        return Ok(None);
     }
     let author = match confinement::author(shared, request).await? {
         Author::Controller if holds_values(&resource) && is_derived(object) => Author::Member,
@@ -70,19 +75,31 @@ pub(super) async fn record(
     let is_review = author == Author::Administrator && is_review(&resource, request.old, object);
     let was_confined = !holds_values(&resource) && request.old.is_some_and(is_confined);
     if author == Author::Member && cached.is_empty() || was_confined && !is_review {
-        return Ok(());
+        return Ok(None);
     }
+    let write = Write { old, new, author, user: request.user, is_review, awaits_upgrade: false, now: shared.now() };
+    Ok(Some((resource, group, write)))
+}
+
+/// Records the object of a write that admission has otherwise accepted.
+pub(super) async fn record(
+    shared: &Shared,
+    request: &Request<'_>,
+    object: &Value,
+    context: &mut Context<'_>,
+) -> Result<(), Rejection> {
+    let Some((resource, group, mut write)) = describe(shared, request, object, context).await? else { return Ok(()) };
+    let trust = &shared.trust;
     let stored = async {
         trust.join(request.namespace).await?;
-        let awaits_upgrade = !old.is_empty() && !trust.is_upgraded(group).await?;
-        let write = Write { old, new, author, user: request.user, is_review, awaits_upgrade, now: shared.now() };
+        write.awaits_upgrade = !write.old.is_empty() && !trust.is_upgraded(group).await?;
         let distrusted = parking_lot::Mutex::new(None);
         let change = |before: &[Entry]| {
             let after = write.apply(before);
             // Few ConfigMaps and Secrets are used as values, so only a key that was trusted is worth a warning.
             let matters = |content: &Content| match holds_values(&resource) {
                 true => !write.old.contains(content) && before.iter().any(|entry| entry.content.key == content.key),
-                false => author == Author::Administrator,
+                false => write.author == Author::Administrator,
             };
             *distrusted.lock() = write.new.iter().find(|it| record::find(&after, it).is_none() && matters(it)).cloned();
             after
@@ -108,7 +125,55 @@ pub(super) async fn record(
     Ok(())
 }
 
+/// Holds a write until the webhook with the secret path, which the API server calls at the same time, has recorded it.
+///
+/// That webhook fails open. If its replica died, an administrator's write would succeed and then be confined. This writes
+/// nothing, so a forged request gains nothing.
+pub(super) async fn await_record(
+    shared: &Shared,
+    request: &Request<'_>,
+    object: &Value,
+    context: &Context<'_>,
+) -> Result<(), Rejection> {
+    let is_selected = |namespace: &Value| namespace.label(TENANT_LABEL).or(namespace.label(FORMER_TENANT)).is_some();
+    if !shared.tenancy.namespace(request.namespace).is_some_and(|namespace| is_selected(&namespace)) {
+        return Ok(());
+    }
+    let write = describe(shared, request, object, context).await?;
+    let Some((_, group, write)) = write.filter(|(.., write)| write.author != Author::Member) else { return Ok(()) };
+    let trust = &shared.trust;
+    let is_recorded = async {
+        for patience in PATIENCE {
+            let cached = wait_until(|| write.is_covered(&trust.cached_entries(object)));
+            if tokio::time::timeout(patience, cached).await == Ok(true)
+                || !trust.is_upgraded(group).await?
+                || !write.extends(&trust.entries(object).await?)
+            {
+                return Ok(true);
+            }
+        }
+        Ok::<_, Error>(false)
+    };
+    match is_recorded.await {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(Rejection::Unavailable("failed to record trust in time; try again".into())),
+        // The other webhook warns about this.
+        Err(error) if error.is_unserved() || error.is_forbidden() => Ok(()),
+        Err(error) => Err(Rejection::Unavailable(format!("failed to record trust: {error}"))),
+    }
+}
+
 impl Write<'_> {
+    /// Returns whether there is an entry for each part that the write changes or confirms.
+    fn is_covered(&self, entries: &[Entry]) -> bool {
+        self.new.iter().all(|it| record::find(entries, it).is_some() || !self.is_review && self.old.contains(it))
+    }
+
+    /// Returns whether the write makes a part trusted that has no entry yet.
+    fn extends(&self, entries: &[Entry]) -> bool {
+        self.apply(entries).iter().any(|entry| record::find(entries, &entry.content).is_none())
+    }
+
     /// Returns the entries that a record must have before the write is stored.
     fn apply(&self, entries: &[Entry]) -> Vec<Entry> {
         let mut result = entries.to_vec();

@@ -126,7 +126,7 @@ pub fn in_former_tenants(admission: &super::Admission, user: &str) -> (Value, [V
 /// Returns the validating webhooks that rely on the sender. Their path must be a secret, so that members cannot forge a review.
 ///
 /// They fail open, because the API server would otherwise show that path to the client when a call fails. A write that
-/// they miss is not trusted.
+/// they miss is not trusted, so the webhooks that fail closed wait for its record.
 #[doc(hidden)]
 pub fn for_trust(admission: &super::Admission) -> [Value; 3] {
     let can_hold_values = "has(object.data) && !(has(object.type) && object.type.matches('^(kubernetes.io|helm.sh)/'))";

@@ -180,7 +180,7 @@ impl Trust {
         Entry::all(self.records.get("", object.meta_str("uid")).as_deref())
     }
 
-    async fn entries(&self, object: &Value) -> Result<Vec<Entry>, Error> {
+    pub async fn entries(&self, object: &Value) -> Result<Vec<Entry>, Error> {
         Ok(Entry::all(self.api().find("", object.meta_str("uid")).await?.as_ref()))
     }
 
