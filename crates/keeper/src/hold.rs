@@ -8,6 +8,7 @@ use crate::identity::ObjectKey;
 use crate::item::Item;
 use crate::plan::{Heirs, Release};
 use crate::policy::Deletion;
+use crate::promise;
 use crate::prune::{Candidate, Cause, Guard, Reason, Verdict};
 use crate::run::{Work, manager};
 use crate::turns::in_turns;
@@ -115,11 +116,28 @@ impl Work<'_> {
                     item.state.ready = None;
                     item.state.message = format!("{HELD}{}, UID {uid}): {reason}", reason.name());
                     holds.insert(key, Hold { reason, uid: uid.to_owned() });
-                    held.push(item);
+                    held.push((item, object));
                 }
             }
         }
-        (released, held)
+        (released, self.observe_promises(held).await)
+    }
+
+    /// Records who has promised to keep held objects. They may be deleted long after such a declaration has vanished.
+    async fn observe_promises(&self, held: Vec<(Item, Value)>) -> Vec<Item> {
+        let mut items = Vec::with_capacity(held.len());
+        let observe = |(mut item, object): (Item, Value)| async move {
+            match self.declarers(&item, &object).await {
+                Ok(declarers) => promise::observe(&mut item, &declarers),
+                Err(error) => {
+                    tracing::warn!(object = %item.identity, %error, "failed to find who declares a held object")
+                }
+            }
+            item
+        };
+        let held = held.into_iter().map(|held| (held.0.tenant.clone(), held));
+        in_turns(held, self.keeper.shared.options.width.max(1), observe, |item| items.push(item)).await;
+        items
     }
 }
 

@@ -149,9 +149,7 @@ impl Work<'_> {
         match (release, &live) {
             (Release::Forget, _) | (_, None) => Ok(None),
             (Release::Wait(why), Some(live)) if heirs == Heirs::Waiting => {
-                let is_data = shared.prune_rules.lock().destroys_data(&id.object(), live);
-                let objection = if is_data { self.objection(item, live, false).await? } else { None };
-                let declarers = objection.map(|objection| objection.declarers).unwrap_or_default();
+                let declarers = self.declarers(item, live).await?;
                 let delay = if is_overdue { self.retry_delay(item) } else { SOON };
                 Ok(Some(Waiting { message: why.to_owned(), delay, declarers }))
             }
@@ -196,6 +194,13 @@ impl Work<'_> {
                 Ok(None)
             }
         }
+    }
+
+    /// Returns the parents that declare an object, if it bears data.
+    pub async fn declarers(&self, item: &Item, live: &Value) -> Result<Vec<Declarer>, Error> {
+        let is_data = self.keeper.shared.prune_rules.lock().destroys_data(&item.identity.object(), live);
+        let objection = if is_data { self.objection(item, live, false).await? } else { None };
+        Ok(objection.map(|objection| objection.declarers).unwrap_or_default())
     }
 
     async fn objection(&self, item: &Item, live: &Value, is_overdue: bool) -> Result<Option<Objection>, Error> {

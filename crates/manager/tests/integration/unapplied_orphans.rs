@@ -216,6 +216,25 @@ async fn a_claim_is_deleted_if_the_awaited_declaration_had_no_orphan_policy() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_held_claim_is_orphaned_if_its_declaration_vanishes() {
+    for loss in Loss::ALL {
+        let f = Fixture::new().await;
+        f.apply(&gtr("old", &narrow_block(""))).await;
+        f.ready(GTR, "", "old", "True", "").await;
+        let (uid, _) = claim_state(&f).await.unwrap();
+        let edit = "{metadata: {annotations: {prune.stanchion.dev/confirm: 'true'}}, spec: {resources: []}}";
+        f.merge(GTR, "", "old", edit).await;
+        declare_blocked(&f, "cordoned: true", ORPHAN).await;
+        retry_deletion().await;
+        loss.happen(&f).await;
+        retry_deletion().await;
+        f.delete(GTR, "", "old").await;
+        f.until(GTR, "", "old", |it| it.is_none()).await;
+        assert_eq!(claim_state(&f).await, Some((uid, false)), "{loss:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_claim_that_is_declared_again_is_no_longer_kept() {
     let f = waiting("cordoned: true", ORPHAN).await;
     f.apply(&gtr("old", &narrow_block(""))).await;
