@@ -61,7 +61,7 @@ pub mod internal {
         pub use crate::ops::permits::summary::{Summary, summary};
         pub use crate::ops::permits::templates::{Approvals, Parameter, TemplateSummary, Templates, templates};
         pub use crate::ops::quota::{Amount, Quota, ResourceUsage};
-        pub use crate::ops::trust::{TrustedInput, trusted_inputs};
+        pub use crate::ops::trust::{TrustedInput, TrustedInputs, trusted_inputs};
         pub use crate::ops::usage::{Usage, usage};
         pub use crate::permit::render::missing_parameter;
     }

@@ -57,7 +57,13 @@ pub fn run(args: Args) -> Result<(), Failure> {
 }
 
 async fn trust(client: &client::Client, namespace: &str, output: Option<Output>) -> Result<(), Failure> {
-    let inputs = tenancy::internal::ops::trusted_inputs(client, manager::application_inputs(), namespace).await?;
+    let listed = tenancy::internal::ops::trusted_inputs(client, manager::application_inputs(), namespace).await?;
+    for group in listed.omitted {
+        eprintln!(
+            "Warning: {group} is not listed, because the manager is still starting or does not run its controllers."
+        );
+    }
+    let inputs = listed.inputs;
     let items = || object::map! { "items" => inputs.iter().map(|it| it.to_value()).collect::<Vec<_>>() }.into();
     match output {
         Some(Output::Json) => print(&Document::Json.one(items())),

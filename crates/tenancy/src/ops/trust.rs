@@ -44,23 +44,28 @@ impl TrustedInput {
     }
 }
 
+/// The result of [`trusted_inputs`].
+#[derive(Clone, Debug)]
+pub struct TrustedInputs {
+    /// The inputs, in order.
+    pub inputs: Vec<TrustedInput>,
+    /// The API groups that are omitted, because no manager has recorded trust in them.
+    pub omitted: Vec<&'static str>,
+}
+
 /// Lists the inputs in one namespace, or in all if it is empty. Revisions and permits are omitted.
 ///
 /// # Errors
 ///
 /// A request fails, or the manager has not recorded any trust yet.
-pub async fn trusted_inputs(
-    client: &Client,
-    applications: Family,
-    namespace: &str,
-) -> Result<Vec<TrustedInput>, Error> {
+pub async fn trusted_inputs(client: &Client, applications: Family, namespace: &str) -> Result<TrustedInputs, Error> {
     if !namespace.is_empty() {
         client.api(&NAMESPACES).get("", namespace).await?;
     }
     let records = family::list(client, &TRUST_RECORDS, "", |_| true).await?;
     let records: HashMap<&str, &Value> = records.iter().map(|record| (record.name(), record)).collect();
-    let mut families = vec![applications, Family::tenancy()];
-    families.retain(|family| records.contains_key(format!("{UPGRADE_PREFIX}{}", family.group).as_str()));
+    let is_recorded = |family: &Family| records.contains_key(format!("{UPGRADE_PREFIX}{}", family.group).as_str());
+    let (families, omitted): (Vec<_>, Vec<_>) = [applications, Family::tenancy()].into_iter().partition(is_recorded);
     if families.is_empty() {
         return Err(Error::Content(
             "no manager has recorded trust in this cluster yet; it needs release 0.4.0 or later".to_owned(),
@@ -106,7 +111,7 @@ pub async fn trusted_inputs(
         }
     }
     all.sort_by(|a, b| (&a.namespace, &a.kind, &a.name).cmp(&(&b.namespace, &b.kind, &b.name)));
-    Ok(all)
+    Ok(TrustedInputs { inputs: all, omitted: omitted.iter().map(|family| family.group).collect() })
 }
 
 fn reason(resource: &Resource, object: &Value, entry: Option<&Entry>) -> String {
