@@ -5,6 +5,7 @@ import json
 import ssl
 import subprocess
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing, contextmanager
 
 from applications import CONFINED, EDITOR, UNCONFINE, application, definition, deploy, is_confined, objects, outcome, owner, step, tenant, topology
@@ -91,6 +92,8 @@ def test_an_administrators_pipeline_stays_trusted(c: Cluster) -> None:
         assert response.ok and not response.warnings, response
         eventually(lambda i=i: bool(c.get("ConfigMap", f"default/flow-{i}")) and not c.get("ConfigMap", f"default/flow-{i - 1}"))  # type: ignore[misc]
     assert c.create(application("flow-1/b"), "flow").ok
+    # A new manager may still be recording the existing objects, and lists nothing before it has finished.
+    eventually(lambda: c.send("GET", f"{RECORDS}/upgrade-core.oam.dev").ok)
     assert listed(c, "flow-1") == {
         "Application/a": "Written: written by operator",
         "Application/b": "a member wrote it, or it was labelled as confined",
@@ -130,8 +133,8 @@ def test_a_namespace_that_has_left_lends_no_permissions(c: Cluster) -> None:
     deploy(c, application("parted-1/own", objects(new("ConfigMap", "own"))), "parted")
     deploy(c, application("parted-1/platform", outside("parted-platform")))
     label(c, "parted-1", {TENANT: None})
+    assert "tenancy.stanchion.dev/former-tenant" in c.get("Namespace", "parted-1")["metadata"]["labels"]
     # Until the webhooks select the namespace by its new label, a member's write is rejected.
-    eventually(lambda: "tenancy.stanchion.dev/former-tenant" in c.get("Namespace", "parted-1")["metadata"]["labels"])
     eventually(lambda: CONFINED in c.create(application("parted-1/probe"), "colleague", dry_run=True).body["metadata"]["labels"])
     late = application("parted-1/late", outside("parted"))
     deploy(c, late, "colleague", "knows no tenant")
@@ -142,6 +145,18 @@ def test_a_namespace_that_has_left_lends_no_permissions(c: Cluster) -> None:
     assert c.send("DELETE", f"{RECORDS}/namespace-parted-1").ok
     eventually(lambda: "tenancy.stanchion.dev/former-tenant" in c.get("Namespace", "parted-1")["metadata"]["labels"], False)
     deploy(c, application("parted-1/released", outside("parted-released")), "colleague")
+
+
+def test_an_administrators_write_right_after_a_move_is_trusted(c: Cluster) -> None:
+    tenant(c, "swift")
+    for i in range(8):
+        namespace = f"swift-moved-{i}"
+        c.apply(new("Namespace", namespace))
+        for name, owner_tenant in [("joined", "swift"), ("left", None)]:
+            label(c, namespace, {TENANT: owner_tenant})
+            response = c.create(application(f"{namespace}/{name}", outside(f"{namespace}-{name}")))
+            assert response.ok, response
+        eventually(lambda it=namespace: all(c.get("ConfigMap", f"default/{it}-{name}") for name in ("joined", "left")))  # type: ignore[misc]
 
 
 def test_a_namespace_brings_its_applications_into_a_tenant(c: Cluster) -> None:
@@ -267,6 +282,31 @@ def test_only_the_api_server_reports_an_administrators_write(shared: Cluster) ->
             assert hook["failurePolicy"] == "Ignore"
         finally:
             c.start_manager()
+
+
+def test_an_administrators_write_is_not_stored_if_a_crash_loses_its_record(_: Cluster) -> None:
+    with Cluster() as c, ThreadPoolExecutor() as pool:
+        c.start_with_fault("fault: delay, verbs: [get], resources: [trustrecords.tenancy.stanchion.dev], delay: 2s")
+        c.tenant("crash")
+        eventually(lambda: c.send("GET", f"{RECORDS}/upgrade-capsule.clastix.io").ok)
+        declared = new("TenantResource", "crash-1/copies", spec={"resources": [{"rawItems": [new("ConfigMap", "made")]}]})
+        creation = pool.submit(c.create, declared)
+        # The manager dies while it reads the record, after the other checks have passed.
+        wait([creation], timeout=1)
+        c.stop("manager")
+        creation.result()
+        c.start_manager()
+        c.apply(declared)
+        eventually(lambda: bool(c.get("ConfigMap", "crash-1/made")))
+        assert CONFINED not in c.get("TenantResource", "crash-1/copies")["metadata"].get("labels", {})
+
+
+def test_the_list_names_the_controllers_that_it_omits(_: Cluster) -> None:
+    with Cluster() as c:
+        c.start_server("--in-memory").start_manager("--manager-controllers=tenancy")
+        eventually(lambda: c.send("GET", f"{RECORDS}/upgrade-capsule.clastix.io").ok)
+        command = [stanchion(), "tenant", "trust", "--all-namespaces", f"--kubeconfig={c.kubeconfig('admin')}"]
+        assert "core.oam.dev is not listed" in subprocess.run(command, capture_output=True, text=True, timeout=90, check=True).stderr
 
 
 def test_an_upgrade_trusts_what_is_not_confined_once(shared: Cluster) -> None:

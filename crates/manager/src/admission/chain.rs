@@ -89,11 +89,11 @@ impl Admission {
     }
 
     /// Returns the webhooks that record trust.
-    pub(crate) fn trust_webhooks(&self) -> Vec<Value> {
+    pub(crate) fn trust_webhooks(&self, user: &str) -> Vec<Value> {
         self.record_trust();
         self.families
             .tenancy
-            .then(|| tenancy::admission::webhooks::for_trust(&self.tenancy))
+            .then(|| tenancy::admission::webhooks::for_trust(&self.tenancy, user))
             .into_iter()
             .flatten()
             .collect()

@@ -92,7 +92,7 @@ pub(crate) fn configurations(
     let (mutating, validating) = admission.webhooks(user);
     let trust_path = token.map_or_else(|| VALIDATE_PATH.to_owned(), |token| format!("{TRUST_PATH}{token}"));
     let (mutating, mut validating) = (complete(MUTATE_PATH, mutating), complete(VALIDATE_PATH, validating));
-    validating.extend(complete(&trust_path, admission.trust_webhooks()));
+    validating.extend(complete(&trust_path, admission.trust_webhooks(user)));
     validating.extend(complete(VALIDATE_PATH, quotas.to_vec()));
     [(MUTATING, configuration(&MUTATING, mutating)), (VALIDATING, configuration(&VALIDATING, validating))]
 }

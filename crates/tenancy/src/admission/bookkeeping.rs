@@ -1,7 +1,7 @@
 //! The annotations by which a write to a namespace leaves work for the controllers. No client can set or remove them.
 
 use super::namespaces::is_exempt;
-use crate::api::labels::{BOOKKEEPING, RELABEL};
+use crate::api::labels::{BOOKKEEPING, FORMER_TENANT, RELABEL};
 use crate::api::metadata::Field;
 use crate::api::rule::NAMESPACE;
 use crate::index::{TENANT_LABEL, is_terminating};
@@ -27,6 +27,11 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
     if is_moved && request.old.is_some() {
         Field::Annotations.set(namespace, RELABEL, old.meta_str("resourceVersion"));
     }
+    // The webhooks select a namespace by either label, so there must be no moment without one.
+    let has_left = is_moved && namespace.label(TENANT_LABEL).is_none();
+    if has_left {
+        Field::Labels.set(namespace, FORMER_TENANT, "true");
+    }
     if let Ok(Some(tenant)) = shared.tenancy.of(namespace)
         && !is_terminating(old)
     {
@@ -39,7 +44,7 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
             wanted.annotate(namespace);
         }
     }
-    before != *Field::Annotations.of(namespace)
+    has_left || before != *Field::Annotations.of(namespace)
 }
 
 /// Rejects a change through a subresource, which is not mutated.

@@ -2,8 +2,6 @@
 
 use super::rejection::Rejection;
 use super::{Context, confinement, is};
-use crate::api::labels::FORMER_TENANT;
-use crate::index::TENANT_LABEL;
 use crate::shared::Shared;
 use crate::trust::content::{Content, UNTRUSTED_KEYS, contents, holds_values, is_revision};
 use crate::trust::record::{self, Basis, Entry};
@@ -135,10 +133,6 @@ pub(super) async fn await_record(
     object: &Value,
     context: &Context<'_>,
 ) -> Result<(), Rejection> {
-    let is_selected = |namespace: &Value| namespace.label(TENANT_LABEL).or(namespace.label(FORMER_TENANT)).is_some();
-    if !shared.tenancy.namespace(request.namespace).is_some_and(|namespace| is_selected(&namespace)) {
-        return Ok(());
-    }
     let write = describe(shared, request, object, context).await?;
     let Some((_, group, write)) = write.filter(|(.., write)| write.author != Author::Member) else { return Ok(()) };
     let trust = &shared.trust;

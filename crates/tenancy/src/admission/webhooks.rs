@@ -116,8 +116,7 @@ pub fn validating(user: &str) -> Vec<Value> {
 /// Returns the mutating and the validating webhooks that confine members' writes in namespaces that have left their tenant.
 #[doc(hidden)]
 pub fn in_former_tenants(admission: &super::Admission, user: &str) -> (Value, [Value; 2]) {
-    let mut kinds = recorded_kinds(admission);
-    kinds.retain(|resource| !holds_values(resource));
+    let kinds = executed_kinds(admission);
     let hook = |name, suffix| Hook::of_kinds(name, &kinds, suffix).for_users(user).in_namespaces(FORMER_TENANT);
     let validating = [hook("former-tenants", ""), hook("former-statuses", "/status")];
     (hook("former-tenants", "").0, validating.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0))
@@ -128,18 +127,27 @@ pub fn in_former_tenants(admission: &super::Admission, user: &str) -> (Value, [V
 /// They fail open, because the API server would otherwise show that path to the client when a call fails. A write that
 /// they miss is not trusted, so the webhooks that fail closed wait for its record.
 #[doc(hidden)]
-pub fn for_trust(admission: &super::Admission) -> [Value; 3] {
+pub fn for_trust(admission: &super::Admission, user: &str) -> [Value; 4] {
     let can_hold_values = "has(object.data) && !(has(object.type) && object.type.matches('^(kubernetes.io|helm.sh)/'))";
     let [current, former] = [("trust", TENANT_LABEL), ("former-trust", FORMER_TENANT)].map(|(name, label)| {
         let hook = Hook::of_kinds(name, &recorded_kinds(admission), "").in_namespaces(label);
         let hook = hook.when("is-an-input", format!("request.resource.group != '' || {can_hold_values}"));
         hook.set("failurePolicy", "Ignore".into()).set("sideEffects", "NoneOnDryRun".into()).0
     });
+    // The API server may not have seen yet that a namespace has joined a tenant.
+    let other = Hook::of_kinds("other-trust", &executed_kinds(admission), "").for_users(user);
+    let other = other.select_namespaces(&[TENANT_LABEL, FORMER_TENANT], "DoesNotExist").fail_open();
+    let other = other.set("sideEffects", "NoneOnDryRun".into()).0;
     let inquiry = Hook::new("inquiry", "", &["namespaces"], &["CREATE"]).when(
         "is-an-inquiry",
         format!("has(object.metadata.name) && object.metadata.name == {}", quote(super::inquiry::NAME)),
     );
-    [current, former, inquiry.set("failurePolicy", "Ignore".into()).0]
+    [current, former, other, inquiry.set("failurePolicy", "Ignore".into()).0]
+}
+
+/// Returns the recorded kinds other than ConfigMaps and Secrets.
+fn executed_kinds(admission: &super::Admission) -> Vec<Resource> {
+    recorded_kinds(admission).into_iter().filter(|resource| !holds_values(resource)).collect()
 }
 
 fn recorded_kinds(admission: &super::Admission) -> Vec<Resource> {
@@ -252,12 +260,15 @@ impl Hook {
     }
 
     /// Limits the webhook to objects in namespaces that have a label.
-    fn in_namespaces(mut self, label: &str) -> Self {
+    fn in_namespaces(self, label: &str) -> Self {
+        self.select_namespaces(&[label], "Exists")
+    }
+
+    /// Limits the webhook to objects in namespaces whose labels all satisfy an operator.
+    fn select_namespaces(mut self, labels: &[&str], operator: &str) -> Self {
         list_mut(&mut self.0, "rules").iter_mut().for_each(|rule| rule.set_at(&["scope"], "Namespaced".into()));
-        self.set(
-            "namespaceSelector",
-            map! { "matchExpressions" => vec![map! { "key" => label, "operator" => "Exists" }] }.into(),
-        )
+        let expressions: Vec<_> = labels.iter().map(|label| map! { "key" => *label, "operator" => operator }).collect();
+        self.set("namespaceSelector", map! { "matchExpressions" => expressions }.into())
     }
 }
 
