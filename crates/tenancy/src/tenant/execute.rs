@@ -123,7 +123,7 @@ impl<'a> Execution<'a> {
                 self.confirmed.remove(namespace.name());
                 self.confirm_namespace(namespace.name()).await?;
             }
-            publication.execute(self.shared, &self.kinds.rule_statuses, self.tenant).await?;
+            publication.execute(self.shared, &self.kinds.rule_statuses, self.handle, self.tenant).await?;
         }
         self.annotated.extend(configuration.is_annotated.then_some(namespace));
         Ok(())

@@ -14,6 +14,7 @@ use client::resources::{ENDPOINT_SLICES, PODS, SERVICES};
 use client::{Client, ListParams, Resource};
 use object::Value;
 use runtime::internal::controller::{Error, Handle, ignore_gone};
+use runtime::status::generation;
 
 /// The name of the RuleStatus in each namespace.
 pub const NAME: &str = "capsule-managed-rules";
@@ -29,14 +30,26 @@ pub struct Publication {
 }
 
 impl Publication {
-    /// Writes the RuleStatus. Its status comes last, because it replaces the record of what has to be withdrawn.
-    pub async fn execute(&self, shared: &Shared, generated: &Generated, tenant: &Tenant) -> Result<(), Error> {
+    /// Writes the RuleStatus. Its status comes last, because it replaces the record of what has to be withdrawn. `handle` is
+    /// that of the Tenant.
+    pub async fn execute(
+        &self,
+        shared: &Shared,
+        generated: &Generated,
+        handle: &Handle,
+        tenant: &Tenant,
+    ) -> Result<(), Error> {
         let stored = generated.write(&self.object).await?;
         if !self.applied.contains(&Keys::published(&stored)) {
             return Err(Error::Stale(format!("RuleStatus {}", client::cache::key(&stored))));
         }
         if self.updates_objects {
             update_objects(&shared.client, stored.namespace(), &self.applied, tenant, &self.rules).await?;
+            // Admission has restored a withdrawn key if a later version of the Tenant manages it again.
+            let withdraws = !Keys::of(&Metadata::default(), &self.rules).contains(&self.applied.on_objects());
+            if withdraws && generation(&*handle.confirm().await?) != generation(handle.seen()) {
+                return Err(Error::Stale(handle.describe()));
+            }
         }
         let mut status = ready_status(shared, &stored, &[], &[]);
         status.insert("rules", self.rules.iter().map(Rendered::to_status).collect::<Vec<_>>());
