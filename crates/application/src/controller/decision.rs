@@ -47,11 +47,15 @@ pub(super) struct Decision {
     pub deselected: Vec<String>,
     /// Whether finished steps have missed a newly selected cluster, so that the workflow runs again after it has ended.
     pub runs_again: bool,
+    /// Whether the status has a run of this version that only the trackers show to be outdated. It must be removed before
+    /// they change, or a failed write of the status would let it continue.
+    pub discards_run: bool,
 }
 
 pub(super) fn decide(observed: Observed<'_>) -> Decision {
     let (mut rollout, mut run) = resume(&observed);
-    let Observed { reported, trackers, is_restart_due, mut selected, now, .. } = observed;
+    let Observed { reported, revision, trackers, is_restart_due, mut selected, now } = observed;
+    let discards_run = reported.is_run_of(revision) && matches!(rollout, Rollout::Start | Rollout::Restore);
     // KubeVela's CRD prunes the selection from the status.
     let recorded = || cluster_names(&trackers.current.as_ref()?.json_annotation(names::SELECTED_CLUSTERS)?);
     let last_selected = reported.selected.clone().or_else(recorded);
@@ -71,7 +75,7 @@ pub(super) fn decide(observed: Observed<'_>) -> Decision {
     if runs_again {
         (selected, deselected) = (last_selected, Vec::new());
     }
-    Decision { rollout, run, selected, deselected, runs_again }
+    Decision { rollout, run, selected, deselected, runs_again, discards_run }
 }
 
 /// Returns how the version proceeds if neither a restart nor a new cluster intervenes.

@@ -55,6 +55,13 @@ impl Controller {
             now,
         });
         announce(&declared, &mut pass.status);
+        if decision.discards_run {
+            pass.status.fields.remove("workflow");
+            pass.status.drop_conditions(&["Workflow", "Ready"]);
+            pass.status.phase(AppPhase::RunningWorkflow);
+            pass.wait(Duration::ZERO);
+            return Ok(());
+        }
         self.store_policy_metadata(pass, &declared).await;
         pass.expire_restart(restart).await.map_err(Stopped::at("Workflow"))?;
         if matches!(decision.rollout, Rollout::Start | Rollout::Continue) && !declared.is_runnable {
@@ -68,7 +75,7 @@ impl Controller {
         &self,
         pass: &mut Pass<'_>,
         declared: &Declared,
-        Decision { rollout, mut run, selected, deselected, runs_again }: Decision,
+        Decision { rollout, mut run, selected, deselected, runs_again, .. }: Decision,
         (restart, now): (Restart, Timestamp),
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<(), Error> {
