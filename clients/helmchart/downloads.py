@@ -166,6 +166,12 @@ def busy_once(handle: Handler, code: int) -> Handler:
     return lambda request: replies.pop() if replies else handle(request)
 
 
+def proxy_hint() -> str:
+    """Returns the end of the error for a host that the proxy refuses."""
+    address = os.environ["HTTPS_PROXY"].rpartition("@")[2]
+    return f"the request used the proxy {address}; to connect directly, add unknown.charts.invalid to NO_PROXY"
+
+
 TABLE: dict[str, Callable[[Web], Row]] = {
     "archive": lambda web: Row({"source": f"https://{web.serve(site())}/shop.tgz"}),
     "archive is a web page": lambda web: Row(
@@ -227,7 +233,9 @@ TABLE: dict[str, Callable[[Web], Row]] = {
     "proxy: HTTPS": lambda web: Row(repository(f"https://{web.behind_proxy('a.charts.invalid', site())}")),
     "proxy: HTTP": lambda web: Row(repository(f"http://{web.behind_proxy('b.charts.invalid', site(), '')}")),
     "proxy: registry": lambda web: Row(oci(web.behind_proxy("c.charts.invalid", registry(V)))),
-    "proxy: refusal": lambda _: Row(repository("https://unknown.charts.invalid"), error="the proxy responded: 403"),
+    "proxy: refusal": lambda _: Row(repository("https://unknown.charts.invalid"), error=f"the proxy responded: 403 Forbidden; {proxy_hint()}"),
+    "proxy: refusal over HTTP": lambda _: Row(repository("http://unknown.charts.invalid"), error=proxy_hint()),
+    "proxy: refusal of a registry": lambda _: Row(oci("unknown.charts.invalid"), error=proxy_hint()),
     "proxy: egress rules": lambda web: Row(
         repository(f"https://{web.behind_proxy('denied.invalid', site())}"), error="not allowed", difference="Helm has no egress rules"
     ),

@@ -9,7 +9,7 @@ use http_body_util::{BodyExt, Full};
 use hyper_util::rt::TokioIo;
 use url::{Position, Url};
 
-use super::proxy::Proxy;
+use super::proxy::{Proxy, ProxyHint};
 use super::{Error, MAX_BYTES, Stream, Tls, connect, encrypt, invalid};
 
 /// The longest timeout that a definition can request.
@@ -35,6 +35,8 @@ pub struct Arrival {
     pub url: Url,
     /// Whether a redirect to another origin has removed the `Authorization` header.
     pub has_dropped_credentials: bool,
+    /// The proxy that forwarded a plain HTTP request. The response can be its own.
+    pub forwarder: Option<ProxyHint>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -56,8 +58,9 @@ pub async fn send(request: Request, timeout: Duration) -> Result<Response<Vec<u8
 
 /// Like [`send`], but through the environment's proxy, and for a response of up to `limit` bytes.
 pub async fn download(request: Request, limit: usize) -> Result<(Response<Vec<u8>>, Arrival), Error> {
+    let url = request.url.clone();
     let followed = tokio::time::timeout(DOWNLOAD_TIMEOUT, Box::pin(follow(request, limit, Route::Proxied))).await;
-    followed.map_err(|_| Error::Timeout(DOWNLOAD_TIMEOUT))?
+    followed.map_err(|_| Error::Timeout(DOWNLOAD_TIMEOUT).through(ProxyHint::for_url(&url)))?
 }
 
 async fn follow(mut request: Request, limit: usize, route: Route) -> Result<(Response<Vec<u8>>, Arrival), Error> {
@@ -67,10 +70,16 @@ async fn follow(mut request: Request, limit: usize, route: Route) -> Result<(Res
     })?;
     let mut has_dropped_credentials = false;
     for _ in 0..=MAX_REDIRECTS {
-        let response = exchange(&request, &url, limit, route).await?;
+        let proxy = match route {
+            Route::Direct => None,
+            Route::Proxied => Proxy::for_url(&url)?,
+        };
+        let response = exchange(&request, &url, limit, proxy.as_ref()).await;
+        let response = response.map_err(|error| error.through(proxy.as_ref().map(Proxy::hint)))?;
         let location = response.headers().get(LOCATION).and_then(|location| str::from_utf8(location.as_bytes()).ok());
         let (code @ (301..=303 | 307 | 308), Some(location)) = (response.status().as_u16(), location) else {
-            return Ok((response, Arrival { url, has_dropped_credentials }));
+            let forwarder = proxy.filter(Proxy::forwards).map(|proxy| proxy.hint());
+            return Ok((response, Arrival { url, has_dropped_credentials, forwarder }));
         };
         let next = url.join(location).map_err(invalid("redirect"))?;
         if !keeps_credentials(&url, &next) {
@@ -96,18 +105,19 @@ fn unsupported_scheme() -> Error {
     Error::Invalid("URL", "it must start with http:// or https://".to_owned())
 }
 
-async fn exchange(request: &Request, url: &Url, limit: usize, route: Route) -> Result<Response<Vec<u8>>, Error> {
+async fn exchange(
+    request: &Request,
+    url: &Url,
+    limit: usize,
+    proxy: Option<&Proxy>,
+) -> Result<Response<Vec<u8>>, Error> {
     let (scheme @ ("http" | "https"), Some(host), Some(port)) =
         (url.scheme(), url.host_str(), url.port_or_known_default())
     else {
         return Err(unsupported_scheme());
     };
-    let proxy = match route {
-        Route::Direct => None,
-        Route::Proxied => Proxy::select(&format!("{scheme}://{host}:{port}"), |name| std::env::var(name).ok())?,
-    };
     let host = host.trim_matches(['[', ']']);
-    let mut stream: Box<dyn Stream> = match &proxy {
+    let mut stream: Box<dyn Stream> = match proxy {
         Some(proxy) => proxy.connect().await?,
         None => Box::new(connect(host, port).await?),
     };
@@ -118,8 +128,8 @@ async fn exchange(request: &Request, url: &Url, limit: usize, route: Route) -> R
     // Dropping the set closes the connection, also after a timeout.
     let mut tasks = tokio::task::JoinSet::new();
     tasks.spawn(connection);
-    let forwarder = proxy.filter(Proxy::forwards);
-    let (head, mut incoming) = sender.send_request(message(request, url, forwarder.as_ref())?).await?.into_parts();
+    let forwarder = proxy.filter(|proxy| proxy.forwards());
+    let (head, mut incoming) = sender.send_request(message(request, url, forwarder)?).await?.into_parts();
     if forwarder.is_some() && head.status == StatusCode::PROXY_AUTHENTICATION_REQUIRED {
         return Err(Error::Proxy(head.status));
     }

@@ -20,6 +20,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
 pub use policy::{Policy, Rule};
+#[doc(hidden)]
+pub use proxy::ProxyHint;
 
 /// The largest request body, response body or email, in bytes.
 const MAX_BYTES: usize = 4 << 20;
@@ -57,6 +59,20 @@ pub(crate) enum Error {
     Invalid(&'static str, String),
     #[error("the mail server responded: {0}")]
     Rejected(String),
+    #[error("{0}; {1}")]
+    Proxied(Box<Error>, ProxyHint),
+}
+
+impl Error {
+    /// Names the proxy of a request, if it had one that can have caused this error.
+    fn through(self, proxy: Option<ProxyHint>) -> Self {
+        match (&self, proxy) {
+            (Error::Connect(..) | Error::Io(_) | Error::Proxy(_) | Error::Http(_) | Error::Timeout(_), Some(proxy)) => {
+                Error::Proxied(Box::new(self), proxy)
+            }
+            _ => self,
+        }
+    }
 }
 
 /// Certificates and a key in PEM format. Without a CA, the system's trust store is used.

@@ -2,6 +2,7 @@
 //!
 //! An administrator has chosen the proxy, so the policy applies to the destination and not to the proxy's address.
 
+use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tower_service::Service;
+use url::Url;
 
 use super::records::Records;
 use super::{Error, POLICY, Stream, Tls, encrypt, invalid};
@@ -28,9 +30,43 @@ pub(super) struct Proxy {
     destination: Uri,
 }
 
+/// The end of the message about a failed request: its proxy, without credentials, and how to bypass it.
+#[derive(Clone, Debug)]
+pub struct ProxyHint {
+    address: String,
+    destination: String,
+}
+
+impl ProxyHint {
+    /// Returns the hint for an HTTP or HTTPS URL, if the environment selects a proxy for it.
+    pub fn for_url(url: &str) -> Option<Self> {
+        Some(Proxy::for_url(&Url::parse(url).ok()?).ok()??.hint())
+    }
+}
+
+impl fmt::Display for ProxyHint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "the request used the proxy {}; to connect directly, add {} to NO_PROXY",
+            self.address, self.destination
+        )
+    }
+}
+
 impl Proxy {
+    /// Returns the proxy that the environment selects for an HTTP or HTTPS URL.
+    pub fn for_url(url: &Url) -> Result<Option<Self>, Error> {
+        match (url.scheme(), url.host_str(), url.port_or_known_default()) {
+            (scheme @ ("http" | "https"), Some(host), Some(port)) => {
+                Proxy::select(&format!("{scheme}://{host}:{port}"), |name| std::env::var(name).ok())
+            }
+            _ => Ok(None),
+        }
+    }
+
     /// Returns the proxy for an origin such as `https://example.com:443`. As in Go, loopback addresses have none.
-    pub fn select(origin: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Option<Self>, Error> {
+    fn select(origin: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Option<Self>, Error> {
         let destination: Uri = origin.parse().map_err(invalid("URL"))?;
         let read =
             |name: &str| [name, &name.to_lowercase()].into_iter().filter_map(&variable).find(|it| !it.is_empty());
@@ -55,14 +91,14 @@ impl Proxy {
         self.intercept.basic_auth()
     }
 
+    pub fn hint(&self) -> ProxyHint {
+        ProxyHint { address: self.address(), destination: host(&self.destination).to_owned() }
+    }
+
     /// Opens a connection to the proxy if it [forwards](Proxy::forwards) requests, and otherwise a tunnel through it.
     pub async fn connect(&self) -> Result<Box<dyn Stream>, Error> {
         self.check_destination().await?;
-        let uri = self.intercept.uri();
-        let is_encrypted = uri.scheme_str() == Some("https");
-        let default_port = if is_encrypted { 443 } else { 80 };
-        let port = uri.port_u16().unwrap_or(if self.is_socks() { 1080 } else { default_port });
-        let address = format!("{}:{port}", uri.host().unwrap_or_default());
+        let address = self.address();
         let failed = |error| Error::Connect(format!("proxy {address}"), error);
         if self.is_socks() {
             let proxy = format!("http://{address}").parse().map_err(invalid("proxy"))?;
@@ -76,10 +112,22 @@ impl Proxy {
             ));
         }
         let mut stream: Box<dyn Stream> = Box::new(TcpStream::connect(&address).await.map_err(failed)?);
-        if is_encrypted {
-            stream = encrypt(stream, host(uri), &Tls::default()).await?;
+        if self.is_encrypted() {
+            stream = encrypt(stream, host(self.intercept.uri()), &Tls::default()).await?;
         }
         if self.forwards() { Ok(stream) } else { self.tunnel(stream).await }
+    }
+
+    /// Returns the host and the port of the proxy.
+    fn address(&self) -> String {
+        let uri = self.intercept.uri();
+        let default_port = if self.is_encrypted() { 443 } else { 80 };
+        let port = uri.port_u16().unwrap_or(if self.is_socks() { 1080 } else { default_port });
+        format!("{}:{port}", uri.host().unwrap_or_default())
+    }
+
+    fn is_encrypted(&self) -> bool {
+        self.intercept.uri().scheme_str() == Some("https")
     }
 
     fn is_socks(&self) -> bool {

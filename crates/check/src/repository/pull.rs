@@ -4,6 +4,7 @@ use super::fields::{list, text};
 use super::process::{self, RunError};
 use super::{RemoteChart, Sources, cache};
 use crate::{Finding, Severity, parallel};
+use application::egress::ProxyHint;
 use object::{Value, json};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -95,8 +96,25 @@ impl Puller<'_> {
         let mirrored = RemoteChart::new(&url, &chart.name, &chart.version);
         match self.download(&mirrored, archive) {
             Ok(()) => Pulled::Downloaded,
-            Err(error) => Pulled::Failed(mirrored.redact(&error.to_string())),
+            Err(error) => {
+                let mut message = mirrored.redact(&error.to_string());
+                message.extend(self.proxy_of(&mirrored, &error).map(|proxy| format!("; {proxy}")));
+                Pulled::Failed(message)
+            }
         }
+    }
+
+    /// Returns the proxy that Helm has used for a failed download. Helm reports its refusal like that of a server.
+    fn proxy_of(&self, chart: &RemoteChart, error: &RunError) -> Option<ProxyHint> {
+        let message = match error {
+            RunError::Failed(message) => message.as_str(),
+            RunError::Timeout(_) => "",
+            RunError::Io(_) | RunError::TooLarge => return None,
+        };
+        let registry_scheme = if self.options.plain_http { "http://" } else { "https://" };
+        let url = chart.url.replacen("oci://", registry_scheme, 1);
+        // An archive or a token service can be on another host, whose URL is then the last one in the message.
+        message.rsplit([' ', '"']).chain([url.as_str()]).find_map(ProxyHint::for_url)
     }
 
     fn download(&self, RemoteChart { url, name, version }: &RemoteChart, archive: &Path) -> Result<(), RunError> {

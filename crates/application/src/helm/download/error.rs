@@ -31,19 +31,8 @@ pub(crate) enum Error {
 impl Error {
     /// Returns the error for a request that got no response. `what` names the document.
     pub(super) fn of_request(what: &str, error: &egress::Error) -> Self {
-        let is_outage = match error {
-            // rustls reports a rejected certificate as invalid data.
-            egress::Error::Connect(_, cause) | egress::Error::Io(cause) => cause.kind() != ErrorKind::InvalidData,
-            egress::Error::Http(cause) => !cause.is_parse() && !is_invalid_data(cause),
-            egress::Error::Proxy(status) => is_temporary(*status),
-            egress::Error::Timeout(_) => true,
-            egress::Error::Denied(_)
-            | egress::Error::TooLarge(..)
-            | egress::Error::Invalid(..)
-            | egress::Error::Rejected(_) => false,
-        };
         let reason = format!("failed to download {what}: {error}");
-        if is_outage { Error::Outage { reason, retry_after: None } } else { Error::Permanent(reason) }
+        if is_outage(error) { Error::Outage { reason, retry_after: None } } else { Error::Permanent(reason) }
     }
 
     /// Returns the error for a response with an unexpected status.
@@ -55,6 +44,28 @@ impl Error {
             _ if is_temporary(status) => Error::Outage { reason, retry_after: retry_after(headers) },
             _ => Error::Permanent(reason),
         }
+    }
+
+    /// Names the proxy that may have sent the response.
+    pub(super) fn through(mut self, forwarder: Option<&egress::ProxyHint>) -> Self {
+        let (Error::Outage { reason, .. } | Error::Permanent(reason)) = &mut self;
+        reason.extend(forwarder.map(|proxy| format!("; {proxy}")));
+        self
+    }
+}
+
+fn is_outage(error: &egress::Error) -> bool {
+    match error {
+        // rustls reports a rejected certificate as invalid data.
+        egress::Error::Connect(_, cause) | egress::Error::Io(cause) => cause.kind() != ErrorKind::InvalidData,
+        egress::Error::Http(cause) => !cause.is_parse() && !is_invalid_data(cause),
+        egress::Error::Proxy(status) => is_temporary(*status),
+        egress::Error::Timeout(_) => true,
+        egress::Error::Denied(_)
+        | egress::Error::TooLarge(..)
+        | egress::Error::Invalid(..)
+        | egress::Error::Rejected(_) => false,
+        egress::Error::Proxied(cause, _) => is_outage(cause),
     }
 }
 

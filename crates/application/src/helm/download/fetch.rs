@@ -88,15 +88,20 @@ impl Fetched<'_> {
 
     /// Returns the body of a successful response.
     pub fn body(self) -> Result<Vec<u8>> {
+        if self.response.status() == StatusCode::OK { Ok(self.response.into_body()) } else { Err(self.error()) }
+    }
+
+    /// Returns the error for a response with an unexpected status.
+    pub fn error(&self) -> Error {
         let (status, what) = (self.response.status(), self.what);
-        match status.as_u16() {
-            200 => Ok(self.response.into_body()),
-            401 | 403 if self.arrival.has_dropped_credentials => Err(Error::Permanent(format!(
+        let error = match status.as_u16() {
+            401 | 403 if self.arrival.has_dropped_credentials => Error::Permanent(format!(
                 "failed to download {what}: {status} after a redirect to {}, which gets no credentials",
                 self.arrival.url.origin().ascii_serialization()
-            ))),
-            _ => Err(Error::of_response(what, status, self.response.headers())),
-        }
+            )),
+            _ => Error::of_response(what, status, self.response.headers()),
+        };
+        error.through(self.arrival.forwarder.as_ref())
     }
 
     /// Like [`Fetched::body`], for a request that accepts compression.

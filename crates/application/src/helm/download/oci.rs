@@ -60,7 +60,7 @@ impl Download<'_> {
             if status == StatusCode::OK && headers.get("docker-content-digest").is_some_and(|it| it == digest) {
                 return Ok(chart);
             }
-            if let outage @ Error::Outage { .. } = Error::of_response(&what, status, headers) {
+            if let outage @ Error::Outage { .. } = head.error() {
                 return Err(outage);
             }
         }

@@ -375,3 +375,28 @@ fn values_and_charts_that_the_checkout_lacks_cause_no_errors() {
     repository.write("shop/name.txt", "OVERRIDE");
     repository.reports(".", &["ConfigMap OVERRIDE"]);
 }
+
+#[test]
+fn a_failed_pull_names_its_proxy_without_the_credentials() {
+    let repository = Repository::isolated(&[("bin/helm", "#!/bin/sh\necho \"Error: $FAILURE\" >&2\nexit 1\n")]);
+    let elsewhere = r#"Get "https://cdn.invalid/shop.tgz": Forbidden"#;
+    for (url, failure, expected) in [
+        ("https://charts.invalid", "Forbidden", Some(("127.0.0.1:1", "charts.invalid"))),
+        ("http://charts.invalid", "403 Forbidden", Some(("127.0.0.1:2", "charts.invalid"))),
+        ("oci://charts.invalid", "Forbidden", Some(("127.0.0.1:1", "charts.invalid"))),
+        ("https://direct.invalid", elsewhere, Some(("127.0.0.1:1", "cdn.invalid"))),
+        ("https://direct.invalid", "403 Forbidden", None),
+    ] {
+        let source = format!("source: {{repoURL: '{url}', chart: shop, targetRevision: 1.0.0}}");
+        repository.write("apps/web.yaml", &argo("web", &source));
+        let mut command = repository.command(PROGRAM);
+        command.args(["charts", "pull", "apps"]).env("FAILURE", failure).env("NO_PROXY", "direct.invalid");
+        command.env("HTTPS_PROXY", "http://reader:secret@127.0.0.1:1").env("HTTP_PROXY", "reader:secret@127.0.0.1:2");
+        let errors = expect(&mut command, 1, &[]);
+        let hint = expected.map_or(String::new(), |(proxy, host)| {
+            format!("; the request used the proxy {proxy}; to connect directly, add {host} to NO_PROXY")
+        });
+        assert!(errors.contains(&format!(": {failure}{hint}\n")), "{url}: {errors}");
+        assert!(!errors.contains("reader") && !errors.contains("secret"), "{url}: {errors}");
+    }
+}
