@@ -5,7 +5,8 @@
 
 use super::catalogue::Resource;
 use super::selection::{Attribute, Attributes, Term};
-use super::{Selection, Stored, needs_converter};
+use super::{Selection, Stored, needs_converter, read_failure};
+use crate::api::response::Outcome;
 use bytes::Bytes;
 use compact_str::CompactString;
 use parking_lot::Mutex;
@@ -68,6 +69,34 @@ impl Indexes {
         keys.extend(unverified.iter().take_while(|key| last.as_ref().is_none_or(|last| *key < last)).cloned());
         keys.sort();
         Some(Candidates { entries: replica.get_all(&keys, position)?, unverified, position })
+    }
+
+    /// Counts the readable objects of a built-in resource that match. With one term, the cost of a repeated call does
+    /// not depend on their number.
+    pub async fn count(&self, replica: &Replica, resource: &Resource, selection: &Selection) -> Outcome<u64> {
+        if let Some(count) = self.count_indexed(replica, resource, selection).await {
+            return Ok(count);
+        }
+        let all = Range::prefix(resource.storage.prefix.as_str());
+        let mut count = 0;
+        for entry in replica.list(&all, &ListOptions::default()).map_err(read_failure)?.entries {
+            count += u64::from(selection.matches_entry(resource, &entry).unwrap_or(false));
+            consume_budget().await;
+        }
+        Ok(count)
+    }
+
+    /// Returns `None` if the caller has to scan the objects instead.
+    async fn count_indexed(&self, replica: &Replica, resource: &Resource, selection: &Selection) -> Option<u64> {
+        let [term] = selection.terms.as_slice() else { return None };
+        if !term.implies_presence() {
+            return None;
+        }
+        let shared = self.0.lock().entry(resource.serial).or_default().clone();
+        let mut index = shared.lock().await;
+        index.refresh(replica, resource, selection).await?;
+        let column = index.columns.iter().find(|column| column.attribute == term.attribute)?;
+        Some(column.sets(term)?.iter().map(|keys| keys.len() as u64).sum())
     }
 
     /// Drops the indexes that no list has used since the previous call.

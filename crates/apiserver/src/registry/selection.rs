@@ -54,6 +54,12 @@ impl Selection {
         Ok(Selection { terms })
     }
 
+    /// Returns a selection by one field, which the resource must support.
+    pub(crate) fn of_field(field: &str, condition: Condition) -> Self {
+        let requirement = Requirement { key: field.to_owned(), condition };
+        Selection { terms: vec![Term { attribute: Attribute::Field(field.into()), requirement }] }
+    }
+
     /// Returns whether every object matches.
     pub fn is_all(&self) -> bool {
         self.terms.is_empty()

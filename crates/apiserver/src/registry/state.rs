@@ -37,7 +37,7 @@ pub(crate) struct Registry {
     pub shared: bool,
     /// Overrides the lifetime of objects that expire. Zero retains them indefinitely.
     pub event_ttl: Option<Duration>,
-    /// The number of Pods at which further ones are refused.
+    /// The number of unfinished Pods at which new ones are rejected.
     pub pod_limit: OnceLock<u64>,
     pub pending_charges: Arc<PendingCharges>,
     pub metrics: Metrics,

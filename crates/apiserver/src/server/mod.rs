@@ -46,7 +46,7 @@ impl Server {
         &self.options.tokens
     }
 
-    /// Refuses new Pods while this many exist. Only the first call has an effect.
+    /// Rejects new Pods while this many have not finished. Only the first call has an effect.
     #[doc(hidden)]
     pub fn limit_pods(&self, limit: u64) {
         _ = self.registry.pod_limit.set(limit);

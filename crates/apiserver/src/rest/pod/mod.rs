@@ -35,8 +35,7 @@ impl Hooks for Pods {
         old: Option<&'a Value>,
         new: &'a Value,
     ) -> Pending<'a, Outcome<()>> {
-        let refusal = old.is_none().then(|| limit::refusal(request, new))??;
-        Some(Box::pin(async { Err(refusal.into()) }))
+        if old.is_none() { limit::check(request, new) } else { None }
     }
 
     fn part(&self, subresource: &str) -> Option<Part> {
