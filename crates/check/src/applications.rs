@@ -48,7 +48,8 @@ fn portable(object: &Value) -> Value {
 /// Returns the diagnostics and the objects of a review.
 pub(crate) fn rendering(application: &Value, review: &Review) -> Rendering {
     let unknown = review.unknown.iter().map(|it| Diagnostic::new(Severity::Warning, &it.field, it.to_string()));
-    let changed = review.changed_meanings.iter().map(|it| Diagnostic::new(Severity::Warning, "spec", it));
+    // The Application is valid under both meanings, so these hints never fail a check.
+    let changed = review.changed_meanings.iter().map(|it| Diagnostic::new(Severity::Note, "spec", it));
     let mut rendering = Rendering { diagnostics: unknown.chain(changed).collect(), objects: Vec::new() };
     match &review.preview {
         Ok(preview) => {

@@ -107,7 +107,10 @@ fn is_error(finding: &Finding) -> bool {
 
 fn conclude(reviewed: &[(&Value, Review)], findings: Vec<Vec<Finding>>) -> Result<(), Failure> {
     let mut errors = 0;
-    for ((_, review), findings) in reviewed.iter().zip(findings) {
+    for ((application, review), findings) in reviewed.iter().zip(findings) {
+        for hint in &review.changed_meanings {
+            note!("warning: Application {}: {hint}", application.name());
+        }
         for finding in findings {
             let description = report::describe(&finding);
             match (finding.severity, &review.caveat) {
