@@ -41,7 +41,7 @@ pub use controller::{Controller, Options};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::admission::validation::validate_with_warnings;
-    pub use crate::api::semantics::Semantics;
+    pub use crate::api::semantics::{ConflictingSemantics, Semantics};
     pub use crate::api::suggestion::did_you_mean;
 
     /// The operations that the command line and the console share.
@@ -62,6 +62,11 @@ pub mod internal {
     /// Rendering with the properties that have no effect.
     pub mod review {
         pub use crate::ops::review::{Review, UnknownProperty};
+    }
+
+    /// The Applications that `--semantics 0.5` would change.
+    pub mod semantics {
+        pub use crate::ops::semantics::{Comparison, compare};
     }
 
     /// The settings for `helmchart` components.

@@ -8,6 +8,7 @@ use application::internal::Limits;
 use client::internal::in_current_term;
 use client::{Client, Clock, Error};
 use keeper::internal::prune::Rules;
+use runtime::internal::Semantics;
 use runtime::metrics::Metrics;
 use std::sync::Arc;
 use tenancy::internal::Boundary;
@@ -53,6 +54,7 @@ pub struct Manager {
     applications: Option<application::Options>,
     limits: Limits,
     prune_rules: Rules,
+    semantics: Semantics,
 }
 
 impl Manager {
@@ -95,6 +97,7 @@ impl Manager {
             applications: families.applications.then_some(applications),
             limits,
             prune_rules,
+            semantics: admission.semantics(),
         })
     }
 
@@ -117,6 +120,7 @@ impl Manager {
                 tasks.spawn(apply_roles(self.client.clone()));
             }
             controller.limit(self.limits);
+            controller.set_semantics(self.semantics);
             controller.set_prune_rules(self.prune_rules.clone());
             tasks.spawn(in_current_term(controller.clone().run()));
             tasks.spawn(async move { controller.report_unconfined().await });

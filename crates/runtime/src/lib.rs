@@ -15,6 +15,7 @@ pub mod metrics;
 mod pages;
 pub mod runner;
 mod sealing;
+mod semantics;
 pub mod status;
 mod synced;
 mod typed;
@@ -47,5 +48,6 @@ pub mod internal {
         pub use crate::typed::{Invalid, Raw, compare, read, write};
     }
     pub use crate::pages::{for_each_listed, for_each_served};
+    pub use crate::semantics::{Semantics, UnknownSemantics};
     pub use crate::worker::{release_worker, resync_after};
 }

@@ -6,7 +6,7 @@ use clap::Arg;
 pub const MORE_FLAGS: &str = "These are the common flags. Run `stanchion server --help` for all of them.";
 
 /// The flags that `server -h` shows.
-const COMMON_FLAGS: [&str; 15] = [
+const COMMON_FLAGS: [&str; 16] = [
     "config",
     "data-dir",
     "in-memory",
@@ -19,6 +19,7 @@ const COMMON_FLAGS: [&str; 15] = [
     "controllers",
     "workloads",
     "manager",
+    "semantics",
     "trace",
     "log-level",
     "log-format",

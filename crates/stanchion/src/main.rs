@@ -19,6 +19,7 @@ mod ownership;
 mod permit;
 mod process;
 mod schemas;
+mod semantics;
 mod server;
 mod storage;
 mod tenant;
@@ -77,6 +78,8 @@ enum Command {
     Permit(permit::Args),
     /// Show a tenant's rules, quota usage and trusted objects
     Tenant(tenant::Args),
+    /// List the objects that --semantics 0.5 would change
+    Semantics(semantics::Args),
     /// Show the field managers of an object, or preview a server-side apply
     Ownership(ownership::Args),
     /// Evaluate CUE, the language of KubeVela definitions
@@ -128,7 +131,8 @@ fn main() -> ExitCode {
         }
     };
     // For these commands, 1 means that there are findings.
-    let has_findings = matches!(cli.command, Command::Check(_) | Command::Trace(_) | Command::Explore(_));
+    let has_findings =
+        matches!(cli.command, Command::Check(_) | Command::Trace(_) | Command::Explore(_) | Command::Semantics(_));
     finish(run(cli.command), if has_findings { ExitCode::from(2) } else { ExitCode::FAILURE })
 }
 
@@ -148,6 +152,7 @@ fn run(command: Command) -> Outcome {
         Command::Node(args) => node::run(args).map(|()| ExitCode::SUCCESS),
         Command::Permit(args) => permit::run(args).map(|()| ExitCode::SUCCESS),
         Command::Tenant(args) => tenant::run(args).map(|()| ExitCode::SUCCESS),
+        Command::Semantics(args) => Ok(semantics::run(&args)),
         Command::Ownership(args) => ownership::run(args).map(|()| ExitCode::SUCCESS),
         Command::Cue(args) => cue::run(&args).map(|()| ExitCode::SUCCESS),
         Command::Export(args) => transfer::export(&args).map(|()| ExitCode::SUCCESS),

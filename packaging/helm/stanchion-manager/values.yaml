@@ -28,7 +28,10 @@ kubeClient:
 authentication:
   # Deploy each Application with the permissions of the user who wrote it. Those of tenant members are always confined.
   enabled: false
+# The release whose rules the manager follows: "0.5", or "0.4". Empty selects "0.4", and logs a hint at startup.
+semantics: ""
 # The meaning of Applications without the annotation app.stanchion.dev/semantics: "0.3", or "0.2" for that of release 0.2.
+# "0.2" cannot be combined with semantics "0.5".
 applicationSemantics: "0.3"
 # Limits for all Applications.
 allowCrossNamespaceResource: true

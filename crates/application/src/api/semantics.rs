@@ -4,13 +4,22 @@ use std::str::FromStr;
 use std::sync::OnceLock;
 
 use object::{Map, Value};
+use runtime::internal::Semantics as Release;
 
 /// Annotation of an Application: its [`Semantics`].
 pub(crate) const ANNOTATION: &str = "app.stanchion.dev/semantics";
 /// The field of the status in which a manager records that its default is 0.2, for the commands that render.
 pub(crate) const STATUS_FIELD: &str = "defaultSemantics";
 
-static DEFAULT: OnceLock<Semantics> = OnceLock::new();
+static DEFAULT: OnceLock<ProcessDefault> = OnceLock::new();
+
+/// The semantics of Applications without the annotation.
+#[derive(Clone, Copy)]
+struct ProcessDefault {
+    semantics: Semantics,
+    /// Whether the user has selected them with a flag.
+    is_explicit: bool,
+}
 
 /// The release whose meaning an Application has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,6 +35,13 @@ pub enum Semantics {
 #[derive(Debug, thiserror::Error)]
 #[error("must be \"0.2\" or \"0.3\", not {0:?}")]
 pub struct UnknownSemantics(String);
+
+/// The error for flags that select different semantics.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "--semantics=0.5 includes --application-semantics=0.3, but --application-semantics is 0.2; remove one of the settings, and to keep the meaning of an Application, set its annotation app.stanchion.dev/semantics to \"0.2\""
+)]
+pub struct ConflictingSemantics;
 
 impl FromStr for Semantics {
     type Err = UnknownSemantics;
@@ -48,14 +64,37 @@ impl Semantics {
         }
     }
 
+    /// Returns the semantics that `--semantics` and `--application-semantics` select together, if they select any.
+    ///
+    /// # Errors
+    ///
+    /// The flags contradict each other.
+    pub fn of_flags(release: Release, given: Option<Semantics>) -> Result<Option<Semantics>, ConflictingSemantics> {
+        match (release, given) {
+            (Release::V0_4, given) => Ok(given),
+            (Release::V0_5, None | Some(Semantics::V0_3)) => Ok(Some(Semantics::V0_3)),
+            (Release::V0_5, Some(Semantics::V0_2)) => Err(ConflictingSemantics),
+        }
+    }
+
     /// Makes these the semantics of Applications without the annotation. Only the first call in a process has an effect.
     pub fn make_default(self) {
-        DEFAULT.get_or_init(|| self);
+        DEFAULT.get_or_init(|| ProcessDefault { semantics: self, is_explicit: true });
+    }
+
+    /// Ignores the default that an earlier manager has recorded in Applications, even if no flag has selected one.
+    pub fn ignore_recorded_default() {
+        DEFAULT.get_or_init(|| ProcessDefault { semantics: Semantics::default(), is_explicit: false });
     }
 
     /// Returns the default of this process, if it has one.
     pub fn configured() -> Option<Semantics> {
-        DEFAULT.get().copied()
+        DEFAULT.get().map(|default| default.semantics)
+    }
+
+    /// Returns whether the user has selected the semantics of an Application, with the annotation or a flag.
+    pub(crate) fn are_explicit(application: &Value) -> bool {
+        application.annotation(ANNOTATION).is_some() || DEFAULT.get().is_some_and(|default| default.is_explicit)
     }
 
     /// Returns the semantics that the annotation selects, or else this process, or else the manager of a live Application.

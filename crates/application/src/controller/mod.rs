@@ -53,6 +53,7 @@ use definition_history::Revisions;
 use pass::State;
 use recent::RecentTrackers;
 use restart::Restart;
+use runtime::internal::Semantics;
 use runtime::internal::controller::{self, Error, Handle};
 use runtime::metrics::Metrics;
 use runtime::runner;
@@ -118,6 +119,7 @@ pub struct Controller {
     /// Fires when an Application leaves `Memory::unverified`.
     verified: Notify,
     prune_rules: Mutex<keeper::internal::prune::Rules>,
+    semantics: Mutex<Semantics>,
 }
 
 /// What listeners and metrics share with the reconciliations. Losing it only costs work.
@@ -167,9 +169,21 @@ impl Controller {
             memory: Mutex::default(),
             verified: Notify::new(),
             prune_rules: Mutex::default(),
+            semantics: Mutex::default(),
             options,
             client,
         })
+    }
+
+    /// Selects the semantics of the controller. Call it before the controller runs.
+    #[doc(hidden)]
+    pub fn set_semantics(&self, semantics: Semantics) {
+        *self.semantics.lock() = semantics;
+    }
+
+    /// Returns the value of `--semantics`.
+    pub(crate) fn semantics(&self) -> Semantics {
+        *self.semantics.lock()
     }
 
     /// Runs the controller until the future is dropped.
@@ -184,6 +198,7 @@ impl Controller {
     }
 
     async fn run_workers(self: Arc<Self>) {
+        tracing::debug!(semantics = %self.semantics(), "starting the Application controller");
         self.applications.synced().await;
         self.trackers.synced().await;
         self.revisions.synced().await;

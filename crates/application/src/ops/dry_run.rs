@@ -59,7 +59,7 @@ pub(super) fn preview(version: &Version) -> Result<Preview, Error> {
     Ok(presented(version, version.preview(&first_context(version), &AnyCluster).map_err(Error::Rejected)?))
 }
 
-fn first_context(version: &Version) -> Context {
+pub(super) fn first_context(version: &Version) -> Context {
     version.context(&format!("{}-v1", version.application.name()))
 }
 

@@ -23,6 +23,7 @@ pub mod resources;
 pub(crate) mod review;
 pub mod rollback;
 pub(crate) mod seen;
+pub(crate) mod semantics;
 mod sensitive;
 mod status;
 pub(crate) mod summary;

@@ -18,11 +18,18 @@ use crate::workflow::{self, Mode, Step};
 const MAX_REPORTED: usize = 5;
 
 impl Version {
-    /// Returns a warning for each difference, unless the Application or the manager has selected a meaning.
+    /// Returns a warning for each difference, unless the annotation or a flag has selected a meaning.
     pub fn meaning_warnings(&self) -> Vec<String> {
-        if self.application.annotation(ANNOTATION).is_some() {
+        if Semantics::are_explicit(&self.application) {
             return Vec::new();
         }
+        let advise =
+            |difference| format!("{difference}; to choose, set the annotation {ANNOTATION} to \"0.2\" or \"0.3\"");
+        self.meaning_differences().into_iter().map(advise).collect()
+    }
+
+    /// Describes how this version, which has the meaning of 0.3, differs from its meaning in 0.2.
+    pub fn meaning_differences(&self) -> Vec<String> {
         // Under 0.2, the objects keep their own metadata, so one rendering shows what would be replaced.
         let mut context = self.context(&format!("{}-v1", self.application.name()));
         context.annotations.insert(ANNOTATION, "0.2");
@@ -34,9 +41,7 @@ impl Version {
         };
         let all =
             [unawaited(&followed, &objects), self.override_differences(), self.replaced_metadata(&context, &objects)];
-        let advise =
-            |difference| format!("{difference}; to choose, set the annotation {ANNOTATION} to \"0.2\" or \"0.3\"");
-        all.into_iter().flat_map(|differences| differences.into_iter().take(MAX_REPORTED)).map(advise).collect()
+        all.into_iter().flat_map(|differences| differences.into_iter().take(MAX_REPORTED)).collect()
     }
 
     fn override_differences(&self) -> BTreeSet<String> {

@@ -11,6 +11,7 @@ use keeper::internal::prune::Rules;
 use object::Value;
 use parking_lot::Mutex;
 use runtime::admission::{Request, STARTING, wait_until};
+use runtime::internal::Semantics;
 use std::sync::{Arc, OnceLock};
 use tenancy::admission::Context;
 use tenancy::internal::{QuotaWebhooks, Rejection};
@@ -59,6 +60,17 @@ impl Admission {
     #[doc(hidden)]
     pub fn with_prune_rules(self, prune_rules: Rules) -> Self {
         Admission { prune_rules, ..self }
+    }
+
+    /// Selects the semantics of this chain, and of the manager that is opened with it.
+    #[doc(hidden)]
+    pub fn with_semantics(self, semantics: Semantics) -> Self {
+        Admission { tenancy: self.tenancy.with_semantics(semantics), ..self }
+    }
+
+    /// Returns the value of `--semantics`.
+    pub(crate) fn semantics(&self) -> Semantics {
+        self.tenancy.semantics()
     }
 
     /// Replaces the wildcards in the webhook rules. Writes to other resources then bypass admission.

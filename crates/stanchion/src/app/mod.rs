@@ -15,12 +15,13 @@ mod wait;
 use crate::cluster::{ClusterArgs, Failure};
 use crate::terminal::{Document, Output, Wait, note};
 use application::egress;
-use application::internal::Semantics;
+use application::internal::Semantics as ApplicationSemantics;
 use application::internal::operations::{RollbackRequest, Seen};
 use application::multicluster::names::NAMESPACE;
 use application::ops::adopt::Mode;
 use application::ops::workflow::Control;
 use clap::{Args as ClapArgs, Subcommand, ValueEnum};
+use runtime::internal::Semantics;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -37,9 +38,13 @@ pub struct Args {
     #[arg(long, value_name = "NAME", default_value = NAMESPACE, global = true)]
     cluster_namespace: String,
 
+    /// The manager's --semantics, 0.4 or 0.5 [default: 0.4]
+    #[arg(long, value_name = "RELEASE", env = "STANCHION_SEMANTICS", global = true)]
+    semantics: Option<Semantics>,
+
     /// The manager's --application-semantics, 0.2 or 0.3 [default: as recorded in the live Application, or 0.3]
     #[arg(long, value_name = "RELEASE", env = "STANCHION_APPLICATION_SEMANTICS", global = true)]
-    application_semantics: Option<Semantics>,
+    application_semantics: Option<ApplicationSemantics>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -337,7 +342,6 @@ enum Shown {
 
 /// Runs the command.
 pub fn run(args: Args) -> Result<ExitCode, Failure> {
-    args.application_semantics.into_iter().for_each(Semantics::make_default);
     egress::set_policy(egress::Policy::personal());
     let signals_differences = matches!(args.command, Command::Cluster(Action::Diff { exit_code: true, .. }));
     match tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(execute(args)) {
@@ -350,6 +354,7 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
 }
 
 async fn execute(args: Args) -> Result<ExitCode, Failure> {
+    crate::semantics::select(args.semantics, args.application_semantics)?;
     let action = match args.command {
         Command::Cluster(action) => action,
         Command::Definitions { name, form } => {

@@ -12,9 +12,10 @@ use ::check::input::{self, Input};
 use ::check::internal::{Configuration, Coverage, Network, Settings};
 use ::check::{Finding, Options, Outcome, Severity, internal, report};
 use apiserver::settings::{PortRange, ServiceCidrs};
-use application::internal::Semantics;
+use application::internal::Semantics as ApplicationSemantics;
 use clap::{Args as ClapArgs, ValueEnum};
 use object::internal::version::Version;
+use runtime::internal::Semantics;
 use std::collections::{BTreeSet, HashSet};
 use std::io::IsTerminal;
 use std::path::PathBuf;
@@ -38,9 +39,13 @@ pub struct Args {
     #[arg(long, value_name = "NAME=BOOL,...", value_delimiter = ',', value_parser = gates::parse)]
     feature_gates: Vec<gates::Switch>,
 
+    /// The manager's --semantics, 0.4 or 0.5 [default: 0.4]
+    #[arg(long, value_name = "RELEASE", env = "STANCHION_SEMANTICS")]
+    semantics: Option<Semantics>,
+
     /// The manager's --application-semantics, 0.2 or 0.3 [default: 0.3]
     #[arg(long, value_name = "RELEASE", env = "STANCHION_APPLICATION_SEMANTICS")]
-    application_semantics: Option<Semantics>,
+    application_semantics: Option<ApplicationSemantics>,
 
     /// Validate the objects that a parent process sends, for one of its versions
     #[arg(long, hide = true)]
@@ -105,6 +110,14 @@ fn validated<T: std::str::FromStr>(text: &str) -> Result<String, T::Err> {
 }
 
 impl Args {
+    /// Returns the flags that the workers for all Kubernetes versions share.
+    fn worker_flags(&self, switches: &[gates::Switch]) -> Vec<String> {
+        let mut flags: Vec<String> = switches.iter().map(gates::flag).collect();
+        flags.extend(self.semantics.map(|semantics| format!("--semantics={semantics}")));
+        flags.extend(self.application_semantics.map(|given| format!("--application-semantics={}", given.name())));
+        flags
+    }
+
     /// Combines the flags with the configuration file.
     fn settings(&self, file: &Configuration) -> Settings {
         let versions =
@@ -135,7 +148,9 @@ impl Args {
 
 /// Runs the command.
 pub fn run(args: Args) -> Result<ExitCode, Failure> {
-    args.application_semantics.into_iter().for_each(Semantics::make_default);
+    if let Err(error) = crate::semantics::select(args.semantics, args.application_semantics) {
+        return Ok(unusable(&error.to_string()));
+    }
     if args.worker {
         gates::select(&args.kubernetes_version, &args.feature_gates, false)?;
         internal::serve(std::io::stdin(), std::io::stdout())?;
@@ -147,6 +162,7 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     };
     let settings = args.settings(&file);
     let switches = [&file.feature_gates[..], &args.feature_gates].concat();
+    let worker_flags = args.worker_flags(&switches);
     let mut sources = args.sources.merge(file, &settings);
     if sources.paths.is_empty() {
         return Ok(unusable(
@@ -162,8 +178,8 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     }
     let (input, coverage) = internal::read_repository(&sources);
     let previous = (!args.previous.is_empty()).then(|| internal::read_previous(&sources, &args.previous));
-    let (outcome, json) =
-        validate(&input, previous.as_ref(), &settings, &switches, (args.output == Output::Json).then_some(&coverage))?;
+    let for_json = (args.output == Output::Json).then_some(&coverage);
+    let (outcome, json) = validate(&input, previous.as_ref(), &settings, &worker_flags, for_json)?;
     match args.output {
         Output::Text => print(&text(&internal::summarize(&outcome.findings), std::io::stdout().is_terminal())),
         Output::Json => print(&json.unwrap_or_else(|| coverage.json(&outcome))),
@@ -192,7 +208,7 @@ fn validate(
     input: &Input,
     previous: Option<&Input>,
     settings: &Settings,
-    switches: &[gates::Switch],
+    worker_flags: &[String],
     for_json: Option<&Coverage>,
 ) -> Result<(Outcome, Option<String>), Failure> {
     if settings.versions.len() <= 1 {
@@ -202,8 +218,7 @@ fn validate(
     let worker = |version: Version| {
         let mut command = Command::new(&program);
         command.args(["check", "--worker", "--kubernetes-version", &version.to_string()]);
-        command.args(switches.iter().map(gates::flag));
-        command.args(Semantics::configured().map(|it| format!("--application-semantics={}", it.name())));
+        command.args(worker_flags);
         command
     };
     let comparison = internal::compare(input, previous, settings, worker)?;

@@ -3,18 +3,23 @@
 use super::{helm, prune, rate_limit, restrictions};
 use application::admission::Checks;
 use application::egress;
-use application::internal::Semantics;
+use application::internal::{ConflictingSemantics, Semantics as ApplicationSemantics};
 use application::tracker::compression::Compression;
 use clap::Args as ClapArgs;
 use manager::application::Options;
 use manager::application::clusters::names::NAMESPACE;
+use runtime::internal::Semantics;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The flags about Applications.
+/// The flags that `stanchion manager` and `stanchion server` share. Most of them are about Applications.
 #[derive(Debug, ClapArgs)]
 #[group(id = "applications")]
 pub struct Args {
+    /// Release whose rules the manager follows, 0.4 or 0.5; 0.5 includes --application-semantics 0.3 [default: 0.4]
+    #[arg(long, value_name = "RELEASE", env = "STANCHION_SEMANTICS")]
+    semantics: Option<Semantics>,
+
     /// Namespace of the Secrets that hold the credentials of managed clusters
     #[arg(long, value_name = "NAME", default_value = NAMESPACE, env = "STANCHION_CLUSTER_NAMESPACE")]
     cluster_namespace: String,
@@ -55,9 +60,9 @@ pub struct Args {
     #[arg(long, env = "STANCHION_VALIDATE_REQUIRED_PARAMETERS")]
     validate_required_parameters: bool,
 
-    /// Meaning of Applications without the annotation app.stanchion.dev/semantics: 0.3, or 0.2 to wait for plain objects, match whole names in overrides and keep the metadata of objects
-    #[arg(long, value_name = "RELEASE", default_value = "0.3", env = "STANCHION_APPLICATION_SEMANTICS")]
-    application_semantics: Semantics,
+    /// Meaning of Applications without the annotation app.stanchion.dev/semantics: 0.3, or 0.2 to wait for plain objects, match whole names in overrides and keep the metadata of objects [default: 0.3]
+    #[arg(long, value_name = "RELEASE", env = "STANCHION_APPLICATION_SEMANTICS")]
+    application_semantics: Option<ApplicationSemantics>,
 
     #[command(flatten)]
     restrictions: restrictions::Args,
@@ -80,16 +85,31 @@ enum TrackerCompression {
 }
 
 impl Args {
+    /// Selects the semantics of Applications, which admission and the controller share. Fails if the flags conflict.
+    pub fn select_semantics(&self) -> Result<(), ConflictingSemantics> {
+        crate::semantics::select(self.semantics, self.application_semantics)?;
+        ApplicationSemantics::ignore_recorded_default();
+        Ok(())
+    }
+
+    /// Logs a hint if `--semantics` is not set.
+    pub fn log_semantics_hint(&self) {
+        if self.semantics.is_none() {
+            tracing::warn!(
+                "--semantics is not set, so the rules of 0.4 apply; run `stanchion semantics diff` to see what would change, then set --semantics=0.5, or --semantics=0.4 to keep them"
+            );
+        }
+    }
+
     /// Returns the admission chain that the flags configure.
     pub fn admission(&self) -> manager::Admission {
-        // Admission and the controller share it.
-        self.application_semantics.make_default();
         let checks = Checks {
             resources_exist: self.validate_resources_exist,
             required_parameters: self.validate_required_parameters,
         };
         manager::Admission::default()
             .authenticating(self.authenticate_applications)
+            .with_semantics(self.semantics.unwrap_or_default())
             .with_checks(checks)
             .with_restrictions(self.restrictions.get())
             .with_prune_rules(self.prune.rules())

@@ -92,6 +92,7 @@ fn sync_period(text: &str) -> Result<Duration, String> {
 /// Runs the controllers until SIGTERM or SIGINT.
 pub fn run(args: &Args) -> Result<(), Failure> {
     logging::start(&args.log_level, args.log_format)?;
+    args.applications.select_semantics()?;
     let client = args.cluster.client()?;
     let runtime = tokio::runtime::Runtime::new()?;
     let outcome = runtime.block_on(async {
@@ -164,6 +165,7 @@ async fn work(args: &Args, client: Client, stop: impl Future<Output = ()>) -> Re
             tracing::warn!("admission is disabled and nothing is protected; set --webhook-service or --webhook-url")
         }
     }
+    args.applications.log_semantics_hint();
     args.election.lead(&client, opened, &metrics, stop).await
 }
 

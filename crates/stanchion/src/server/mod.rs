@@ -155,7 +155,7 @@ pub struct Args {
     #[arg(value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(0..=25_000))]
     simulated_nodes: usize,
 
-    /// Number of pods at which --workloads simulated refuses further ones, at most 260000
+    /// Number of unfinished Pods at which --workloads simulated rejects new ones, at most 260000
     #[arg(long, value_name = "NUMBER", default_value_t = 260_000, env = "STANCHION_SIMULATED_POD_LIMIT")]
     // The simulated kubelet has 262,144 addresses.
     #[arg(value_parser = clap::value_parser!(u64).range(1..=260_000))]
@@ -271,6 +271,7 @@ pub fn run(mut args: Args) -> Result<(), Error> {
         None => args.log_level.clone(),
     };
     let verbosity = logging::start(&level, args.log_format)?;
+    args.applications.select_semantics()?;
     for (flag, reason) in &args.ignored_flags {
         tracing::warn!("ignoring --{flag}: {reason}");
     }
@@ -429,6 +430,10 @@ async fn serve(
     };
     let reloading = tokio::spawn(reload.run(loaded, hangup));
     announce(&url, &kubeconfig, started.elapsed(), args.in_memory && args.scratch_store.is_none());
+    // The hint comes last, because scripts read the first lines of the output.
+    if args.manager {
+        args.applications.log_semantics_hint();
+    }
 
     let next = tokio::select! {
         () = ending.signalled() => Ok(None),

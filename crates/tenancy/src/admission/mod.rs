@@ -68,6 +68,7 @@ pub struct Admission {
     /// Whether the sender of a request may be forged.
     skips_trust: bool,
     batches: Batches,
+    semantics: runtime::internal::Semantics,
 }
 
 impl std::fmt::Debug for Admission {
@@ -80,6 +81,18 @@ impl Admission {
     /// Returns whether the caches have synced.
     pub fn is_ready(&self) -> bool {
         self.shared.get().is_some()
+    }
+
+    /// Selects the semantics of this handler, and of the controllers that are opened with it.
+    #[doc(hidden)]
+    pub fn with_semantics(self, semantics: runtime::internal::Semantics) -> Self {
+        Admission { semantics, ..self }
+    }
+
+    /// Returns the value of `--semantics`.
+    #[doc(hidden)]
+    pub fn semantics(&self) -> runtime::internal::Semantics {
+        self.semantics
     }
 
     /// Keeps a namespace whose content the manager trusts out of all tenants.

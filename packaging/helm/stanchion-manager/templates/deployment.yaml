@@ -76,7 +76,16 @@ spec:
         - --informer-sync-period={{ .Values.controllerArgs.informerSyncPeriod }}
         - --kube-api-qps={{ .Values.kubeClient.qps }}
         - --kube-api-burst={{ int .Values.kubeClient.burst }}
-        - --application-semantics={{ .Values.applicationSemantics | default "0.3" }}
+        {{- with .Values.semantics }}
+        - --semantics={{ . }}
+        {{- end }}
+        {{- /* The default of 0.3 is not passed, because an explicit flag ends the warnings about changed meanings. */}}
+        {{- if eq (toString .Values.applicationSemantics) "0.2" }}
+        {{- if eq (toString .Values.semantics) "0.5" }}
+        {{- fail "semantics 0.5 includes applicationSemantics 0.3, but applicationSemantics is 0.2" }}
+        {{- end }}
+        - --application-semantics=0.2
+        {{- end }}
         - --cluster-namespace={{ .Values.multicluster.namespace }}
         - --allow-cross-namespace-resource={{ ne (toString .Values.allowCrossNamespaceResource) "false" }}
         - --ref-objects-available-scope={{ .Values.refObjectsAvailableScope | default "global" }}
