@@ -1,5 +1,6 @@
 //! Updates the tenant labels of objects whose namespace joins, leaves or changes its tenant. capsule-proxy selects objects by
-//! these labels, and admission sets them only on writes. A namespace without a tenant also loses what Tenants have applied.
+//! these labels, and admission sets them only on writes. A namespace without a tenant also loses what Tenants have applied,
+//! except its Pod Security labels.
 //! One that joins a tenant loses the objects that an orphaning deletion of its former Tenant has left in it.
 //!
 //! Admission annotates a namespace in the write that moves it, so no move is missed while no controller runs. For a move
@@ -100,7 +101,7 @@ impl Relabeler {
             }
             _ => (has_leftovers(namespace), true),
         };
-        let withdrawn = is_abandoned.then(|| Keys::unrecorded(namespace));
+        let withdrawn = is_abandoned.then(|| Keys::unrecorded(namespace).after_departure());
         if let Some(keys) = &withdrawn {
             let _turn = self.shared.metadata_locks.lock(name).await;
             rule_status::update_objects(client, name, keys, &Tenant::default(), &[]).await?;

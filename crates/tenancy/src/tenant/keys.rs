@@ -3,15 +3,22 @@
 //! The Tenant's `status.spaces` and the RuleStatus record them, but only afterwards. Whoever applies a key that they lack
 //! therefore lists it in an annotation of the namespace, in the same write or an earlier one. So does a Tenant that loses
 //! the namespace. The annotation is temporary, because clients of Capsule compare a namespace's annotations exactly.
+//!
+//! A Pod Security label is withdrawn only by the Tenant that applied it, while the namespace is still its member. Without
+//! the label, a namespace that has left would accept Pods that it rejected before.
 
 use crate::api::labels::{NAME, TENANT_LABELS, UNRECORDED};
 use crate::api::metadata::{Field, Metadata};
 use crate::api::rule::{GroupVersionKind, NAMESPACE, Rendered, targets};
+use crate::index::TENANT_LABEL;
 use object::{Value, json, map};
 use runtime::internal::controller::{Error, Handle};
 use runtime::internal::typed;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+
+/// The prefix of the labels that Pod Security admission reads.
+const POD_SECURITY: &str = "pod-security.kubernetes.io/";
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Keys(BTreeSet<Key>);
@@ -24,16 +31,24 @@ struct Key {
     kind: String,
     field: Field,
     key: String,
+    /// The Tenant that applied a key which outlives the membership. Only the stored annotation has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    tenant: Option<String>,
 }
 
 impl Key {
     fn new(api_group: &str, kind: &str, field: Field, key: &str) -> Self {
         let api_group = if targets(api_group, kind, NAMESPACE) { "v1" } else { api_group };
-        Key { api_group: api_group.to_owned(), kind: kind.to_owned(), field, key: key.to_owned() }
+        Key { api_group: api_group.to_owned(), kind: kind.to_owned(), field, key: key.to_owned(), tenant: None }
     }
 
     fn is_on(&self, kind: GroupVersionKind<'_>) -> bool {
         targets(&self.api_group, &self.kind, kind)
+    }
+
+    /// Returns whether a namespace keeps this key when it loses the Tenant that applied it.
+    fn outlives_membership(&self) -> bool {
+        self.is_on(NAMESPACE) && self.field == Field::Labels && self.key.starts_with(POD_SECURITY)
     }
 }
 
@@ -57,10 +72,19 @@ impl Keys {
         Keys::of(&Metadata::default(), &Rendered::published(rule_status).unwrap_or_default())
     }
 
-    /// Returns the keys in the annotation of a namespace.
+    /// Returns the keys in the annotation of a namespace, except those that it keeps from a former Tenant.
     pub fn unrecorded(namespace: &Value) -> Self {
         let stored = namespace.annotation(UNRECORDED).and_then(|text| json::parse(text.as_bytes()).ok());
-        stored.and_then(|stored| typed::read(&stored).ok()).unwrap_or_default()
+        let listed: Keys = stored.and_then(|stored| typed::read(&stored).ok()).unwrap_or_default();
+        let is_of_its_tenant =
+            |key: &Key| key.tenant.is_some() && key.tenant.as_deref() == namespace.label(TENANT_LABEL);
+        let pending = listed.0.into_iter().filter(|key| !key.outlives_membership() || is_of_its_tenant(key));
+        Keys(pending.map(|key| Key { tenant: None, ..key }).collect())
+    }
+
+    /// Returns the keys that are withdrawn once the namespace has lost the Tenant that applied them.
+    pub fn after_departure(&self) -> Self {
+        Keys(self.0.iter().filter(|key| !key.outlives_membership()).cloned().collect())
     }
 
     /// Adds the keys to the annotation of a namespace.
@@ -79,7 +103,15 @@ impl Keys {
 
     fn annotation_for(&self, namespace: &Value) -> Option<String> {
         let listed = Keys::unrecorded(namespace);
-        (!listed.contains(self)).then(|| json::to_string(&typed::write(&listed.union(self))))
+        if listed.contains(self) {
+            return None;
+        }
+        let with_tenant = |key: Key| {
+            let tenant = namespace.label(TENANT_LABEL).filter(|_| key.outlives_membership());
+            Key { tenant: tenant.map(str::to_owned), ..key }
+        };
+        let stored = Keys(listed.union(self).0.into_iter().map(with_tenant).collect());
+        Some(json::to_string(&typed::write(&stored)))
     }
 
     pub fn is_empty(&self) -> bool {
@@ -139,5 +171,24 @@ mod tests {
         let mut written = Value::from(map! {});
         keys.annotate(&mut written);
         assert_eq!(Keys::unrecorded(&written), keys);
+    }
+
+    /// The entry for `warn` names no Tenant, as 0.4.0 wrote it.
+    #[test]
+    fn a_listed_pod_security_label_is_pending_only_for_the_tenant_that_applied_it() {
+        let stored = json::parse(include_bytes!("keys-with-tenant.fixture.json")).unwrap();
+        for (tenant, expected) in [
+            (Some("solar"), &["pod-security.kubernetes.io/enforce", "tier"][..]),
+            (Some("wind"), &["tier"]),
+            (None, &["tier"]),
+        ] {
+            let mut namespace = stored.clone();
+            tenant.into_iter().for_each(|tenant| Field::Labels.set(&mut namespace, TENANT_LABEL, tenant));
+            let keys = Keys::unrecorded(&namespace);
+            assert_eq!(Vec::from_iter(keys.0.iter().map(|key| key.key.as_str())), expected, "{tenant:?}");
+            Field::Annotations.remove(&mut namespace, UNRECORDED);
+            keys.annotate(&mut namespace);
+            assert_eq!(Keys::unrecorded(&namespace), keys, "{tenant:?}");
+        }
     }
 }

@@ -10,7 +10,7 @@ use crate::api::rule::{NAMESPACE, Rendered, managed};
 use crate::api::tenant::{Items, Tenant};
 use crate::api::{GLOBAL_QUOTAS, RULE_STATUSES, TENANTS};
 use crate::generated::Generated;
-use crate::index::{TENANT_LABEL, is_terminating};
+use crate::index::{TENANT_LABEL, is_owned_by, is_terminating};
 use crate::quota;
 use crate::shared::rules;
 use client::Resource;
@@ -96,6 +96,7 @@ pub struct Configuration {
 pub struct Applied {
     /// The UID of the namespace, if the status has it.
     pub uid: Option<String>,
+    /// The keys to withdraw when the Tenant loses the namespace.
     pub keys: Keys,
     pub rule_status: Option<Arc<Value>>,
 }
@@ -181,12 +182,13 @@ fn rule_quotas(tenant: &Tenant, kind: &Generated) -> Vec<Value> {
 fn records(tenant: &Tenant, rule_statuses: &Generated) -> BTreeMap<String, Applied> {
     let mut records: BTreeMap<String, Applied> = BTreeMap::new();
     for space in &tenant.status.spaces {
-        let applied = Applied { uid: Some(space.uid.clone()), keys: Keys::of(&space.metadata, &[]), rule_status: None };
+        let keys = Keys::of(&space.metadata, &[]).after_departure();
+        let applied = Applied { uid: Some(space.uid.clone()), keys, rule_status: None };
         records.insert(space.name.clone(), applied);
     }
     for rule_status in rule_statuses.surplus(tenant.name(), &[]) {
         let applied = records.entry(rule_status.namespace().to_owned()).or_default();
-        applied.keys = applied.keys.union(&Keys::published(&rule_status));
+        applied.keys = applied.keys.union(&Keys::published(&rule_status).after_departure());
         applied.rule_status = Some(rule_status);
     }
     records
@@ -201,7 +203,10 @@ fn configure(
     let (declared, rules) = (metadata::of_namespace(tenant, namespace)?, rules::render(tenant, namespace)?);
     let published = rule_statuses.cache.get(namespace.name(), rule_status::NAME).unwrap_or_default();
     let recorded = tenant.space(namespace).map(|space| Keys::of(&space.metadata, &[])).unwrap_or_default();
-    let recorded = recorded.union(&Keys::published(&published));
+    let ruled = Keys::published(&published);
+    // A Tenant that takes over a RuleStatus replaces the status of its predecessor only in a second write.
+    let is_own = is_owned_by(&published, &tenant.object) && is_observed(&published);
+    let recorded = recorded.union(&if is_own { ruled.clone() } else { ruled.after_departure() });
     let (unrecorded, wanted) = (Keys::unrecorded(namespace), Keys::of(&declared, &rules));
     let applied = recorded.union(&unrecorded);
 
@@ -231,6 +236,7 @@ fn configure(
         !applied.union(&wanted).on_objects().is_empty() || !rule_status::resources_with_options(tenant).is_empty();
     let is_complete = is_published && tenant.has_configured(namespace) && unrecorded.on_objects().is_empty();
     let updates_objects = has_objects && !is_complete;
+    let applied = applied.union(&ruled);
     let publication =
         (updates_objects || !is_published).then_some(Publication { object, rules, applied, updates_objects });
 
@@ -365,6 +371,36 @@ mod tests {
             world.tenant.set_at(&["spec"], parse("{}"));
             world.reconcile(false);
             assert_eq!(world.labels(), [TENANT_LABEL, "own"]);
+        }
+    }
+
+    #[test]
+    fn only_the_tenant_that_applied_a_pod_security_label_withdraws_it() {
+        const ENFORCE: &str = "pod-security.kubernetes.io/enforce";
+        let added = "namespaceOptions: {additionalMetadata: {labels: {KEY: restricted, tier: gold}}}";
+        let ruled = "rules: [{enforce: {metadata: [
+            {kinds: [Namespace], labels: {KEY: {managed: restricted}, tier: {managed: gold}}}]}}]";
+        // The successor with the same name follows an orphaning deletion. Each Tenant specifies no labels.
+        let successors =
+            [("solar", "t", None), ("wind", "other", Some("restricted")), ("solar", "other", Some("restricted"))];
+        for spec in [added, ruled] {
+            for (name, uid, expected) in successors {
+                // After a crash, only the annotation lists the keys, and it identifies a Tenant by its name.
+                for crashes in [false, (name, uid) != ("solar", "other")] {
+                    let mut world = World::new();
+                    world.tenant.set_at(&["spec"], parse(&spec.replace("KEY", ENFORCE)));
+                    world.reconcile(crashes);
+                    assert_eq!(world.namespace.label(ENFORCE), Some("restricted"));
+                    if uid == "other" {
+                        world.tenant = parse(&format!("metadata: {{name: {name}, uid: {uid}, generation: 0}}"));
+                        Field::Labels.set(&mut world.namespace, TENANT_LABEL, name);
+                    }
+                    world.tenant.set_at(&["spec"], parse("{}"));
+                    world.reconcile(false);
+                    world.reconcile(false);
+                    assert_eq!(world.namespace.label(ENFORCE), expected, "{spec} {name} {uid} {crashes}");
+                }
+            }
         }
     }
 }
