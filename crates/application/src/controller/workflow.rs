@@ -16,6 +16,7 @@ use crate::health::Basis;
 use crate::health::observe::Service;
 use crate::workflow::execute::Executor;
 use crate::workflow::secrecy::{Outputs, redact_messages};
+use crate::workflow::taint::Taint;
 use crate::workflow::{Phase, Plan, Reason, Run, RunPhase, Step, condition, context};
 
 /// The interval at which a step is polled although a watch reports what it waits for.
@@ -56,10 +57,11 @@ impl Controller {
         if depends {
             self.memory.lock().dependents.insert(key.clone());
         }
-        meter::workflow_scope(Box::pin(self.execute(&version.plan, run, &mut executor, dispatcher))).await;
+        let mut taint = Taint::of_stored(&outputs.stored);
+        meter::workflow_scope(Box::pin(self.execute(&version.plan, run, &mut taint, &mut executor, dispatcher))).await;
         let redactor = redactor.lock().clone();
         redact_messages(run, &steps, &redactor);
-        let stored = outputs.close(&self.client, &run.outputs, &redactor).await?;
+        let stored = outputs.close(&self.client, &run.outputs, &taint, &redactor).await?;
         super::outputs::record(&version.plan, [&outputs.stored, &stored], dispatcher).await?;
         if run.is_over() {
             self.memory.lock().dependents.remove(&key);
@@ -81,7 +83,14 @@ impl Controller {
     }
 
     /// Executes each step that is or becomes ready, once.
-    async fn execute(&self, plan: &Plan, run: &mut Run, executor: &mut Executor<'_>, dispatcher: &mut Dispatcher<'_>) {
+    async fn execute(
+        &self,
+        plan: &Plan,
+        run: &mut Run,
+        taint: &mut Taint,
+        executor: &mut Executor<'_>,
+        dispatcher: &mut Dispatcher<'_>,
+    ) {
         run.wake(plan, self.now());
         let seen = executor.context.to_value(&Component::default());
         let mut tried: Vec<&str> = Vec::new();
@@ -99,7 +108,7 @@ impl Controller {
                     break;
                 }
                 tried.push(&step.name);
-                executor.attempt(step, run, dispatcher, self.now()).await;
+                executor.attempt(step, run, taint, dispatcher, self.now()).await;
             }
         }
         run.settle(plan, self.now());

@@ -422,7 +422,7 @@ impl Step<'_, '_, '_> {
         loaded.require_trust(*writer).await?;
         let mut values = loaded.merged;
         if request.sources.iter().any(|source| source.is_secret) {
-            writer.fleet.journal.redactor(writer.owner).lock().note_values(&values);
+            writer.fleet.journal.note_disclosure(writer.owner, &values);
         }
         values::merge(&mut values, request.values.clone());
         Ok(values)

@@ -117,8 +117,7 @@ impl Operation {
                 else => break,
             }
         }
-        let redactor = journal.redactor(owner);
-        self.progress.lock().looked_up.iter().for_each(|data| redactor.lock().note_values(data));
+        self.progress.lock().looked_up.iter().for_each(|data| journal.note_disclosure(owner, data));
     }
 }
 

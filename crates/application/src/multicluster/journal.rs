@@ -24,6 +24,7 @@ struct Observations {
     copies: Copies,
     is_first_deployment: bool,
     redactor: Arc<Mutex<Redactor>>,
+    disclosures: usize,
 }
 
 /// Live objects by cluster and identity.
@@ -96,6 +97,20 @@ impl Journal {
     /// Notes the Secrets in a value that a template or a step receives.
     pub fn note_secrets(&self, owner: &str, value: &Value) {
         self.redactor(owner).lock().note_secrets(value);
+    }
+
+    /// Notes that a template or a chart has received confidential data, which any part of its result can derive from.
+    /// `values` are removed from messages.
+    pub fn note_disclosure(&self, owner: &str, values: &Value) {
+        self.redactor(owner).lock().note_values(values);
+        if let Some(observations) = self.0.lock().get_mut(owner) {
+            observations.disclosures += 1;
+        }
+    }
+
+    /// Returns how often [`Journal::note_disclosure`] was called in this reconciliation.
+    pub fn disclosures(&self, owner: &str) -> usize {
+        self.0.lock().get(owner).map_or(0, |observations| observations.disclosures)
     }
 
     /// Returns a message without the values of the noted Secrets.

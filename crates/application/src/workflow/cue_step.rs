@@ -12,6 +12,7 @@ use tokio::sync::Mutex;
 
 use super::execute::Executor;
 use super::providers::{self, Error, Session, email, field, metrics, string};
+use super::taint::{Taint, without_secret_data};
 use super::{Reason, Run, Step, StepOutcome};
 use crate::api::spec::{Component, filled};
 use crate::api::{digest, names};
@@ -41,6 +42,9 @@ struct Attempt<'a> {
     now: Timestamp,
     /// The outputs of steps and the values of `#DoVar`.
     variables: &'a mut Map,
+    taint: &'a mut Taint,
+    /// Whether the template has received confidential data. Everything that it does afterwards can derive from that.
+    is_exposed: bool,
     /// What the calls remember between attempts, by the path of their field.
     state: Map,
     message: String,
@@ -64,6 +68,7 @@ pub(super) async fn run(
     template: &Template,
     step: &Step,
     run: &mut Run,
+    taint: &mut Taint,
     dispatcher: &mut Dispatcher<'_>,
     now: Timestamp,
 ) {
@@ -75,8 +80,10 @@ pub(super) async fn run(
         context.set_at(&[name], format!("{:010x}", digest::of(&session.as_str().into()) >> 24).into());
     }
     let state = run.outputs.remove(&state_key(step)).and_then(|state| state.as_object().cloned()).unwrap_or_default();
+    let is_exposed = taint.reaches(step, &run.outputs);
+    let variables = &mut run.outputs;
     let mut attempt =
-        Attempt { step, now, variables: &mut run.outputs, state, message: String::new(), is_waiting: false };
+        Attempt { step, now, variables, taint, is_exposed, state, message: String::new(), is_waiting: false };
     let end = attempt.execute(executor, template, context, dispatcher).await;
     let Attempt { state, message, .. } = attempt;
     let outcome = match &end {
@@ -116,13 +123,18 @@ impl Attempt<'_> {
         {
             context.set_at(&["components"], components.clone());
         }
-        let mut sources = self.variables.clone();
-        sources.get_or_insert("context", || context.clone());
-        let properties = filled(&self.step.inputs, &sources, self.step.properties.clone());
+        let step = self.step;
+        let fill = |mut sources: Map| {
+            sources.get_or_insert("context", || context.clone());
+            filled(&step.inputs, &sources, step.properties.clone())
+        };
+        let properties = fill(self.variables.clone());
         let (writer, scope) = (dispatcher.writer, executor.context.clone());
         let session = Session { context: &scope, writer, dispatcher: &Mutex::new(dispatcher), started: Instant::now() };
         let mut results = Results::default();
-        loop {
+        // The results up to the exposure, without confidential data.
+        let mut public_results = Results::default();
+        let end = loop {
             let next = cue_template::evaluate(|cue| {
                 match results.advance(template, template.instantiate(cue, &properties, &context))? {
                     Progress::Pending(call) => Ok(Some(call)),
@@ -134,10 +146,13 @@ impl Attempt<'_> {
                 Ok(Some(call)) => call,
                 // The rest of the template may need the status of the component.
                 _ if self.is_waiting => return Ok(End::Wait),
-                Ok(None) => return Ok(End::Complete),
+                Ok(None) => break End::Complete,
                 Err(message) => return Err(message.into()),
             };
+            let was_exposed = self.is_exposed;
+            let disclosures = writer.fleet.journal.disclosures(writer.owner);
             let called = self.call(executor, &session, &call).await;
+            self.is_exposed |= writer.fleet.journal.disclosures(writer.owner) != disclosures;
             if let Err(error) = &called
                 && error.is_transient()
             {
@@ -145,16 +160,35 @@ impl Attempt<'_> {
                 return Ok(End::Wait);
             }
             match called.map_err(|error| format!("{}: {error}", call.field()))? {
-                Continue(result) => results.record(call, result),
+                Continue(result) => {
+                    let public = if self.is_exposed { None } else { without_secret_data(&result) };
+                    self.is_exposed |= public.is_some();
+                    if self.is_exposed && !was_exposed {
+                        public_results = results.clone();
+                        public_results.record(call.clone(), public.unwrap_or_default());
+                    }
+                    results.record(call, result);
+                }
                 Break(end @ (End::Wait | End::Suspend)) => return Ok(end),
                 Break(end) => {
-                    return cue_template::evaluate(|cue| {
+                    break cue_template::evaluate(|cue| {
                         self.set_outputs(results.fill(template.instantiate(cue, &properties, &context)));
-                        Ok(end)
-                    });
+                        Ok::<_, Error>(end)
+                    })?;
                 }
             }
+        };
+        if self.is_exposed && !step.outputs.is_empty() {
+            let properties = fill(self.taint.public(self.variables));
+            let public = cue_template::evaluate(|cue| {
+                let root = public_results.fill(template.instantiate(cue, &properties, &context));
+                let outputs = step.outputs.iter().map(|(name, source)| (name.as_str(), output(root, source).ok()));
+                Ok::<Map, String>(outputs.collect())
+            });
+            let actual = step.outputs.iter().map(|(name, _)| (name.as_str(), self.variables.get(name).cloned()));
+            self.taint.compare(&actual.collect(), &public.unwrap_or_default());
         }
+        Ok(end)
     }
 
     fn complete(&mut self, root: cue::Value<'_>) -> Result<(), String> {
@@ -168,14 +202,15 @@ impl Attempt<'_> {
 
     fn set_outputs(&mut self, root: cue::Value<'_>) {
         for (name, source) in &self.step.outputs {
-            let evaluate = |source: &str| cue_template::expression_in(root, source);
-            // `output.value` also finds `output.$returns.value`.
-            let value = evaluate(source)
-                .or_else(|error| evaluate(&source.replace("output.", "output.$returns.")).map_err(|_| error));
+            let value = output(root, source);
             if let (Err(error), true) = (&value, self.message.is_empty()) {
                 self.message = format!("failed to get output from {source}: {error}");
             }
             self.variables.insert(name.as_str(), value.unwrap_or_default());
+            // The attempt can still fail before the comparison that clears this.
+            if self.is_exposed {
+                self.taint.insert(name);
+            }
         }
     }
 
@@ -250,10 +285,14 @@ impl Attempt<'_> {
         let path: Vec<&str> = name.split('.').collect();
         let (first, rest) = path.split_first().filter(|_| path.len() <= 32).ok_or("the path is too long")?;
         if string(arguments, &["method"]) != "Put" {
+            self.is_exposed |= self.taint.contains(first);
             let value = self.variables.get(first).and_then(|variable| variable.at(rest));
             return Ok(map! { "value" => value.cloned().ok_or_else(|| format!("variable {name} not found"))? }.into());
         }
         let value = arguments.get("value").cloned().ok_or("value must be concrete")?;
+        if self.is_exposed {
+            self.taint.insert(first);
+        }
         match rest {
             [] => drop(self.variables.insert(*first, value)),
             _ => self.variables.get_or_insert(first, || Map::new().into()).set_at(rest, value),
@@ -286,4 +325,11 @@ impl Attempt<'_> {
         let data = map! { "metadata" => map! { "annotations" => map! { names::RESTART_WORKFLOW => schedule } } };
         session.patch("", &own, &map! { "data" => data }.into()).await.map(|_| Value::Null)
     }
+}
+
+/// Evaluates the `valueFrom` of an output in a template.
+fn output(root: cue::Value<'_>, source: &str) -> Result<Value, String> {
+    let evaluate = |source: &str| cue_template::expression_in(root, source);
+    // `output.value` also finds `output.$returns.value`.
+    evaluate(source).or_else(|error| evaluate(&source.replace("output.", "output.$returns.")).map_err(|_| error))
 }

@@ -14,6 +14,7 @@ use tokio::sync::Mutex;
 
 use super::builtin::{self, StepAction};
 use super::providers::{Error, Session};
+use super::taint::Taint;
 use super::{Phase, Reason, Run, Step, StepOutcome, cue_step, upgrade};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
@@ -74,10 +75,11 @@ impl Executor<'_> {
         &mut self,
         step: &Step,
         run: &mut Run,
+        taint: &mut Taint,
         dispatcher: &mut Dispatcher<'_>,
         now: Timestamp,
     ) {
-        self.attempt_once(step, run, dispatcher, now).await;
+        self.attempt_once(step, run, taint, dispatcher, now).await;
         let finals = self.services.iter_mut().map(|service| std::mem::take(&mut service.is_final));
         let (is_final, state) = (finals.filter(|is_final| *is_final).count() > 0, run.state(&step.name));
         if is_final && state.reason == Reason::Execute {
@@ -85,14 +87,27 @@ impl Executor<'_> {
         }
     }
 
-    async fn attempt_once(&mut self, step: &Step, run: &mut Run, dispatcher: &mut Dispatcher<'_>, now: Timestamp) {
+    async fn attempt_once(
+        &mut self,
+        step: &Step,
+        run: &mut Run,
+        taint: &mut Taint,
+        dispatcher: &mut Dispatcher<'_>,
+        now: Timestamp,
+    ) {
         let definition = self.definitions.step(&step.kind).filter(|_| !BUILT_IN_STEPS.contains(&bare(&step.kind)));
         let Some(template) = definition.and_then(|definition| Schematic::of(definition).ok()?.cue().cloned()) else {
+            let (journal, owner) = (&self.fleet.journal, dispatcher.writer.owner);
+            let disclosures = journal.disclosures(owner);
             let outcome = self.execute(step, run, dispatcher).await;
+            if let StepOutcome::Succeeded(result) = &outcome {
+                let is_derived = journal.disclosures(owner) != disclosures || taint.reaches(step, &run.outputs);
+                taint.inspect_result(step, result, is_derived);
+            }
             return run.note(step, outcome, now);
         };
         let before = run.state(&step.name);
-        cue_step::run(self, &template, step, run, dispatcher, now).boxed().await;
+        cue_step::run(self, &template, step, run, taint, dispatcher, now).boxed().await;
         // KubeVela's definition neither waits for a missing dependency nor reports a failed one.
         let properties = run.filled(step, step.properties.clone());
         if matches!(run.state(&step.name).reason, Reason::Wait | Reason::Execute)

@@ -12,6 +12,7 @@ mod providers;
 pub(crate) mod secrecy;
 mod state;
 mod steps;
+pub(crate) mod taint;
 pub(crate) mod upgrade;
 
 pub(crate) use delivery::environment;

@@ -1,7 +1,7 @@
 //! Keeps the values of Secrets out of a workflow's status and context.
 //!
-//! An expression can transform a value beyond recognition. So once a run has received a Secret, every further output is
-//! stored sealed. Messages must stay readable, and only lose the values that they quote.
+//! An output is stored sealed if it is [tainted](super::taint), or contains a known value of a Secret. Messages must stay
+//! readable, and only lose the values that they quote.
 
 use std::collections::BTreeMap;
 
@@ -11,6 +11,7 @@ use object::{Map, Value, map};
 use runtime::internal::sealing;
 
 use super::cue_step::STATE_PREFIX;
+use super::taint::Taint;
 use super::{Reason, Run, StepState};
 
 /// The outputs of a run at the start of a reconciliation.
@@ -46,15 +47,18 @@ impl Outputs {
     }
 
     /// Returns the form in which the `current` outputs are stored.
-    pub async fn close(&self, client: &Client, current: &Map, redactor: &Redactor) -> Result<Map, Error> {
+    pub async fn close(
+        &self,
+        client: &Client,
+        current: &Map,
+        taint: &Taint,
+        redactor: &Redactor,
+    ) -> Result<Map, Error> {
         let (mut stored, mut confidential) = (Map::new(), Vec::new());
         for (name, value) in current.iter() {
             match self.stored.get(name).filter(|_| self.plain.get(name) == Some(value)) {
                 Some(unchanged) => drop(stored.insert(name, unchanged.clone())),
-                // A value that only looks sealed must come back as it is.
-                None if is_sealed(value) || redactor.has_read_secret() && !name.starts_with(STATE_PREFIX) => {
-                    confidential.push((name, value));
-                }
+                None if needs_seal(name, value, taint, redactor) => confidential.push((name, value)),
                 None => drop(stored.insert(name, value.clone())),
             }
         }
@@ -71,6 +75,14 @@ impl Outputs {
     fn scope<'a>(&'a self, name: &'a str) -> Scope<'a> {
         Scope::Output { uid: &self.uid, version: &self.version, name }
     }
+}
+
+/// Returns whether a new or changed output is stored sealed.
+fn needs_seal(name: &str, value: &Value, taint: &Taint, redactor: &Redactor) -> bool {
+    // A value can return without its taint, for example from a ConfigMap that an earlier step has written.
+    let has_known_value = || !redactor.found_in(value).is_empty();
+    // A value that only looks sealed must come back as it is.
+    is_sealed(value) || !name.starts_with(STATE_PREFIX) && (taint.contains(name) || has_known_value())
 }
 
 /// Removes the values of Secrets from the messages of steps. `before` has their stored states.

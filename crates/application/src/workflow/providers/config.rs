@@ -67,10 +67,10 @@ impl Session<'_, '_, '_> {
         Ok(self.list("", &secret_of(arguments), params).await?.into_iter().map(describe).collect::<Vec<_>>().into())
     }
 
-    /// Returns the properties of a config. The outputs that follow are sealed, but a step may print the properties, because
+    /// Returns the properties of a config. Outputs that use them are sealed, but a step may print the properties, because
     /// only configs that are not marked as sensitive can be read.
     fn noted_properties(&self, secret: &Value) -> Result {
-        self.writer.fleet.journal.redactor(self.writer.owner).lock().note_values(&Value::Null);
+        self.writer.fleet.journal.note_disclosure(self.writer.owner, &Value::Null);
         properties(secret)
     }
 

@@ -115,6 +115,7 @@ impl Session<'_, '_, '_> {
         let revision = &self.context.revision;
         environment.hash =
             upgrade::hash_input(component, environment.hash, revision, &self.dispatcher.lock().await.trackers);
+        live.into_iter().for_each(|live| self.note_template_input(&live.to_value()));
         loop {
             match render_in(component, definitions, self.context, live, environment) {
                 Ok(mut objects) => {
@@ -127,13 +128,20 @@ impl Session<'_, '_, '_> {
                 Err(Interruption::Call(call)) => {
                     let result = match call.function {
                         Function::Io(Io::Helm) => Box::pin(self.install_chart(&call, component)).await,
-                        _ => Box::pin(self.call(&call)).await,
+                        _ => Box::pin(self.call(&call)).await.inspect(|result| self.note_template_input(result)),
                     };
                     let result = result
                         .map_err(|error| Error::Component { name: component.name.clone(), source: Box::new(error) })?;
                     environment.answer(*call, result);
                 }
             }
+        }
+    }
+
+    /// Notes whether the template of a component receives a Secret, which it can copy into any object.
+    fn note_template_input(&self, input: &Value) {
+        if super::taint::has_secret_data(input) {
+            self.writer.fleet.journal.note_disclosure(self.writer.owner, &Value::Null);
         }
     }
 
