@@ -458,12 +458,17 @@ def test_webhook_callers_need_an_allowed_certificate(_: Cluster) -> None:
 def test_an_inquiry_names_only_the_namespaces_of_its_sender(c: Cluster) -> None:
     c.tenant("curious", 2)
     c.tenant("discreet")
-    inquiry = new("Namespace", "stanchion-owned-namespaces")
+    ordinary = new("Namespace", "stanchion-owned-namespaces")
+    marked = ordinary | {"metadata": ordinary["metadata"] | {"annotations": {"tenancy.stanchion.dev/inquiry": "true"}}}
 
-    def owned(actor: str) -> Json:
+    def owned(actor: str, inquiry: Json = marked) -> Json:
         causes = c.create(inquiry, actor, dry_run=True).body.get("details", {}).get("causes", [])
         return {cause["field"]: sorted(cause["message"].split(",")) for cause in causes}
 
     eventually(lambda: owned("curious"), {"curious": ["curious-1", "curious-2"]})
     assert owned("passer-by") == {}
-    assert "reserved" in c.create(inquiry, "curious").message
+    # Clients of 0.4.0 send no annotation.
+    eventually(lambda: owned("curious", ordinary), {"curious": ["curious-1", "curious-2"]})
+    assert c.create(ordinary, dry_run=True).ok
+    assert c.create(ordinary, "curious").body["metadata"]["labels"]["capsule.clastix.io/tenant"] == "curious"
+    eventually(lambda: owned("curious"), {"curious": ["curious-1", "curious-2", "stanchion-owned-namespaces"]})

@@ -211,16 +211,21 @@ impl Admission {
     ///
     /// The reason for rejecting the write.
     pub async fn mutate_request(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
-        self.prepare(request, object).await.map_err(Rejection::into_message)
+        self.prepare(request, object, false).await.map_err(Rejection::into_message)
     }
 
     /// Runs [`Admission::mutate_request`], and also reports whether the client should retry.
-    pub(super) async fn prepare(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, Rejection> {
+    pub(super) async fn prepare(
+        &self,
+        request: &Request<'_>,
+        object: &mut Value,
+        dry_run: bool,
+    ) -> Result<bool, Rejection> {
         let is_definition = self.families.applications && definitions::is_definition(request);
         if is_definition || is_application(request) {
             Box::pin(wait_until(|| self.is_ready())).await;
         }
-        let mut changed = self.families.tenancy && self.tenancy.prepare(request, object).await?;
+        let mut changed = self.families.tenancy && self.tenancy.prepare(request, object, dry_run).await?;
         if self.confines() && confinement::concerns(request, object) {
             changed |= confinement::mutate(request, object, author(&self.tenancy, request).await?)?;
         }

@@ -25,7 +25,8 @@ impl Admission for Managed {
             let Some(object) = object.filter(|_| self.1 == Phase::Mutate) else { return Ok(false) };
             let request = request(&attributes);
             let submitted = (request.resource == "namespaces").then(|| object.clone());
-            let changed = self.0.prepare(&request, object).await.map_err(|why| failure(&attributes, why))?;
+            let prepared = self.0.prepare(&request, object, attributes.dry_run).await;
+            let changed = prepared.map_err(|why| failure(&attributes, why))?;
             warnings.extend(submitted.and_then(|it| tenancy::internal::restoration_warning(&request, &it, object)));
             Ok(changed)
         })

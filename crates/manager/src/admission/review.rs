@@ -23,16 +23,16 @@ pub enum Step {
 pub async fn respond(admission: &Admission, step: Step, review: &Value, now: Timestamp) -> Result<Value, String> {
     let review = Review::read(admission, review)?;
     let (request, mut warnings) = (review.request(now), Vec::new());
+    let dry_run = review.field("dryRun") == Some(&Value::Bool(true));
     let result = match (step, review.field("object")) {
         (Step::Validate, object) => {
-            let mut context =
-                Context { dry_run: review.field("dryRun") == Some(&Value::Bool(true)), warnings: &mut warnings };
+            let mut context = Context { dry_run, warnings: &mut warnings };
             admission.admit(&request, object, &mut context).await.map(|()| Vec::new())
         }
         (Step::Mutate, None) => Ok(Vec::new()),
         (Step::Mutate, Some(object)) => {
             let mut changed = object.clone();
-            admission.prepare(&request, &mut changed).await.map(|_| {
+            admission.prepare(&request, &mut changed, dry_run).await.map(|_| {
                 warnings.extend(restoration_warning(&request, object, &changed));
                 patch(object, &changed)
             })

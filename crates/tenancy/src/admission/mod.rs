@@ -124,7 +124,9 @@ impl Admission {
     ) -> Result<(), Rejection> {
         let request = &normalize(request, Some(object));
         match self.synced(request, Some(object)).await? {
-            Some(shared) if inquiry::concerns(request) => Err(inquiry::respond(shared, request)),
+            Some(shared) if inquiry::concerns(shared, request, object, context.dry_run) => {
+                Err(inquiry::respond(shared, request))
+            }
             Some(shared) => Box::pin(trust::record(shared, request, object, context)).await,
             None => Ok(()),
         }
@@ -146,15 +148,15 @@ impl Admission {
     ///
     /// The reason for rejecting the write.
     pub async fn mutate_request(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
-        self.prepare(request, object).await.map_err(Rejection::into_message)
+        self.prepare(request, object, false).await.map_err(Rejection::into_message)
     }
 
     /// Runs [`Admission::mutate_request`], and also reports whether the client should retry.
     #[doc(hidden)]
-    pub async fn prepare(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, Rejection> {
+    pub async fn prepare(&self, request: &Request<'_>, object: &mut Value, dry_run: bool) -> Result<bool, Rejection> {
         let request = &normalize(request, None);
         let Some(shared) = self.synced(request, Some(object)).await? else { return Ok(false) };
-        if inquiry::concerns(&normalize(request, Some(object))) {
+        if inquiry::concerns(shared, request, object, dry_run) {
             return Ok(false);
         }
         // An owner reference to a Tenant that only the cache still has would get the namespace deleted.
@@ -204,13 +206,9 @@ impl Admission {
     ) -> Result<(), Rejection> {
         let request = normalize(request, object);
         let Some(shared) = self.synced(&request, object).await? else { return Ok(()) };
-        if inquiry::concerns(&request) {
-            return match (self.skips_trust, context.dry_run) {
-                (false, _) => Err(inquiry::respond(shared, &request)),
-                // The webhook with the secret path responds, and a client sees only one rejection.
-                (true, true) => Ok(()),
-                (true, false) => Err(Rejection::Inquiry(Vec::new())),
-            };
+        if object.is_some_and(|object| inquiry::concerns(shared, &request, object, context.dry_run)) {
+            // The webhook with the secret path responds, and a client sees only one rejection.
+            return if self.skips_trust { Ok(()) } else { Err(inquiry::respond(shared, &request)) };
         }
         // An AdmissionReview names the kind of the subresource's body, not that of the object.
         let mut parent = None;
@@ -223,7 +221,7 @@ impl Admission {
         if request.user.starts_with("system:serviceaccount:") {
             Box::pin(executors::catch_up(shared, request, object)).await;
         }
-        self.validate_cached(request, object)?;
+        self.validate_cached(request, object, context.dry_run)?;
         if request.subresource == "scale" {
             Box::pin(autoscaling::validate(shared, request)).await?;
         }
@@ -290,7 +288,8 @@ impl Admission {
     ///
     /// The reason for rejecting the write.
     pub fn validate(&self, request: &Request<'_>, object: Option<&Value>) -> Result<(), String> {
-        self.validate_cached(request, object)?;
+        // The caller does not specify whether this is a dry run, and the probe must not pass.
+        self.validate_cached(request, object, true)?;
         match (self.shared.get(), object) {
             (Some(shared), Some(object)) => {
                 quota::check_namespace_count(shared, &normalize(request, Some(object)), object)
@@ -299,10 +298,10 @@ impl Admission {
         }
     }
 
-    fn validate_cached(&self, request: &Request<'_>, object: Option<&Value>) -> Result<(), Rejection> {
+    fn validate_cached(&self, request: &Request<'_>, object: Option<&Value>, dry_run: bool) -> Result<(), Rejection> {
         let request = &normalize(request, object);
         let Some(shared) = self.shared.get() else { return Ok(()) };
-        if is(request, &NAMESPACES) && (request.operation, request.name) == ("CREATE", PROBE) {
+        if dry_run && is(request, &NAMESPACES) && (request.operation, request.name) == ("CREATE", PROBE) {
             return Err(Rejection::Probe);
         }
         protection::check(shared, request, object)?;

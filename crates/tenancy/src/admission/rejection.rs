@@ -5,7 +5,7 @@ use object::Status;
 use runtime::internal::controller::Error;
 
 const PROBE_MESSAGE: &str = "this name is reserved for the check that tenant admission is active";
-const INQUIRY_MESSAGE: &str = "this name is reserved for finding the namespaces of an owner";
+const INQUIRY_MESSAGE: &str = "this dry run lists the namespaces of an owner; the namespace itself can be created";
 
 /// The reason for rejecting a write.
 #[derive(Clone, Debug, PartialEq, Eq)]

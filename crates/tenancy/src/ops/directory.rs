@@ -89,10 +89,8 @@ async fn readable(client: &Client, mut names: BTreeSet<String>) -> Result<Vec<Va
 
 /// Returns the caller's tenants with their namespaces. Admission names them when it rejects a dry run.
 async fn owned(client: &Client) -> Result<Vec<(String, Vec<String>)>> {
-    let probe =
-        map! { "apiVersion" => "v1", "kind" => "Namespace", "metadata" => map! { "name" => inquiry::NAME } }.into();
     let params = WriteParams { dry_run: true, ..WriteParams::default() };
-    let details = match client.api(&NAMESPACES).create_with("", &probe, &params).await {
+    let details = match client.api(&NAMESPACES).create_with("", &inquiry::namespace(), &params).await {
         Ok(_) => None,
         Err(client::Error::Status(status)) => status.details,
         Err(error) => return Err(error),
