@@ -13,3 +13,9 @@ mod release_0_2 {
 mod release_0_3 {
     include!("../../../compat/releases/c3ee995/api.rs");
 }
+
+#[cfg(test)]
+#[allow(unused, deprecated, unreachable_patterns, clippy::all, reason = "generated code that only names items")]
+mod release_0_4 {
+    include!("../../../compat/releases/0dc917e8/api.rs");
+}

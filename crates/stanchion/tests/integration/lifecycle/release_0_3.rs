@@ -12,10 +12,6 @@ fn start() -> (Cluster, Value) {
     restore(&directory().join("c3ee995"), Source::Directory, &flags)
 }
 
-fn is_gone(cluster: &Cluster, path: &str) -> bool {
-    cluster.send("GET", path, "").0 == 404
-}
-
 /// Deletes an object, and waits until it is back with the same content.
 #[track_caller]
 fn assert_healed(cluster: &Cluster, path: &str) {
@@ -47,7 +43,7 @@ fn objects_in_tracker_parts_are_healed_and_deleted() {
         assert_healed(&cluster, path);
     }
     cluster.ok("DELETE", &format!("{APPLICATIONS}/bulk"), "");
-    eventually("the objects are deleted", || paths.iter().all(|path| is_gone(&cluster, path)));
+    eventually("the objects are deleted", || paths.iter().all(|path| cluster.is_gone(path)));
     eventually("the parts are deleted", || {
         !cluster.ok("GET", "/apis/core.oam.dev/v1beta1/resourcetrackers", "").contains(r#""name":"part-"#)
     });
@@ -75,8 +71,8 @@ fn a_helm_release_is_healed_and_deleted_without_its_repository() {
         assert_healed(&cluster, path);
     }
     cluster.ok("DELETE", &format!("{APPLICATIONS}/chart"), "");
-    eventually("the Application is deleted", || is_gone(&cluster, &format!("{APPLICATIONS}/chart")));
-    assert!(paths.iter().all(|path| is_gone(&cluster, path)));
+    eventually("the Application is deleted", || cluster.is_gone(&format!("{APPLICATIONS}/chart")));
+    assert!(paths.iter().all(|path| cluster.is_gone(path)));
     assert_eq!(cluster.get(&format!("{SHOP}/serviceaccounts/chart-kept")).at(&["metadata", "deletionTimestamp"]), None);
 }
 
@@ -91,7 +87,7 @@ fn a_held_claim_stays_until_its_deletion_is_approved() {
     assert_eq!(cluster.get(&claim).at(&["metadata", "deletionTimestamp"]), None);
     assert!(cluster.cli("app prune orders -n shop").contains("orders-data"));
     cluster.cli("app prune orders -n shop --approve all");
-    eventually("the claim is deleted", || is_gone(&cluster, &claim));
+    eventually("the claim is deleted", || cluster.is_gone(&claim));
 }
 
 #[test]
@@ -103,7 +99,7 @@ fn the_application_of_a_member_stays_confined() {
         {apiVersion: v1, kind: ConfigMap, metadata: {name: outside, namespace: shop}}]}}]}}";
     cluster.ok("PATCH", member, &to_json(outside));
     eventually("the write is denied", || cluster.ok("GET", member, "").contains("forbidden"));
-    assert!(is_gone(&cluster, &format!("{SHOP}/configmaps/outside")));
+    assert!(cluster.is_gone(&format!("{SHOP}/configmaps/outside")));
     assert_eq!(cluster.get(member).label("app.stanchion.dev/confined"), Some("true"));
 }
 

@@ -1,10 +1,10 @@
 //! The machine-readable outputs and the input files of each release in `compat/releases` keep their meaning.
 
-use crate::lifecycle::releases::{Source, entries, includes, read, releases_with, restore};
+use crate::lifecycle::releases::{Source, includes, read, releases_with, restore};
 use crate::lifecycle::support::{CONFIG_MAPS, PROGRAM, eventually};
 use compat::client::{Client, Request};
 use compat::server::Server;
-use object::{Value, json, map};
+use object::{Map, Value, json, map};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -50,12 +50,46 @@ fn a_lost_key_or_a_changed_type_is_found() {
     assert_eq!(missing("", &[&value], &shape), ["[].b", "[].d"]);
 }
 
+/// Returns whether a recorded command renders a chart.
+fn needs_helm(release: &Path, words: &str) -> bool {
+    let has_chart = release.join("inputs/repository/shop/Chart.yaml").exists();
+    words.starts_with("app rollback chart") || has_chart && words.starts_with("check repository")
+}
+
+/// Returns the commands in a section of `outputs.json` that do or do not need Helm, by release.
+fn recorded(section: &str, with_helm: bool) -> Vec<(PathBuf, Map)> {
+    let select = |release: PathBuf| {
+        let mut commands = read(&release.join("outputs.json")).get(section)?.as_object()?.clone();
+        commands.retain(|words, _| needs_helm(&release, words) == with_helm);
+        (!commands.is_empty()).then_some((release, commands))
+    };
+    let found: Vec<_> = releases_with("outputs.json").into_iter().filter_map(select).collect();
+    assert!(!found.is_empty(), "no release has such commands in {section}");
+    found
+}
+
 #[test]
 fn commands_print_every_key_with_its_type() {
-    for release in releases_with("outputs.json") {
+    assert_cluster_outputs(false);
+}
+
+#[test]
+fn traces_and_repositories_have_the_same_results() {
+    assert_offline_outputs(false);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn commands_that_render_charts_have_the_same_outputs() {
+    assert_cluster_outputs(true);
+    assert_offline_outputs(true);
+}
+
+fn assert_cluster_outputs(with_helm: bool) {
+    for (release, commands) in recorded("cluster", with_helm) {
         let (cluster, _) = restore(&release, Source::Directory, &["--manager", "--workloads=simulated"]);
         let mut lost = Vec::new();
-        for (words, shape) in entries(read(&release.join("outputs.json")).get("cluster").unwrap()) {
+        for (words, shape) in commands.iter() {
             let actual = result(Command::new(PROGRAM).env("KUBECONFIG", &cluster.server.kubeconfig), words);
             lost.extend(missing(&format!("{words}: "), &[&actual], shape));
         }
@@ -63,13 +97,43 @@ fn commands_print_every_key_with_its_type() {
     }
 }
 
-#[test]
-fn traces_and_repositories_have_the_same_results() {
-    for release in releases_with("outputs.json") {
-        for (words, expected) in entries(read(&release.join("outputs.json")).get("offline").unwrap()) {
-            let actual = result(Command::new(PROGRAM).current_dir(release.join("inputs")), words);
+fn assert_offline_outputs(with_helm: bool) {
+    let cache = tempfile::tempdir().unwrap();
+    for (release, commands) in recorded("offline", with_helm) {
+        for (words, expected) in commands.iter() {
+            let mut command = Command::new(PROGRAM);
+            let actual = result(command.current_dir(release.join("inputs")).env("XDG_CACHE_HOME", cache.path()), words);
             assert!(includes(&actual, expected), "{words}: {}", json::to_string(&actual));
         }
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_replay_file_repeats_its_finding() {
+    assert_replay("faulty", "");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_replay_file_passes_with_the_repaired_operator() {
+    assert_replay("repaired", "1");
+}
+
+/// Replays the scenario of each release. Its operator has no bug if the variable `FIXED` is not empty.
+fn assert_replay(variant: &str, fixed: &str) {
+    for release in releases_with("inputs/scenario/replay.yaml") {
+        let (scratch, outputs) = (tempfile::tempdir().unwrap(), read(&release.join("outputs.json")));
+        let expected = |path: &[&str]| outputs.at(&["replay", variant]).unwrap().at(path).unwrap();
+        let mut command = Command::new(PROGRAM);
+        command.current_dir(release.join("inputs/scenario")).env("FIXED", fixed);
+        let actual = result(command.args(["explore", "--output-dir"]).arg(scratch.path()), "--replay replay.yaml");
+        let (report, text) = (actual.get("output").unwrap(), json::to_string(&actual));
+        assert_eq!(actual.get("exit"), Some(expected(&["exit"])), "{text}");
+        assert_eq!(missing("", &[report], expected(&["output", "keys"])), Vec::<String>::new(), "{text}");
+        let findings = report.get("findings").and_then(Value::as_array).unwrap();
+        let symptoms = Vec::from_iter(findings.iter().map(|finding| finding.get("symptoms").cloned()));
+        assert!(includes(&symptoms.into(), expected(&["output", "symptoms"])), "{text}");
     }
 }
 
@@ -96,7 +160,7 @@ fn configured_server(release: &Path, scratch: &Path) -> Server {
 
 #[tokio::test]
 async fn a_configuration_file_and_its_faults_have_the_same_effect() {
-    for release in releases_with("outputs.json") {
+    for release in releases_with("inputs/server.yaml") {
         let (scratch, outputs) = (tempfile::tempdir().unwrap(), read(&release.join("outputs.json")));
         let expected = |key: &str| outputs.at(&["test server", key]).unwrap();
         let server = configured_server(&release, scratch.path());

@@ -68,7 +68,9 @@ pub fn restore(release: &Path, source: Source<'_>, flags: &[&str]) -> (Cluster, 
     match source {
         Source::Directory => std::fs::rename(data.join("data/store"), data.join("store")).unwrap(),
         Source::Export => load(&["import"], "export.jsonl"),
-        Source::Backup => load(&["store", "restore"], "backup.jsonl"),
+        Source::Backup if data.join("backup.jsonl").exists() => load(&["store", "restore"], "backup.jsonl"),
+        // A backup has the format of an export.
+        Source::Backup => load(&["store", "restore"], "export.jsonl"),
         Source::Etcd(etcd) => {
             fill(etcd, &read(&data.join("etcd.json")));
             storage.push(format!("--storage=etcd://{}", etcd.endpoint));
@@ -144,12 +146,14 @@ fn etcd_values_open_whole_with_their_resource_versions() {
         let etcd = Etcd::require(&[]);
         let (cluster, expected) = restore(&release, Source::Etcd(&etcd), &["--controllers=-*"]);
         let dump = read(&cluster.server.folder().join("etcd.json"));
-        // The start encrypts the resources that keep copies of Secrets, and etcd versions every write.
+        // Before 0.4.0, the resources that keep copies of Secrets were not encrypted. The start encrypts them, and etcd
+        // versions every write.
+        let has_plain_copies = release.ends_with("fbe3e03") || release.ends_with("c3ee995");
         let is_rewritten = |path: &str| {
             let is_of = |(group, resource): (&str, &str)| {
                 path.starts_with(&format!("/apis/{group}/")) && path.rsplit('/').nth(1) == Some(resource)
             };
-            confidential::HOLDERS.into_iter().any(is_of)
+            has_plain_copies && confidential::HOLDERS.into_iter().any(is_of)
         };
         assert_whole(&cluster, &expected, |path, served| match is_rewritten(path) {
             true => served.at(&["metadata", "resourceVersion"]).cloned(),
@@ -177,16 +181,24 @@ fn every_chart_value_exists_with_its_type() {
     }
 }
 
-/// Returns whether `actual` has everything in `expected`, where `*` stands for any value.
+/// Returns whether `actual` has everything in `expected`, where `*` stands for any value, `str` for any string, and
+/// `[str]` for any list of strings that is not empty.
 pub fn includes(actual: &Value, expected: &Value) -> bool {
     match (actual, expected) {
         (_, Value::Object(fields)) => {
             fields.iter().all(|(key, field)| actual.get(key).is_some_and(|found| includes(found, field)))
         }
+        (Value::Array(found), Value::Array(items)) if items[..] == ["str".into()] => {
+            !found.is_empty() && found.iter().all(|found| found.as_str().is_some())
+        }
         (Value::Array(found), Value::Array(items)) => {
             found.len() == items.len() && found.iter().zip(items.iter()).all(|(found, item)| includes(found, item))
         }
-        _ => expected.as_str() == Some("*") || actual == expected,
+        _ => match expected.as_str() {
+            Some("*") => true,
+            Some("str") => actual.as_str().is_some(),
+            _ => actual == expected,
+        },
     }
 }
 

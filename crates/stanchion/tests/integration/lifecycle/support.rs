@@ -56,9 +56,24 @@ impl Cluster {
     }
 
     pub fn send(&self, method: &str, path: &str, body: &str) -> (u16, String) {
+        self.send_with(&[], method, path, body)
+    }
+
+    /// Sends a request as a user whom Capsule's default configuration counts as a tenant user.
+    pub fn send_as(&self, user: &str, method: &str, path: &str, body: &str) -> (u16, String) {
+        self.send_with(&[("Impersonate-User", user), ("Impersonate-Group", "projectcapsule.dev")], method, path, body)
+    }
+
+    fn send_with(&self, headers: &[(&str, &str)], method: &str, path: &str, body: &str) -> (u16, String) {
         let media_type = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
         let request = Request::new(method, path).body(media_type, body);
-        let response = self.runtime.block_on(Client::new(self.server.target.clone()).send(&request)).unwrap();
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(name, value));
+        self.request(&request)
+    }
+
+    /// Returns the code and the body of the response.
+    pub fn request(&self, request: &Request) -> (u16, String) {
+        let response = self.runtime.block_on(Client::new(self.server.target.clone()).send(request)).unwrap();
         (response.code, String::from_utf8_lossy(&response.body).into_owned())
     }
 
@@ -72,6 +87,10 @@ impl Cluster {
     #[track_caller]
     pub fn get(&self, path: &str) -> Value {
         json::parse(self.ok("GET", path, "").as_bytes()).unwrap()
+    }
+
+    pub fn is_gone(&self, path: &str) -> bool {
+        self.send("GET", path, "").0 == 404
     }
 
     #[track_caller]
