@@ -53,7 +53,7 @@ pub struct Config {
 }
 
 impl Config {
-    /// Parses YAML or JSON. Unknown and duplicate fields are errors.
+    /// Parses YAML or JSON. An unknown field and a field with two different values are errors.
     pub fn parse(text: &[u8]) -> Result<Self, ConfigError> {
         let document = configuration::read(text).map_err(|error| invalid(KIND, error.to_string()))?.value;
         let root = fields(&document, KIND, &["apiVersion", "kind", "resources"])?;

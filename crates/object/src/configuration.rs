@@ -1,4 +1,5 @@
-//! Reads configuration files. Nothing in a file is ignored: a second document and a repeated key are errors.
+//! Reads configuration files. Nothing in a file is ignored: a second document is an error, and so is a key that is
+//! repeated with another value.
 
 use crate::{Value, yaml};
 use std::fmt;
@@ -19,7 +20,7 @@ pub enum Error {
     Syntax(String),
     /// Another document starts on this line.
     SecondDocument(usize),
-    /// A mapping has a key twice.
+    /// A mapping has a key twice, with different values.
     RepeatedKey(String),
 }
 
@@ -31,7 +32,9 @@ pub fn read(bytes: &[u8]) -> Result<File, Error> {
     if let Some(second) = documents.next() {
         return Err(Error::SecondDocument(second.line));
     }
-    match first.repeated.into_iter().next() {
+    let conflicts =
+        if first.repeated.is_empty() { Vec::new() } else { yaml::conflicting_keys(&text).map_err(Error::Syntax)? };
+    match conflicts.into_iter().next() {
         Some(message) => Err(Error::RepeatedKey(message)),
         None => Ok(File { text, value: first.value }),
     }
@@ -63,11 +66,30 @@ mod tests {
     }
 
     #[test]
-    fn further_documents_and_repeated_keys_are_errors() {
+    fn a_key_can_be_repeated_with_an_equal_value() {
+        for (text, expected) in [
+            ("a: 1\na: 1", "a: 1"),
+            ("a: x\nb: 2\na: 'x'\na: \"x\"", "{a: x, b: 2}"),
+            ("a: {b: 1, c: [2]}\na: {c: [2], b: 1}", "a: {b: 1, c: [2]}"),
+            ("---\n---\na:\n- b: true\n  b: yes", "a: [b: true]"),
+            ("{\n\t\"a\": 1,\n\t\"a\": 1\n}", "a: 1"),
+        ] {
+            assert_eq!(read(text.as_bytes()).unwrap().value, yaml::parse(expected.as_bytes()).unwrap(), "{text}");
+        }
+    }
+
+    #[test]
+    fn further_documents_and_conflicting_keys_are_errors() {
         for (text, expected) in [
             ("a: 1\n---\nb: 2", "line 3: only one document is allowed"),
             ("{\"a\": 1}\n{\"b\": 2}", "line 2: only one document is allowed"),
             ("a: 1\na: 2", "line 2: key \"a\" already set"),
+            ("a: 1\na: 1\na: 2", "line 3: key \"a\" already set"),
+            ("a: 1\na: 2\na: 1", "line 2: key \"a\" already set"),
+            ("a: 1\na: '1'", "line 2: key \"a\" already set"),
+            ("a: [1, 2]\na: [2, 1]", "line 2: key \"a\" already set"),
+            ("a: {b: 1}\na: {b: 1, c: 2}", "line 2: key \"a\" already set"),
+            ("---\n---\na: 1\na: 2", "line 4: key \"a\" already set"),
             ("a:\n- b: 1\n  b: 2", "line 3: key \"b\" already set"),
             ("{\"a\": 1, \"a\": 2}", "\"a\""),
         ] {

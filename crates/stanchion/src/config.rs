@@ -164,6 +164,7 @@ mod tests {
         assert_eq!(expanded(file, &["--listen=y"]).unwrap(), ["--listen=y", "--fast", "--names=a,b"]);
         assert_eq!(expanded("fast: false\n", &[]).unwrap(), Vec::<String>::new());
         assert_eq!(expanded("gates: {A: true, B: false}", &[]).unwrap(), ["--gates=A=true,B=false"]);
+        assert_eq!(expanded("listen: a\nlisten: a\n", &[]).unwrap(), ["--listen=a"]);
         assert_eq!(expanded("", &[]).unwrap(), Vec::<String>::new());
     }
 

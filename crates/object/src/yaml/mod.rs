@@ -10,6 +10,7 @@ mod stream;
 mod text;
 mod tokens;
 
+pub(crate) use stream::conflicting_keys;
 pub use stream::{Document, Positions, decode, documents, locate};
 
 pub use emit::{to_string, to_string_unfolded};
@@ -144,6 +145,8 @@ fn utf8(text: &[u8]) -> Result<&str, String> {
 struct Reader<'t> {
     events: Events<'t>,
     repeated: Vec<String>,
+    /// Whether `repeated` omits a key that is set to the value that it already has.
+    allows_equal_repeats: bool,
     anchors: BTreeMap<&'t str, Value>,
     aliased: usize,
     anchored: usize,
@@ -180,6 +183,7 @@ impl<'t> Reader<'t> {
         Reader {
             events: Events::new(text, line),
             repeated: Vec::new(),
+            allows_equal_repeats: false,
             anchors: BTreeMap::new(),
             aliased: 0,
             anchored: 0,
@@ -319,7 +323,10 @@ impl<'t> Reader<'t> {
             Some(Open::List { items, .. }) => items.push(value),
             Some(Open::Object { members, names, key, value_line, .. }) => match key.take() {
                 Some(Key::Name(name)) => {
-                    if !names.insert(name.clone()) && self.repeated.len() < MAX_REPEATED {
+                    let is_equal =
+                        || members.iter().rfind(|(key, _)| *key == name).is_some_and(|(_, old)| *old == value);
+                    let is_reported = !names.insert(name.clone()) && !(self.allows_equal_repeats && is_equal());
+                    if is_reported && self.repeated.len() < MAX_REPEATED {
                         // Go complains when the value is there, and of the value's line.
                         let quoted = go::quote(&name);
                         self.repeated.push(format!("line {value_line}: key {quoted} already set in map"));

@@ -51,6 +51,18 @@ pub(super) fn read(text: &str) -> Result<Vec<Document>, String> {
     Ok(sections(text)?.into_iter().map(|(_, document)| document).collect())
 }
 
+/// Returns a message for each key that a mapping repeats with another value.
+pub(crate) fn conflicting_keys(text: &str) -> Result<Vec<String>, String> {
+    let mut conflicts = Vec::new();
+    for (section, document) in sections(text)?.into_iter().filter(|(_, document)| !document.repeated.is_empty()) {
+        let mut reader = Reader::new(section.text, section.line);
+        reader.allows_equal_repeats = true;
+        // Not all JSON is YAML. If the values cannot be compared, every repeated key is a conflict.
+        conflicts.extend(if reader.document().is_ok() { reader.repeated } else { document.repeated });
+    }
+    Ok(conflicts)
+}
+
 /// Returns the line, counted from 1, of the value at `path` (keys and list indices) in the n-th non-empty document,
 /// counted from 0. If the path does not exist, returns the line of its longest prefix that does.
 pub fn locate(text: &str, document: usize, path: &[&str]) -> Option<usize> {

@@ -47,7 +47,7 @@ pub fn parse_bool(text: &str) -> Option<bool> {
     }
 }
 
-/// Parses a YAML or JSON configuration file. A second document and a repeated key are errors.
+/// Parses a YAML or JSON configuration file. A second document and a key with two different values are errors.
 pub fn parse_yaml(text: &[u8]) -> Result<object::Value, Error> {
     Ok(object::internal::configuration::read(text)?.value)
 }
