@@ -44,7 +44,7 @@ const fn inside(name: &'static str) -> Entry {
 
 /// The controllers for real nodes. They would disturb tests that create Nodes without a kubelet, so they start only
 /// after [`Context::with_nodes`].
-pub const NODE_CONTROLLERS: &[Entry] = &[
+pub static NODE_CONTROLLERS: &[Entry] = &[
     keyed::<crate::bootstrap_tokens::Cleaner>(Area::Base),
     keyed::<crate::bootstrap_tokens::Signer>(Area::Base),
     keyed::<crate::nodes::Lifecycle>(Area::Workloads),
@@ -54,7 +54,10 @@ pub const NODE_CONTROLLERS: &[Entry] = &[
 ];
 
 /// All controllers, except those for real nodes.
-pub const REGISTRY: &[Entry] = &[
+pub const REGISTRY: &[Entry] = ENTRIES;
+
+/// A static is compiled here once. The value of a constant, and so every controller, is compiled in each crate that uses it.
+static ENTRIES: &[Entry] = &[
     keyed::<crate::certificates::Approver>(Area::Base),
     keyed::<crate::certificates::Cleaner>(Area::Base),
     keyed::<crate::certificates::Signer>(Area::Base),

@@ -4,9 +4,14 @@ use crate::context::Context;
 use crate::controller::{Controller, Wiring};
 use crate::registry::{NODE_CONTROLLERS, REGISTRY};
 use client::internal::in_current_term;
+use futures_util::future::{BoxFuture, FutureExt};
 use runtime::runner::{namespace_lane, work};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::task::JoinSet;
+
+/// Reconciles one key, and returns the requeue delay.
+type Reconcile = Arc<dyn Fn(String) -> BoxFuture<'static, Result<Option<Duration>, client::Error>> + Send + Sync>;
 
 /// Controllers that run; dropping it ends them.
 #[derive(Debug, Default)]
@@ -15,9 +20,9 @@ pub struct Running {
 }
 
 impl Running {
-    /// Spawns a task that ends with the controllers.
+    /// Spawns a task that ends with the controllers. Boxing it compiles Tokio's code for tasks only once.
     pub(crate) fn spawn(&mut self, task: impl Future<Output = ()> + Send + 'static) {
-        self.tasks.spawn(in_current_term(task));
+        self.tasks.spawn(in_current_term(task.boxed()));
     }
 }
 
@@ -41,15 +46,21 @@ pub(crate) fn run<C: Controller>(context: &Context) -> Running {
         for cache in std::mem::take(&mut wiring.caches) {
             cache.synced().await;
         }
-        let mut workers = JoinSet::new();
-        for _ in 0..C::WORKERS {
+        let reconcile: Reconcile = Arc::new(move |key| {
             let controller = controller.clone();
-            workers.spawn(in_current_term(work(C::NAME, wiring.queue.clone(), String::clone, move |key: String| {
-                let controller = controller.clone();
-                async move { controller.sync(&key).await }
-            })));
-        }
-        while workers.join_next().await.is_some() {}
+            async move { controller.sync(&key).await }.boxed()
+        });
+        run_workers(C::NAME, C::WORKERS, &wiring.queue, reconcile).await;
     });
     running
+}
+
+/// Runs the workers of one controller. It is not generic, so that all controllers share its code.
+async fn run_workers(name: &'static str, count: usize, queue: &client::Queue, reconcile: Reconcile) {
+    let mut workers = JoinSet::new();
+    for _ in 0..count {
+        let reconcile = reconcile.clone();
+        workers.spawn(in_current_term(work(name, queue.clone(), String::clone, move |key| reconcile(key))));
+    }
+    while workers.join_next().await.is_some() {}
 }
