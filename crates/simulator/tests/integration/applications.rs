@@ -1,0 +1,8 @@
+//! Simulated runs of Applications.
+
+use crate::support::{Family, assert_regressions_pass};
+
+#[test]
+fn saved_regressions_pass() {
+    assert_regressions_pass(Family::Applications);
+}

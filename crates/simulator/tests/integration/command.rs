@@ -1,0 +1,30 @@
+//! The behaviour of the command itself.
+
+use crate::support::simulate;
+
+#[test]
+fn a_seed_writes_the_same_trace_in_another_process() {
+    let from = test_seed::vary(0).to_string();
+    let (_, output) = simulate(&["run", "--from", &from, "--seeds", "6", "--twice", "--no-shrink"]);
+    assert!(output.contains("6 seeds:") && !output.contains("not deterministic"), "{output}");
+}
+
+#[test]
+fn a_file_that_is_no_scenario_is_an_error() {
+    let (code, output) = simulate(&["replay", concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml")]);
+    assert!(code == Some(2) && output.contains("failed to read"), "{output}");
+}
+
+#[test]
+fn a_run_that_tests_nothing_is_an_error() {
+    assert_eq!(simulate(&["run", "--seeds", "0"]).0, Some(2));
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let misspelt = r#"{"Inject": {"Outage": {"resource": "tenant", "seconds": 1}}},
+        {"Do": ["Admin", {"Delete": "Tenat/solar"}]}, {"Wait": {"AfterWrite": 9999}}"#;
+    for (steps, message) in [("", "has no steps"), (misspelt, r#"set "ineffective": 3"#)] {
+        let scenario = format!(r#"{{"seed": 1, "topology": "InServer", "target": "Manager", "steps": [{steps}]}}"#);
+        std::fs::write(&file, scenario).unwrap();
+        let (code, output) = simulate(&["replay", file.path().to_str().unwrap()]);
+        assert!(code == Some(2) && output.contains(message), "{output}");
+    }
+}
