@@ -4,7 +4,9 @@
 # Usage: STANCHION=BINARY bench/nodes.sh
 set -euo pipefail
 if [ $# = 0 ]; then
-    export PATH=$PATH:${0%/*}/../target/tools/debian/bin
+    # shellcheck source=../scripts/lib/cache.sh
+    source "${0%/*}/../scripts/lib/cache.sh"
+    export PATH=$PATH:$STANCHION_DEV_CACHE/tools/debian/bin
     echo '| Control plane | First Pod scheduled | CPU time until then | Pod ready on the node | Control plane | Node | Whole cluster |'
     echo '|---|---|---|---|---|---|---|'
     for variant in upstream stanchion stanchion-without-controller-manager; do "$0" $variant | sed '/^# /d'; done

@@ -5,6 +5,8 @@ set -euo pipefail
 
 clients=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 here=$(cd "$(dirname "$0")" && pwd)
+# shellcheck source=../scripts/lib/cache.sh
+source "$clients/../scripts/lib/cache.sh"
 : "${STANCHION:=$("$clients/install/stanchion")}"
 : "${KUBECTL:=$("$clients/install/kubectl" 1.33)}"
 

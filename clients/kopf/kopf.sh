@@ -1,11 +1,7 @@
 #!/usr/bin/env bash
 # An operator written with kopf, from its first object to the last: finalizers, status, timers, events, a restart.
 source "$(dirname "$0")/../lib.sh"
-venv=$clients/../target/clients/kopf
-if ! "$venv/bin/python" -c 'import kopf' 2>/dev/null; then
-    python3 -m venv "$venv"
-    "$venv/bin/pip" install --quiet --disable-pip-version-check -r "$here/requirements.txt"
-fi
+venv=$(cached_venv kopf "$here/requirements.txt")
 start_server
 cd "$work"
 

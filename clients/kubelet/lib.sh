@@ -4,7 +4,9 @@
 guest=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/guest
 if [ -z "${GUEST_PIDS:-}" ]; then
     STANCHION=$(realpath "${STANCHION:-$("${guest%/*}/../install/stanchion")}")
-    export STANCHION KUBECTL=kubectl PATH=${guest%/*}/../../target/tools/test/bin:$PATH
+    # shellcheck source=../../scripts/lib/cache.sh
+    source "${guest%/*}/../../scripts/lib/cache.sh"
+    export STANCHION KUBECTL=kubectl PATH=$STANCHION_DEV_CACHE/tools/test/bin:$PATH
     exec "$guest" run bash "$0" "$@"
 fi
 # shellcheck source=../lib.sh

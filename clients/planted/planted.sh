@@ -1,14 +1,7 @@
 #!/usr/bin/env bash
 # clients/planted/planted.sh kopf|queue: `trace report` is silent on a correct operator, and names the cause of 13 planted bugs.
 source "$(dirname "$0")/../lib.sh"
-venv=$clients/../target/clients/planted
-mkdir -p "$venv"
-(
-    flock 9
-    "$venv/bin/python" -c 'import kopf, kubernetes' 2>/dev/null && exit
-    python3 -m venv "$venv"
-    "$venv/bin/pip" install --quiet --disable-pip-version-check -r "$clients/kopf/requirements.txt"
-) 9>"$venv.lock"
+venv=$(cached_venv kopf "$clients/kopf/requirements.txt")
 
 echo operator,operator,1 >"$work/tokens"
 start_server --trace "$work/trace" --token-auth-file "$work/tokens" --workloads simulated --simulated-kubelet strict --simulated-pod-start 50ms

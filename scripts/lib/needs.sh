@@ -1,12 +1,12 @@
 # shellcheck shell=bash
 # Finds the prerequisites of tests. Source it from the repository's root.
 
-# Where scripts/setup installs programs.
-export PATH=$PWD/target/tools/test/bin:$PWD/target/tools/debian/bin:$PATH
+# shellcheck source=cache.sh
+source scripts/lib/cache.sh
 
-# What clients/kubelet/guest needs.
-# shellcheck disable=SC2034 # The scripts that source this file use it.
-guest_needs="root linux-x86_64 tap-devices qemu-system-x86_64 mmdebstrap mke2fs python3 kubeadm"
+# Where scripts/setup installs programs.
+tools=$STANCHION_DEV_CACHE/tools
+export PATH=$tools/test/bin:$tools/debian/bin:$PATH
 
 # has NEED: returns whether a prerequisite is available. Any name that is not listed here is a program.
 has() {
@@ -14,6 +14,7 @@ has() {
     "permission to mount a tmpfs") can_mount ;;
     "the corpus in STANCHION_SHARED") [ -d "${STANCHION_SHARED:-../shared}/conformance" ] ;;
     linux-x86_64) [ "$(uname -sm)" = "Linux x86_64" ] ;;
+    emulated-node) [ -z "$(missing_of root linux-x86_64 tap-devices qemu-system-x86_64 mmdebstrap mke2fs python3 kubeadm)" ] ;;
     root) [ "$(id -u)" = 0 ] ;;
     tap-devices) unshare --net ip tuntap add tap0 mode tap 2>/dev/null ;;
     python3-venv) python3 -c 'import ensurepip' 2>/dev/null ;;

@@ -1,0 +1,200 @@
+"""Every job, with its subjects.
+
+The inputs of a job are derived, and err towards too many: a job that runs the binary depends on all of its code. Only the
+subjects are chosen here. A file that is the subject of no job and is not in UNTESTED makes every job due.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+
+from .build import UNIT_TESTS
+from .job import Files, Job
+from .tree import Tree, union
+from .workspace import Crate, Workspace
+
+# Files that no test reads. Some have a linter.
+UNTESTED = (
+    *("*.md", "LICENSE", "justfile", ".dockerignore", ".gitignore", ".pre-commit-hooks.yaml", "clippy.toml", "deny.toml", "rustfmt.toml"),
+    *("bench/*", "fuzz/*", "crates/*/examples/*", "packaging/Containerfile", "packaging/build", "docs/*.svg", "docs/*.png", "docs/book.toml"),
+    *("scripts/check-features", "scripts/code-layout", "scripts/lint*", "scripts/record-api", "scripts/server", "scripts/unlinted"),
+)
+# A fenced or an indented example in a doc comment, or documentation from elsewhere.
+DOCTEST = re.compile(r"//[/!] *(```|~~~)|//[/!]\n *//[/!]     |doc = ")
+
+# Subjects, as crates. Each includes its dependencies.
+SERVER = ("apiserver", "controllers", "store-etcd", "encryption")
+APPLICATIONS = ("application",)
+TENANCY = ("tenancy",)
+
+# These crates' integration tests have a job for each top-level module. The subjects of a module are its files, the crate's own
+# source and the crates below. A module that is not listed has all dependencies as subjects.
+MODULE_SUBJECTS: dict[str, dict[str, tuple[str, ...]]] = {
+    "stanchion": {
+        **dict.fromkeys(["application_reports", "applications", "clusters"], APPLICATIONS),
+        **dict.fromkeys(["permit", "tenant"], TENANCY),
+        **dict.fromkeys(["check", "check_schemas", "repositories"], ("check",)),
+        **dict.fromkeys(
+            """attacks audit builtin_versions connections crash envtest etcd golden hostile kills kubeconfig lifecycle operations ownership
+            packaging reference slow_watchers soak trace_command tracing transfer unreadable version_rules webhooks""".split(),
+            SERVER,
+        ),
+    },
+    "manager": {
+        **dict.fromkeys(["applications", "clusters"], APPLICATIONS),
+        **dict.fromkeys(
+            """fairness handovers inventory_model namespaces permit_model permits pools replicas replications
+            unapplied_orphans""".split(),
+            TENANCY,
+        ),
+    },
+    "controllers": {},
+    "simulator": {"applications": APPLICATIONS, "tenancy": TENANCY, "builtin": SERVER, "command": ()},
+}
+
+# What clients/install needs to provide kubectl and Helm.
+CLIENTS = "linux-x86_64 npm jq"
+CONTROL_PLANE = "etcd kube-apiserver kube-controller-manager"
+# Each kubectl script runs with the oldest and the newest version. A version between them runs where the audit log shows a request
+# that neither of those sends, compared by verb, resource, query parameters and the fields of the body.
+MIDDLE_KUBECTLS = {"kinds": ("1.32", "1.31"), "nodes": ("1.32",), "rollout": ("1.32",)}
+# The files that several client scripts share.
+SHELL_FIXTURE = "clients/lib.sh"
+PYTHON_FIXTURE = "clients/tenancy/cluster.py clients/tenancy/local_server.py"
+
+
+class Catalog:
+    def __init__(self, tree: Tree, workspace: Workspace) -> None:
+        self.tree = tree
+        self.workspace = workspace
+        self.binary = workspace.code("stanchion")
+        self.untested = tree.matching(*UNTESTED)
+        self.rust_jobs = [job for crate in workspace.crates.values() for job in self.crate_tests(crate)] + list(self.seeds())
+        self.client_jobs = [*self.controller_suites(), *self.clients(), *self.docs()]
+        self.jobs = [*self.linters(), self.own_tests(), *self.rust_jobs, *self.client_jobs]
+
+    def linters(self) -> Iterator[Job]:
+        tree, workspace = self.tree, self.workspace
+        rust = tree.matching("*.rs")
+        manifests = tree.matching("*Cargo.toml")
+        compiled = union(workspace.with_references(name, workspace.source(name)) for name in workspace.crates)
+        # A script without an extension is recognized by its first line.
+        scripts = frozenset(name for name in tree.files if "." not in os.path.basename(name))
+        parts = {
+            "clippy": compiled | rust | tree.require("clippy.toml", "crates"),
+            "rustfmt": rust | manifests | tree.require("rustfmt.toml"),
+            "dependencies": manifests | tree.require("deny.toml", "scripts/check-features"),
+            "shell": scripts | tree.matching("*.sh"),
+            "python": scripts | tree.matching("*.py", "scripts/lint-requirements.txt"),
+            "console": tree.require("clients/console") | tree.matching("crates/console/assets/*", "crates/console/*.json", "bench/*.mjs"),
+        }
+        for part, files in parts.items():
+            subjects = files | tree.require("scripts/lint")
+            yield Job(f"lint/{part}", ("scripts/lint", part), subjects, is_lint=True, claims_files=False, locks_cargo=part == "clippy")
+
+    def own_tests(self) -> Job:
+        subjects = self.tree.require("scripts/jobs", "scripts/check", "scripts/test", "clients/run", ".ci/run")
+        return Job("scripts/jobs", ("python3", "-m", "jobs.tests"), subjects, self.tree.files)
+
+    def crate_tests(self, crate: Crate) -> Iterator[Job]:
+        workspace = self.workspace
+        name = f"crates/{crate.name}"
+        if crate.has_unit_tests:
+            subjects = workspace.with_references(crate.name, workspace.source(crate.name)) | workspace.test_code(crate.name)
+            yield self.rust_tests(f"{name}/unit", crate, [UNIT_TESTS], subjects)
+        if crate.has_doctests and any(DOCTEST.search(self.tree.text(file)) for file in self.tree.find(f"{crate.directory}/src")):
+            command = ("scripts/lib/doctests", crate.name)
+            subjects = workspace.source(crate.name) | self.tree.require(command[0])
+            yield Job(f"{name}/doc", command, subjects, workspace.test_code(crate.name), locks_cargo=True)
+        for target in crate.executables:
+            yield from self.integration_tests(crate, target)
+
+    def integration_tests(self, crate: Crate, target: str) -> Iterator[Job]:
+        workspace = self.workspace
+        linked = workspace.test_code(crate.name)
+        tests = self.tree.require(f"{crate.directory}/tests")
+        chosen = MODULE_SUBJECTS.get(crate.name)
+        modules = {} if chosen is None else workspace.modules(crate.executables[target])
+        # The files outside the modules, such as main.rs, can affect every module.
+        shared = tests - union(modules.values())
+        split = [module for module, files in modules.items() if any(re.search(r"#\[(tokio::)?test\b", self.tree.text(file)) for file in files)]
+        for module in split:
+            crates = (chosen or {}).get(module)
+            code = linked if crates is None else workspace.source(crate.name) | workspace.code(*crates)
+            files = workspace.with_references(crate.name, workspace.with_imports(modules, module))
+            yield self.rust_tests(f"crates/{crate.name}/{module}", crate, [target, "--only", module], files | code, linked | shared)
+        rest = workspace.with_references(crate.name, tests - union(modules[module] for module in split))
+        yield self.rust_tests(f"crates/{crate.name}/{target}", crate, [target, "--without", *split], rest | linked)
+
+    def rust_tests(self, name: str, crate: Crate, arguments: Sequence[str], subjects: Files, others: Files = frozenset()) -> Job:
+        command = ("python3", "-m", "jobs.libtest", crate.directory, *arguments)
+        return Job(name, command, subjects, others | self.tree.require("scripts/jobs/libtest.py"), tests_of=crate.name)
+
+    def seeds(self) -> Iterator[Job]:
+        script = self.tree.require("scripts/lib/simulate")
+        subjects = script | self.workspace.source("simulator") | self.workspace.code("keeper", "controllers")
+        yield Job("simulator/seeds", ("scripts/lib/simulate", "64"), subjects, self.workspace.code("simulator"), binary_of="simulator")
+
+    def controller_suites(self) -> Iterator[Job]:
+        tenancy = "clients/tenancy"
+        yield self.client("tenancy/webhooks", "clients/tenancy/run webhooks", tenancy, needs=f"{CLIENTS} {CONTROL_PLANE}")
+        yield self.client("tenancy/embedded", "clients/tenancy/run", tenancy, needs=CLIENTS)
+        yield self.client("tenancy/inherited", "clients/tenancy/run inherited", tenancy, needs=CLIENTS)
+        yield self.client("chart", "packaging/helm/test", f"packaging/helm {SHELL_FIXTURE}", needs=f"{CLIENTS} {CONTROL_PLANE} helm curl openssl")
+        yield self.client("console", "clients/console/run", "clients/console crates/console crates/inspect", needs=f"{CLIENTS} node chromium helm")
+        for name, major, command, needs in [
+            ("helm-releases/embedded-4", 4, "suite.py embedded", "docker-registry"),
+            ("helm-releases/embedded-3", 3, "suite.py embedded releases. operations. previews_name provenance.", ""),
+            ("helm-releases/webhooks", 4, "suite.py webhooks provenance. installed healing hooks_run guard permissions hanging", f"{CONTROL_PLANE} openssl"),
+            ("helm-releases/crashes", 4, "suite.py crashes", "openssl"),
+            ("helm-releases/downloads", 4, "downloads.py", "openssl"),
+            ("helm-releases/comparison", 4, "compare.py 1", ""),
+            ("confidentiality", 4, "suite.py confidentiality", ""),
+        ]:
+            command = f"clients/install/with helm {major} clients/helmchart/{command}"
+            yield self.client(name, command, f"clients/helmchart {PYTHON_FIXTURE}", needs=f"{CLIENTS} {needs}")
+        yield self.client("kubevela/recorded", "compat/kubevela replay", "compat/kubevela compat/applications compat/differential", APPLICATIONS)
+        yield self.client("explore", "clients/explore/suite.py", "clients/explore", ("explore",))
+
+    def clients(self) -> Iterator[Job]:
+        venv = f"{CLIENTS} python3-venv"
+        yield self.client("go/client", "clients/go/run", "clients/go", SERVER, "go")
+        yield self.client("kube-rs", "clients/kube-rs/run", "clients/kube-rs", SERVER)
+        yield self.client("node/client", "clients/node/run", "clients/node", SERVER, "node npm")
+        yield self.client("python/client", "clients/python/run", f"clients/python {PYTHON_FIXTURE}", SERVER, venv)
+        yield self.client("kopf", "clients/kopf/kopf.sh", f"clients/kopf {SHELL_FIXTURE}", SERVER, venv)
+        for kind in ("kopf", "queue"):
+            yield self.client(f"planted/{kind}", f"clients/planted/planted.sh {kind}", f"clients/planted clients/kopf {SHELL_FIXTURE}", ("trace",), venv)
+        yield self.client("limits", "clients/limits/maximal.py --bytes 150000 --sample 10", f"clients/limits {PYTHON_FIXTURE}", SERVER, "linux-x86_64")
+        yield self.client("node-authorizer", "compat/node-authorizer replay", "compat/node-authorizer compat/nodes compat/differential", SERVER)
+        for major in (3, 4):
+            yield self.client(f"helm-{major}", f"clients/install/with helm {major} clients/helm/helm.sh", f"clients/helm {SHELL_FIXTURE}", SERVER, CLIENTS)
+        for script in sorted(self.tree.matching("clients/kubectl/*.sh")):
+            files = f"{script} clients/kubectl/widgets.yaml {SHELL_FIXTURE}"
+            name = os.path.basename(script).removesuffix(".sh")
+            for minor in ("1.33", *MIDDLE_KUBECTLS.get(name, ()), "1.30"):
+                yield self.client(f"kubectl-{minor}/{name}", f"clients/install/with kubectl {minor} {script}", files, SERVER, f"{CLIENTS} curl openssl")
+        kubelet = f"clients/kubelet {SHELL_FIXTURE}"
+        yield self.client("real-nodes/programs", "clients/kubelet/programs.sh", kubelet, SERVER, f"{CLIENTS} ps")
+        # An emulated machine needs a core to itself.
+        yield self.client("real-nodes/node", "clients/kubelet/node.sh", kubelet, needs="emulated-node jq curl", is_exclusive=True)
+
+    def docs(self) -> Iterator[Job]:
+        # A link can lead to any file, and any crate can change the reference pages.
+        yield Job("docs/index", ("docs/run", "--index"), self.tree.files, needs=tuple(CLIENTS.split()), binary_of="stanchion", claims_files=False)
+        tools = " ".join(sorted(self.tree.find("docs") - self.tree.matching("*.md", "*.svg", "*.png", "docs/book.toml")))
+        for page in ["README.md", *sorted(self.tree.matching("docs/*.md"))]:
+            commands = "\n".join(re.findall(r"(?m)^(?:\$|>|<!-- run:) (.*)", self.tree.text(page)))
+            if not re.search(r"(?m)^(\$|<!-- run:) ", self.tree.text(page)):
+                continue
+            programs = " ".join(sorted(set(re.findall(r"\b(?:curl|etcd|helm|node|openssl|venv)\b", commands)))).replace("venv", "python3-venv")
+            borrowed = " ".join(re.findall(r"\$BOOK\"?/\.\./([\w./-]+)", commands))
+            name = os.path.basename(page)
+            yield self.client(f"docs/{name}", f"docs/run {name}", f"{page} {tools} {borrowed}", needs=f"{CLIENTS} {programs}")
+
+    def client(self, name: str, command: str, files: str, crates: Sequence[str] = (), needs: str = "", is_exclusive: bool = False) -> Job:
+        """Returns a job that tests the binary from outside. The command, the files and the needs are lists of words."""
+        subjects = self.tree.require(*files.split(), "clients/install") | self.workspace.code(*crates)
+        return Job(name, tuple(command.split()), subjects, self.binary, tuple(needs.split()), binary_of="stanchion", is_exclusive=is_exclusive)
