@@ -85,7 +85,7 @@ def main() -> bool:
     with TemporaryDirectory() as directory:
         index = Path(directory, "executables.json")
         os.environ[INDEX_VARIABLE] = str(index)
-        build([] if foreign_binary else jobs, index)
+        build([] if foreign_binary else jobs, workspace.crates, index)
         built = time.monotonic()
         scheduler.run(jobs, capacity, finished, report.waiting)
     cpu_seconds = sum(result.cpu_seconds for result in report.results.values())

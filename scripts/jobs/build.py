@@ -6,19 +6,20 @@ import json
 import subprocess
 import time
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from tempfile import TemporaryFile
 
 from .job import Job, JobError
 from .report import SILENCE_SECONDS
+from .workspace import Crate
 
 UNIT_TESTS = "unit"
 
 
-def build(jobs: Sequence[Job], index: Path) -> None:
+def build(jobs: Sequence[Job], crates: Mapping[str, Crate], index: Path) -> None:
     """Writes the path of each test executable to `index`, by `PACKAGE_DIRECTORY:TARGET`. Cargo shows its progress."""
-    tested = {job.tests_of for job in jobs if job.tests_of}
+    tested = {crates[job.tests_of].spec for job in jobs if job.tests_of}
     executables = defaultdict(list)
     for message in cargo(["test", "--no-run", "--tests"], tested).splitlines():
         artifact = json.loads(message)
@@ -26,7 +27,7 @@ def build(jobs: Sequence[Job], index: Path) -> None:
             target = artifact["target"]["name"] if artifact["target"]["kind"] == ["test"] else UNIT_TESTS
             executables[f"{Path(artifact['manifest_path']).parent.resolve()}:{target}"].append(artifact["executable"])
     index.write_text(json.dumps(executables))
-    cargo(["build", "--bins"], {job.binary_of for job in jobs if job.binary_of})
+    cargo(["build", "--bins"], {crates[job.binary_of].spec for job in jobs if job.binary_of})
 
 
 def cargo(arguments: list[str], packages: set[str]) -> bytes:

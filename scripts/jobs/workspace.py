@@ -25,6 +25,8 @@ TEST_MODULE = re.compile(r"#\[cfg\(test\)\]\s*mod \w+ \{")
 @dataclass(frozen=True)
 class Crate:
     name: str
+    # Selects the package in a Cargo command. A dependency can have the same name.
+    spec: str
     directory: str
     dependencies: tuple[str, ...]
     test_dependencies: tuple[str, ...]
@@ -126,6 +128,7 @@ def parse_crate(package: dict[str, Any], members: set[str], root: str) -> Crate:
     targets = package["targets"]
     return Crate(
         name=package["name"],
+        spec=f"{package['name']}@{package['version']}",
         directory=os.path.relpath(os.path.dirname(package["manifest_path"]), root),
         dependencies=tuple(dependency["name"] for dependency in dependencies if dependency["kind"] != "dev"),
         test_dependencies=tuple(dependency["name"] for dependency in dependencies if dependency["kind"] == "dev"),
