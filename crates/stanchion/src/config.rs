@@ -193,9 +193,8 @@ mod tests {
             file: "FILE".into(),
         };
         let command = command().mut_subcommand("server", |server| {
-            let variable = std::env::vars().next().map_or_else(|| "PATH".to_owned(), |(name, _)| name);
             let number = Arg::new("number").long("number").value_parser(clap::value_parser!(u8));
-            server.arg(number.env(&*variable.leak()))
+            server.arg(number.env("PATH"))
         });
         let source = |words: Words| {
             let error = command.clone().try_get_matches_from(words.all()).unwrap_err();
@@ -203,7 +202,7 @@ mod tests {
         };
         assert_eq!(source(words(&["stanchion", "server", "--number", "x"], &[])), None);
         assert_eq!(source(words(&["stanchion", "server"], &["--number=x"])).unwrap(), "--number is set in FILE");
-        // Whatever the first variable is, it is hardly a small number.
+        // PATH is always set, and is no number.
         let by_variable = source(words(&["stanchion", "server"], &[])).unwrap();
         assert!(by_variable.starts_with("--number is set by the environment variable "), "{by_variable}");
     }
