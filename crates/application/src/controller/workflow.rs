@@ -57,7 +57,7 @@ impl Controller {
         if depends {
             self.memory.lock().dependents.insert(key.clone());
         }
-        let mut taint = Taint::of_stored(&outputs.stored);
+        let mut taint = Taint::of_stored(&outputs.stored, redactor.clone());
         meter::workflow_scope(Box::pin(self.execute(&version.plan, run, &mut taint, &mut executor, dispatcher))).await;
         let redactor = redactor.lock().clone();
         redact_messages(run, &steps, &redactor);

@@ -84,6 +84,10 @@ pub(crate) async fn deploy(
     terms.is_pinned |= failure.is_some_and(|failure| failure.is_rollback);
     writer.fleet.journal.set_first_deployment(writer.owner, false);
     let latest = Step { inventory, request, settings, terms, context }.converge().await?;
+    // Helm may have run in an earlier reconciliation, whose lookups are not recorded.
+    if latest.may_look_up_secrets() {
+        writer.fleet.journal.note_disclosure(writer.owner, &Value::Null);
+    }
     let mut resources = latest.objects()?;
     resources.push(latest.manifest());
     Ok(map! { "resources" => resources, "notes" => latest.notes() }.into())

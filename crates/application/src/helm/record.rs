@@ -71,6 +71,15 @@ impl Record {
         parse_name(self.secret.name()).map_or(0, |(_, revision)| revision)
     }
 
+    /// Returns whether a template of the chart may read a Secret with `lookup`. Helm does not store those of subcharts.
+    pub fn may_look_up_secrets(&self) -> bool {
+        let decoded = |template: &Value| STANDARD.decode(template.str_at(&["data"])?).ok();
+        list(&self.content, &["chart", "templates"]).iter().filter_map(decoded).any(|source| {
+            let source = String::from_utf8_lossy(&source);
+            source.contains("lookup") && source.contains("Secret")
+        })
+    }
+
     /// Returns a field of the chart's `Chart.yaml`.
     pub fn chart(&self, key: &str) -> &str {
         self.content.str_at(&["chart", "metadata", key]).unwrap_or_default()
@@ -229,6 +238,19 @@ pub(super) mod tests {
         let mut secret = yaml("metadata: {name: sh.helm.release.v1.web.v1, namespace: team}");
         secret.set_at(&["data", "release"], STANDARD.encode(STANDARD.encode(json::to_vec(&yaml(content)))).into());
         Record::read(secret).unwrap()
+    }
+
+    #[test]
+    fn a_template_that_looks_up_secrets_is_recognized() {
+        for (source, expected) in [
+            (r#"{{ (lookup "v1" "Secret" "a" "b").data }}"#, true),
+            (r#"{{ lookup "v1" "Namespace" "" "a" }}"#, false),
+            ("kind: Secret", false),
+        ] {
+            let data = STANDARD.encode(source);
+            let content = format!("{{info: {{status: deployed}}, chart: {{templates: [{{data: '{data}'}}]}}}}");
+            assert_eq!(record(&content).may_look_up_secrets(), expected, "{source}");
+        }
     }
 
     #[test]

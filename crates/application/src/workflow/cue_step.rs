@@ -12,7 +12,7 @@ use tokio::sync::Mutex;
 
 use super::execute::Executor;
 use super::providers::{self, Error, Session, email, field, metrics, string};
-use super::taint::{Taint, without_secret_data};
+use super::taint::Taint;
 use super::{Reason, Run, Step, StepOutcome};
 use crate::api::spec::{Component, filled};
 use crate::api::{digest, names};
@@ -161,7 +161,11 @@ impl Attempt<'_> {
             }
             match called.map_err(|error| format!("{}: {error}", call.field()))? {
                 Continue(result) => {
-                    let public = if self.is_exposed { None } else { without_secret_data(&result) };
+                    let public = if self.is_exposed {
+                        None
+                    } else {
+                        self.taint.without_confidential_data(&result, self.variables)
+                    };
                     self.is_exposed |= public.is_some();
                     if self.is_exposed && !was_exposed {
                         public_results = results.clone();

@@ -102,7 +102,7 @@ impl Executor<'_> {
             let outcome = self.execute(step, run, dispatcher).await;
             if let StepOutcome::Succeeded(result) = &outcome {
                 let is_derived = journal.disclosures(owner) != disclosures || taint.reaches(step, &run.outputs);
-                taint.inspect_result(step, result, is_derived);
+                taint.inspect_result(step, result, &run.outputs, is_derived);
             }
             return run.note(step, outcome, now);
         };

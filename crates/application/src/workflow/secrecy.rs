@@ -79,7 +79,7 @@ impl Outputs {
 
 /// Returns whether a new or changed output is stored sealed.
 fn needs_seal(name: &str, value: &Value, taint: &Taint, redactor: &Redactor) -> bool {
-    // A value can return without its taint, for example from a ConfigMap that an earlier step has written.
+    // Another object can repeat the value of a Secret that the run has read.
     let has_known_value = || !redactor.found_in(value).is_empty();
     // A value that only looks sealed must come back as it is.
     is_sealed(value) || !name.starts_with(STATE_PREFIX) && (taint.contains(name) || has_known_value())

@@ -3,31 +3,44 @@
 //! An expression can transform a value beyond recognition, so searching an output for known values is not enough. Instead,
 //! a step that has received confidential data evaluates its outputs a second time without that data. An output is tainted
 //! if the two results differ.
+//!
+//! A tainted value can also leave the run and return, for example through a ConfigMap. It is then recognized by its content.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use confidential::{is_sealed, is_secret_field};
+use confidential::{Redactor, is_sealed, is_secret_field};
 use object::{Map, Value, map};
+use parking_lot::Mutex;
 
 use super::Step;
 use crate::api::spec::{filled, given};
 
-/// The names of the outputs and variables that may derive from the value of a Secret.
-#[derive(Debug, Default)]
-pub(crate) struct Taint(BTreeSet<String>);
+/// A shorter string is recognized only as a whole value, because it occurs in many others by chance.
+const SHORTEST_PART: usize = 6;
+
+/// What a run knows to be confidential.
+#[derive(Default)]
+pub(crate) struct Taint {
+    /// The outputs and variables that may derive from the value of a Secret.
+    names: BTreeSet<String>,
+    /// The values of the Secrets that the run has read.
+    secrets: Arc<Mutex<Redactor>>,
+}
 
 impl Taint {
     /// Returns the taint that stored outputs have from earlier reconciliations.
-    pub fn of_stored(outputs: &Map) -> Self {
-        Taint(outputs.iter().filter(|(_, value)| is_sealed(value)).map(|(name, _)| name.to_owned()).collect())
+    pub fn of_stored(outputs: &Map, secrets: Arc<Mutex<Redactor>>) -> Self {
+        let sealed = outputs.iter().filter(|(_, value)| is_sealed(value));
+        Taint { names: sealed.map(|(name, _)| name.to_owned()).collect(), secrets }
     }
 
     pub fn contains(&self, name: &str) -> bool {
-        self.0.contains(name)
+        self.names.contains(name)
     }
 
     pub(super) fn insert(&mut self, name: &str) {
-        self.0.insert(name.to_owned());
+        self.names.insert(name.to_owned());
     }
 
     /// Returns the variables that are not tainted.
@@ -39,29 +52,44 @@ impl Taint {
     /// Returns whether a step takes a tainted variable, or a part of one, as an input.
     pub(super) fn reaches(&self, step: &Step, variables: &Map) -> bool {
         let taken = |variables: &Map| filled(&step.inputs, variables, step.properties.clone());
-        !self.0.is_empty() && !step.inputs.is_empty() && taken(variables) != taken(&self.public(variables))
+        !self.names.is_empty() && !step.inputs.is_empty() && taken(variables) != taken(&self.public(variables))
     }
 
     /// Taints the outputs that a step takes from the confidential parts of its result. If the result `is_derived` from
     /// confidential data, that is all of it except the context.
-    pub(super) fn inspect_result(&mut self, step: &Step, result: &Value, is_derived: bool) {
+    pub(super) fn inspect_result(&mut self, step: &Step, result: &Value, variables: &Map, is_derived: bool) {
         if step.outputs.is_empty() {
             return;
         }
         let public = match is_derived {
             true => Some(map! { "context" => result.get("context").cloned() }.into()),
-            false => without_secret_data(result),
+            false => self.without_confidential_data(result, variables),
         };
         if let Some(public) = public {
             self.compare(&given(&step.outputs, result), &given(&step.outputs, &public));
         }
     }
 
+    /// Returns a copy of a result without the data of Secrets and the strings that repeat a tainted variable or a
+    /// known value of a Secret. Returns `None` if it has none of them.
+    pub(super) fn without_confidential_data(&self, result: &Value, variables: &Map) -> Option<Value> {
+        let secrets = self.secrets.lock().found_in(result);
+        let mut known: Vec<&str> = secrets.iter().map(String::as_str).collect();
+        self.names.iter().filter_map(|name| variables.get(name)).for_each(|value| collect_strings(value, &mut known));
+        if known.is_empty() && !has_secret_data(result) {
+            return None;
+        }
+        let mut public = result.clone();
+        remove_secret_data(&mut public);
+        remove_strings(&mut public, &known);
+        (public != *result).then_some(public)
+    }
+
     /// Taints each of the `actual` outputs that differs from its evaluation without confidential data, and clears the others.
     pub(super) fn compare(&mut self, actual: &Map, public: &Map) {
         for (name, value) in actual.iter() {
             if public.get(name) == Some(value) {
-                self.0.remove(name);
+                self.names.remove(name);
             } else {
                 self.insert(name);
             }
@@ -69,13 +97,29 @@ impl Taint {
     }
 }
 
-/// Returns a copy of a value without the data of the Secrets in it, or `None` if it has no such data.
-pub(super) fn without_secret_data(value: &Value) -> Option<Value> {
-    has_secret_data(value).then(|| {
-        let mut public = value.clone();
-        remove_secret_data(&mut public);
-        public
-    })
+/// Adds the strings of a tainted value. The type and the metadata of an object say nothing about its content.
+fn collect_strings<'a>(value: &'a Value, strings: &mut Vec<&'a str>) {
+    match value {
+        Value::Object(fields) => {
+            let is_object = fields.get("apiVersion").is_some() && fields.get("kind").is_some();
+            let is_content = |key: &str| !is_object || !["apiVersion", "kind", "metadata"].contains(&key);
+            fields.iter().filter(|(key, _)| is_content(key)).for_each(|(_, field)| collect_strings(field, strings));
+        }
+        Value::Array(items) => items.iter().for_each(|item| collect_strings(item, strings)),
+        _ => strings.extend(value.as_str().filter(|text| !text.is_empty())),
+    }
+}
+
+/// Replaces each string that repeats a `known` one with null.
+fn remove_strings(value: &mut Value, known: &[&str]) {
+    let repeats =
+        |text: &str| known.iter().any(|part| text == *part || part.len() >= SHORTEST_PART && text.contains(part));
+    match value {
+        Value::Object(fields) => fields.values_mut().for_each(|field| remove_strings(field, known)),
+        Value::Array(items) => items.iter_mut().for_each(|item| remove_strings(item, known)),
+        _ if value.as_str().is_some_and(repeats) => *value = Value::Null,
+        _ => {}
+    }
 }
 
 /// Returns whether a value is a Secret with data, or contains one.
@@ -124,14 +168,26 @@ mod tests {
         let expected = parse(
             "items: [{kind: ConfigMap, data: {a: b}}, {kind: Secret, metadata: {name: s, annotations: {note: x}}}]",
         );
-        assert_eq!(without_secret_data(&list).as_ref(), Some(&expected));
-        assert_eq!(without_secret_data(&expected), None);
+        assert_eq!(Taint::default().without_confidential_data(&list, &Map::new()).as_ref(), Some(&expected));
+        assert_eq!(Taint::default().without_confidential_data(&expected, &Map::new()), None);
+    }
+
+    #[test]
+    fn a_result_loses_the_strings_that_repeat_a_tainted_variable() {
+        let variables = parse(
+            "{login: {pin: '47', token: abcdef}, host: db.example,
+              object: {apiVersion: v1, kind: ConfigMap, metadata: {name: copy}, data: {key: xyz}}}",
+        );
+        let taint = Taint { names: ["login".to_owned(), "object".to_owned()].into(), ..Taint::default() };
+        let result = parse("{pin: '47', port: '8047', url: ['a:abcdef@b'], host: db.example, name: copy, key: xyz}");
+        let expected = parse("{pin: null, port: '8047', url: [null], host: db.example, name: copy, key: null}");
+        assert_eq!(taint.without_confidential_data(&result, variables.as_object().unwrap()), Some(expected));
     }
 
     #[test]
     fn a_step_is_reached_through_a_tainted_input_or_a_part_of_it() {
         let variables = parse("{login: {password: abc}, host: db}");
-        let taint = Taint(["login".to_owned()].into());
+        let taint = Taint { names: ["login".to_owned()].into(), ..Taint::default() };
         for (from, expected) in [("login", true), ("login.password", true), ("host", false), ("missing", false)] {
             let step = Step { inputs: vec![(from.into(), "value".into())], properties: parse("{}"), ..Step::default() };
             assert_eq!(taint.reaches(&step, variables.as_object().unwrap()), expected, "{from}");

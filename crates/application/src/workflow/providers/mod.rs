@@ -116,6 +116,10 @@ impl Session<'_, '_, '_> {
         environment.hash =
             upgrade::hash_input(component, environment.hash, revision, &self.dispatcher.lock().await.trackers);
         live.into_iter().for_each(|live| self.note_template_input(&live.to_value()));
+        if !component.traits.is_empty() {
+            // Traits receive the objects of a `ref-objects` component in `context.output`.
+            definitions.referred(&component.name).iter().for_each(|object| self.note_template_input(object));
+        }
         loop {
             match render_in(component, definitions, self.context, live, environment) {
                 Ok(mut objects) => {

@@ -43,6 +43,16 @@ objects:
             import "vela/kube"
             read: kube.#Get & {$params: resource: {apiVersion: "v1", kind: "Secret", metadata: {namespace: "default", name: "database"}}}
             output: {apiVersion: "v1", kind: "ConfigMap", data: length: "\(len(read.$returns.data.password))"}
+- collection: /apis/core.oam.dev/v1beta1/namespaces/default/traitdefinitions
+  object:
+    apiVersion: core.oam.dev/v1beta1
+    kind: TraitDefinition
+    metadata: {name: measure-secret}
+    spec:
+      schematic:
+        cue:
+          template: |
+            outputs: size: {apiVersion: "v1", kind: "ConfigMap", metadata: name: "size", data: length: "x\(len(context.output.data.password))"}
 - collection: /apis/core.oam.dev/v1beta1/namespaces/default/applications
   object:
     apiVersion: core.oam.dev/v1beta1
@@ -51,6 +61,10 @@ objects:
     spec:
       components:
       - {name: derived, type: derive}
+      - name: referred
+        type: ref-objects
+        properties: {objects: [{resource: secret, name: database}]}
+        traits: [{type: measure-secret}]
       - name: mixed
         type: k8s-objects
         properties:
@@ -90,6 +104,17 @@ objects:
           outputs:
           - {name: writtenValue, valueFrom: output.data.password}
           - {name: writtenBy, valueFrom: context.name}
+        - name: return
+          type: read-object
+          properties: {apiVersion: v1, kind: ConfigMap, name: copy}
+          outputs:
+          - {name: returnedValue, valueFrom: output.value.data.password}
+          - {name: returnedLength, valueFrom: size(output.value.data.password)}
+          - {name: returnedName, valueFrom: output.value.metadata.name}
+        - name: referred
+          type: apply-component
+          properties: {component: referred, namespace: kube-public}
+          outputs: [{name: traitDerived, valueFrom: outputs.size.data.length}]
         - name: input
           type: measure
           properties: {variable: variableBefore}
@@ -132,6 +157,10 @@ outputs:
   templateName: database
   writtenValue: sealed
   writtenBy: outputs
+  returnedValue: sealed
+  returnedLength: sealed
+  returnedName: copy
+  traitDerived: sealed
   inputLength: sealed
   inputOther: variableBefore
   variableAfterLength: sealed
