@@ -30,6 +30,7 @@ def parse_arguments() -> argparse.Namespace:
     commands = parser.add_subparsers(dest="command", required=True)
     check = commands.add_parser("check", prog="scripts/check", description="Lint and test what has changed since the jobs last passed.")
     check.add_argument("--all", action="store_true", help="also run the deferred jobs, which use the changed code but have other subjects")
+    check.add_argument("--fail-fast", action="store_true", help="stop at the first job that fails")
     test = commands.add_parser("test", prog="scripts/test", description="Run every test whose prerequisites are available, and list the others.")
     test.add_argument("--fresh-seeds", action="store_true", help="run the crates' tests and the simulator with a random seed, or STANCHION_SEED")
     test.add_argument("--lint", action="store_true", help="also run the linters")
@@ -37,7 +38,7 @@ def parse_arguments() -> argparse.Namespace:
     for command in (check, test, clients):
         command.add_argument("--list", action="store_true", help="print the jobs instead of running them")
         command.add_argument("names", metavar="NAME", nargs="*", help="only the jobs whose name contains a NAME, such as crates/keeper or docs")
-    parser.set_defaults(fresh_seeds=False, lint=False)
+    parser.set_defaults(fail_fast=False, fresh_seeds=False, lint=False)
     return parser.parse_args()
 
 
@@ -56,7 +57,7 @@ def main() -> bool:
     cache = Path(os.environ["STANCHION_DEV_CACHE"])
     common = unclaimed(tree.files, catalog.jobs, catalog.untested)
     foreign_binary = os.environ.get("STANCHION") if arguments.command == "clients" else None
-    environment = describe_environment(tree.root, os.environ) + (f"\nforeign binary {foreign_binary}" if foreign_binary else "")
+    environment = describe_environment(tree, os.environ) + (f"\nforeign binary {foreign_binary}" if foreign_binary else "")
     passes = Passes(cache / "passed", tree, common, environment)
     passes.forget_old()
     notes: list[str] = []
@@ -74,10 +75,11 @@ def main() -> bool:
     # More threads than cores, because the tests often wait.
     os.environ.setdefault("RUST_TEST_THREADS", str(2 * capacity.cores))
 
-    def finished(job: Job, result: Result) -> None:
+    def finished(job: Job, result: Result) -> bool:
         report.finished(job, result)
         passes.record(job, result)
         times.record(job, result)
+        return not (result.failed and arguments.fail_fast)
 
     jobs = without_missing_prerequisites(jobs, report)
     # The longest jobs start first, and one that has never passed may be long.
@@ -89,7 +91,7 @@ def main() -> bool:
         built = time.monotonic()
         scheduler.run(jobs, capacity, finished, report.waiting)
     cpu_seconds = sum(result.cpu_seconds for result in report.results.values())
-    notes.append(f"{built - started:.0f} s to build, and {time.monotonic() - built:.0f} s for {len(jobs)} jobs with {cpu_seconds:.0f} s of CPU: see {times.file}")
+    notes.append(f"{built - started:.0f} s to build, and {time.monotonic() - built:.0f} s for {len(report.results)} jobs with {cpu_seconds:.0f} s of CPU: see {times.file}")
     return report.conclude(notes)
 
 
@@ -120,6 +122,8 @@ def due(jobs: Sequence[Job], passes: Passes, common: Files, is_thorough: bool) -
         print("   ", *sorted(common), flush=True)
     else:
         print(f"{len(groups[Decision.RUN])} of {len(jobs)} jobs are due.", flush=True)
+    for job in groups[Decision.UNCHANGED]:
+        passes.renew(job)
     return groups[Decision.RUN], notes
 
 

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from .build import UNIT_TESTS
 from .job import Files, Job
 from .tree import Tree, union
-from .workspace import Crate, Workspace
+from .workspace import Crate, Workspace, closure
 
 # Files that no test reads. Some have a linter.
 UNTESTED = (
@@ -24,7 +24,8 @@ UNTESTED = (
 # A fenced or an indented example in a doc comment, or documentation from elsewhere.
 DOCTEST = re.compile(r"//[/!] *(```|~~~)|//[/!]\n *//[/!]     |doc = ")
 
-# Subjects, as crates. Each includes its dependencies.
+# Subjects, as crates. Each includes its dependencies, but a family of controllers is a subject only where it is named.
+FAMILIES = frozenset({"application", "tenancy"})
 SERVER = ("apiserver", "controllers", "store-etcd", "encryption")
 APPLICATIONS = ("application",)
 TENANCY = ("tenancy",)
@@ -35,10 +36,12 @@ MODULE_SUBJECTS: dict[str, dict[str, tuple[str, ...]]] = {
     "stanchion": {
         **dict.fromkeys(["application_reports", "applications", "clusters"], APPLICATIONS),
         **dict.fromkeys(["permit", "tenant"], TENANCY),
-        **dict.fromkeys(["check", "check_schemas", "repositories"], ("check",)),
+        **dict.fromkeys(["check_schemas", "repositories"], ("check",)),
+        **dict.fromkeys(["check", "semantics"], ("check", *APPLICATIONS, *TENANCY)),
+        "manager": ("manager", "keeper"),
         **dict.fromkeys(
             """attacks audit builtin_versions connections crash envtest etcd golden hostile kills kubeconfig lifecycle operations ownership
-            packaging reference slow_watchers soak trace_command tracing transfer unreadable version_rules webhooks""".split(),
+            packaging pod_limit reference slow_watchers soak trace_command tracing transfer unreadable version_rules webhooks""".split(),
             SERVER,
         ),
     },
@@ -60,9 +63,7 @@ CONTROL_PLANE = "etcd kube-apiserver kube-controller-manager"
 # Each kubectl script runs with the oldest and the newest version. A version between them runs where the audit log shows a request
 # that neither of those sends, compared by verb, resource, query parameters and the fields of the body.
 MIDDLE_KUBECTLS = {"kinds": ("1.32", "1.31"), "nodes": ("1.32",), "rollout": ("1.32",)}
-# The files that several client scripts share.
 SHELL_FIXTURE = "clients/lib.sh"
-PYTHON_FIXTURE = "clients/tenancy/cluster.py clients/tenancy/local_server.py"
 
 
 class Catalog:
@@ -122,7 +123,7 @@ class Catalog:
         split = [module for module, files in modules.items() if any(re.search(r"#\[(tokio::)?test\b", self.tree.text(file)) for file in files)]
         for module in split:
             crates = (chosen or {}).get(module)
-            code = linked if crates is None else workspace.source(crate.name) | workspace.code(*crates)
+            code = linked if crates is None else workspace.source(crate.name) | workspace.code(*crates, without=FAMILIES)
             files = workspace.with_references(crate.name, workspace.with_imports(modules, module))
             yield self.rust_tests(f"crates/{crate.name}/{module}", crate, [target, "--only", module], files | code, linked | shared)
         rest = workspace.with_references(crate.name, tests - union(modules[module] for module in split))
@@ -154,7 +155,7 @@ class Catalog:
             ("confidentiality", 4, "suite.py confidentiality", ""),
         ]:
             command = f"clients/install/with helm {major} clients/helmchart/{command}"
-            yield self.client(name, command, f"clients/helmchart {PYTHON_FIXTURE}", needs=f"{CLIENTS} {needs}")
+            yield self.client(name, command, "clients/helmchart", needs=f"{CLIENTS} {needs}")
         yield self.client("kubevela/recorded", "compat/kubevela replay", "compat/kubevela compat/applications compat/differential", APPLICATIONS)
         yield self.client("explore", "clients/explore/suite.py", "clients/explore", ("explore",))
 
@@ -163,11 +164,11 @@ class Catalog:
         yield self.client("go/client", "clients/go/run", "clients/go", SERVER, "go")
         yield self.client("kube-rs", "clients/kube-rs/run", "clients/kube-rs", SERVER)
         yield self.client("node/client", "clients/node/run", "clients/node", SERVER, "node npm")
-        yield self.client("python/client", "clients/python/run", f"clients/python {PYTHON_FIXTURE}", SERVER, venv)
+        yield self.client("python/client", "clients/python/run", "clients/python", SERVER, venv)
         yield self.client("kopf", "clients/kopf/kopf.sh", f"clients/kopf {SHELL_FIXTURE}", SERVER, venv)
         for kind in ("kopf", "queue"):
             yield self.client(f"planted/{kind}", f"clients/planted/planted.sh {kind}", f"clients/planted clients/kopf {SHELL_FIXTURE}", ("trace",), venv)
-        yield self.client("limits", "clients/limits/maximal.py --bytes 150000 --sample 10", f"clients/limits {PYTHON_FIXTURE}", SERVER, "linux-x86_64")
+        yield self.client("limits", "clients/limits/maximal.py --bytes 150000 --sample 10", "clients/limits", SERVER, "linux-x86_64")
         yield self.client("node-authorizer", "compat/node-authorizer replay", "compat/node-authorizer compat/nodes compat/differential", SERVER)
         for major in (3, 4):
             yield self.client(f"helm-{major}", f"clients/install/with helm {major} clients/helm/helm.sh", f"clients/helm {SHELL_FIXTURE}", SERVER, CLIENTS)
@@ -196,5 +197,14 @@ class Catalog:
 
     def client(self, name: str, command: str, files: str, crates: Sequence[str] = (), needs: str = "", is_exclusive: bool = False) -> Job:
         """Returns a job that tests the binary from outside. The command, the files and the needs are lists of words."""
-        subjects = self.tree.require(*files.split(), "clients/install") | self.workspace.code(*crates)
+        subjects = self.with_python_imports(self.tree.require(*files.split(), "clients/install")) | self.workspace.code(*crates, without=FAMILIES)
         return Job(name, tuple(command.split()), subjects, self.binary, tuple(needs.split()), binary_of="stanchion", is_exclusive=is_exclusive)
+
+    def with_python_imports(self, files: Files) -> Files:
+        """Adds the modules that the files import from clients/tenancy, which several suites have on their path."""
+
+        def imports(file: str) -> Files:
+            names = re.findall(r"(?m)^ *(?:from|import) (\w+)", self.tree.text(file)) if file.endswith(".py") else []
+            return union(self.tree.find(f"clients/tenancy/{name}.py") for name in names)
+
+        return frozenset(closure(files, imports))

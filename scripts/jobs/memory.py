@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import os
+import re
 import subprocess
 import time
 from collections.abc import Mapping
@@ -15,9 +16,12 @@ from .selection import Passed
 from .tree import Tree
 
 RETENTION_SECONDS = 30 * 24 * 3600
-# Variables that change what is built or what a test does.
-SETTINGS = ("STANCHION_", "PROPTEST_", "TENANCY_", "CAPSULE", "RUSTFLAGS", "CARGO_PROFILE_", "CARGO_ENCODED_RUSTFLAGS", "KUBECTL")
-NEUTRAL_SETTINGS = {"STANCHION_DEV_CACHE", "STANCHION_JOBS", "STANCHION_STRICT"}
+# The variables that change the build, or the product that the tests start.
+SETTINGS = ("STANCHION_", "PROPTEST_", "RUSTFLAGS", "CARGO_PROFILE_", "CARGO_ENCODED_RUSTFLAGS")
+# A variable that source code reads in Rust, Python, JavaScript or the shell.
+VARIABLE = re.compile(r"""(?:\bvar(?:_os)?\("|environ(?:\.get\(|\[)"|getenv\("|process\.env\.|\$\{(?=\w+:[-=]))([A-Z][A-Z0-9_]+)""")
+# These differ between terminals or checkouts, and select no test.
+NEUTRAL = {"STANCHION", "STANCHION_DEV_CACHE", "STANCHION_JOBS", "STANCHION_STRICT", "CARGO_TARGET_DIR", "KUBECONFIG", "NO_COLOR", "PATH", "TERM"}
 
 
 class Passes:
@@ -43,6 +47,11 @@ class Passes:
                 marker.unlink(missing_ok=True)
             elif not result.skipped and self.tree.is_unchanged(job.inputs | self.common):
                 marker.touch()
+
+    def renew(self, job: Job) -> None:
+        """Extends the retention of a job's pass with all current inputs, which also covers subjects that were chosen later."""
+        self.marker(job, job.inputs).touch()
+        self.marker(job, job.subjects, "subjects").touch()
 
     def forget_old(self) -> None:
         for marker in self.directory.iterdir():
@@ -81,10 +90,13 @@ class Times:
         temporary.replace(self.file)
 
 
-def describe_environment(root: Path, variables: Mapping[str, str]) -> str:
+def describe_environment(tree: Tree, variables: Mapping[str, str]) -> str:
     """Returns what can change a result outside the checkout: the compiler, the settings of tests, and the corpus."""
-    compiler = subprocess.check_output(["rustc", "--version", "--verbose"], cwd=root, text=True)
-    settings = [f"{name}={value}" for name, value in variables.items() if name.startswith(SETTINGS) and name not in NEUTRAL_SETTINGS]
-    corpus = root / variables.get("STANCHION_SHARED", "../shared")
+    compiler = subprocess.check_output(["rustc", "--version", "--verbose"], cwd=tree.root, text=True)
+    sources = tree.matching("*.rs", "*.py", "*.js", "*.sh", "*/run", "*/test")
+    read = {name for file in sources for name in VARIABLE.findall(tree.text(file))}
+    settings = [f"{name}={value}" for name, value in variables.items() if (name in read or name.startswith(SETTINGS)) and name not in NEUTRAL]
+    corpus = tree.root / variables.get("STANCHION_SHARED", "../shared")
     files = [file for part in ("conformance", "crds", "openapi") for file in (corpus / part).rglob("*") if file.is_file()]
-    return "\n".join([compiler, *sorted(settings), *sorted(f"{file.relative_to(corpus)} {file.stat().st_size}" for file in files)])
+    digests = [f"{file.relative_to(corpus)} {hashlib.sha256(file.read_bytes()).hexdigest()}" for file in files]
+    return "\n".join([compiler, *sorted(settings), *sorted(digests)])

@@ -80,8 +80,8 @@ class Capacity:
         return idle > IDLE_SHARE * total and running < MAX_JOBS_PER_CORE * self.cores
 
 
-def run(jobs: Sequence[Job], capacity: Capacity, finished: Callable[[Job, Result], None], waiting: Callable[[Sequence[Process]], None]) -> None:
-    """Starts the jobs in their order, as far as their locks allow. Stops those that still run if it is interrupted."""
+def run(jobs: Sequence[Job], capacity: Capacity, finished: Callable[[Job, Result], bool], waiting: Callable[[Sequence[Process]], None]) -> None:
+    """Starts the jobs in their order, as far as their locks allow. Stops all if it is interrupted, or `finished` returns false."""
     pending = list(jobs)
     running: list[Process] = []
     try:
@@ -93,7 +93,8 @@ def run(jobs: Sequence[Job], capacity: Capacity, finished: Callable[[Job, Result
             for process in list(running):
                 if result := process.poll():
                     running.remove(process)
-                    finished(process.job, result)
+                    if not finished(process.job, result):
+                        return
             waiting(running)
     finally:
         stop(running)

@@ -53,9 +53,9 @@ class Workspace:
             raise JobError("failed to read the workspace's manifests")
         return cls(tree, json.loads(result.stdout))
 
-    def code(self, *names: str) -> Files:
-        """Returns the files that are compiled into some crates or their dependencies."""
-        return union(self.source(name) for name in closure(names, lambda name: self.crates[name].dependencies))
+    def code(self, *names: str, without: frozenset[str] = frozenset()) -> Files:
+        """Returns the files that are compiled into some crates or their dependencies. It does not follow those in `without`."""
+        return union(self.source(name) for name in closure(names, lambda name: set(self.crates[name].dependencies) - without))
 
     def test_code(self, name: str) -> Files:
         """Returns the files that are compiled into the libraries that a crate's tests link."""

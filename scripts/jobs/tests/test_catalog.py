@@ -40,6 +40,8 @@ class Repository(unittest.TestCase):
             "docs/testing-flags.md": "docs/testing-flags.md crates/stanchion/unit",
             "docs/readme/shop.yaml": "docs/README.md",
             "clients/kube-rs/Cargo.lock": "kube-rs docs/testing-rust.md",
+            "clients/tenancy/trust.py": "tenancy/embedded helm-releases/embedded-4",
+            "clients/tenancy/cluster.py": "limits confidentiality",
             "clients/lib.sh": "chart kubectl-1.33/get",
             "scripts/server": "lint/shell",
         }.items():

@@ -14,9 +14,14 @@ def job(name, script="", **fields):
     return Job(name, ("sh", "-c", script), frozenset(), **fields)
 
 
-def run(*jobs):
+def run(*jobs, continues=True):
     results = {}
-    scheduler.run(jobs, scheduler.Capacity(4), lambda job, result: results.update({job.name: result}), lambda running: None)
+
+    def finished(job, result):
+        results[job.name] = result
+        return continues
+
+    scheduler.run(jobs, scheduler.Capacity(4), finished, lambda running: None)
     return results
 
 
@@ -48,6 +53,9 @@ class Running(unittest.TestCase):
             result = run(job("hangs", "trap 'exit 0' TERM; echo '# 1 passed, 0 failed'; sleep 600 & wait"))["hangs"]
         self.assertEqual(result.failed, 1)
         self.assertIn("stopped after", result.log)
+
+    def test_the_caller_can_stop_the_other_jobs(self):
+        self.assertEqual(list(run(job("slow", "sleep 600"), job("fails", "exit 1"), continues=False)), ["fails"])
 
     def test_locks_order_the_jobs(self):
         plain, alone = job("plain"), job("alone", is_exclusive=True)

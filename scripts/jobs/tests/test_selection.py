@@ -120,6 +120,11 @@ class Selection(unittest.TestCase):
             Tree(self.root).require("other", "subj")
 
     def test_a_filter_of_tests_is_part_of_the_environment(self):
-        plain = describe_environment(Path.cwd(), {})
-        self.assertEqual(describe_environment(Path.cwd(), {"STANCHION_JOBS": "1", "TERM": "dumb"}), plain)
-        self.assertNotEqual(describe_environment(Path.cwd(), {"STANCHION_COMPAT_ONLY": "one"}), plain)
+        self.write("a.rs", 'std::env::var("IN_RUST"); std::env::var_os("PATH");')
+        self.write("a.py", 'os.environ.get("IN_PYTHON")')
+        self.write("a.sh", ': "${IN_SHELL:=1}"')
+        tree = Tree(self.root)
+        plain = describe_environment(tree, {})
+        self.assertEqual(describe_environment(tree, {"STANCHION_JOBS": "1", "PATH": "/bin", "UNREAD": "1"}), plain)
+        for name in ("STANCHION_COMPAT_ONLY", "IN_RUST", "IN_PYTHON", "IN_SHELL"):
+            self.assertNotEqual(describe_environment(tree, {name: "one"}), plain, name)
