@@ -82,8 +82,8 @@ def main() -> bool:
         return not (result.failed and arguments.fail_fast)
 
     jobs = without_missing_prerequisites(jobs, report)
-    # The longest jobs start first, and one that has never passed may be long.
-    jobs.sort(key=lambda job: -(times.wall_seconds(job) or scheduler.TIMEOUT_SECONDS))
+    # Starting with the longest jobs ends a run soonest, and starting with the shortest finds a failure soonest.
+    jobs.sort(key=lambda job: times.wall_seconds(job) or scheduler.TIMEOUT_SECONDS, reverse=not arguments.fail_fast)
     with TemporaryDirectory() as directory:
         index = Path(directory, "executables.json")
         os.environ[INDEX_VARIABLE] = str(index)
