@@ -16,7 +16,7 @@ use crate::health::Basis;
 use crate::health::observe::Service;
 use crate::workflow::execute::Executor;
 use crate::workflow::secrecy::{Outputs, redact_messages};
-use crate::workflow::taint::Taint;
+use crate::workflow::taint::{EXPOSED, Taint};
 use crate::workflow::{Phase, Plan, Reason, Run, RunPhase, Step, condition, context};
 
 /// The interval at which a step is polled although a watch reports what it waits for.
@@ -59,6 +59,10 @@ impl Controller {
         }
         let mut taint = Taint::of_stored(&outputs.stored, redactor.clone());
         meter::workflow_scope(Box::pin(self.execute(&version.plan, run, &mut taint, &mut executor, dispatcher))).await;
+        // A run without outputs, such as the default one of a chart, gets none only for the mark.
+        if run.outputs.len() == 1 && version.plan.all().all(|step| step.outputs.is_empty()) {
+            run.outputs.remove(EXPOSED);
+        }
         let redactor = redactor.lock().clone();
         redact_messages(run, &steps, &redactor);
         let stored = outputs.close(&self.client, &run.outputs, &taint, &redactor).await?;

@@ -71,13 +71,15 @@ impl Record {
         parse_name(self.secret.name()).map_or(0, |(_, revision)| revision)
     }
 
-    /// Returns whether a template of the chart may read a Secret with `lookup`. Helm does not store those of subcharts.
+    /// Returns whether the chart may read a Secret with `lookup`. Values and files can hold templates too, and Helm does not
+    /// store the templates of subcharts.
     pub fn may_look_up_secrets(&self) -> bool {
-        let decoded = |template: &Value| STANDARD.decode(template.str_at(&["data"])?).ok();
-        list(&self.content, &["chart", "templates"]).iter().filter_map(decoded).any(|source| {
-            let source = String::from_utf8_lossy(&source);
-            source.contains("lookup") && source.contains("Secret")
-        })
+        let files = ["templates", "files"].into_iter().flat_map(|part| list(&self.content, &["chart", part]));
+        let files = files.filter_map(|file| STANDARD.decode(file.str_at(&["data"])?).ok());
+        let values = [self.content.get("config"), self.content.at(&["chart", "values"])];
+        let mut sources = files.chain(values.into_iter().flatten().map(json::to_vec));
+        !list(&self.content, &["chart", "metadata", "dependencies"]).is_empty()
+            || sources.any(|source| String::from_utf8_lossy(&source).contains("lookup"))
     }
 
     /// Returns a field of the chart's `Chart.yaml`.
@@ -241,15 +243,17 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_template_that_looks_up_secrets_is_recognized() {
-        for (source, expected) in [
-            (r#"{{ (lookup "v1" "Secret" "a" "b").data }}"#, true),
-            (r#"{{ lookup "v1" "Namespace" "" "a" }}"#, false),
-            ("kind: Secret", false),
+    fn a_chart_that_may_look_up_secrets_is_recognized() {
+        let template = |source: &str| format!("chart: {{templates: [{{data: '{}'}}]}}", STANDARD.encode(source));
+        for (content, expected) in [
+            (template("{{ lookup `v1` .Values.kind `a` `b` }}"), true),
+            ("chart: {values: {text: '{{ lookup `v1` `Secret` `a` `b` }}'}}".to_owned(), true),
+            ("config: {text: '{{ lookup `v1` `Secret` `a` `b` }}'}".to_owned(), true),
+            ("chart: {metadata: {dependencies: [{name: common}]}}".to_owned(), true),
+            (template("kind: Secret"), false),
         ] {
-            let data = STANDARD.encode(source);
-            let content = format!("{{info: {{status: deployed}}, chart: {{templates: [{{data: '{data}'}}]}}}}");
-            assert_eq!(record(&content).may_look_up_secrets(), expected, "{source}");
+            let record = record(&format!("{{info: {{status: deployed}}, {content}}}"));
+            assert_eq!(record.may_look_up_secrets(), expected, "{content}");
         }
     }
 

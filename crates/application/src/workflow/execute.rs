@@ -14,7 +14,7 @@ use tokio::sync::Mutex;
 
 use super::builtin::{self, StepAction};
 use super::providers::{Error, Session};
-use super::taint::Taint;
+use super::taint::{EXPOSED, Taint};
 use super::{Phase, Reason, Run, Step, StepOutcome, cue_step, upgrade};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
@@ -79,7 +79,17 @@ impl Executor<'_> {
         dispatcher: &mut Dispatcher<'_>,
         now: Timestamp,
     ) {
+        let (journal, owner) = (&self.fleet.journal, dispatcher.writer.owner);
+        let earlier = run.outputs.clone();
+        let disclosures = journal.disclosures(owner);
+        let has_tainted_input = taint.reaches(step, &earlier) || taint.reaches_a_component(self.application);
         self.attempt_once(step, run, taint, dispatcher, now).await;
+        if earlier.contains_key(EXPOSED) {
+            taint.insert_changed(&earlier, &run.outputs);
+        }
+        if has_tainted_input || journal.disclosures(owner) != disclosures {
+            run.outputs.insert(EXPOSED, true);
+        }
         let finals = self.services.iter_mut().map(|service| std::mem::take(&mut service.is_final));
         let (is_final, state) = (finals.filter(|is_final| *is_final).count() > 0, run.state(&step.name));
         if is_final && state.reason == Reason::Execute {

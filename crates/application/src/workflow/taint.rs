@@ -4,7 +4,8 @@
 //! a step that has received confidential data evaluates its outputs a second time without that data. An output is tainted
 //! if the two results differ.
 //!
-//! A tainted value can also leave the run and return, for example through a ConfigMap. It is then recognized by its content.
+//! That comparison proves nothing once a step may have written such data to an object or a server, from where it can return
+//! in any form. The run is then marked as [`EXPOSED`], and all its further outputs are tainted.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,7 +15,10 @@ use object::{Map, Value, map};
 use parking_lot::Mutex;
 
 use super::Step;
-use crate::api::spec::{filled, given};
+use crate::api::spec::{filled, given, list};
+
+/// The key among the outputs of a run that may have passed confidential data on. It is stored with them.
+pub(crate) const EXPOSED: &str = "$exposed";
 
 /// A shorter string is recognized only as a whole value, because it occurs in many others by chance.
 const SHORTEST_PART: usize = 6;
@@ -53,6 +57,20 @@ impl Taint {
     pub(super) fn reaches(&self, step: &Step, variables: &Map) -> bool {
         let taken = |variables: &Map| filled(&step.inputs, variables, step.properties.clone());
         !self.names.is_empty() && !step.inputs.is_empty() && taken(variables) != taken(&self.public(variables))
+    }
+
+    /// Returns whether a component of an Application takes a tainted variable as an input.
+    pub(super) fn reaches_a_component(&self, application: &Value) -> bool {
+        let inputs =
+            list(application, &["spec", "components"]).iter().flat_map(|component| list(component, &["inputs"]));
+        let mut sources = inputs.filter_map(|input| input.str_at(&["from"]));
+        sources.any(|source| self.names.iter().any(|name| source.starts_with(name.as_str())))
+    }
+
+    /// Taints the outputs and variables that differ from their earlier values.
+    pub(super) fn insert_changed(&mut self, earlier: &Map, current: &Map) {
+        let changed = current.iter().filter(|(name, value)| earlier.get(name) != Some(*value));
+        self.names.extend(changed.map(|(name, _)| name.to_owned()));
     }
 
     /// Taints the outputs that a step takes from the confidential parts of its result. If the result `is_derived` from

@@ -62,8 +62,8 @@ impl Session<'_, '_, '_> {
         for source in items(options, &["headersFromSecret"]) {
             let (name, key) = (string(source, &["secret"]), string(source, &["key"]));
             let secret = self.get("", &reference("v1", "Secret", &self.context.app_namespace, name)).await?;
-            // The response can repeat the header.
-            self.writer.fleet.journal.note_secrets(self.writer.owner, &secret);
+            // The response can repeat the header, or exchange it for a token.
+            self.writer.fleet.journal.note_disclosure(self.writer.owner, field(&secret, "data"));
             let value = secret_data(&secret, key).ok_or_else(|| format!("Secret {name} has no key {key:?}"))?;
             add(string(source, &["header"]), &value)?;
         }

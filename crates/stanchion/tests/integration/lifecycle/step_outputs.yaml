@@ -91,12 +91,31 @@ objects:
           outputs:
           - {name: settingsHost, valueFrom: output.value.data.host}
           - {name: settingsRepeated, valueFrom: output.value.data.repeated}
+          - {name: settingsRepeatedLength, valueFrom: size(output.value.data.repeated)}
         - name: decode
           type: decode
           outputs:
           - {name: templateUpper, valueFrom: upper}
           - {name: templateName, valueFrom: read.$returns.value.metadata.name}
         - {name: wait, type: suspend}
+        - name: sealed-variable
+          type: measure
+          properties: {variable: variableAfter}
+          outputs: [{name: variableAfterLength, valueFrom: len(get.$returns.value)}]
+        - name: readable-variable
+          type: measure
+          properties: {variable: variableBefore}
+          inputs: [{from: settingsHost, parameterKey: text}]
+          outputs: [{name: variableBeforeJoined, valueFrom: get.$returns.value + parameter.text}]
+        - name: mixed
+          type: apply-component
+          properties: {component: mixed}
+          outputs: [{name: componentPort, valueFrom: output.data.port}]
+        - name: token
+          type: apply-component
+          properties: {component: token}
+          outputs: [{name: componentSecret, valueFrom: output.data.token}]
+        # This step passes a sealed value on, so the outputs of all later steps are sealed.
         - name: write
           type: export2config
           properties: {configName: copy, data: {}}
@@ -122,28 +141,12 @@ objects:
           outputs:
           - {name: inputLength, valueFrom: len(parameter.text)}
           - {name: inputOther, valueFrom: parameter.variable}
-        - name: sealed-variable
-          type: measure
-          properties: {variable: variableAfter}
-          outputs: [{name: variableAfterLength, valueFrom: len(get.$returns.value)}]
-        - name: readable-variable
-          type: measure
-          properties: {variable: variableBefore}
-          inputs: [{from: settingsHost, parameterKey: text}]
-          outputs: [{name: variableBeforeJoined, valueFrom: get.$returns.value + parameter.text}]
         - name: derived
           type: apply-component
           properties: {component: derived}
           outputs: [{name: componentDerived, valueFrom: output.data.length}]
-        - name: mixed
-          type: apply-component
-          properties: {component: mixed}
-          outputs: [{name: componentPort, valueFrom: output.data.port}]
-        - name: token
-          type: apply-component
-          properties: {component: token}
-          outputs: [{name: componentSecret, valueFrom: output.data.token}]
 outputs:
+  $exposed: true
   secretValue: sealed
   secretShortValue: sealed
   secretLength: sealed
@@ -151,6 +154,7 @@ outputs:
   secretName: database
   settingsHost: db.example
   settingsRepeated: sealed
+  settingsRepeatedLength: sealed
   variableBefore: early
   variableAfter: sealed
   templateUpper: sealed
@@ -159,10 +163,10 @@ outputs:
   writtenBy: outputs
   returnedValue: sealed
   returnedLength: sealed
-  returnedName: copy
+  returnedName: sealed
   traitDerived: sealed
   inputLength: sealed
-  inputOther: variableBefore
+  inputOther: sealed
   variableAfterLength: sealed
   variableBeforeJoined: earlydb.example
   componentDerived: sealed
