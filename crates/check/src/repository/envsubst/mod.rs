@@ -136,6 +136,13 @@ mod tests {
     }
 
     #[test]
+    fn a_doubled_operator_removes_the_longest_match() {
+        let variables = [("A".to_owned(), Some("a.b.c".to_owned()))].into();
+        let expanded = expand("${A#*.} ${A##*.} ${A%.*} ${A%%.*}", &variables, &mut Unknowns::default());
+        assert_eq!(expanded.ok().as_deref(), Some("b.c c a.b a"));
+    }
+
+    #[test]
     fn an_unknown_value_has_no_default_and_nesting_is_bounded() {
         let (variables, mut unknowns) = ([("SECRET".to_owned(), None)].into(), Unknowns::default());
         assert!(unknown::has_placeholder(&expand("${SECRET:=x}", &variables, &mut unknowns).unwrap()));
