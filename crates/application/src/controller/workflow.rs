@@ -59,8 +59,10 @@ impl Controller {
         }
         let mut taint = Taint::of_stored(&outputs.stored, redactor.clone());
         meter::workflow_scope(Box::pin(self.execute(&version.plan, run, &mut taint, &mut executor, dispatcher))).await;
-        // A run without outputs, such as the default one of a chart, gets none only for the mark.
-        if run.outputs.len() == 1 && version.plan.all().all(|step| step.outputs.is_empty()) {
+        taint.resolve_suspects(&version.application, &version.plan, &run.outputs);
+        // A run that can store nothing else, such as the default one of a chart, needs no mark.
+        let only_deploys = |step: &Step| matches!(bare(&step.kind), "apply-component" | "deploy");
+        if version.plan.all().all(|step| step.outputs.is_empty() && only_deploys(step)) {
             run.outputs.remove(EXPOSED);
         }
         let redactor = redactor.lock().clone();

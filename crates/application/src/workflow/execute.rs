@@ -82,10 +82,14 @@ impl Executor<'_> {
         let (journal, owner) = (&self.fleet.journal, dispatcher.writer.owner);
         let earlier = run.outputs.clone();
         let disclosures = journal.disclosures(owner);
-        let has_tainted_input = taint.reaches(step, &earlier) || taint.reaches_a_component(self.application);
+        let may_deploy = !matches!(bare(&step.kind), "read-object" | "suspend");
+        let has_tainted_input =
+            taint.reaches(step, &earlier) || may_deploy && taint.reaches_a_component(self.application);
         self.attempt_once(step, run, taint, dispatcher, now).await;
         if earlier.contains_key(EXPOSED) {
             taint.insert_changed(&earlier, &run.outputs);
+        } else if journal.has_read_back(owner) {
+            taint.suspect_changed(&earlier, &run.outputs);
         }
         if has_tainted_input || journal.disclosures(owner) != disclosures {
             run.outputs.insert(EXPOSED, true);
@@ -312,7 +316,7 @@ impl Executor<'_> {
                 }
                 match site.get(&entry.identity).await.map_err(dispatch::Error::from)? {
                     Some(live) => {
-                        writer.fleet.journal.note_secrets(writer.owner, &live);
+                        writer.fleet.journal.note_read(writer.owner, &live);
                         Ok(StepOutcome::Succeeded(map! { "output" => map! { "value" => live } }.into()))
                     }
                     None => Err(format!("{} not found", named(&entry)).into()),

@@ -5,7 +5,8 @@
 //! if the two results differ.
 //!
 //! That comparison proves nothing once a step may have written such data to an object or a server, from where it can return
-//! in any form. The run is then marked as [`EXPOSED`], and all its further outputs are tainted.
+//! in any form. The run is then marked as [`EXPOSED`], and all its further outputs are tainted. An earlier run or another
+//! component can have written the data too, so an output that follows a read of an Application's object is suspect.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use confidential::{Redactor, is_sealed, is_secret_field};
 use object::{Map, Value, map};
 use parking_lot::Mutex;
 
-use super::Step;
+use super::{Plan, Step};
 use crate::api::spec::{filled, given, list};
 
 /// The key among the outputs of a run that may have passed confidential data on. It is stored with them.
@@ -28,6 +29,8 @@ const SHORTEST_PART: usize = 6;
 pub(crate) struct Taint {
     /// The outputs and variables that may derive from the value of a Secret.
     names: BTreeSet<String>,
+    /// The outputs and variables that may derive from an object that an Application wrote.
+    suspects: BTreeSet<String>,
     /// The values of the Secrets that the run has read.
     secrets: Arc<Mutex<Redactor>>,
 }
@@ -36,7 +39,7 @@ impl Taint {
     /// Returns the taint that stored outputs have from earlier reconciliations.
     pub fn of_stored(outputs: &Map, secrets: Arc<Mutex<Redactor>>) -> Self {
         let sealed = outputs.iter().filter(|(_, value)| is_sealed(value));
-        Taint { names: sealed.map(|(name, _)| name.to_owned()).collect(), secrets }
+        Taint { names: sealed.map(|(name, _)| name.to_owned()).collect(), suspects: BTreeSet::new(), secrets }
     }
 
     pub fn contains(&self, name: &str) -> bool {
@@ -61,16 +64,30 @@ impl Taint {
 
     /// Returns whether a component of an Application takes a tainted variable as an input.
     pub(super) fn reaches_a_component(&self, application: &Value) -> bool {
-        let inputs =
-            list(application, &["spec", "components"]).iter().flat_map(|component| list(component, &["inputs"]));
-        let mut sources = inputs.filter_map(|input| input.str_at(&["from"]));
-        sources.any(|source| self.names.iter().any(|name| source.starts_with(name.as_str())))
+        let is_within = |source: &str, name: &str| {
+            source.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+        };
+        component_inputs(application).any(|source| self.names.iter().any(|name| is_within(source, name)))
     }
 
     /// Taints the outputs and variables that differ from their earlier values.
     pub(super) fn insert_changed(&mut self, earlier: &Map, current: &Map) {
-        let changed = current.iter().filter(|(name, value)| earlier.get(name) != Some(*value));
-        self.names.extend(changed.map(|(name, _)| name.to_owned()));
+        self.names.extend(changed(earlier, current));
+    }
+
+    /// Suspects the outputs and variables that differ from their earlier values.
+    pub(super) fn suspect_changed(&mut self, earlier: &Map, current: &Map) {
+        self.suspects.extend(changed(earlier, current));
+    }
+
+    /// Taints the suspects if the run has read a Secret, and the Application has a way to write it to an object.
+    pub fn resolve_suspects(&mut self, application: &Value, plan: &Plan, variables: &Map) {
+        let can_pass_on = variables.contains_key(EXPOSED)
+            || component_inputs(application).next().is_some()
+            || plan.all().any(|step| self.reaches(step, variables));
+        if can_pass_on && self.secrets.lock().has_read_secret() {
+            self.names.append(&mut self.suspects);
+        }
     }
 
     /// Taints the outputs that a step takes from the confidential parts of its result. If the result `is_derived` from
@@ -113,6 +130,18 @@ impl Taint {
             }
         }
     }
+}
+
+/// Returns the sources of the inputs of an Application's components.
+fn component_inputs(application: &Value) -> impl Iterator<Item = &str> {
+    let inputs = list(application, &["spec", "components"]).iter().flat_map(|component| list(component, &["inputs"]));
+    inputs.filter_map(|input| input.str_at(&["from"]))
+}
+
+/// Returns the names of the new and the changed variables.
+fn changed(earlier: &Map, current: &Map) -> Vec<String> {
+    let changed = current.iter().filter(|(name, value)| *name != EXPOSED && earlier.get(name) != Some(*value));
+    changed.map(|(name, _)| name.to_owned()).collect()
 }
 
 /// Adds the strings of a tainted value. The type and the metadata of an object say nothing about its content.
@@ -200,6 +229,25 @@ mod tests {
         let result = parse("{pin: '47', port: '8047', url: ['a:abcdef@b'], host: db.example, name: copy, key: xyz}");
         let expected = parse("{pin: null, port: '8047', url: [null], host: db.example, name: copy, key: null}");
         assert_eq!(taint.without_confidential_data(&result, variables.as_object().unwrap()), Some(expected));
+    }
+
+    #[test]
+    fn a_suspect_is_tainted_if_the_run_has_read_a_secret_and_can_pass_it_on() {
+        let with_input = "spec: {components: [{inputs: [{from: password}]}]}";
+        for (application, outputs, has_read_secret, expected) in [
+            ("{}", "{read: x, $exposed: true}", true, true),
+            (with_input, "{read: x}", true, true),
+            (with_input, "{read: x}", false, false),
+            ("{}", "{read: x}", true, false),
+        ] {
+            let (mut taint, variables) = (Taint::default(), parse(outputs).as_object().cloned().unwrap());
+            if has_read_secret {
+                taint.secrets.lock().note_values(&Value::Null);
+            }
+            taint.suspect_changed(&Map::new(), &variables);
+            taint.resolve_suspects(&parse(application), &Plan::default(), &variables);
+            assert_eq!([taint.contains("read"), taint.contains(EXPOSED)], [expected, false], "{application} {outputs}");
+        }
     }
 
     #[test]
