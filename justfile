@@ -10,6 +10,10 @@ server *flags:
 quick *filter:
     cargo test --workspace --lib --bins {{ filter }}
 
+# Lint and test what has changed
+check *flags:
+    scripts/check {{ flags }}
+
 # Run every test, installing the prerequisites
 test:
     scripts/test
