@@ -154,9 +154,10 @@ impl Journal {
     }
 }
 
-/// Returns whether a value is or contains an object with the label of an Application.
+/// Returns whether a value is or contains an object with the label of an Application. The data of a Secret is confidential anyway.
 fn has_managed_object(value: &Value) -> bool {
     match value {
+        _ if value.str_at(&["kind"]) == Some("Secret") => false,
         Value::Object(fields) => value.label(names::APP_NAME).is_some() || fields.values().any(has_managed_object),
         Value::Array(items) => items.iter().any(has_managed_object),
         _ => false,

@@ -6,7 +6,7 @@
 //!
 //! That comparison proves nothing once a step may have written such data to an object or a server, from where it can return
 //! in any form. The run is then marked as [`EXPOSED`], and all its further outputs are tainted. An earlier run or another
-//! component can have written the data too, so an output that follows a read of an Application's object is suspect.
+//! Application can have written the data too, so an output that follows a read of an Application's object is suspect.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use confidential::{Redactor, is_sealed, is_secret_field};
 use object::{Map, Value, map};
 use parking_lot::Mutex;
 
-use super::{Plan, Step};
+use super::Step;
 use crate::api::spec::{filled, given, list};
 
 /// The key among the outputs of a run that may have passed confidential data on. It is stored with them.
@@ -80,12 +80,9 @@ impl Taint {
         self.suspects.extend(changed(earlier, current));
     }
 
-    /// Taints the suspects if the run has read a Secret, and the Application has a way to write it to an object.
-    pub fn resolve_suspects(&mut self, application: &Value, plan: &Plan, variables: &Map) {
-        let can_pass_on = variables.contains_key(EXPOSED)
-            || component_inputs(application).next().is_some()
-            || plan.all().any(|step| self.reaches(step, variables));
-        if can_pass_on && self.secrets.lock().has_read_secret() {
+    /// Taints the suspects if the run has read a Secret.
+    pub fn resolve_suspects(&mut self) {
+        if self.secrets.lock().has_read_secret() {
             self.names.append(&mut self.suspects);
         }
     }
@@ -232,22 +229,16 @@ mod tests {
     }
 
     #[test]
-    fn a_suspect_is_tainted_if_the_run_has_read_a_secret_and_can_pass_it_on() {
-        let with_input = "spec: {components: [{inputs: [{from: password}]}]}";
-        for (application, outputs, has_read_secret, expected) in [
-            ("{}", "{read: x, $exposed: true}", true, true),
-            (with_input, "{read: x}", true, true),
-            (with_input, "{read: x}", false, false),
-            ("{}", "{read: x}", true, false),
-        ] {
-            let (mut taint, variables) = (Taint::default(), parse(outputs).as_object().cloned().unwrap());
-            if has_read_secret {
-                taint.secrets.lock().note_values(&Value::Null);
-            }
-            taint.suspect_changed(&Map::new(), &variables);
-            taint.resolve_suspects(&parse(application), &Plan::default(), &variables);
-            assert_eq!([taint.contains("read"), taint.contains(EXPOSED)], [expected, false], "{application} {outputs}");
-        }
+    fn a_suspect_is_tainted_once_the_run_has_read_a_secret() {
+        let mut taint = Taint::default();
+        let earlier = parse("{old: x}");
+        let current = parse("{old: x, new: z, $exposed: true}");
+        taint.suspect_changed(earlier.as_object().unwrap(), current.as_object().unwrap());
+        taint.resolve_suspects();
+        assert!(!taint.contains("new"));
+        taint.secrets.lock().note_values(&Value::Null);
+        taint.resolve_suspects();
+        assert_eq!(["old", "new", EXPOSED].map(|name| taint.contains(name)), [false, true, false]);
     }
 
     #[test]
