@@ -59,11 +59,10 @@ impl Controller {
         }
         let mut taint = Taint::of_stored(&outputs.stored, redactor.clone());
         meter::workflow_scope(Box::pin(self.execute(&version.plan, run, &mut taint, &mut executor, dispatcher))).await;
-        taint.resolve_suspects();
         // A run that can store nothing else, such as the default one of a chart, needs no mark.
         let only_deploys = |step: &Step| matches!(bare(&step.kind), "apply-component" | "deploy");
-        if version.plan.all().all(|step| step.outputs.is_empty() && only_deploys(step)) {
-            run.outputs.remove(EXPOSED);
+        if taint.is_exposed() && !version.plan.all().all(|step| step.outputs.is_empty() && only_deploys(step)) {
+            run.outputs.insert(EXPOSED, true);
         }
         let redactor = redactor.lock().clone();
         redact_messages(run, &steps, &redactor);

@@ -9,7 +9,6 @@ use keeper::Identity;
 use object::Value;
 use parking_lot::Mutex;
 
-use crate::api::names;
 use crate::tracker::{Entry, ResourceKey};
 
 /// Observations by Application (`NAMESPACE/NAME`). They last for one reconciliation.
@@ -26,7 +25,6 @@ struct Observations {
     is_first_deployment: bool,
     redactor: Arc<Mutex<Redactor>>,
     disclosures: usize,
-    has_read_back: bool,
 }
 
 /// Live objects by cluster and identity.
@@ -101,19 +99,6 @@ impl Journal {
         self.redactor(owner).lock().note_secrets(value);
     }
 
-    /// Notes the result of a read: its Secrets, and whether it has an object that an Application wrote.
-    pub fn note_read(&self, owner: &str, result: &Value) {
-        self.note_secrets(owner, result);
-        if let Some(observations) = self.0.lock().get_mut(owner) {
-            observations.has_read_back |= has_managed_object(result);
-        }
-    }
-
-    /// Returns whether this reconciliation has read an object that an Application wrote.
-    pub fn has_read_back(&self, owner: &str) -> bool {
-        self.0.lock().get(owner).is_some_and(|observations| observations.has_read_back)
-    }
-
     /// Notes that a template or a chart has received confidential data, which any part of its result can derive from.
     /// `values` are removed from messages.
     pub fn note_disclosure(&self, owner: &str, values: &Value) {
@@ -151,15 +136,5 @@ impl Journal {
     /// Discards the observations of an Application and returns its drift corrections.
     pub fn close(&self, owner: &str) -> Vec<String> {
         self.0.lock().remove(owner).map(|observations| observations.drift).unwrap_or_default()
-    }
-}
-
-/// Returns whether a value is or contains an object with the label of an Application. The data of a Secret is confidential anyway.
-fn has_managed_object(value: &Value) -> bool {
-    match value {
-        _ if value.str_at(&["kind"]) == Some("Secret") => false,
-        Value::Object(fields) => value.label(names::APP_NAME).is_some() || fields.values().any(has_managed_object),
-        Value::Array(items) => items.iter().any(has_managed_object),
-        _ => false,
     }
 }

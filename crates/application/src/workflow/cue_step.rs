@@ -12,7 +12,7 @@ use tokio::sync::Mutex;
 
 use super::execute::Executor;
 use super::providers::{self, Error, Session, email, field, metrics, string};
-use super::taint::{EXPOSED, Taint};
+use super::taint::Taint;
 use super::{Reason, Run, Step, StepOutcome};
 use crate::api::spec::{Component, filled};
 use crate::api::{digest, names};
@@ -152,7 +152,7 @@ impl Attempt<'_> {
             let was_exposed = self.is_exposed;
             // Any call can pass the data on, except that a variable stays in the run and keeps its taint.
             if was_exposed && !matches!(call.function, Function::Flow(Flow::Variable)) {
-                self.variables.insert(EXPOSED, true);
+                self.taint.expose();
             }
             let disclosures = writer.fleet.journal.disclosures(writer.owner);
             let called = self.call(executor, &session, &call).await;

@@ -14,12 +14,13 @@ use tokio::sync::Mutex;
 
 use super::builtin::{self, StepAction};
 use super::providers::{Error, Session};
-use super::taint::{EXPOSED, Taint};
+use super::taint::{Taint, outputs_secret_data};
 use super::{Phase, Reason, Run, Step, StepOutcome, cue_step, upgrade};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
 use crate::api::semantics::Semantics;
 use crate::api::spec::{self, Attached, Component, bare, components, filled, text};
+use crate::cue_template::Template;
 use crate::definition::catalog::BUILT_IN_STEPS;
 use crate::dispatch::write::Writer;
 use crate::dispatch::{self, Dispatcher, named, side_by_side, try_dispatch};
@@ -81,18 +82,32 @@ impl Executor<'_> {
     ) {
         let (journal, owner) = (&self.fleet.journal, dispatcher.writer.owner);
         let earlier = run.outputs.clone();
+        let was_exposed = taint.is_exposed();
+        let has_tainted_input = taint.reaches(step, &earlier);
         let disclosures = journal.disclosures(owner);
-        let may_deploy = !matches!(bare(&step.kind), "read-object" | "suspend");
-        let has_tainted_input =
-            taint.reaches(step, &earlier) || may_deploy && taint.reaches_a_component(self.application);
-        self.attempt_once(step, run, taint, dispatcher, now).await;
-        if earlier.contains_key(EXPOSED) {
-            taint.insert_changed(&earlier, &run.outputs);
-        } else if journal.has_read_back(owner) {
-            taint.suspect_changed(&earlier, &run.outputs);
+        let definition = self.definitions.step(&step.kind).filter(|_| !BUILT_IN_STEPS.contains(&bare(&step.kind)));
+        let outcome = match definition.and_then(|definition| Schematic::of(definition).ok()?.cue().cloned()) {
+            // A template tracks its own data, and records its outcome.
+            Some(template) => {
+                self.attempt_template(&template, step, run, taint, dispatcher, now).await;
+                None
+            }
+            None => Some(self.execute(step, run, dispatcher).await),
+        };
+        let has_received = has_tainted_input
+            || journal.disclosures(owner) != disclosures
+            || self.services.iter().any(|service| taint.reaches_component(self.application, &service.name));
+        if let Some(outcome) = outcome {
+            if let StepOutcome::Succeeded(result) = &outcome {
+                taint.inspect_result(step, result, &earlier, has_received);
+            }
+            run.note(step, outcome, now);
         }
-        if has_tainted_input || journal.disclosures(owner) != disclosures {
-            run.outputs.insert(EXPOSED, true);
+        if was_exposed {
+            taint.insert_changed(&earlier, &run.outputs);
+        }
+        if has_received {
+            taint.expose();
         }
         let finals = self.services.iter_mut().map(|service| std::mem::take(&mut service.is_final));
         let (is_final, state) = (finals.filter(|is_final| *is_final).count() > 0, run.state(&step.name));
@@ -101,27 +116,17 @@ impl Executor<'_> {
         }
     }
 
-    async fn attempt_once(
+    async fn attempt_template(
         &mut self,
+        template: &Template,
         step: &Step,
         run: &mut Run,
         taint: &mut Taint,
         dispatcher: &mut Dispatcher<'_>,
         now: Timestamp,
     ) {
-        let definition = self.definitions.step(&step.kind).filter(|_| !BUILT_IN_STEPS.contains(&bare(&step.kind)));
-        let Some(template) = definition.and_then(|definition| Schematic::of(definition).ok()?.cue().cloned()) else {
-            let (journal, owner) = (&self.fleet.journal, dispatcher.writer.owner);
-            let disclosures = journal.disclosures(owner);
-            let outcome = self.execute(step, run, dispatcher).await;
-            if let StepOutcome::Succeeded(result) = &outcome {
-                let is_derived = journal.disclosures(owner) != disclosures || taint.reaches(step, &run.outputs);
-                taint.inspect_result(step, result, &run.outputs, is_derived);
-            }
-            return run.note(step, outcome, now);
-        };
         let before = run.state(&step.name);
-        cue_step::run(self, &template, step, run, taint, dispatcher, now).boxed().await;
+        cue_step::run(self, template, step, run, taint, dispatcher, now).boxed().await;
         // KubeVela's definition neither waits for a missing dependency nor reports a failed one.
         let properties = run.filled(step, step.properties.clone());
         if matches!(run.state(&step.name).reason, Reason::Wait | Reason::Execute)
@@ -316,7 +321,7 @@ impl Executor<'_> {
                 }
                 match site.get(&entry.identity).await.map_err(dispatch::Error::from)? {
                     Some(live) => {
-                        writer.fleet.journal.note_read(writer.owner, &live);
+                        writer.fleet.journal.note_secrets(writer.owner, &live);
                         Ok(StepOutcome::Succeeded(map! { "output" => map! { "value" => live } }.into()))
                     }
                     None => Err(format!("{} not found", named(&entry)).into()),
@@ -515,6 +520,10 @@ impl Executor<'_> {
                     let mut output = live.to_value();
                     if !component.outputs.is_empty() {
                         output.set_at(&["context"], self.context.to_value(component));
+                    }
+                    // Other components can write these outputs to any object.
+                    if outputs_secret_data(&component.outputs, &output) {
+                        self.fleet.journal.note_disclosure(writer.owner, &Value::Null);
                     }
                     for (name, value) in spec::given(&component.outputs, &output) {
                         given.insert(name, value);

@@ -5,8 +5,9 @@
 //! if the two results differ.
 //!
 //! That comparison proves nothing once a step may have written such data to an object or a server, from where it can return
-//! in any form. The run is then marked as [`EXPOSED`], and all its further outputs are tainted. An earlier run or another
-//! Application can have written the data too, so an output that follows a read of an Application's object is suspect.
+//! in any form. The run is then marked as [`EXPOSED`], and all its further outputs are tainted.
+//!
+//! The unit is one run. What anyone else has copied from a Secret into another kind is as public as that object.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -29,8 +30,8 @@ const SHORTEST_PART: usize = 6;
 pub(crate) struct Taint {
     /// The outputs and variables that may derive from the value of a Secret.
     names: BTreeSet<String>,
-    /// The outputs and variables that may derive from an object that an Application wrote.
-    suspects: BTreeSet<String>,
+    /// Whether a step may have passed confidential data on.
+    is_exposed: bool,
     /// The values of the Secrets that the run has read.
     secrets: Arc<Mutex<Redactor>>,
 }
@@ -39,7 +40,18 @@ impl Taint {
     /// Returns the taint that stored outputs have from earlier reconciliations.
     pub fn of_stored(outputs: &Map, secrets: Arc<Mutex<Redactor>>) -> Self {
         let sealed = outputs.iter().filter(|(_, value)| is_sealed(value));
-        Taint { names: sealed.map(|(name, _)| name.to_owned()).collect(), suspects: BTreeSet::new(), secrets }
+        let names = sealed.map(|(name, _)| name.to_owned()).collect();
+        Taint { names, is_exposed: outputs.contains_key(EXPOSED), secrets }
+    }
+
+    /// Returns whether a step may have passed confidential data on.
+    pub fn is_exposed(&self) -> bool {
+        self.is_exposed
+    }
+
+    /// Notes that a step may have passed confidential data on.
+    pub(super) fn expose(&mut self) {
+        self.is_exposed = true;
     }
 
     pub fn contains(&self, name: &str) -> bool {
@@ -62,29 +74,18 @@ impl Taint {
         !self.names.is_empty() && !step.inputs.is_empty() && taken(variables) != taken(&self.public(variables))
     }
 
-    /// Returns whether a component of an Application takes a tainted variable as an input.
-    pub(super) fn reaches_a_component(&self, application: &Value) -> bool {
+    /// Returns whether the component with a name takes a tainted variable as an input.
+    pub(super) fn reaches_component(&self, application: &Value, component: &str) -> bool {
         let is_within = |source: &str, name: &str| {
             source.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
         };
-        component_inputs(application).any(|source| self.names.iter().any(|name| is_within(source, name)))
+        component_inputs(application, component).any(|source| self.names.iter().any(|name| is_within(source, name)))
     }
 
     /// Taints the outputs and variables that differ from their earlier values.
     pub(super) fn insert_changed(&mut self, earlier: &Map, current: &Map) {
-        self.names.extend(changed(earlier, current));
-    }
-
-    /// Suspects the outputs and variables that differ from their earlier values.
-    pub(super) fn suspect_changed(&mut self, earlier: &Map, current: &Map) {
-        self.suspects.extend(changed(earlier, current));
-    }
-
-    /// Taints the suspects if the run has read a Secret.
-    pub fn resolve_suspects(&mut self) {
-        if self.secrets.lock().has_read_secret() {
-            self.names.append(&mut self.suspects);
-        }
+        let changed = current.iter().filter(|(name, value)| earlier.get(name) != Some(*value));
+        self.names.extend(changed.map(|(name, _)| name.to_owned()));
     }
 
     /// Taints the outputs that a step takes from the confidential parts of its result. If the result `is_derived` from
@@ -129,16 +130,21 @@ impl Taint {
     }
 }
 
-/// Returns the sources of the inputs of an Application's components.
-fn component_inputs(application: &Value) -> impl Iterator<Item = &str> {
-    let inputs = list(application, &["spec", "components"]).iter().flat_map(|component| list(component, &["inputs"]));
-    inputs.filter_map(|input| input.str_at(&["from"]))
+/// Returns whether one of the `outputs` of a component takes anything from a Secret among its live objects.
+pub(super) fn outputs_secret_data(outputs: &[(String, String)], live: &Value) -> bool {
+    if outputs.is_empty() || !has_secret_data(live) {
+        return false;
+    }
+    let mut public = live.clone();
+    remove_secret_data(&mut public);
+    given(outputs, live) != given(outputs, &public)
 }
 
-/// Returns the names of the new and the changed variables.
-fn changed(earlier: &Map, current: &Map) -> Vec<String> {
-    let changed = current.iter().filter(|(name, value)| *name != EXPOSED && earlier.get(name) != Some(*value));
-    changed.map(|(name, _)| name.to_owned()).collect()
+/// Returns the sources of the inputs of the component with a name.
+fn component_inputs<'a>(application: &'a Value, name: &'a str) -> impl Iterator<Item = &'a str> {
+    let components = list(application, &["spec", "components"]).iter();
+    let named = components.filter(move |component| component.str_at(&["name"]) == Some(name));
+    named.flat_map(|component| list(component, &["inputs"])).filter_map(|input| input.str_at(&["from"]))
 }
 
 /// Adds the strings of a tainted value. The type and the metadata of an object say nothing about its content.
@@ -229,16 +235,20 @@ mod tests {
     }
 
     #[test]
-    fn a_suspect_is_tainted_once_the_run_has_read_a_secret() {
-        let mut taint = Taint::default();
-        let earlier = parse("{old: x}");
-        let current = parse("{old: x, new: z, $exposed: true}");
-        taint.suspect_changed(earlier.as_object().unwrap(), current.as_object().unwrap());
-        taint.resolve_suspects();
-        assert!(!taint.contains("new"));
-        taint.secrets.lock().note_values(&Value::Null);
-        taint.resolve_suspects();
-        assert_eq!(["old", "new", EXPOSED].map(|name| taint.contains(name)), [false, true, false]);
+    fn the_stored_outputs_of_a_run_give_its_taint() {
+        let stored = parse(include_str!("exposed.fixture.json"));
+        let taint = Taint::of_stored(stored.get("outputs").and_then(Value::as_object).unwrap(), Arc::default());
+        assert_eq!([taint.is_exposed(), taint.contains("password"), taint.contains("host")], [true, true, false]);
+    }
+
+    #[test]
+    fn a_component_outputs_secret_data_only_if_an_output_depends_on_it() {
+        let live = parse("output: {kind: Secret, metadata: {name: token}, data: {key: YQ==}}");
+        for (source, expected) in
+            [("output.data.key", true), ("size(output.data.key)", true), ("output.metadata.name", false)]
+        {
+            assert_eq!(outputs_secret_data(&[("value".into(), source.into())], &live), expected, "{source}");
+        }
     }
 
     #[test]

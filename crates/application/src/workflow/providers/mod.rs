@@ -221,7 +221,7 @@ impl Session<'_, '_, '_> {
                 Value::Null
             }
         };
-        self.writer.fleet.journal.note_read(self.writer.owner, &result);
+        self.writer.fleet.journal.note_secrets(self.writer.owner, &result);
         Ok(result)
     }
 }

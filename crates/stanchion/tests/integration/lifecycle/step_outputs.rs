@@ -3,10 +3,10 @@
 use crate::lifecycle::support::{APPLICATIONS, Cluster, eventually, to_json};
 use object::{Value, yaml};
 
-#[test]
-fn only_outputs_that_derive_from_a_secret_are_sealed() {
+/// Creates the objects of a fixture, runs its Application `outputs` through one suspension, and compares the outputs.
+fn run(fixture: &[u8]) -> Cluster {
     let cluster = Cluster::start(&["--manager"]);
-    let fixture = yaml::parse(include_bytes!("step_outputs.yaml")).unwrap();
+    let fixture = yaml::parse(fixture).unwrap();
     cluster.wait_for(APPLICATIONS);
     for entry in fixture.get("objects").and_then(Value::as_array).unwrap() {
         let collection = entry.str_at(&["collection"]).unwrap();
@@ -24,6 +24,17 @@ fn only_outputs_that_derive_from_a_secret_are_sealed() {
         *value = "sealed".into();
     }
     assert_eq!(object::json::to_string(&outputs), object::json::to_string(fixture.get("outputs").unwrap()));
+    cluster
+}
+
+#[test]
+fn only_outputs_that_derive_from_a_secret_are_sealed() {
+    let cluster = run(include_bytes!("step_outputs.yaml"));
     let copy = cluster.get("/api/v1/namespaces/default/configmaps/copy");
     assert_eq!(object::json::to_string(copy.get("data").unwrap()), to_json("password: TEST-PASSWORD"));
+}
+
+#[test]
+fn a_password_that_components_pass_to_each_other_stays_sealed_after_a_wait() {
+    run(include_bytes!("step_outputs_of_components.yaml"));
 }
