@@ -2,41 +2,44 @@
 
 use crate::Error;
 use crate::outcome::{Outcome, Violation};
+use crate::run::Options;
 use crate::scenario::Scenario;
 use parking_lot::Mutex;
 use std::io::Write;
-use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 /// The real time after which a child gives up. Only a loop that never lets the simulated time advance takes this long.
 const WATCHDOG: Duration = Duration::from_secs(600);
 
-/// Runs a scenario, and discards its trace.
-pub fn run(scenario: &Scenario) -> Result<Outcome, Error> {
-    run_with_trace(scenario, tempfile::tempdir()?.path())
-}
-
-pub fn run_with_trace(scenario: &Scenario, trace: &Path) -> Result<Outcome, Error> {
+/// Runs a scenario in a new process.
+pub fn run(scenario: &Scenario, options: &Options) -> Result<Outcome, Error> {
     let mut command = Command::new(std::env::current_exe()?);
-    let mut child = command.arg("child").arg(trace).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    command.arg("child");
+    if let Some(trace) = &options.trace {
+        command.arg("--trace").arg(trace);
+    }
+    if let Some(signature) = &options.until {
+        command.arg("--until").arg(signature);
+    }
+    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     child.stdin.take().ok_or("the child has no input")?.write_all(scenario.to_text().as_bytes())?;
     let output = child.wait_with_output()?;
     if !output.status.success() {
         let violations = vec![Violation::new("abort", format!("the process ended with {}", output.status))];
-        return Ok(Outcome { violations, ..Outcome::default() });
+        return Ok(Outcome { violations, steps: scenario.steps.len(), ..Outcome::default() });
     }
     Ok(serde_json::from_slice(&output.stdout)?)
 }
 
 /// The child's side: reads a scenario from standard input, and writes the outcome to standard output.
-pub fn serve(trace: &Path) -> Result<(), Error> {
+pub fn serve(options: Options) -> Result<(), Error> {
     std::thread::spawn(|| {
         std::thread::sleep(WATCHDOG);
         eprintln!("the run did not end within {WATCHDOG:?}");
         std::process::exit(3);
     });
-    let outcome = crate::run::run(serde_json::from_reader(std::io::stdin().lock())?, trace)?;
+    let outcome = crate::run::run(serde_json::from_reader(std::io::stdin().lock())?, options)?;
     Ok(serde_json::to_writer(std::io::stdout().lock(), &outcome)?)
 }
 

@@ -9,8 +9,42 @@ use std::fmt;
 /// The label that assigns a namespace or an object to a tenant.
 pub const TENANT: &str = "capsule.clastix.io/tenant";
 
+/// The label of a namespace that has left its tenant.
+pub const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
+
 /// The label that makes the kubelet of a node `ready`, `unready` or `silent`.
 pub const KUBELET: &str = "kubelet";
+
+/// The label by which the GitOps tool finds its objects, as `kubectl apply --applyset` does.
+pub const TRACKING: &str = "applyset.kubernetes.io/part-of";
+/// The value of [`TRACKING`].
+pub const APPLY_SET: &str = "platform";
+
+pub const CLAIM: &str = "PersistentVolumeClaim";
+pub const CRD: &str = "CustomResourceDefinition";
+/// The API group of the custom resources that users create.
+pub const CUSTOM_GROUP: &str = "simulator.test";
+
+/// The annotations by which a manifest states its purpose to the oracles. The product ignores them.
+pub mod marks {
+    /// The tenant for which a replication has rendered the object.
+    pub const TENANT: &str = "simulator.test/tenant";
+    /// The namespace whose tenant the object must not leave.
+    pub const HOME: &str = "simulator.test/home";
+    /// The object is declared under the condition `object == null`.
+    pub const ONCE: &str = "simulator.test/once";
+    /// The Secret without which the data of a claim cannot be read.
+    pub const PASSWORD: &str = "simulator.test/password";
+    /// The permit that a RoleBinding belongs to.
+    pub const PERMIT: &str = "simulator.test/permit";
+    /// The duration of that permit, in seconds.
+    pub const SECONDS: &str = "simulator.test/seconds";
+    /// The end of the name of the claim that a ComponentDefinition renders.
+    pub const SUFFIX: &str = "simulator.test/suffix";
+}
+
+/// The value that users write into the objects that they edit by hand.
+pub const EDITED: &str = "edited";
 
 /// An object's name, written as `Kind/namespace/name` or `Kind/name`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -29,20 +63,35 @@ impl Id {
     }
 
     pub fn of(object: &Value) -> Self {
-        let [kind, namespace, name] =
-            ["/kind", "/metadata/namespace", "/metadata/name"].map(|path| text(object, path).to_owned());
-        Id { kind, namespace, name }
+        let metadata = &object["metadata"];
+        let owned = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        Id { kind: owned(&object["kind"]), namespace: owned(&metadata["namespace"]), name: owned(&metadata["name"]) }
+    }
+
+    /// Returns the ID of another object in the same namespace.
+    pub fn sibling(&self, kind: &str, name: &str) -> Self {
+        Id { kind: kind.to_owned(), namespace: self.namespace.clone(), name: name.to_owned() }
+    }
+
+    /// Returns the namespace of the object, or its name if it is a namespace.
+    pub fn place(&self) -> &str {
+        if self.kind == "Namespace" { &self.name } else { &self.namespace }
     }
 
     /// Returns the group version of a kind that the generated users write.
     pub fn api_version(&self) -> &'static str {
         match self.kind.as_str() {
             "Namespace" | "ConfigMap" | "Secret" | "PersistentVolumeClaim" | "Pod" | "Service" | "Node" => "v1",
+            "ServiceAccount" => "v1",
+            "HorizontalPodAutoscaler" => "autoscaling/v2",
+            "StorageClass" => "storage.k8s.io/v1",
+            CRD => "apiextensions.k8s.io/v1",
+            "Database" | "Tuning" => "simulator.test/v1",
             "Lease" => "coordination.k8s.io/v1",
             "Deployment" | "StatefulSet" | "DaemonSet" => "apps/v1",
             "Job" => "batch/v1",
-            "RoleBinding" => "rbac.authorization.k8s.io/v1",
-            "Application" => "core.oam.dev/v1beta1",
+            "RoleBinding" | "ClusterRole" => "rbac.authorization.k8s.io/v1",
+            "Application" | "ComponentDefinition" => "core.oam.dev/v1beta1",
             _ => "capsule.clastix.io/v1beta2",
         }
     }
@@ -81,13 +130,17 @@ pub fn items<'a>(value: &'a Value, pointer: &str) -> &'a [Value] {
 }
 
 pub fn uid(object: &Value) -> &str {
-    text(object, "/metadata/uid")
+    object["metadata"]["uid"].as_str().unwrap_or_default()
 }
 
 pub fn label<'a>(object: &'a Value, key: &str) -> &'a str {
     object["metadata"]["labels"][key].as_str().unwrap_or_default()
 }
 
+pub fn annotation<'a>(object: &'a Value, key: &str) -> &'a str {
+    object["metadata"]["annotations"][key].as_str().unwrap_or_default()
+}
+
 pub fn is_terminating(object: &Value) -> bool {
-    !text(object, "/metadata/deletionTimestamp").is_empty()
+    object["metadata"]["deletionTimestamp"].is_string()
 }

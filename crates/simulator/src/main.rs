@@ -4,7 +4,9 @@
 //! [`generate`] turns a seed into a [`scenario`]. A [`child`] process executes that in a [`session`] on a [`world`], while
 //! the [`oracle`] judges each commit.
 
+mod backup;
 mod child;
+mod dice;
 mod generate;
 mod id;
 mod known;
@@ -16,17 +18,15 @@ mod scenario;
 mod session;
 mod shrink;
 mod state;
+mod sweep;
 mod user;
 mod world;
 
 use clap::Parser;
-use outcome::Outcome;
 use output::Output;
-use scenario::{Scenario, Step};
-use std::collections::BTreeMap;
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use sweep::{Selection, Sweep};
 
 #[cfg(not(target_env = "msvc"))]
 #[global_allocator]
@@ -50,6 +50,8 @@ enum Command {
         #[arg(long)]
         no_shrink: bool,
         #[command(flatten)]
+        selection: Selection,
+        #[command(flatten)]
         output: Output,
     },
     /// Run a saved scenario
@@ -59,31 +61,7 @@ enum Command {
         output: Output,
     },
     #[command(hide = true)]
-    Child { trace: PathBuf },
-}
-
-#[derive(clap::Args)]
-struct Sweep {
-    /// Number of seeds
-    #[arg(long, default_value = "100")]
-    seeds: NonZeroUsize,
-    /// First seed
-    #[arg(long, value_name = "SEED", default_value_t = 0)]
-    from: u64,
-    /// Skip the seeds of other workloads
-    #[arg(long, value_name = "NAME", value_parser = generate::workload_names())]
-    workload: Option<String>,
-    /// Run each seed twice, and fail if the traces differ
-    #[arg(long)]
-    twice: bool,
-    /// Only list the failures
-    #[arg(long)]
-    no_shrink: bool,
-    /// Number of concurrent runs; by default one per core
-    #[arg(long)]
-    jobs: Option<NonZeroUsize>,
-    #[command(flatten)]
-    output: Output,
+    Child(run::Options),
 }
 
 fn main() -> ExitCode {
@@ -101,16 +79,17 @@ fn main() -> ExitCode {
 fn execute(command: Command) -> Result<bool, Error> {
     match command {
         Command::Run(sweep) => sweep.run(),
-        Command::Seed { seed, signature, no_shrink, output } => {
-            let (_, mut scenario) = generate::scenario(seed);
-            let violations = if no_shrink { Vec::new() } else { child::run(&scenario)?.violations };
+        Command::Seed { seed, signature, no_shrink, selection, output } => {
+            let mut scenario = generate::generate(seed, &selection.groups()).scenario;
+            let violations =
+                if no_shrink { Vec::new() } else { child::run(&scenario, &run::Options::default())?.violations };
             if let Some(violation) = violations.iter().find(|violation| violation.signature.contains(&signature)) {
-                scenario = shrunk(scenario, &violation.signature)?;
+                scenario = shrink::scenario(&scenario, &violation.signature)?;
             }
             output.save(scenario)
         }
         Command::Replay { file, output } => output.replay(&file),
-        Command::Child { trace } => {
+        Command::Child(options) => {
             if let Ok(filter) = std::env::var("SIMULATOR_LOG") {
                 tracing_subscriber::fmt()
                     .with_env_filter(filter)
@@ -119,77 +98,7 @@ fn execute(command: Command) -> Result<bool, Error> {
                     .with_writer(std::io::stderr)
                     .init();
             }
-            child::serve(&trace).map(|()| true)
+            child::serve(options).map(|()| true)
         }
     }
-}
-
-impl Sweep {
-    fn run(&self) -> Result<bool, Error> {
-        let jobs = self.jobs.map_or_else(std::thread::available_parallelism, Ok)?.get();
-        let is_selected = |(name, _): &(&str, Scenario)| self.workload.as_deref().is_none_or(|wanted| wanted == *name);
-        let scenarios = (self.from..=u64::MAX).map(generate::scenario).filter(is_selected).take(self.seeds.get());
-        let runs = child::in_parallel(jobs, scenarios, |(workload, scenario)| {
-            let mut outcome = child::run(&scenario)?;
-            if self.twice && child::run(&scenario)?.digest != outcome.digest {
-                outcome
-                    .violations
-                    .insert(0, outcome::Violation::new("not deterministic", "two runs wrote different traces"));
-            }
-            for violation in outcome.violations.iter().filter(|it| !known::is_known(workload, &it.signature)) {
-                println!("seed {} ({workload}): {violation}", scenario.seed);
-            }
-            Ok((workload, scenario.seed, outcome))
-        })?;
-        print_summary(&runs);
-        let failures = runs.iter().filter_map(|(workload, seed, outcome)| {
-            Some((*seed, outcome.violations.iter().find(|it| !known::is_known(workload, &it.signature))?))
-        });
-        let failures: Vec<_> = failures.collect();
-        if let Some((seed, violation)) = failures.first().filter(|_| !self.no_shrink) {
-            let scenario = shrunk(generate::scenario(*seed).1, &violation.signature)?;
-            self.output.save(scenario)?;
-        }
-        let clean = runs.iter().filter(|(.., outcome)| outcome.violations.is_empty()).count();
-        let known = runs.len() - clean - failures.len();
-        println!(
-            "{} seeds: {clean} without a violation, {known} with known ones only, {} failed",
-            runs.len(),
-            failures.len()
-        );
-        Ok(failures.is_empty())
-    }
-}
-
-fn print_summary(runs: &[(&str, u64, Outcome)]) {
-    let mut counters = BTreeMap::<&str, u64>::new();
-    let mut violations = BTreeMap::<(&str, &str), Vec<u64>>::new();
-    for (workload, seed, outcome) in runs {
-        for (name, count) in &outcome.counters {
-            *counters.entry(name).or_default() += count;
-        }
-        for violation in &outcome.violations {
-            violations.entry((workload, &violation.signature)).or_default().push(*seed);
-        }
-    }
-    for (name, count) in counters {
-        println!("{count:8} {name}");
-    }
-    for ((workload, signature), seeds) in violations {
-        let state = if known::is_known(workload, signature) { "known" } else { "FAILED" };
-        println!(
-            "{:8} {state}: {workload} | {signature}, first in seeds {:?}",
-            seeds.len(),
-            &seeds[..seeds.len().min(3)]
-        );
-    }
-}
-
-fn shrunk(scenario: Scenario, signature: &str) -> Result<Scenario, Error> {
-    eprintln!("shrinking the {} steps of seed {}", scenario.steps.len(), scenario.seed);
-    let fails = |steps: &[Step]| {
-        let outcome = child::run(&Scenario { steps: steps.to_vec(), ..scenario })?;
-        Ok(outcome.violations.iter().any(|violation| violation.signature == signature))
-    };
-    Ok(Scenario { steps: shrink::shrink(scenario.steps.clone(), fails)?, ..scenario })
 }

@@ -10,8 +10,10 @@ use std::sync::Arc;
 pub struct Outcome {
     /// The first violation of each signature.
     pub violations: Vec<Violation>,
-    /// A hash of the whole trace.
+    /// A hash of the whole trace, or 0 if the run was not traced.
     pub digest: u64,
+    /// The number of steps that were started.
+    pub steps: usize,
     pub counters: BTreeMap<String, u64>,
     /// The rejected operations, the waits that held no write, and the kinds of fault that never hit.
     pub ineffective: Vec<String>,
@@ -46,13 +48,25 @@ impl Report {
         *self.0.lock().counters.entry(name.into()).or_default() += 1;
     }
 
+    pub fn counter(&self, name: &str) -> u64 {
+        self.0.lock().counters.get(name).copied().unwrap_or_default()
+    }
+
+    pub fn note_step(&self) {
+        self.0.lock().steps += 1;
+    }
+
+    pub fn has_violation(&self, signature: &str) -> bool {
+        self.0.lock().violations.iter().any(|violation| violation.signature == signature)
+    }
+
     pub fn note_ineffective(&self, reason: String) {
         self.0.lock().ineffective.push(reason);
     }
 
     pub fn violate(&self, signature: impl Into<String>, detail: impl fmt::Display) {
-        let violation = Violation::new(signature, format!("{detail} (at {:.3})", clock::now()));
-        let violations = &mut self.0.lock().violations;
+        let Outcome { violations, steps, .. } = &mut *self.0.lock();
+        let violation = Violation::new(signature, format!("{detail} (step {steps}, at {:.3})", clock::now()));
         if violations.iter().all(|earlier| earlier.signature != violation.signature) {
             violations.push(violation);
         }

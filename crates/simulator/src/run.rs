@@ -7,27 +7,35 @@ use crate::outcome::{Outcome, Report};
 use crate::scenario::{Choice, Fault, Operation, Scenario, Step, Topology, User, Wait, variant};
 use crate::session::{IDLE, Session};
 use crate::world::World;
-use apiserver::internal::Tracer;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hasher};
-use std::path::Path;
-use trace::record::Run;
+use std::path::{Path, PathBuf};
 
 const STACK: usize = 64 << 20;
-const TRACE_BYTES: u64 = 256 << 20;
 
-/// Runs a scenario, and writes its trace to the empty directory `trace`.
-pub fn run(scenario: Scenario, trace: &Path) -> Result<Outcome, Error> {
+/// How a scenario is run.
+#[derive(Clone, Default, clap::Args)]
+pub struct Options {
+    /// An empty directory for the trace
+    #[arg(long)]
+    pub trace: Option<PathBuf>,
+    /// The signature of a violation that ends the run
+    #[arg(long)]
+    pub until: Option<String>,
+}
+
+pub fn run(scenario: Scenario, options: Options) -> Result<Outcome, Error> {
     let report = Report::default();
     let panics = report.clone();
     // The server contains the panic of a request, which would otherwise go unnoticed.
     std::panic::set_hook(Box::new(move |panic| panics.violate("panic", panic)));
-    let (shared, directory) = (report.clone(), trace.to_owned());
+    let shared = report.clone();
+    let trace = options.trace.clone();
     let simulation = std::thread::Builder::new().stack_size(STACK).spawn(move || -> Result<(), Error> {
         test_kit::entropy::seed(scenario.seed);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
         let tasks = tokio::task::LocalSet::new();
-        let result = tasks.block_on(&runtime, simulate(&scenario, &directory, &shared));
+        let result = tasks.block_on(&runtime, simulate(&scenario, &options, &shared));
         // Nothing needs to be freed, because the process ends.
         std::mem::forget((tasks, runtime));
         result
@@ -35,31 +43,42 @@ pub fn run(scenario: Scenario, trace: &Path) -> Result<Outcome, Error> {
     if let Ok(Err(error)) = simulation.join() {
         report.violate("error", error);
     }
-    Ok(Outcome { digest: digest(trace)?, ..report.outcome() })
+    let digest = trace.as_deref().map(digest).transpose()?.unwrap_or_default();
+    Ok(Outcome { digest, ..report.outcome() })
 }
 
-async fn simulate(scenario: &Scenario, trace: &Path, report: &Report) -> Result<(), Error> {
+async fn simulate(scenario: &Scenario, options: &Options, report: &Report) -> Result<(), Error> {
     let mut session = Session::new(World::start(scenario, report.clone()).await?).await?;
-    let id = format!("seed-{}", scenario.seed);
-    let run = Run { store: id.clone(), id, started: clock::now().as_microsecond(), pid: 0, fault_rules: Vec::new() };
-    session
-        .world
-        .server
-        .start_trace(Tracer::new(trace::Writer::create(trace, run, TRACE_BYTES)?, Box::new(|_| false))?);
+    if let Some(directory) = &options.trace {
+        session.trace_to(directory)?;
+    }
+    let is_finished = || options.until.as_deref().is_some_and(|signature| report.has_violation(signature));
     for step in &scenario.steps {
+        report.note_step();
         session.execute(step).await?;
+        if is_finished() {
+            return Ok(());
+        }
     }
     session.wait(Wait::Recovery).await?;
     note_missed_faults(scenario, report);
     session.approve_workflows().await?;
+    session.probe_protection().await?;
+    if is_finished() {
+        return Ok(());
+    }
     let recovered = session.view().await?;
 
     // A new leader reconciles everything, so it finds whatever its predecessor has missed.
     session.world.restart();
     session.wait(Wait::Recovery).await?;
-    compare("changed by a restart", &recovered, &session.view().await?, report);
+    let mut actual = session.view().await?;
+    compare("changed by a restart", &recovered, &actual, report);
+    if scenario.has_history || is_finished() {
+        return Ok(());
+    }
 
-    let (mut actual, mut fresh) = (session.view().await?, install(scenario, &mut session).await?.view().await?);
+    let mut fresh = install(scenario, &mut session).await?.view().await?;
     session.history.remove_from(session.state(), &mut actual, &mut fresh);
     compare("differs from a fresh installation", &actual, &fresh, report);
     Ok(())
@@ -120,7 +139,11 @@ fn digest(directory: &Path) -> Result<u64, Error> {
     files.sort();
     let mut hasher = DefaultHasher::new();
     for file in files {
-        hasher.write(&std::fs::read(file)?);
+        if file.is_dir() {
+            hasher.write_u64(digest(&file)?);
+        } else {
+            hasher.write(&std::fs::read(file)?);
+        }
     }
     Ok(hasher.finish())
 }

@@ -1,6 +1,6 @@
 //! A scenario: everything that decides a run. Any step can be removed, which is how a failure is shrunk.
 
-use crate::id::Id;
+use crate::id::{APPLY_SET, Id};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -12,6 +12,12 @@ pub struct Scenario {
     pub topology: Topology,
     /// Whose requests the faults and the waits concern.
     pub target: Actor,
+    /// The manager's `--semantics`.
+    #[serde(default)]
+    pub semantics: Semantics,
+    /// Whether the final state depends on history, so that a fresh installation must not be compared with it.
+    #[serde(default)]
+    pub has_history: bool,
     /// How many steps may have no effect. With more, a replay no longer tests what was saved.
     #[serde(default)]
     pub ineffective: usize,
@@ -21,12 +27,36 @@ pub struct Scenario {
 impl Scenario {
     /// Returns the scenario as JSON with one step per line.
     pub fn to_text(&self) -> String {
-        let Scenario { seed, topology, target, ineffective, steps } = self;
+        let Scenario { seed, topology, target, semantics, has_history, ineffective, steps } = self;
         let steps: Vec<String> = steps.iter().map(|step| format!("  {}", serde_json::json!(step))).collect();
-        let head = format!(
-            r#""seed": {seed}, "topology": "{topology:?}", "target": "{target:?}", "ineffective": {ineffective}"#
-        );
+        let semantics = semantics.name();
+        let cluster = format!(r#""topology": "{topology:?}", "target": "{target:?}", "semantics": "{semantics}""#);
+        let head = format!(r#""seed": {seed}, {cluster}, "has_history": {has_history}, "ineffective": {ineffective}"#);
         format!("{{{head}, \"steps\": [\n{}\n]}}\n", steps.join(",\n"))
+    }
+
+    /// Returns a scenario with the same cluster and other steps.
+    pub fn with_steps(&self, steps: Vec<Step>) -> Self {
+        Scenario { steps, ..*self }
+    }
+}
+
+/// The release whose rules the manager follows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Semantics {
+    #[default]
+    #[serde(rename = "0.4")]
+    V0_4,
+    #[serde(rename = "0.5")]
+    V0_5,
+}
+
+impl Semantics {
+    pub fn name(self) -> &'static str {
+        match self {
+            Semantics::V0_4 => "0.4",
+            Semantics::V0_5 => "0.5",
+        }
     }
 }
 
@@ -49,9 +79,25 @@ pub enum Actor {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Step {
     Do(User, Operation),
+    /// Performs operations at the same time. Their requests have latency, and can meet [`Fault::FailUser`].
+    Together(Vec<(User, Operation)>),
+    /// Waits for a recovery and takes a backup. After `downtime` seconds, restores it into a new cluster.
+    Restore {
+        order: Order,
+        downtime: u64,
+    },
     Inject(Fault),
     /// Lets time pass. It first releases the request that the previous wait has held.
     Wait(Wait),
+}
+
+/// The order of a restore. Namespaces and CRDs always come first, because other objects cannot exist without them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Order {
+    /// Applications, replications and permits come after the objects that they manage.
+    ParentsLast,
+    /// The order that follows from this seed.
+    Shuffled(u64),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,6 +105,10 @@ pub enum User {
     Admin,
     /// The tenant owner `alice`.
     Member,
+    /// The tenant owner `bob`.
+    Neighbour,
+    /// The ServiceAccount of a third party's operator in `kube-system`.
+    Operator,
 }
 
 /// What a user does. The server may reject it; the user then goes on.
@@ -66,11 +116,24 @@ pub enum User {
 pub enum Operation {
     /// Declares an object with server-side apply.
     Apply(Value),
+    /// Declares an object with the field manager of the GitOps tool.
+    Sync(Value),
+    /// Deletes the objects that have the GitOps tool's tracking label and no owner, apart from those to keep.
+    Prune {
+        keep: Vec<Id>,
+        cascade: Cascade,
+    },
     /// Sends a merge patch to an object that a controller manages.
     Tamper(Id, Value),
     Delete(Id),
     /// Deletes an object with `--cascade=orphan`.
     Orphan(Id),
+    /// Deletes an object with `--cascade=foreground`.
+    Foreground(Id),
+    /// Decides about all objects that an Application or a replication holds.
+    Decide(Id, Decision),
+    /// Previews an `Apply`, `Sync` or `Rollback` of an Application, without performing it.
+    Preview(Box<Operation>),
     /// Resumes the first or the last suspended step of an Application, or approves a permit.
     Approve(Id, Choice),
     Expire(Id),
@@ -81,16 +144,43 @@ pub enum Operation {
 impl Operation {
     pub fn id(&self) -> Id {
         match self {
-            Operation::Apply(object) => Id::of(object),
+            Operation::Apply(object) | Operation::Sync(object) => Id::of(object),
+            Operation::Prune { .. } => Id::new("ApplySet", APPLY_SET),
+            Operation::Preview(operation) => operation.id(),
             Operation::Tamper(id, _)
             | Operation::Delete(id)
             | Operation::Orphan(id)
+            | Operation::Foreground(id)
+            | Operation::Decide(id, _)
             | Operation::Approve(id, _)
             | Operation::Expire(id)
             | Operation::Restart(id)
             | Operation::Rollback(id) => id.clone(),
         }
     }
+
+    /// Returns the object that the operation declares.
+    pub fn manifest(&self) -> Option<&Value> {
+        match self {
+            Operation::Apply(object) | Operation::Sync(object) => Some(object),
+            _ => None,
+        }
+    }
+}
+
+/// The value of `kubectl delete --cascade`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Cascade {
+    Background,
+    Foreground,
+    Orphan,
+}
+
+/// What becomes of a held object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Decision {
+    Delete,
+    Release,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,6 +198,11 @@ pub enum Fault {
     FailRequest {
         nth: u32,
         code: u16,
+    },
+    /// The nth next write in a [`Step::Together`] fails. If it is `executed`, only its response is lost.
+    FailUser {
+        nth: u32,
+        executed: bool,
     },
     /// Every write to a resource or subresource fails.
     Outage {
@@ -131,6 +226,20 @@ pub enum Fault {
     FreezeMember {
         seconds: u64,
     },
+}
+
+impl Fault {
+    /// Returns how many seconds the fault lasts, or `None` if it hits a single request.
+    pub fn seconds(&self) -> Option<u64> {
+        match self {
+            Fault::LoseResponse | Fault::FailRequest { .. } | Fault::FailUser { .. } => None,
+            Fault::Outage { seconds, .. }
+            | Fault::LateWatch { seconds, .. }
+            | Fault::Crash { seconds }
+            | Fault::PauseLeader { seconds }
+            | Fault::FreezeMember { seconds } => Some(*seconds),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

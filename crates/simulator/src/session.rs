@@ -1,19 +1,24 @@
 //! Executes steps on one cluster, and shows every commit to the invariants.
 
-use crate::Error;
-use crate::id::{Id, is_terminating, uid};
+use crate::id::{CLAIM, Id, is_terminating, uid};
+use crate::oracle::Oracles;
 use crate::oracle::convergence::{History, View, view};
-use crate::oracle::{Invariant, invariants};
 use crate::outcome::Report;
-use crate::scenario::{Choice, Fault, Operation, Step, User, Wait, variant};
+use crate::scenario::{Choice, Fault, Operation, Order, Step, User, Wait, variant};
 use crate::state::{Mirror, State};
-use crate::user;
+use crate::user::{self, Accepted, Terminal};
 use crate::world::World;
 use crate::world::network::{Held, Point};
+use crate::{Error, backup};
+use apiserver::internal::Tracer;
+use client::Client;
+use futures_util::future::join_all;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
+use trace::record::Run;
 
 /// The silence after which a cluster counts as idle.
 pub const IDLE: Duration = Duration::from_secs(2);
@@ -23,7 +28,15 @@ const RECOVERY: Duration = Duration::from_secs(70);
 const SETTLING_LIMIT: Duration = Duration::from_secs(900);
 /// How long a scenario waits for a write to hold, or for a busy cluster to become idle.
 const PATIENCE: Duration = Duration::from_secs(8);
-const USER_TIMEOUT: Duration = Duration::from_secs(30);
+/// The time after the end of a fault within which a new leader is elected and every cache catches up.
+const AFTERMATH: Duration = Duration::from_secs(30);
+/// Longer than an operation takes even if each of its requests waits for a webhook that does not respond.
+const USER_TIMEOUT: Duration = Duration::from_secs(300);
+/// The time between two objects of a restore.
+const RESTORE_PACE: Duration = Duration::from_millis(20);
+/// How often a restore tries an object, which admission may reject until another one exists.
+const RESTORE_ATTEMPTS: usize = 3;
+const TRACE_BYTES: u64 = 256 << 20;
 
 /// An object as a user has last applied it.
 pub struct Declaration {
@@ -36,12 +49,15 @@ pub struct Session {
     pub world: World,
     pub history: History,
     mirror: Mirror,
-    invariants: Vec<Box<dyn Invariant>>,
+    oracles: Oracles,
     report: Report,
     held: Option<Held>,
     declared: BTreeMap<Id, Declaration>,
     /// The time and the object of the last commit.
     last_commit: (Instant, Option<Id>),
+    /// Until when a fault can keep a controller from knowing the present state.
+    disturbed_until: Instant,
+    trace: Option<PathBuf>,
 }
 
 impl Session {
@@ -50,12 +66,14 @@ impl Session {
         let mut session = Session {
             mirror: Mirror::new(world.server.store().clone()).await?,
             report: world.network.report.clone(),
+            oracles: Oracles::new(world.scenario.semantics, world.network.report.clone()),
             world,
             history: History::default(),
-            invariants: invariants(),
             held: None,
             declared: BTreeMap::new(),
             last_commit: (Instant::now(), None),
+            disturbed_until: Instant::now(),
+            trace: None,
         };
         session.settle(3 * IDLE).await?;
         Ok(session)
@@ -65,11 +83,31 @@ impl Session {
         &self.mirror.state
     }
 
+    /// Starts to write the trace of the cluster. The trace of a cluster that replaces it goes to a subdirectory.
+    pub fn trace_to(&mut self, directory: &Path) -> Result<(), Error> {
+        let id = format!("seed-{}", self.world.scenario.seed);
+        let started = clock::now().as_microsecond();
+        let run = Run { store: id.clone(), id, started, pid: 0, fault_rules: Vec::new() };
+        std::fs::create_dir_all(directory)?;
+        let writer = trace::Writer::create(directory, run, TRACE_BYTES)?;
+        self.world.server.start_trace(Tracer::new(writer, Box::new(|_| false))?);
+        self.trace = Some(directory.to_owned());
+        Ok(())
+    }
+
     pub async fn execute(&mut self, step: &Step) -> Result<(), Error> {
         match step {
             Step::Do(user, operation) => _ = self.perform(*user, operation).await?,
+            Step::Together(operations) => self.perform_together(operations).await?,
+            Step::Restore { order, downtime } => self.restore(*order, Duration::from_secs(*downtime)).await?,
             Step::Inject(Fault::LoseResponse) => self.held = self.held.take().map(Held::with_lost_response),
-            Step::Inject(fault) => self.world.inject(fault),
+            Step::Inject(fault) => {
+                if let Some(seconds) = fault.seconds() {
+                    let end = Instant::now() + Duration::from_secs(seconds) + AFTERMATH;
+                    self.disturbed_until = self.disturbed_until.max(end);
+                }
+                self.world.inject(fault);
+            }
             Step::Wait(wait) => self.wait(*wait).await?,
         }
         self.observe().await
@@ -77,37 +115,145 @@ impl Session {
 
     /// Performs an operation, and returns whether the server accepted it.
     pub async fn perform(&mut self, user: User, operation: &Operation) -> Result<bool, Error> {
+        self.prepare(operation).await?;
+        let (accepted, result) = self.attempt(self.world.client(user), operation).await?;
+        let is_accepted = self.announce(operation, result.map(|()| accepted));
+        self.observe().await?;
+        if is_accepted {
+            self.record(user, operation);
+        }
+        Ok(is_accepted)
+    }
+
+    async fn perform_together(&mut self, operations: &[(User, Operation)]) -> Result<(), Error> {
+        for (_, operation) in operations {
+            self.prepare(operation).await?;
+        }
+        let attempts = operations.iter().map(async |(user, operation)| -> Result<_, Error> {
+            let link = self.world.link(*user);
+            let (accepted, result) = self.attempt(Client::new(link.clone()).with_user_agent("user"), operation).await?;
+            Ok(if link.has_lost_response() { Ok(accepted) } else { result.map(|()| accepted) })
+        });
+        let results = join_all(attempts).await;
+        self.report.count("parallel operations");
+        let mut accepted = Vec::new();
+        for ((user, operation), result) in operations.iter().zip(results) {
+            if self.announce(operation, result?) {
+                accepted.push((*user, operation));
+            }
+        }
+        self.observe().await?;
+        for (user, operation) in accepted {
+            self.record(user, operation);
+        }
+        Ok(())
+    }
+
+    async fn prepare(&mut self, operation: &Operation) -> Result<(), Error> {
         let id = operation.id();
         if id.kind == "Secret" && id.namespace == "vela-system" {
             self.world.start_member().await?;
         }
-        self.observe().await?;
-        let accepted = match timeout(USER_TIMEOUT, user::perform(&self.world.client(user), operation)).await {
-            Ok(Ok(accepted)) => accepted,
-            Ok(Err(error)) => {
+        self.observe().await
+    }
+
+    /// Sends the requests of an operation. The inner error is a rejection, and the outer one a server that hangs.
+    async fn attempt(&self, client: Client, operation: &Operation) -> Result<(Accepted, Result<(), Error>), Error> {
+        let terminal = Terminal { client, connector: self.world.connector() };
+        let mut accepted = Accepted::default();
+        match timeout(USER_TIMEOUT, terminal.perform(operation, &mut accepted)).await {
+            Ok(result) => Ok((accepted, result)),
+            Err(_) => Err(format!("the server did not respond to an operation on {}", operation.id()).into()),
+        }
+    }
+
+    /// Shows an accepted operation to the oracles before they see its commits. Returns whether it was accepted.
+    fn announce(&mut self, operation: &Operation, result: Result<Accepted, Error>) -> bool {
+        let id = operation.id();
+        let accepted = match result {
+            Ok(accepted) => accepted,
+            Err(error) => {
                 self.report.count(format!("rejected {} {}", variant(operation), id.kind));
                 self.report.note_ineffective(format!("{} {id} was rejected: {error}", variant(operation)));
-                return Ok(false);
+                return false;
             }
-            Err(_) => return Err(format!("the server did not respond to an operation on {id}").into()),
         };
         self.report.count(format!("operation {}", variant(operation)));
-        for invariant in &mut self.invariants {
-            invariant.operation(&self.mirror.state, operation, &accepted);
+        self.oracles.operation(&self.mirror.state, operation, &accepted);
+        self.history.note_operation(&self.mirror.state, operation);
+        true
+    }
+
+    /// Records an accepted operation for the fresh installation, after its commits have been observed.
+    fn record(&mut self, user: User, operation: &Operation) {
+        // A concurrent operation may have moved a namespace since the announcement.
+        self.history.note_operation(&self.mirror.state, operation);
+        let Some(manifest) = operation.manifest() else { return };
+        let id = operation.id();
+        let uid = self.state().get(&id).map(uid).unwrap_or_default().to_owned();
+        // What a member has written stays confined after an administrator's edit.
+        let earlier = self.declared.get(&id).filter(|earlier| earlier.uid == uid && earlier.user == User::Member);
+        let user = earlier.map_or(user, |earlier| earlier.user);
+        self.declared.insert(id, Declaration { user, manifest: manifest.clone(), uid });
+    }
+
+    /// Replaces the cluster with a new one, and restores a backup into it while its manager runs.
+    async fn restore(&mut self, order: Order, downtime: Duration) -> Result<(), Error> {
+        self.wait(Wait::Recovery).await?;
+        let mut pending = backup::take(self.state(), order);
+        self.world.stop();
+        sleep(downtime).await;
+        let world = World::start(&self.world.scenario, self.report.clone()).await?;
+        if let Some(member) = self.world.member.get() {
+            _ = world.member.set(member.clone());
         }
-        if let Operation::Orphan(tenant) = operation {
-            self.history.note_orphaned(&self.mirror.state, &tenant.name);
+        self.mirror = Mirror::new(world.server.store().clone()).await?;
+        self.world = world;
+        self.oracles.begin_restore();
+        self.settle(3 * IDLE).await?;
+        if let Some(directory) = self.trace.take() {
+            self.trace_to(&directory.join("restored"))?;
+        }
+
+        let client = self.world.client(User::Admin).with_user_agent("backup");
+        for attempt in 1..=RESTORE_ATTEMPTS {
+            for object in std::mem::take(&mut pending) {
+                match backup::restore(&client, &object).await {
+                    Ok(()) => {}
+                    Err(_) if attempt < RESTORE_ATTEMPTS => pending.push(object),
+                    Err(error) => self.note_not_restored(&Id::of(&object), &error),
+                }
+                sleep(RESTORE_PACE).await;
+            }
         }
         self.observe().await?;
-        if let Operation::Apply(manifest) = operation {
-            self.history.note_applied(manifest);
-            let uid = self.state().get(&id).map(uid).unwrap_or_default().to_owned();
-            // What a member has written stays confined after an administrator's edit.
-            let earlier = self.declared.get(&id).filter(|earlier| earlier.uid == uid && earlier.user == User::Member);
-            let user = earlier.map_or(user, |earlier| earlier.user);
-            self.declared.insert(id, Declaration { user, manifest: manifest.clone(), uid });
+        self.oracles.end_restore(&self.mirror.state);
+        self.report.count("restores");
+        Ok(())
+    }
+
+    fn note_not_restored(&self, id: &Id, error: &Error) {
+        if [CLAIM, "Secret"].contains(&id.kind.as_str()) {
+            self.report.violate(format!("not restored: {}", id.kind), format!("{id} was rejected: {error}"));
+        } else {
+            self.report.count(format!("rejected Restore {}", id.kind));
         }
-        Ok(true)
+    }
+
+    /// Checks with dry runs that neither owners nor operators can delete a protected object.
+    pub async fn probe_protection(&self) -> Result<(), Error> {
+        let protected = self.oracles.protected(self.state());
+        for user in [User::Member, User::Neighbour, User::Operator] {
+            let client = self.world.client(user);
+            for id in &protected {
+                self.report.count("checked protection");
+                if user::can_delete(&client, id).await? {
+                    let detail = format!("{user:?} can delete {id}, although its parent is Ready and protects it");
+                    self.report.violate(format!("unprotected: {} from {user:?}", id.kind), detail);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Returns the declarations whose objects still exist, each with its object.
@@ -139,8 +285,8 @@ impl Session {
     /// Returns the objects that concern users. Those of the member cluster have its name in their kind.
     pub async fn view(&self) -> Result<View, Error> {
         let mut objects = view(self.state());
-        if let Some(member) = self.world.member.get() {
-            let remote = view(&State::read(member.store().as_ref()).await?).into_iter();
+        if let Some(member) = self.member_state().await? {
+            let remote = view(&member).into_iter();
             objects.extend(remote.map(|(id, fields)| (Id { kind: format!("member {}", id.kind), ..id }, fields)));
         }
         Ok(objects)
@@ -159,11 +305,17 @@ impl Session {
                 while is_busy() && start.elapsed() < PATIENCE {
                     sleep(IDLE / 4).await;
                 }
+                if !is_busy() && self.disturbed_until <= Instant::now() {
+                    self.observe().await?;
+                    self.oracles.calm(&self.mirror.state);
+                }
             }
             Wait::Recovery => {
                 self.world.heal();
                 self.settle(RECOVERY).await?;
-                self.invariants.iter_mut().for_each(|invariant| invariant.recovered(&self.mirror.state));
+                self.disturbed_until = Instant::now();
+                let member = self.member_state().await?;
+                self.oracles.recovered(&self.mirror.state, member.as_ref());
             }
         }
         Ok(())
@@ -183,6 +335,11 @@ impl Session {
         Ok(())
     }
 
+    async fn member_state(&self) -> Result<Option<State>, Error> {
+        let Some(member) = self.world.member.get() else { return Ok(None) };
+        Ok(Some(State::read(member.store().as_ref()).await?))
+    }
+
     async fn hold(&mut self, point: Point, nth: u32) {
         self.held = timeout(PATIENCE, self.world.network.hold(point, nth)).await.ok().and_then(Result::ok);
         if self.held.is_some() {
@@ -193,12 +350,12 @@ impl Session {
     }
 
     async fn observe(&mut self) -> Result<(), Error> {
-        let Session { mirror, invariants, report, last_commit, history, .. } = self;
+        let Session { mirror, oracles, last_commit, history, .. } = self;
         mirror
             .catch_up(|state, commit| {
                 *last_commit = (Instant::now(), Some(commit.id.clone()));
                 history.note_commit(state, commit);
-                invariants.iter_mut().for_each(|invariant| invariant.commit(state, commit, report));
+                oracles.commit(state, commit);
             })
             .await
     }

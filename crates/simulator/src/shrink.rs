@@ -1,9 +1,23 @@
 //! Removes the steps that a failure does not need.
 
-use crate::Error;
+use crate::run::Options;
+use crate::scenario::{Scenario, Step};
+use crate::{Error, child};
+
+/// Returns the shortest scenario that the removal of steps yields, and that still has a violation with this signature.
+pub fn scenario(failing: &Scenario, signature: &str) -> Result<Scenario, Error> {
+    let options = Options { trace: None, until: Some(signature.to_owned()) };
+    let reached = child::run(failing, &options)?.steps;
+    eprintln!("shrinking the first {reached} of the {} steps of seed {}", failing.steps.len(), failing.seed);
+    let fails = |steps: &[Step]| {
+        let outcome = child::run(&failing.with_steps(steps.to_vec()), &options)?;
+        Ok(outcome.violations.iter().any(|violation| violation.signature == signature))
+    };
+    Ok(failing.with_steps(shrink(failing.steps[..reached].to_vec(), fails)?))
+}
 
 /// Returns a subsequence of `steps` that still `fails`, and from which no single step can be removed.
-pub fn shrink<T: Clone>(mut steps: Vec<T>, fails: impl Fn(&[T]) -> Result<bool, Error>) -> Result<Vec<T>, Error> {
+fn shrink<T: Clone>(mut steps: Vec<T>, fails: impl Fn(&[T]) -> Result<bool, Error>) -> Result<Vec<T>, Error> {
     let mut size = steps.len().div_ceil(4).max(1);
     loop {
         let before = steps.len();

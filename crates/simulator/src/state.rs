@@ -1,7 +1,7 @@
 //! A copy of a server's objects that follows its store commit by commit.
 
 use crate::Error;
-use crate::id::Id;
+use crate::id::{FORMER_TENANT, Id, TENANT, is_terminating, label};
 use apiserver::registry::Stored;
 use bytes::Bytes;
 use serde_json::Value;
@@ -10,14 +10,9 @@ use std::sync::Arc;
 use store::{FIRST_REVISION, ListOptions, Range, Store, Watch};
 
 /// No oracle reads these, and they are the largest or the most frequent values.
-const SKIPPED: [&str; 6] = [
-    "/events/",
-    "/leases/",
-    "/customresourcedefinitions/",
-    "/clusterroles/",
-    "webhookconfigurations/",
-    "/flowschemas/",
-];
+const SKIPPED: [&str; 4] = ["/events/", "/leases/", "webhookconfigurations/", "/flowschemas/"];
+/// Of these, the oracles read only the objects that users create, whose names contain `simulator`.
+const MOSTLY_SKIPPED: [&str; 2] = ["/customresourcedefinitions/", "/clusterroles/"];
 
 #[derive(Default)]
 pub struct State(BTreeMap<Id, Arc<Value>>);
@@ -27,6 +22,20 @@ pub struct Commit {
     pub id: Id,
     pub before: Option<Arc<Value>>,
     pub after: Option<Arc<Value>>,
+}
+
+impl Commit {
+    /// Returns the object if its deletion begins with this commit.
+    pub fn deleted(&self) -> Option<&Value> {
+        let before = self.before.as_deref().filter(|before| !is_terminating(before))?;
+        self.after.as_deref().is_none_or(is_terminating).then_some(before)
+    }
+
+    /// Returns whether the value at a JSON pointer changes.
+    pub fn changes(&self, pointer: &str) -> bool {
+        let before = self.before.as_deref().and_then(|object| object.pointer(pointer));
+        before != self.after.as_deref().and_then(|object| object.pointer(pointer))
+    }
 }
 
 impl State {
@@ -42,6 +51,31 @@ impl State {
 
     pub fn get(&self, id: &Id) -> Option<&Value> {
         self.0.get(id).map(Arc::as_ref)
+    }
+
+    /// Returns an object unless it is being deleted.
+    pub fn living(&self, id: &Id) -> Option<&Value> {
+        self.get(id).filter(|object| !is_terminating(object))
+    }
+
+    pub fn namespace(&self, name: &str) -> Option<&Value> {
+        self.get(&Id::new("Namespace", name))
+    }
+
+    /// Returns the name of a namespace's Tenant. It is empty if there is none, or if that is being deleted.
+    pub fn tenant_of(&self, namespace: &str) -> &str {
+        let tenant = self.namespace(namespace).map_or("", |namespace| label(namespace, TENANT));
+        if self.living(&Id::new("Tenant", tenant)).is_some() { tenant } else { "" }
+    }
+
+    pub fn is_or_was_in_tenant(&self, namespace: &str) -> bool {
+        let has_label = |key| self.namespace(namespace).is_some_and(|namespace| !label(namespace, key).is_empty());
+        has_label(TENANT) || has_label(FORMER_TENANT)
+    }
+
+    pub fn is_cordoned(&self, namespace: &str) -> bool {
+        let tenant = self.get(&Id::new("Tenant", self.tenant_of(namespace)));
+        tenant.is_some_and(|tenant| tenant["spec"]["cordoned"] == true)
     }
 
     pub fn all(&self) -> impl Iterator<Item = (&Id, &Value)> {
@@ -89,7 +123,9 @@ impl Mirror {
 
 /// Returns the object in a stored value, unless no oracle reads its kind.
 fn parse(key: &str, bytes: &Bytes) -> Result<Option<Arc<Value>>, Error> {
-    if !key.starts_with("/registry/") || SKIPPED.iter().any(|part| key.contains(part)) {
+    let is_among = |parts: &[&str]| parts.iter().any(|part| key.contains(part));
+    let is_skipped = is_among(&SKIPPED) || is_among(&MOSTLY_SKIPPED) && !key.contains("simulator");
+    if is_skipped || !key.starts_with("/registry/") {
         return Ok(None);
     }
     let stored = Stored::read(bytes.clone()).ok_or_else(|| format!("failed to read the value of {key}"))?;

@@ -1,69 +1,169 @@
 //! Performs a user's operations, with the same functions as the command line.
 
 use crate::Error;
-use crate::id::{Id, items, text};
-use crate::scenario::{Choice, Operation};
-use application::internal::operations::{Applications, Seen};
-use application::multicluster::{Access, Connector};
+use crate::id::{APPLY_SET, CLAIM, Id, TRACKING, items, text, uid};
+use crate::scenario::{Cascade, Choice, Decision, Operation};
+use application::internal::operations::{Applications, Seen, summary};
+use application::multicluster::Connector;
 use application::ops::{FIELD_MANAGER, rollback, workflow};
-use client::{Api, Client, DeleteParams, Patch, PatchParams, Propagation, Transport};
-use serde_json::Value;
+use client::{Api, Client, DeleteParams, ListParams, Patch, PatchParams, Propagation};
+use serde_json::{Value, json};
 use std::sync::Arc;
 use tenancy::internal::ops::{Reviewed, Verdict, decide};
 
-/// An operation that the server has accepted.
+/// The field managers with which users declare objects.
+pub const FIELD_MANAGERS: [&str; 2] = [FIELD_MANAGER, GITOPS];
+const GITOPS: &str = "gitops";
+/// The kinds among which the GitOps tool looks for objects to prune.
+const PRUNED_KINDS: [&str; 5] = ["Application", "GlobalTenantResource", "TenantResource", CLAIM, "ConfigMap"];
+/// The status code of a write whose response was lost.
+const TIMEOUT: u16 = 504;
+
+/// What a user has seen and done in an operation that the server has accepted.
+#[derive(Default)]
 pub struct Accepted {
     /// The object as the user read it before the operation, or null.
     pub seen: Value,
     /// The workflow step that an approval named.
     pub step: Option<String>,
+    /// The objects that the user has deleted.
+    pub deleted: Vec<(Value, Cascade)>,
+    /// The report of a preview, or null.
+    pub preview: Value,
 }
 
-pub async fn perform(client: &Client, operation: &Operation) -> Result<Accepted, Error> {
-    let id = operation.id();
-    let (api, Id { namespace, name, .. }) = (api(client, &id).await?, &id);
-    let read = api.find(namespace, name).await.ok().flatten().unwrap_or_default();
-    let mut accepted = Accepted { seen: serde_json::from_slice(&object::json::to_vec(&read))?, step: None };
-    // A user's decision concerns the object that she saw, and not a successor of the same name.
-    let (uid, version) = (read.meta_str("uid"), read.meta_str("resourceVersion"));
-    let permit = Reviewed {
-        namespace: namespace.clone(),
-        name: name.clone(),
-        uid: uid.into(),
-        resource_version: version.into(),
-        phase: read.str_at(&["status", "phase"]).unwrap_or_default().into(),
-    };
-    match operation {
-        Operation::Apply(object) => apply(client, object).await?,
-        Operation::Tamper(_, patch) => {
-            api.patch(namespace, name, &Patch::Merge(convert(patch)?), &PatchParams::default()).await?;
+/// A user's command line.
+pub struct Terminal {
+    pub client: Client,
+    pub connector: Arc<dyn Connector>,
+}
+
+impl Terminal {
+    /// Performs an operation. `accepted` is filled even on an error, because a write may have lost only its response.
+    pub async fn perform(&self, operation: &Operation, accepted: &mut Accepted) -> Result<(), Error> {
+        let client = &self.client;
+        let id = operation.id();
+        let Id { namespace, name, .. } = &id;
+        if !matches!(operation, Operation::Prune { .. }) {
+            let read = api(client, &id).await?.find(namespace, name).await.ok().flatten();
+            accepted.seen = to_json(&read.unwrap_or_default())?;
         }
-        Operation::Delete(_) | Operation::Orphan(_) => {
-            let is_orphan = matches!(operation, Operation::Orphan(_));
-            let propagation = Some(if is_orphan { Propagation::Orphan } else { Propagation::Background });
-            api.delete(namespace, name, &DeleteParams { propagation, ..DeleteParams::default() }.with_uid(uid)).await?;
+        let seen = accepted.seen.clone();
+        match operation {
+            Operation::Apply(object) => apply(client, object).await?,
+            Operation::Sync(object) => apply_as(client, object, GITOPS).await?,
+            Operation::Prune { keep, cascade } => self.prune(keep, *cascade, accepted).await?,
+            Operation::Tamper(_, patch) => self.patch(&id, patch, &PatchParams::default()).await?,
+            Operation::Delete(_) => self.delete(&id, seen, Cascade::Background, accepted).await?,
+            Operation::Orphan(_) => self.delete(&id, seen, Cascade::Orphan, accepted).await?,
+            Operation::Foreground(_) => self.delete(&id, seen, Cascade::Foreground, accepted).await?,
+            Operation::Decide(_, decision) => self.decide_held(&id, &seen, *decision).await?,
+            Operation::Preview(operation) => accepted.preview = self.preview(operation).await?,
+            Operation::Approve(_, choice) if id.kind == "Application" => self.resume(&id, *choice, accepted).await?,
+            Operation::Approve(..) => _ = decide(client, &reviewed(&id, &seen), Verdict::Approve, "").await?,
+            Operation::Expire(_) => _ = decide(client, &reviewed(&id, &seen), Verdict::Expire, "").await?,
+            Operation::Restart(_) => workflow::restart(client, namespace, name).await?,
+            Operation::Rollback(_) => _ = rollback::rollback(client, namespace, name, None).await?,
         }
-        Operation::Approve(_, choice) if id.kind == "Application" => {
-            let mut steps = suspended_steps(&accepted.seen);
-            let step =
-                if *choice == Choice::First { steps.next() } else { steps.last() }.ok_or("no step is suspended")?;
-            if *choice == Choice::First {
-                let seen = Seen { uid: uid.into(), resource_version: version.into(), digest: String::new() };
-                Applications::new(client.clone(), Arc::new(NoClusters), "")
-                    .resume(namespace, name, Some(step), Some(&seen))
-                    .await?;
-            } else {
-                let patch = Patch::Merge(convert(&resumed_by_vela(&accepted.seen, step))?);
-                api.patch(namespace, name, &patch, &PatchParams::status()).await?;
-            }
-            accepted.step = Some(step.to_owned());
-        }
-        Operation::Approve(..) => _ = decide(client, &permit, Verdict::Approve, "").await?,
-        Operation::Expire(_) => _ = decide(client, &permit, Verdict::Expire, "").await?,
-        Operation::Restart(_) => workflow::restart(client, namespace, name).await?,
-        Operation::Rollback(_) => _ = rollback::rollback(client, namespace, name, None).await?,
+        Ok(())
     }
-    Ok(accepted)
+
+    fn applications(&self) -> Applications {
+        Applications::new(self.client.clone(), self.connector.clone(), "vela-system")
+    }
+
+    async fn patch(&self, id: &Id, patch: &Value, params: &PatchParams) -> Result<(), Error> {
+        let patch = Patch::Merge(convert(patch)?);
+        api(&self.client, id).await?.patch(&id.namespace, &id.name, &patch, params).await?;
+        Ok(())
+    }
+
+    /// Deletes the object that the user has seen, and not a successor of the same name.
+    async fn delete(&self, id: &Id, seen: Value, cascade: Cascade, accepted: &mut Accepted) -> Result<(), Error> {
+        if seen.is_null() {
+            return Err("the object cannot be read".into());
+        }
+        let propagation = match cascade {
+            Cascade::Background => Propagation::Background,
+            Cascade::Foreground => Propagation::Foreground,
+            Cascade::Orphan => Propagation::Orphan,
+        };
+        let params = DeleteParams { propagation: Some(propagation), ..DeleteParams::default() }.with_uid(uid(&seen));
+        match api(&self.client, id).await?.delete(&id.namespace, &id.name, &params).await {
+            Err(error) if error.code() != TIMEOUT => return Err(error.into()),
+            _ => accepted.deleted.push((seen, cascade)),
+        }
+        Ok(())
+    }
+
+    async fn prune(&self, keep: &[Id], cascade: Cascade, accepted: &mut Accepted) -> Result<(), Error> {
+        let params = ListParams { label_selector: format!("{TRACKING}={APPLY_SET}"), ..ListParams::default() };
+        for kind in PRUNED_KINDS {
+            for object in api(&self.client, &Id::new(kind, "")).await?.list("", &params).await?.items {
+                let object = to_json(&object)?;
+                let id = Id { kind: kind.to_owned(), ..Id::of(&object) };
+                if !keep.contains(&id) && items(&object, "/metadata/ownerReferences").is_empty() {
+                    // The tool reports a rejection, and tries again in its next run.
+                    _ = self.delete(&id, object, cascade, accepted).await;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn decide_held(&self, id: &Id, seen: &Value, decision: Decision) -> Result<(), Error> {
+        let of_application = items(seen, "/status/heldDeletions/objects").iter().map(|held| text(held, "/uid"));
+        let of_replication = items(seen, "/status/processedItems").iter().map(|item| text(item, "/status/hold/uid"));
+        let held = of_application.chain(of_replication).filter(|uid| !uid.is_empty());
+        let held: Vec<String> = held.map(str::to_owned).collect();
+        if held.is_empty() {
+            return Err("no object is held".into());
+        }
+        let (approved, released, key): (&[String], &[String], _) = match decision {
+            Decision::Delete => (&held, &[], "prune.stanchion.dev/approve"),
+            Decision::Release => (&[], &held, "prune.stanchion.dev/release"),
+        };
+        if id.kind == "Application" {
+            self.applications().decide_held(&id.namespace, &id.name, approved, released, None).await?;
+            return Ok(());
+        }
+        self.patch(id, &json!({"metadata": {"annotations": {key: held.join(",")}}}), &PatchParams::default()).await
+    }
+
+    async fn preview(&self, operation: &Operation) -> Result<Value, Error> {
+        let applications = self.applications();
+        let report = match (operation, operation.manifest()) {
+            (Operation::Rollback(id), _) => applications.preview_rollback(&id.namespace, &id.name, None).await?,
+            (_, Some(manifest)) => applications.plan(&convert(manifest)?, &[]).await?,
+            (_, None) => return Err("the operation has no preview".into()),
+        };
+        to_json(&report)
+    }
+
+    /// Resumes the first suspended step as `stanchion app resume` does, or the last one as `vela workflow resume` does.
+    async fn resume(&self, id: &Id, choice: Choice, accepted: &mut Accepted) -> Result<(), Error> {
+        let application = &accepted.seen;
+        let mut steps = suspended_steps(application);
+        let step = if choice == Choice::First { steps.next() } else { steps.last() }.ok_or("no step is suspended")?;
+        accepted.step = Some(step.to_owned());
+        if choice == Choice::Last {
+            return self.patch(id, &resumed_by_vela(application, step), &PatchParams::status()).await;
+        }
+        let resource_version = text(application, "/metadata/resourceVersion").into();
+        let seen = Seen { uid: uid(application).into(), resource_version, digest: String::new() };
+        self.applications().resume(&id.namespace, &id.name, Some(step), Some(&seen)).await?;
+        Ok(())
+    }
+}
+
+fn reviewed(id: &Id, permit: &Value) -> Reviewed {
+    Reviewed {
+        namespace: id.namespace.clone(),
+        name: id.name.clone(),
+        uid: uid(permit).into(),
+        resource_version: text(permit, "/metadata/resourceVersion").into(),
+        phase: text(permit, "/status/phase").into(),
+    }
 }
 
 /// Returns the merge patch that `vela workflow resume --step` sends: the whole object that it read, with its version.
@@ -77,20 +177,28 @@ fn resumed_by_vela(application: &Value, step: &str) -> Value {
     patch
 }
 
-struct NoClusters;
-
-impl Connector for NoClusters {
-    fn connect(&self, _: &Access) -> Result<Arc<dyn Transport>, String> {
-        Err("an approval needs no member cluster".to_owned())
-    }
-}
-
 /// Applies an object with the field manager of `stanchion app up`, so that it also replaces a rollback.
 pub async fn apply(client: &Client, object: &Value) -> Result<(), Error> {
+    apply_as(client, object, FIELD_MANAGER).await
+}
+
+async fn apply_as(client: &Client, object: &Value, manager: &str) -> Result<(), Error> {
     let id = Id::of(object);
-    let patch = Patch::Apply { object: convert(object)?, manager: FIELD_MANAGER.to_owned(), force: true };
+    let patch = Patch::Apply { object: convert(object)?, manager: manager.to_owned(), force: true };
     api(client, &id).await?.patch(&id.namespace, &id.name, &patch, &PatchParams::default()).await?;
     Ok(())
+}
+
+/// Returns whether the server accepts the deletion of an object in a dry run.
+pub async fn can_delete(client: &Client, id: &Id) -> Result<bool, Error> {
+    let params = DeleteParams { dry_run: true, ..DeleteParams::default() };
+    Ok(api(client, id).await?.delete(&id.namespace, &id.name, &params).await.is_ok())
+}
+
+/// Returns whether `stanchion app list` shows an Application as running and healthy.
+pub fn is_listed_as_healthy(application: &Value) -> bool {
+    let Ok(row) = convert(application).map(|application| summary(&application)) else { return false };
+    row.str_at(&["phase"]) == Some("running") && row.str_at(&["health"]) == Some("healthy")
 }
 
 /// Returns the steps of an Application's workflow that wait for an approval.
@@ -103,10 +211,18 @@ pub fn suspended_steps(application: &Value) -> impl Iterator<Item = &str> {
 }
 
 async fn api(client: &Client, id: &Id) -> Result<Api, Error> {
-    let resource = client.resource_of(id.api_version(), &id.kind).await?;
-    Ok(client.api(&resource.ok_or_else(|| format!("the server does not serve {}", id.kind))?))
+    api_of(client, id.api_version(), &id.kind).await
 }
 
-fn convert(value: &Value) -> Result<object::Value, Error> {
+pub async fn api_of(client: &Client, api_version: &str, kind: &str) -> Result<Api, Error> {
+    let resource = client.resource_of(api_version, kind).await?;
+    Ok(client.api(&resource.ok_or_else(|| format!("the server does not serve {kind}"))?))
+}
+
+pub fn convert(value: &Value) -> Result<object::Value, Error> {
     Ok(object::json::parse(&serde_json::to_vec(value)?)?)
+}
+
+fn to_json(value: &object::Value) -> Result<Value, Error> {
+    Ok(serde_json::from_slice(&object::json::to_vec(value))?)
 }

@@ -1,6 +1,6 @@
 //! The manifests that several workloads use.
 
-use crate::id::{Id, TENANT};
+use crate::id::{Id, TENANT, marks};
 use serde_json::{Value, json};
 
 /// Returns an object with the given top-level fields. `path` is `name` or `namespace/name`.
@@ -48,4 +48,43 @@ pub fn job(path: &str, seconds: u32) -> Value {
         "spec": {"restartPolicy": "Never", "containers": [{"name": "main", "image": "job:1"}]},
     });
     object("Job", path, json!({"spec": {"ttlSecondsAfterFinished": 0, "template": template}}))
+}
+
+/// Returns a manifest with another annotation.
+pub fn annotated(mut manifest: Value, key: &str, value: &str) -> Value {
+    manifest["metadata"]["annotations"][key] = value.into();
+    manifest
+}
+
+/// Returns a RoleBinding of a ClusterRole to one user.
+pub fn role_binding(path: &str, role: &str, user: &str) -> Value {
+    let role = json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role});
+    object("RoleBinding", path, json!({"roleRef": role, "subjects": [{"kind": "User", "name": user}]}))
+}
+
+/// Returns a Deployment or a StatefulSet with one replica.
+pub fn workload(kind: &str, name: &str, image: &str) -> Value {
+    let labels = json!({"app": name});
+    let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "main", "image": image}]}});
+    object(kind, name, json!({"spec": {"replicas": 1, "selector": {"matchLabels": labels}, "template": template}}))
+}
+
+/// Returns a StatefulSet whose claims have the policy `when_deleted`, and may need the Secret `password`.
+pub fn stateful_set(name: &str, when_deleted: &str, password: Option<&str>) -> Value {
+    let mut set = workload("StatefulSet", name, "database:1");
+    let mut claim = json!({"metadata": {"name": "state"}, "spec": claim_spec()});
+    if let Some(password) = password {
+        claim = annotated(claim, marks::PASSWORD, password);
+        set["spec"]["template"]["spec"]["containers"][0]["envFrom"] = json!([{"secretRef": {"name": password}}]);
+    }
+    set["spec"]["volumeClaimTemplates"] = json!([claim]);
+    set["spec"]["persistentVolumeClaimRetentionPolicy"] = json!({"whenDeleted": when_deleted});
+    set
+}
+
+/// Returns the Secret that joins the member cluster.
+pub fn member_cluster() -> Value {
+    let labels = json!({"cluster.core.oam.dev/cluster-credential-type": "ServiceAccountToken"});
+    let data = json!({"endpoint": "https://member.invalid", "token": "unused"});
+    object("Secret", "vela-system/member", json!({"metadata": {"labels": labels}, "stringData": data}))
 }

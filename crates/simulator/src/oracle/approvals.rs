@@ -1,10 +1,9 @@
 //! An approval covers only what it named.
 
-use super::Invariant;
+use super::{Facts, Invariant};
 use crate::id::{Id, items, label, text, uid};
-use crate::outcome::Report;
 use crate::scenario::Operation;
-use crate::state::{Commit, State};
+use crate::state::Commit;
 use crate::user::Accepted;
 use std::collections::BTreeSet;
 
@@ -16,7 +15,7 @@ pub struct Gates {
 }
 
 impl Invariant for Gates {
-    fn operation(&mut self, state: &State, operation: &Operation, accepted: &Accepted) {
+    fn operation(&mut self, &Facts { state, .. }: &Facts, operation: &Operation, accepted: &Accepted) {
         let Some(step) = &accepted.step else { return };
         let run = text(&accepted.seen, "/status/workflow/appRevision");
         let (name, _hash) = run.split_once(':').unwrap_or((run, ""));
@@ -34,7 +33,7 @@ impl Invariant for Gates {
         }
     }
 
-    fn commit(&mut self, _: &State, commit: &Commit, report: &Report) {
+    fn commit(&mut self, &Facts { report, .. }: &Facts, commit: &Commit) {
         let Some(object) = commit.after.as_deref().filter(|_| commit.id.kind == "ConfigMap") else { return };
         let (step, release) = (text(object, "/data/gate"), text(object, "/data/release"));
         if step.is_empty() {
@@ -55,13 +54,13 @@ pub struct Permits {
 }
 
 impl Invariant for Permits {
-    fn operation(&mut self, _: &State, operation: &Operation, accepted: &Accepted) {
+    fn operation(&mut self, _: &Facts, operation: &Operation, accepted: &Accepted) {
         if matches!(operation, Operation::Approve(..)) {
             self.approved.insert(uid(&accepted.seen).to_owned());
         }
     }
 
-    fn commit(&mut self, state: &State, commit: &Commit, report: &Report) {
+    fn commit(&mut self, &Facts { state, report, .. }: &Facts, commit: &Commit) {
         let Commit { id, before: None, after: Some(_) } = commit else { return };
         let Some(permit) = id.name.strip_prefix("granted-by-").filter(|_| id.kind == "RoleBinding") else { return };
         report.count("checked permit approval");

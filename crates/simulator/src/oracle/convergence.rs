@@ -1,8 +1,9 @@
 //! After the faults, a cluster equals a fresh installation of its final specs, apart from history.
 
 use super::limits::number;
-use crate::id::{Id, TENANT, is_terminating, items, label, text};
+use crate::id::{CLAIM, Id, TENANT, is_terminating, items, label, text};
 use crate::outcome::Report;
+use crate::scenario::Operation;
 use crate::state::{Commit, State};
 use explore::state::{Fields, differing, flatten};
 use serde_json::{Map, Value, json};
@@ -22,8 +23,6 @@ const HISTORICAL_KINDS: [&str; 8] = [
 /// The cluster-scoped kinds that users write or cause.
 const CLUSTER_KINDS: [&str; 6] =
     ["Namespace", "Tenant", "GlobalTenantResource", "GlobalResourceQuota", "GlobalCustomQuota", "ResourcePool"];
-/// The kinds of replications and of their copies.
-const REPLICATION_KINDS: [&str; 4] = ["TenantResource", "GlobalTenantResource", "ConfigMap", "PersistentVolumeClaim"];
 /// Parts of the paths of fields that record history, or that the server allocates.
 const HISTORICAL_FIELDS: [&str; 18] = [
     "evision",
@@ -103,8 +102,10 @@ pub struct History {
     pub namespaces: BTreeSet<String>,
     /// The names of the claims that a user has declared with `deletion: Orphan`.
     pub retained_claims: BTreeSet<String>,
-    /// Whether replications may have been cordoned. They then keep what they had applied.
-    has_paused_replications: bool,
+    /// The kinds and names of the objects that each replication has ever declared.
+    replicated: BTreeMap<Id, BTreeSet<(String, String)>>,
+    /// Whether a namespace has left a tenant. Replications then orphan their claims, and cannot create them again.
+    has_departures: bool,
     /// The namespaces that were labelled with a Tenant that did not exist or was being deleted. No Tenant adopts them.
     unowned: BTreeSet<String>,
     /// The Applications whose labels last changed apart from their spec. Labels alone create no version.
@@ -117,10 +118,21 @@ pub struct History {
 const TENANT_USER: &str = ".annotations.tenancy.stanchion.dev/user";
 
 impl History {
-    /// Notes a manifest that a user has applied.
-    pub fn note_applied(&mut self, object: &Value) {
-        self.has_paused_replications |=
-            text(object, "/kind").ends_with("TenantResource") && object["spec"]["cordoned"].is_boolean();
+    /// Notes an accepted operation. A second call adds only what has changed in the state.
+    pub fn note_operation(&mut self, state: &State, operation: &Operation) {
+        match operation {
+            Operation::Apply(manifest) | Operation::Sync(manifest) => self.note_applied(manifest),
+            Operation::Orphan(tenant) => self.note_orphaned(state, &tenant.name),
+            _ => {}
+        }
+    }
+
+    fn note_applied(&mut self, object: &Value) {
+        if text(object, "/kind").ends_with("TenantResource") {
+            let copies = items(object, "/spec/resources").iter().flat_map(|block| items(block, "/rawItems"));
+            let names = copies.map(Id::of).map(|copy| (copy.kind, copy.name));
+            self.replicated.entry(Id::of(object)).or_default().extend(names);
+        }
         for block in items(object, "/spec/resources").iter().filter(|block| block["policy"]["deletion"] == "Orphan") {
             self.retained_claims
                 .extend(items(block, "/rawItems").iter().map(|item| text(item, "/metadata/name").to_owned()));
@@ -143,6 +155,7 @@ impl History {
                 }
             }
         } else if id.kind == "Namespace" && old != new {
+            self.has_departures |= !old.is_empty() && after.is_some();
             self.unowned.remove(&id.name);
             if !new.is_empty() && state.get(&Id::new("Tenant", new)).is_none_or(is_terminating) {
                 self.unowned.insert(id.name.clone());
@@ -155,7 +168,7 @@ impl History {
     }
 
     /// Notes that a user has deleted a Tenant with `--cascade=orphan`.
-    pub fn note_orphaned(&mut self, state: &State, tenant: &str) {
+    fn note_orphaned(&mut self, state: &State, tenant: &str) {
         let members = state.of_kind("Namespace").filter(|(_, namespace)| label(namespace, TENANT) == tenant);
         self.namespaces.extend(members.map(|(id, _)| id.name.clone()));
     }
@@ -172,7 +185,7 @@ impl History {
             |id: &Id| state.get(&Id::new("Namespace", &id.namespace)).is_some_and(|it| !label(it, "pool").is_empty());
         let is_compared = |id: &Id| {
             !self.namespaces.contains(if id.kind == "Namespace" { &id.name } else { &id.namespace })
-                && !(self.has_paused_replications && REPLICATION_KINDS.contains(&id.kind.as_str()))
+                && !self.depends_on_replication_history(state, id)
                 && !(is_exhausted && (id.kind == "ResourcePool" || in_pool(id)))
         };
         // StatefulSets leave their claims behind too.
@@ -201,6 +214,26 @@ impl History {
         // A claim that is declared again is adopted instead of created, which its labels record.
         actual.iter_mut().chain(fresh).filter(|(id, _)| is_retained(id)).for_each(|(_, fields)| fields.clear());
     }
+
+    /// Returns whether an object is a replication or a copy that the final specs do not determine.
+    fn depends_on_replication_history(&self, state: &State, id: &Id) -> bool {
+        self.replicated.iter().any(|(parent, copies)| {
+            let is_copy = copies.iter().any(|(kind, name)| *kind == id.kind && *name == id.name);
+            let has_claims = copies.iter().any(|(kind, _)| kind == CLAIM);
+            let meets_orphans = self.has_departures && (is_copy && id.kind == CLAIM || parent == id && has_claims);
+            meets_orphans || (is_copy || parent == id) && is_paused(state, parent)
+        })
+    }
+}
+
+/// Returns whether a replication keeps what it had applied, because it is cordoned or lacks a dependency or a tenant.
+fn is_paused(state: &State, replication: &Id) -> bool {
+    let Some(object) = state.get(replication) else { return false };
+    let is_missing =
+        |dependency: &Value| state.get(&replication.sibling(&replication.kind, text(dependency, "/name"))).is_none();
+    object["spec"]["cordoned"] == true
+        || items(object, "/spec/dependsOn").iter().any(is_missing)
+        || !replication.namespace.is_empty() && state.tenant_of(&replication.namespace).is_empty()
 }
 
 /// Returns whether a Tenant has generated a RoleBinding or NetworkPolicy in a namespace that now belongs to another one, or a

@@ -1,131 +1,107 @@
-//! No namespace or claim is deleted unless a user's edit names it.
+//! No data is deleted unless an explicit act of a user has named it.
 
-use super::Invariant;
-use crate::id::{Id, TENANT, is_terminating, items, label, text, uid};
-use crate::outcome::Report;
-use crate::scenario::Operation;
+use super::{Facts, Invariant};
+use crate::id::{CLAIM, CRD, Id, annotation, is_terminating, items, marks, text, uid};
+use crate::scenario::{Operation, Semantics};
 use crate::state::{Commit, State};
 use crate::user::Accepted;
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-const CLAIM: &str = "PersistentVolumeClaim";
+/// The custom kind whose instances must not be deleted together with their CRD.
+const DATABASE: &str = "Database";
 
-/// Returns the object of a kind whose deletion begins with this commit.
-fn deleted<'a>(commit: &'a Commit, kind: &str) -> Option<&'a Value> {
-    let before = commit.before.as_deref().filter(|before| commit.id.kind == kind && !is_terminating(before))?;
-    commit.after.as_deref().is_none_or(is_terminating).then_some(before)
-}
-
-/// A namespace is deleted only by a user, or with the Tenant that it belongs to.
 #[derive(Default)]
-pub struct Namespaces {
-    /// The UIDs of the objects that users have deleted, and of the namespaces of such Tenants.
-    condemned: BTreeSet<String>,
+pub struct Data {
+    /// The objects that the GitOps tool has applied.
+    synced: BTreeSet<Id>,
+    /// The UIDs of the claims and databases at the last calm moment. A controller can miss a later one.
+    known: BTreeSet<String>,
 }
 
-impl Namespaces {
-    fn condemn_members(&mut self, state: &State) {
-        for (_, namespace) in state.of_kind("Namespace") {
-            let tenant = state.get(&Id::new("Tenant", label(namespace, TENANT)));
-            if tenant.is_some_and(|tenant| self.condemned.contains(uid(tenant))) {
-                self.condemned.insert(uid(namespace).to_owned());
+impl Invariant for Data {
+    fn operation(&mut self, facts: &Facts, operation: &Operation, accepted: &Accepted) {
+        match operation {
+            Operation::Sync(_) => _ = self.synced.insert(operation.id()),
+            Operation::Prune { .. } => {
+                facts.report.count("checked prune");
+                let pruned = accepted.deleted.iter().map(|(object, _)| Id::of(object));
+                for id in pruned.filter(|id| !self.synced.contains(id)) {
+                    let detail = format!("the GitOps tool has pruned {id}, which inherited its tracking label");
+                    facts.report.violate(format!("pruned by another tool: {}", id.kind), detail);
+                }
             }
-        }
-    }
-}
-
-impl Invariant for Namespaces {
-    fn operation(&mut self, state: &State, operation: &Operation, accepted: &Accepted) {
-        if matches!(operation, Operation::Delete(_)) {
-            self.condemned.insert(uid(&accepted.seen).to_owned());
-            self.condemn_members(state);
+            _ => {}
         }
     }
 
-    fn commit(&mut self, state: &State, commit: &Commit, report: &Report) {
-        if commit.id.kind == "Namespace" {
-            self.condemn_members(state);
-        }
-        if let Some(namespace) = deleted(commit, "Namespace") {
-            report.count("checked namespace deletion");
-            if !self.condemned.contains(uid(namespace)) {
-                report.violate("data loss: Namespace", format!("no user deleted {} or its Tenant", commit.id));
-            }
-        }
-    }
-}
-
-/// A claim is deleted only by a user, with its namespace, or after every parent has withdrawn it. It is never deleted if all its
-/// declarations had `deletion: Orphan`.
-#[derive(Default)]
-pub struct Claims {
-    declared: BTreeSet<String>,
-    /// The names that no parent declared at some time since the last recovery.
-    withdrawn: BTreeSet<String>,
-    /// For each name, whether a declaration has ever allowed its deletion.
-    removable: BTreeMap<String, bool>,
-    /// The UIDs of the objects that users have deleted.
-    condemned: BTreeSet<String>,
-}
-
-impl Invariant for Claims {
-    fn operation(&mut self, _: &State, operation: &Operation, accepted: &Accepted) {
-        if matches!(operation, Operation::Delete(_)) {
-            self.condemned.insert(uid(&accepted.seen).to_owned());
-        }
-    }
-
-    fn commit(&mut self, state: &State, commit: &Commit, report: &Report) {
-        if PARENTS.contains(&commit.id.kind.as_str()) {
-            let mut declared = BTreeSet::new();
-            for (name, is_removable) in declarations(state) {
-                *self.removable.entry(name.to_owned()).or_default() |= is_removable;
-                declared.insert(name.to_owned());
-            }
-            self.withdrawn.extend(self.declared.difference(&declared).cloned());
-            self.declared = declared;
-        }
-        let (Some(claim), id) = (deleted(commit, CLAIM), &commit.id) else { return };
-        report.count("checked claim deletion");
-        if self.condemned.contains(uid(claim))
-            || state.get(&Id::new("Namespace", &id.namespace)).is_none_or(is_terminating)
-        {
+    fn commit(&mut self, facts: &Facts, commit: &Commit) {
+        let &Facts { state, ledger, report } = facts;
+        let id = &commit.id;
+        let Some(object) = commit.deleted().filter(|object| is_data(id, object)) else { return };
+        report.count(match id.kind.as_str() {
+            CLAIM => "checked claim deletion",
+            "Namespace" => "checked namespace deletion",
+            _ => "checked deletion of other data",
+        });
+        if ledger.is_condemned(uid(object)) || ledger.is_doomed(state, id) || belongs_to_stateful_set(object) {
             return;
         }
-        match self.removable.get(&id.name) {
-            None => report.violate("data loss: unmanaged claim", format!("{id} was deleted")),
-            Some(false) => {
-                report.violate("data loss: orphaned claim", format!("{id} was deleted despite `deletion: Orphan`"))
-            }
-            Some(true) if !self.withdrawn.contains(&id.name) => {
-                report
-                    .violate("data loss: declared claim", format!("{id} was deleted, although it was always declared"));
-            }
-            Some(true) => {}
+        let parents: Vec<&Id> = ledger.parents(id).collect();
+        let family = parents.first().map(|parent| format!(" ({})", parent.kind)).unwrap_or_default();
+        if let Some(obstacle) = ledger.obstacle(id) {
+            let names: Vec<String> = parents.iter().map(ToString::to_string).collect();
+            let detail = format!("{id} was deleted; it was declared by [{}]", names.join(", "));
+            report.violate(format!("data loss: {} {obstacle}{family}", id.kind), detail);
+            return;
+        }
+        // The rules of 0.4 do not restrict the deletion of an Application, or any deletion by a replication.
+        let is_pruned = parents.iter().all(|parent| parent.kind == "Application" && state.living(parent).is_some());
+        if let Some(content) = self.content_to_keep(facts, id, object)
+            && (is_pruned || ledger.semantics == Semantics::V0_5)
+        {
+            let signature = format!("data loss: {} that contains other data{family}", id.kind);
+            report.violate(signature, format!("{id} was deleted, and takes {content} with it"));
         }
     }
 
-    fn recovered(&mut self, _: &State) {
-        self.withdrawn.retain(|name| !self.declared.contains(name));
+    fn calm(&mut self, facts: &Facts) {
+        self.known = contents(facts.state).map(|(_, object)| uid(object).to_owned()).collect();
     }
 }
 
-const PARENTS: [&str; 3] = ["Application", "TenantResource", "GlobalTenantResource"];
-
-/// Returns the name of each declared claim, and whether its policy allows a deletion. The generator gives a name to one set
-/// of namespaces only.
-fn declarations(state: &State) -> Vec<(&str, bool)> {
-    let mut found = Vec::new();
-    for (_, parent) in PARENTS.iter().flat_map(|kind| state.of_kind(kind)).filter(|(_, parent)| !is_terminating(parent))
-    {
-        let blocks = items(parent, "/spec/resources").iter();
-        let blocks = blocks.map(|block| (items(block, "/rawItems"), block["policy"]["deletion"] != "Orphan"));
-        let components = items(parent, "/spec/components").iter().map(|it| (items(it, "/properties/objects"), true));
-        for (objects, is_removable) in blocks.chain(components) {
-            let claims = objects.iter().filter(|object| object["kind"] == CLAIM);
-            found.extend(claims.map(|claim| (text(claim, "/metadata/name"), is_removable)));
-        }
+impl Data {
+    /// Returns data in a namespace or of a CRD that may not be deleted itself.
+    fn content_to_keep<'a>(&self, facts: &Facts<'a>, container: &Id, object: &Value) -> Option<&'a Id> {
+        let is_inside = |id: &Id| match container.kind.as_str() {
+            "Namespace" => id.namespace == container.name,
+            CRD => id.kind == text(object, "/spec/names/kind"),
+            _ => false,
+        };
+        let mut inside = contents(facts.state).filter(|(id, content)| is_inside(id) && !is_terminating(content));
+        let found = inside.find(|(id, content)| {
+            let is_released = facts.ledger.obstacle(id).is_none() || facts.ledger.is_condemned(uid(content));
+            self.known.contains(uid(content)) && !is_released && !belongs_to_stateful_set(content)
+        });
+        found.map(|(id, _)| id)
     }
-    found
+}
+
+fn contents(state: &State) -> impl Iterator<Item = (&Id, &Value)> {
+    state.of_kind(CLAIM).chain(state.of_kind(DATABASE))
+}
+
+fn is_data(id: &Id, object: &Value) -> bool {
+    match id.kind.as_str() {
+        CLAIM | CRD | "Namespace" => true,
+        "StatefulSet" => object["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete",
+        // A generated password cannot be rendered again.
+        "Secret" => !annotation(object, marks::ONCE).is_empty(),
+        _ => false,
+    }
+}
+
+/// Returns whether a claim is deleted with its StatefulSet, whose own deletion is judged instead.
+fn belongs_to_stateful_set(claim: &Value) -> bool {
+    items(claim, "/metadata/ownerReferences").iter().any(|owner| owner["kind"] == "StatefulSet")
 }

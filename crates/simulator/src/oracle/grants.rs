@@ -2,9 +2,8 @@
 //!
 //! A controller that trusts a late cache does that, and later revokes the access, so the final state hides it.
 
-use super::Invariant;
+use super::{Facts, Invariant};
 use crate::id::{TENANT, items, label, text};
-use crate::outcome::Report;
 use crate::state::{Commit, State};
 use std::collections::BTreeMap;
 
@@ -46,7 +45,7 @@ impl Grants {
 }
 
 impl Invariant for Grants {
-    fn commit(&mut self, state: &State, commit: &Commit, report: &Report) {
+    fn commit(&mut self, &Facts { state, report, .. }: &Facts, commit: &Commit) {
         if matches!(commit.id.kind.as_str(), "Tenant" | "Namespace") {
             self.advance(state);
         }

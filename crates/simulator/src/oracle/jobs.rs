@@ -1,10 +1,9 @@
 //! An Application's Job runs once per version, and once per restart.
 
-use super::Invariant;
+use super::{Facts, Invariant};
 use crate::id::{Id, label};
-use crate::outcome::Report;
 use crate::scenario::Operation;
-use crate::state::{Commit, State};
+use crate::state::Commit;
 use crate::user::Accepted;
 use std::collections::BTreeMap;
 
@@ -23,16 +22,18 @@ struct Requests {
 }
 
 impl Invariant for Jobs {
-    fn operation(&mut self, _: &State, operation: &Operation, _: &Accepted) {
+    fn operation(&mut self, _: &Facts, operation: &Operation, _: &Accepted) {
         let requests = self.requested.entry(operation.id()).or_default();
         match operation {
-            Operation::Apply(object) => *requests.releases.entry(label(object, "release").to_owned()).or_default() += 1,
+            Operation::Apply(object) | Operation::Sync(object) => {
+                *requests.releases.entry(label(object, "release").to_owned()).or_default() += 1;
+            }
             Operation::Restart(_) | Operation::Rollback(_) => requests.others += 1,
             _ => {}
         }
     }
 
-    fn commit(&mut self, _: &State, commit: &Commit, report: &Report) {
+    fn commit(&mut self, &Facts { report, .. }: &Facts, commit: &Commit) {
         let Commit { id, before: None, after: Some(job) } = commit else { return };
         let application = label(job, "app.oam.dev/name");
         if id.kind != "Job" || application.is_empty() {
@@ -50,7 +51,7 @@ impl Invariant for Jobs {
         }
     }
 
-    fn recovered(&mut self, state: &State) {
+    fn recovered(&mut self, &Facts { state, .. }: &Facts) {
         self.requested.retain(|id, _| state.get(id).is_some_and(|it| it["status"]["workflow"]["finished"] != true));
     }
 }

@@ -1,15 +1,14 @@
 //! No limit is exceeded. The generator declares limits before it uses them, and does not change them.
 
-use super::Invariant;
+use super::{Facts, Invariant};
 use crate::id::{Id, TENANT, items, label};
-use crate::outcome::Report;
-use crate::state::{Commit, State};
+use crate::state::Commit;
 use serde_json::Value;
 
 pub struct Limits;
 
 impl Invariant for Limits {
-    fn commit(&mut self, state: &State, commit: &Commit, report: &Report) {
+    fn commit(&mut self, &Facts { state, report, .. }: &Facts, commit: &Commit) {
         let Some(namespace) = state.get(&Id::new("Namespace", &commit.id.namespace)) else { return };
         let check = |kind: &str, used: u64, limit: Option<u64>| {
             let Some(limit) = limit else { return };

@@ -1,46 +1,130 @@
-//! The invariants. They see the users' operations and the store's commits, and call none of the code that they judge.
+//! The oracles. They see the users' operations and the store's commits, and call none of the code that they judge.
+//!
+//! [`declarations`] reads what the specs ask for, and the [`ledger`] remembers that over time. Each other module states
+//! one thing that a user may expect.
 
+mod access;
 mod approvals;
+mod autoscalers;
+mod boundary;
 pub mod convergence;
 mod data;
+mod declarations;
+mod delivery;
 mod grants;
 mod isolation;
 mod jobs;
+mod ledger;
 mod limits;
 mod nodes;
+mod obstacles;
+mod passwords;
+mod previews;
 mod replicas;
 mod reruns;
 mod rollbacks;
 
+use crate::id::Id;
 use crate::outcome::Report;
-use crate::scenario::Operation;
+use crate::scenario::{Operation, Semantics};
 use crate::state::{Commit, State};
 use crate::user::Accepted;
+use ledger::Ledger;
 
-/// A property that must hold after every commit.
-pub trait Invariant {
-    /// Notes an accepted operation, before the commits that it caused. `state` is the state before the operation.
-    fn operation(&mut self, _state: &State, _operation: &Operation, _accepted: &Accepted) {}
-
-    fn commit(&mut self, state: &State, commit: &Commit, report: &Report);
-
-    /// Notes that the controllers have finished all earlier work, which can therefore excuse nothing any more.
-    fn recovered(&mut self, _state: &State) {}
+/// What an invariant can read, and where it reports.
+pub struct Facts<'a> {
+    state: &'a State,
+    /// The history up to the present operation or commit, which it does not include yet.
+    ledger: &'a Ledger,
+    report: &'a Report,
 }
 
-pub fn invariants() -> Vec<Box<dyn Invariant>> {
-    vec![
-        Box::<data::Namespaces>::default(),
-        Box::<data::Claims>::default(),
-        Box::<approvals::Gates>::default(),
-        Box::<approvals::Permits>::default(),
-        Box::<grants::Grants>::default(),
-        Box::<jobs::Jobs>::default(),
-        Box::<replicas::Replicas>::default(),
-        Box::<nodes::Nodes>::default(),
-        Box::new(isolation::Isolation),
-        Box::new(limits::Limits),
-        Box::new(reruns::Reruns),
-        Box::new(rollbacks::Rollbacks),
-    ]
+/// A property of a run.
+trait Invariant {
+    /// Notes an accepted operation, before the commits that it caused. The state is that before the operation.
+    fn operation(&mut self, _facts: &Facts, _operation: &Operation, _accepted: &Accepted) {}
+
+    /// Judges a commit. The state is that after it.
+    fn commit(&mut self, _facts: &Facts, _commit: &Commit) {}
+
+    /// Notes that no request is under way and every cache is current. An earlier state can then excuse no decision.
+    fn calm(&mut self, _facts: &Facts) {}
+
+    /// Notes that the controllers have also finished all retries, so that their work must be complete.
+    fn recovered(&mut self, _facts: &Facts) {}
+}
+
+/// All invariants of one run.
+pub struct Oracles {
+    ledger: Ledger,
+    invariants: Vec<Box<dyn Invariant>>,
+    report: Report,
+}
+
+impl Oracles {
+    pub fn new(semantics: Semantics, report: Report) -> Self {
+        let invariants: Vec<Box<dyn Invariant>> = vec![
+            Box::<data::Data>::default(),
+            Box::<passwords::Passwords>::default(),
+            Box::<boundary::Boundary>::default(),
+            Box::<access::Access>::default(),
+            Box::<previews::Previews>::default(),
+            Box::<autoscalers::Autoscalers>::default(),
+            Box::<approvals::Gates>::default(),
+            Box::<approvals::Permits>::default(),
+            Box::<grants::Grants>::default(),
+            Box::<jobs::Jobs>::default(),
+            Box::<replicas::Replicas>::default(),
+            Box::<nodes::Nodes>::default(),
+            Box::<rollbacks::Rollbacks>::default(),
+            Box::new(isolation::Isolation),
+            Box::new(limits::Limits),
+            Box::new(reruns::Reruns),
+        ];
+        Oracles { ledger: Ledger::new(semantics), invariants, report }
+    }
+
+    pub fn operation(&mut self, state: &State, operation: &Operation, accepted: &Accepted) {
+        self.notify(state, |invariant, facts| invariant.operation(facts, operation, accepted));
+        self.ledger.operation(state, operation, accepted);
+    }
+
+    pub fn commit(&mut self, state: &State, commit: &Commit) {
+        self.notify(state, |invariant, facts| invariant.commit(facts, commit));
+        self.ledger.commit(state, commit);
+    }
+
+    pub fn calm(&mut self, state: &State) {
+        self.report.count("calm moments");
+        self.ledger.calm(state);
+        self.notify(state, |invariant, facts| invariant.calm(facts));
+    }
+
+    /// Judges a cluster that has recovered, together with its member cluster.
+    pub fn recovered(&mut self, state: &State, member: Option<&State>) {
+        self.calm(state);
+        self.notify(state, |invariant, facts| invariant.recovered(facts));
+        delivery::check(&Facts { state, ledger: &self.ledger, report: &self.report }, member);
+    }
+
+    /// Notes that the following commits are those of a new cluster, into which a backup is restored.
+    pub fn begin_restore(&mut self) {
+        self.ledger.begin_restore();
+    }
+
+    pub fn end_restore(&mut self, state: &State) {
+        self.ledger.end_restore(state);
+    }
+
+    /// Returns the ConfigMaps and Secrets that a Ready parent claims to protect.
+    pub fn protected(&self, state: &State) -> Vec<Id> {
+        delivery::protected(state, &self.ledger)
+    }
+
+    fn notify(&mut self, state: &State, notify: impl Fn(&mut dyn Invariant, &Facts)) {
+        let facts = Facts { state, ledger: &self.ledger, report: &self.report };
+        for invariant in &mut self.invariants {
+            notify(invariant.as_mut(), &facts);
+        }
+    }
 }

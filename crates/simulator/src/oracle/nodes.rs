@@ -1,8 +1,7 @@
 //! Nodes share no subnet, only a silent node becomes unreachable, and only a tainted or missing node loses Pods.
 
-use super::Invariant;
+use super::{Facts, Invariant};
 use crate::id::{Id, KUBELET, items, label, text, uid};
-use crate::outcome::Report;
 use crate::scenario::Operation;
 use crate::state::{Commit, State};
 use crate::user::Accepted;
@@ -18,13 +17,13 @@ pub struct Nodes {
 }
 
 impl Invariant for Nodes {
-    fn operation(&mut self, _: &State, operation: &Operation, accepted: &Accepted) {
+    fn operation(&mut self, _: &Facts, operation: &Operation, accepted: &Accepted) {
         if matches!(operation, Operation::Delete(_)) {
             self.removable.insert(uid(&accepted.seen).to_owned());
         }
     }
 
-    fn commit(&mut self, state: &State, Commit { id, before, after }: &Commit, report: &Report) {
+    fn commit(&mut self, &Facts { state, report, .. }: &Facts, Commit { id, before, after }: &Commit) {
         match (id.kind.as_str(), before, after) {
             ("Node", _, Some(node)) => {
                 let subnet = text(node, "/spec/podCIDR");
@@ -51,7 +50,7 @@ impl Invariant for Nodes {
         self.note_causes(state);
     }
 
-    fn recovered(&mut self, state: &State) {
+    fn recovered(&mut self, &Facts { state, .. }: &Facts) {
         *self = Nodes::default();
         self.note_causes(state);
     }

@@ -2,10 +2,9 @@
 //!
 //! A controller that does not see its own writes creates a surplus, which it later deletes, so the final state hides it.
 
-use super::Invariant;
+use super::{Facts, Invariant};
 use crate::id::{is_terminating, text, uid};
-use crate::outcome::Report;
-use crate::state::{Commit, State};
+use crate::state::Commit;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -24,7 +23,7 @@ fn is_active(pod: &Value) -> bool {
 }
 
 impl Invariant for Replicas {
-    fn commit(&mut self, state: &State, commit: &Commit, report: &Report) {
+    fn commit(&mut self, &Facts { state, report, .. }: &Facts, commit: &Commit) {
         let Some(object) = commit.after.as_deref() else { return };
         if matches!(commit.id.kind.as_str(), "ReplicaSet" | "Job") {
             let wanted = object["spec"]["replicas"].as_u64().or(object["spec"]["parallelism"].as_u64());
@@ -36,7 +35,7 @@ impl Invariant for Replicas {
         report.count("checked surplus Pods");
         let active = state.of_kind("Pod").filter(|(_, pod)| owner(pod) == owner(object) && is_active(pod)).count();
         // Without the response, a controller cannot know the generated name of a Pod, and cannot wait for it.
-        let lost = report.outcome().counters.get("fault LoseResponse").copied().unwrap_or_default();
+        let lost = report.counter("fault LoseResponse");
         if active as u64 > wanted + lost {
             report.violate(
                 "surplus Pods",

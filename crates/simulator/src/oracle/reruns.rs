@@ -1,20 +1,20 @@
-//! A workflow that has ended runs again only after an edit or a restart.
+//! A workflow that has ended runs again only after an edit or a restart, or because a cluster has joined.
 
-use super::Invariant;
-use crate::id::text;
-use crate::outcome::Report;
-use crate::state::{Commit, State};
+use super::{Facts, Invariant};
+use crate::id::{items, text};
+use crate::state::Commit;
+use serde_json::Value;
 
 pub struct Reruns;
 
 impl Invariant for Reruns {
-    fn commit(&mut self, _: &State, Commit { id, before, after }: &Commit, report: &Report) {
+    fn commit(&mut self, &Facts { report, .. }: &Facts, Commit { id, before, after }: &Commit) {
         let (Some(before), Some(after)) = (before, after) else { return };
         let status = &before["status"];
         let is_settled = status["workflow"]["finished"] == true
             && status["observedGeneration"] == before["metadata"]["generation"]
             && status["workflowRestartScheduledAt"].is_null();
-        if id.kind != "Application" || !is_settled {
+        if id.kind != "Application" || !is_settled || selects_clusters(before) {
             return;
         }
         report.count("checked finished workflow");
@@ -23,4 +23,8 @@ impl Invariant for Reruns {
             report.violate("workflow repeated", format!("{id} ran its workflow again without an edit or a restart"));
         }
     }
+}
+
+fn selects_clusters(application: &Value) -> bool {
+    items(application, "/spec/policies").iter().any(|policy| policy["properties"]["clusterLabelSelector"].is_object())
 }

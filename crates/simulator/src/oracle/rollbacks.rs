@@ -1,28 +1,40 @@
-//! A rollback without a target leaves the version that the Application declares. The generator never edits definitions,
-//! so two versions differ in their spec or in their publish version.
+//! A rollback without a target leaves the version that the Application declares, and returns to one that could run.
 
-use super::Invariant;
-use crate::id::text;
-use crate::outcome::Report;
-use crate::state::{Commit, State};
+use super::{Facts, Invariant};
+use crate::id::{annotation, items};
+use crate::state::Commit;
 use serde_json::Value;
 
-const RECORD: &str = "/metadata/annotations/app.stanchion.dev~1rollbacks";
-const PUBLISH_VERSION: &str = "/metadata/annotations/app.oam.dev~1publishVersion";
+const RECORD: &str = "app.stanchion.dev/rollbacks";
+const PUBLISH_VERSION: &str = "app.oam.dev/publishVersion";
 
-pub struct Rollbacks;
+#[derive(Default)]
+pub struct Rollbacks {
+    /// Whether a definition has changed, so that two versions can have the same spec.
+    has_changed_definition: bool,
+}
 
 impl Invariant for Rollbacks {
-    fn commit(&mut self, _: &State, Commit { id, before, after }: &Commit, report: &Report) {
-        let (Some(before), Some(after)) = (before, after) else { return };
-        let is_recorded = |after: &Value| !["", text(before, RECORD)].contains(&text(after, RECORD));
+    fn commit(&mut self, &Facts { report, .. }: &Facts, commit: &Commit) {
+        let Commit { id, before: Some(before), after: Some(after) } = commit else { return };
+        self.has_changed_definition |= id.kind == "ComponentDefinition" && commit.changes("/spec");
+        let is_recorded = |after: &Value| !["", annotation(before, RECORD)].contains(&annotation(after, RECORD));
         // A version that cannot be rendered any more may be restored from its own revision.
-        if id.kind != "Application" || !is_recorded(after) || text(before, "/status/status") == "rendering" {
+        if id.kind != "Application" || !is_recorded(after) || before["status"]["status"] == "rendering" {
             return;
         }
         report.count("checked rollback");
-        if before["spec"] == after["spec"] && text(before, PUBLISH_VERSION) == text(after, PUBLISH_VERSION) {
+        let has_same_pin = annotation(before, PUBLISH_VERSION) == annotation(after, PUBLISH_VERSION);
+        if before["spec"] == after["spec"] && has_same_pin && !self.has_changed_definition {
             report.violate("rollback without effect", format!("{id} was rolled back to the version that it declared"));
         }
+        if never_starts(after) {
+            report.violate("rollback to a failed version", format!("{id} was rolled back to Pods that never started"));
+        }
     }
+}
+
+fn never_starts(application: &Value) -> bool {
+    let mut objects = items(application, "/spec/components").iter().flat_map(|it| items(it, "/properties/objects"));
+    objects.any(|object| !annotation(&object["spec"]["template"], "simulated.stanchion.dev/waiting").is_empty())
 }

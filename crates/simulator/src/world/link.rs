@@ -140,7 +140,7 @@ impl Link {
     }
 }
 
-fn failure(code: u16) -> Response {
+pub fn failure(code: u16) -> Response {
     let mut response = http::Response::new(client::whole(status(code)));
     *response.status_mut() = http::StatusCode::from_u16(code).unwrap_or(http::StatusCode::INTERNAL_SERVER_ERROR);
     response

@@ -3,7 +3,7 @@
 use super::link::{Link, Process};
 use super::network::Network;
 use crate::Error;
-use crate::scenario::Actor;
+use crate::scenario::{Actor, Semantics};
 use apiserver::Server;
 use apiserver::auth::UserInfo;
 use apiserver::http::Handler;
@@ -32,6 +32,11 @@ const RESTART_DELAY: Duration = Duration::from_secs(1);
 /// Returns the way from one manager process to the member cluster.
 type NewConnector = Arc<dyn Fn(&Process) -> Arc<dyn Connector> + Send + Sync>;
 type Reviewer = Arc<dyn Fn(Request<Bytes>) -> BoxFuture<'static, Response<Bytes>> + Send + Sync>;
+
+/// Returns the admission chain of a manager, which also passes `--semantics` to its controllers.
+pub fn admission(semantics: Semantics) -> Result<Admission, Error> {
+    Ok(Admission::default().with_semantics(semantics.name().parse()?))
+}
 
 /// One start of a replica.
 #[derive(Clone)]
@@ -87,6 +92,7 @@ pub struct Deployment {
     pub connector: NewConnector,
     /// How long the process stays down after its next crash.
     pub downtime: Arc<Mutex<Duration>>,
+    pub semantics: Semantics,
 }
 
 impl Deployment {
@@ -130,7 +136,9 @@ impl Deployment {
     }
 
     async fn replica(&self, service: &Arc<Service>, index: usize, process: &Process) -> Result<(), Error> {
-        let (client, admission, metrics) = (self.client(process), Admission::default(), Metrics::default());
+        let client = self.client(process);
+        let admission = admission(self.semantics)?;
+        let metrics = Metrics::default();
         let config = Config {
             listen: ([127, 0, 0, 1], 0).into(),
             endpoint: Endpoint::Url(format!("https://{HOST}")),

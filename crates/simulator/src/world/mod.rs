@@ -5,6 +5,7 @@ mod kubelets;
 mod link;
 mod managers;
 pub mod network;
+mod users;
 
 use crate::Error;
 use crate::outcome::Report;
@@ -13,7 +14,6 @@ use crate::user;
 use apiserver::Server;
 use apiserver::admission::webhooks::Webhooks;
 use apiserver::admission::{Chain, Phase};
-use apiserver::auth::UserInfo;
 use apiserver::webhooks::WebhookClient;
 use application::multicluster::{Access, Connector};
 use client::{Client, Transport};
@@ -29,6 +29,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
+pub use users::UserLink;
 
 /// A cluster.
 pub struct World {
@@ -37,8 +38,8 @@ pub struct World {
     /// The member cluster, once [`World::start_member`] has started it.
     pub member: Arc<OnceLock<Arc<Server>>>,
     member_process: Process,
-    topology: Topology,
-    target: Actor,
+    /// The settings of the cluster, without steps.
+    pub scenario: Scenario,
     service: Arc<Service>,
     /// The present term of the manager inside the server.
     term: Arc<Mutex<Process>>,
@@ -52,7 +53,9 @@ impl World {
     pub async fn start(scenario: &Scenario, report: Report) -> Result<Self, Error> {
         let &Scenario { seed, topology, target, .. } = scenario;
         let network = Arc::new(Network::new(seed, target, report));
-        let (store, service, admission) = (test_kit::store(), Arc::<Service>::default(), manager::Admission::default());
+        let store = test_kit::store();
+        let service = Arc::<Service>::default();
+        let admission = managers::admission(scenario.semantics)?;
         let chain = match topology {
             Topology::InServer => Chain::new()
                 .with(Managed(admission.clone(), Phase::Mutate))
@@ -75,8 +78,7 @@ impl World {
             network,
             member: Arc::default(),
             member_process: Process::default(),
-            topology,
-            target,
+            scenario: scenario.with_steps(Vec::new()),
             service,
             term: Arc::default(),
             controllers: Arc::default(),
@@ -115,12 +117,18 @@ impl World {
 
     /// Returns a user's client, whose requests meet no latency and no fault.
     pub fn client(&self, user: User) -> Client {
-        let (name, group) = match user {
-            User::Admin => ("admin", "system:masters"),
-            User::Member => ("alice", "projectcapsule.dev"),
-        };
-        let user = UserInfo { name: name.to_owned(), groups: vec![group.to_owned()], ..UserInfo::default() };
-        Client::new(Arc::new(InProcess::new(self.server.clone(), user))).with_user_agent("user")
+        Client::new(Arc::new(InProcess::new(self.server.clone(), users::identity(user)))).with_user_agent("user")
+    }
+
+    /// Returns a user's connection through the network.
+    pub fn link(&self, user: User) -> Arc<UserLink> {
+        let inner = InProcess::new(self.server.clone(), users::identity(user));
+        Arc::new(UserLink::new(Arc::new(inner), self.network.clone()))
+    }
+
+    /// Returns the way from a user's command line to the member cluster.
+    pub fn connector(&self) -> Arc<dyn Connector> {
+        Arc::new(users::DirectConnector(self.member.clone()))
     }
 
     /// Starts a fault. The scenario's runner handles [`Fault::LoseResponse`], because it has the held request.
@@ -130,6 +138,7 @@ impl World {
         match fault {
             Fault::LoseResponse => {}
             Fault::FailRequest { nth, code } => faults.failures.push((*nth, *code)),
+            Fault::FailUser { nth, executed } => faults.user_failures.push((*nth, *executed)),
             Fault::Outage { resource, seconds } => _ = faults.outages.insert(resource.clone(), end(seconds)),
             Fault::LateWatch { resource, seconds, expires } => {
                 faults.late_watches.insert(resource.clone(), (end(seconds), *expires));
@@ -175,7 +184,7 @@ impl World {
     }
 
     fn leader(&self) -> Option<Process> {
-        match (self.target, self.topology) {
+        match (self.scenario.target, self.scenario.topology) {
             (Actor::Controllers, _) => Some(self.controllers.lock().clone()),
             (Actor::Manager, Topology::InServer) => Some(self.term.lock().clone()),
             (Actor::Manager, Topology::Replicas) => self.service.leader(),
@@ -189,7 +198,7 @@ impl World {
             Arc::new(MemberConnector { member: member.clone(), network: network.clone(), ends }) as Arc<dyn Connector>
         });
         let (server, network, downtime) = (self.server.clone(), self.network.clone(), self.downtime.clone());
-        Deployment { server, network, connector, downtime }
+        Deployment { server, network, connector, downtime, semantics: self.scenario.semantics }
     }
 
     fn run_controllers(&self, nodes: Option<NodeSettings>) -> impl Future<Output = ()> + use<> {

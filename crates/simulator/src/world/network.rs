@@ -96,6 +96,8 @@ struct Trap {
 pub struct Faults {
     /// The number of requests until one fails, and its status code.
     pub failures: Vec<(u32, u16)>,
+    /// The number of users' writes until one fails, and whether it is executed.
+    pub user_failures: Vec<(u32, bool)>,
     pub outages: BTreeMap<String, Instant>,
     /// Until when each resource's events are late, and whether its watches then expire.
     pub late_watches: BTreeMap<String, (Instant, bool)>,
@@ -178,6 +180,15 @@ impl Network {
             self.report.count("fault Outage");
             503
         })
+    }
+
+    /// Notes a user's write. If a fault hits it, returns whether it is executed nevertheless.
+    pub fn admit_user(&self) -> Option<bool> {
+        let failures = &mut self.faults.lock().user_failures;
+        failures.iter_mut().for_each(|(remaining, _)| *remaining = remaining.saturating_sub(1));
+        let index = failures.iter().position(|(remaining, _)| *remaining == 0)?;
+        self.report.count("fault FailUser");
+        Some(failures.remove(index).1)
     }
 
     /// Notes that a write was rejected, and reports a client that repeats it without backoff.

@@ -1,4 +1,4 @@
-//! The generator's random choices.
+//! Seeded random choices.
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{Rng, SeedableRng};
@@ -33,6 +33,17 @@ impl Dice {
     /// Returns each item with a chance in percent.
     pub fn subset<T: Clone>(&mut self, items: &[T], chance: u32) -> Vec<T> {
         items.iter().filter(|_| self.percent(chance)).cloned().collect()
+    }
+
+    pub fn shuffle<T>(&mut self, items: &mut [T]) {
+        for last in (1..items.len()).rev() {
+            items.swap(last, self.source.next_u32() as usize % (last + 1));
+        }
+    }
+
+    /// Returns dice whose choices are independent of the later ones of these.
+    pub fn fork(&mut self) -> Self {
+        Dice::new(self.source.next_u64())
     }
 
     /// Returns a number that no earlier call has returned.

@@ -1,7 +1,8 @@
 //! Users request, approve and end permits. One of the two templates lets them expire during the run.
 
-use super::manifests::{config_map, namespace, object};
-use super::{Dice, Workload};
+use super::Workload;
+use crate::dice::Dice;
+use crate::generate::manifests::{config_map, namespace, object, role_binding};
 use crate::id::Id;
 use crate::scenario::{Actor, Choice, Operation, User};
 use serde_json::{Value, json};
@@ -30,12 +31,8 @@ fn next(dice: &mut Dice) -> (User, Operation) {
 }
 
 fn template(name: &str, duration: &str) -> Value {
-    let grant = json!({
-        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "edit"},
-        "subjects": [{"kind": "User", "name": "bob"}],
-    });
     let targets =
-        [object("RoleBinding", &format!("granted-by-{name}"), grant), config_map(name, json!({"note": "granted"}))];
+        [role_binding(&format!("granted-by-{name}"), "edit", "bob"), config_map(name, json!({"note": "granted"}))];
     let spec = json!({"defaultDuration": duration, "resources": [{"targets": targets}]});
     object("GlobalResourcePermitTemplate", name, json!({"spec": spec}))
 }

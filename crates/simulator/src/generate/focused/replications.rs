@@ -1,7 +1,8 @@
 //! An administrator edits TenantResources and GlobalTenantResources, and moves objects between them.
 
-use super::manifests::{claim, config_map, object, tenant, tenant_namespace};
-use super::{Dice, Workload};
+use super::Workload;
+use crate::dice::Dice;
+use crate::generate::manifests::{claim, config_map, object, tenant, tenant_namespace};
 use crate::id::Id;
 use crate::scenario::{Actor, Operation, User};
 use serde_json::{Value, json};

@@ -1,7 +1,8 @@
 //! Nodes fail, recover, and are tainted and deleted, while the node controllers meet the faults.
 
-use super::manifests::{namespace, object};
-use super::{Dice, Workload};
+use super::Workload;
+use crate::dice::Dice;
+use crate::generate::manifests::{namespace, object};
 use crate::id::{Id, KUBELET};
 use crate::scenario::{Actor, Operation, User};
 use serde_json::{Value, json};

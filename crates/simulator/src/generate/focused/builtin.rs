@@ -1,7 +1,8 @@
 //! Users edit and scale workloads, while the built-in controllers meet the faults.
 
-use super::manifests::{claim_spec, job, namespace, object};
-use super::{Dice, Workload};
+use super::Workload;
+use crate::dice::Dice;
+use crate::generate::manifests::{claim_spec, job, namespace, object};
 use crate::id::Id;
 use crate::scenario::{Actor, Operation, User};
 use serde_json::{Value, json};

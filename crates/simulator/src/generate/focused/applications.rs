@@ -1,7 +1,8 @@
 //! Users edit, approve, restart and roll back Applications.
 
-use super::manifests::{claim, config_map, job, namespace, object, tenant, tenant_namespace};
-use super::{Dice, Workload};
+use super::Workload;
+use crate::dice::Dice;
+use crate::generate::manifests::{claim, config_map, job, member_cluster, namespace, object, tenant, tenant_namespace};
 use crate::id::Id;
 use crate::scenario::{Actor, Choice, Operation, User};
 use serde_json::{Value, json};
@@ -115,10 +116,4 @@ fn workflow(dice: &mut Dice, components: &mut Vec<Value>, application: &str, rel
 
 fn component(object: Value) -> Value {
     json!({"name": object["metadata"]["name"], "type": "k8s-objects", "properties": {"objects": [object]}})
-}
-
-fn member_cluster() -> Value {
-    let labels = json!({"cluster.core.oam.dev/cluster-credential-type": "ServiceAccountToken"});
-    let data = json!({"endpoint": "https://member.invalid", "token": "unused"});
-    object("Secret", "vela-system/member", json!({"metadata": {"labels": labels}, "stringData": data}))
 }

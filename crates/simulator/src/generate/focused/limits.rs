@@ -1,7 +1,8 @@
 //! Users compete for the capacity of a pool, and for that of a quota that namespaces share.
 
-use super::manifests::{namespace, object, tenant, tenant_namespace};
-use super::{Dice, Workload};
+use super::Workload;
+use crate::dice::Dice;
+use crate::generate::manifests::{namespace, object, tenant, tenant_namespace};
 use crate::id::{Id, TENANT};
 use crate::scenario::{Actor, Operation, User};
 use serde_json::{Value, json};

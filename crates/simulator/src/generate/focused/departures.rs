@@ -1,7 +1,8 @@
 //! An administrator moves a namespace between tenants, while its replications work, fail or are cordoned.
 
-use super::manifests::{claim, config_map, namespace, object, tenant, tenant_namespace};
-use super::{Dice, Workload};
+use super::Workload;
+use crate::dice::Dice;
+use crate::generate::manifests::{claim, config_map, namespace, object, tenant, tenant_namespace};
 use crate::scenario::{Actor, Operation, User};
 use serde_json::{Value, json};
 

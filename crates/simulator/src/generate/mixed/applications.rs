@@ -1,0 +1,308 @@
+//! Users edit, roll back and delete Applications, while other tools and people change what those deploy.
+
+use super::Group::{self, Applications};
+use super::stage::{Activity, HOME, PLATFORM, ROAMING, Stage, applied};
+use crate::generate::manifests::{
+    annotated, claim, config_map, job, member_cluster, namespace, object, stateful_set, workload,
+};
+use crate::id::{CRD, CUSTOM_GROUP, EDITED, Id, marks};
+use crate::scenario::{Operation, Step, User, Wait};
+use serde_json::{Value, json};
+
+const KINDS: &[&str] = &["Application"];
+/// The namespace that the Application `shop` declares for others.
+const TEAM: &str = "team";
+
+pub const ACTIVITIES: &[Activity] = &[
+    Activity { needs: &[Applications], weight: 10, turn: edit },
+    Activity { needs: &[Applications], weight: 2, turn: remove },
+    Activity { needs: &[Applications], weight: 1, turn: reach_outside },
+    Activity { needs: &[Applications, Group::Rollbacks], weight: 5, turn: roll_back },
+    Activity { needs: &[Applications, Group::Jobs], weight: 1, turn: restart },
+    Activity { needs: &[Applications, Group::Definitions], weight: 2, turn: edit_definition },
+    Activity { needs: &[Applications, Group::Holds], weight: 2, turn: |stage| stage.decide(KINDS) },
+    Activity { needs: &[Applications, Group::Containers], weight: 2, turn: use_containers },
+    Activity { needs: &[Applications, Group::Schemas], weight: 1, turn: edit_schema },
+    Activity { needs: &[Applications, Group::Clusters], weight: 1, turn: join_cluster },
+    Activity { needs: &[Applications, Group::Drift], weight: 2, turn: drift },
+    Activity { needs: &[Applications, Group::Operators], weight: 2, turn: toggle_finalizer },
+    Activity { needs: &[Applications, Group::Pauses], weight: 1, turn: pause },
+    Activity { needs: &[Applications, Group::Autoscalers], weight: 2, turn: scale },
+];
+
+pub fn set_up(stage: &mut Stage) -> Vec<Step> {
+    let mut steps = Vec::new();
+    if stage.has(Group::Definitions) {
+        steps.push(applied(definition(PLATFORM, "disk")));
+        steps.push(Step::Do(stage.author, Operation::Apply(definition(HOME, "disk"))));
+    }
+    if stage.has(Group::Schemas) {
+        steps.push(applied(custom_kind("Tuning", &["size", "speed"])));
+    }
+    if stage.has(Group::Clusters) {
+        steps.push(applied(namespace("vela-system", json!({}))));
+    }
+    if stage.has(Group::Growth) {
+        let expansion = json!({"allowVolumeExpansion": true});
+        steps.push(Step::Do(User::Admin, Operation::Tamper(Id::new("StorageClass", "standard"), expansion)));
+    }
+    if stage.has(Group::Autoscalers) {
+        let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": web().name});
+        let spec = json!({"scaleTargetRef": target, "maxReplicas": 5});
+        steps.push(applied(object(
+            "HorizontalPodAutoscaler",
+            &format!("{PLATFORM}/{}", web().name),
+            json!({"spec": spec}),
+        )));
+    }
+    let mut ids = ids(stage);
+    ids.dedup();
+    for id in ids {
+        let manifest = application(stage, &id);
+        steps.extend([Step::Wait(Wait::Idle), stage.declare(manifest)]);
+    }
+    steps
+}
+
+/// Returns the Applications of a world. One that is listed twice is edited more often.
+fn ids(stage: &Stage) -> Vec<Id> {
+    let platform = |name: &str| Id::new("Application", &format!("{PLATFORM}/{name}"));
+    let mut ids = vec![platform("shop"), platform("shop"), Id::new("Application", &format!("{HOME}/site"))];
+    ids.extend((stage.has(Group::Containers) || stage.has(Group::Sharing)).then(|| platform("blog")));
+    ids.extend(stage.has(Group::Clusters).then(|| platform("edge")));
+    ids
+}
+
+fn pick(stage: &mut Stage) -> Id {
+    let mut ids = ids(stage);
+    stage.dice.shuffle(&mut ids);
+    ids.swap_remove(0)
+}
+
+/// Returns the Deployment of the Application `shop`.
+fn web() -> Id {
+    Id::new("Deployment", &format!("{PLATFORM}/shop-web"))
+}
+
+fn edit(stage: &mut Stage) -> Vec<Step> {
+    let id = pick(stage);
+    let manifest = application(stage, &id);
+    let step = stage.edit(manifest);
+    previewed(stage, step)
+}
+
+fn roll_back(stage: &mut Stage) -> Vec<Step> {
+    let id = pick(stage);
+    let step = Step::Do(stage.author_of(&id), Operation::Rollback(id));
+    previewed(stage, step)
+}
+
+/// Sometimes lets the user read a preview before a step, and watch its result.
+fn previewed(stage: &mut Stage, step: Step) -> Vec<Step> {
+    let Step::Do(user, operation) = &step else { return vec![step] };
+    if !stage.sometimes(Group::Previews, 40) {
+        return vec![step];
+    }
+    let preview = Step::Do(*user, Operation::Preview(Box::new(operation.clone())));
+    let wait = if stage.dice.percent(25) { Wait::Recovery } else { Wait::Idle };
+    vec![Step::Wait(Wait::Idle), preview, step, Step::Wait(wait)]
+}
+
+fn remove(stage: &mut Stage) -> Vec<Step> {
+    stage.pick_present(KINDS).map(|id| stage.remove(id)).into_iter().collect()
+}
+
+fn restart(stage: &mut Stage) -> Vec<Step> {
+    let id = pick(stage);
+    vec![Step::Do(stage.author_of(&id), Operation::Restart(id))]
+}
+
+/// A member declares an object in a namespace that may not be her tenant's.
+fn reach_outside(stage: &mut Stage) -> Vec<Step> {
+    let path = format!("{}/stray", stage.dice.pick(&[PLATFORM, HOME]));
+    let stray = annotated(config_map(&path, json!({"version": stage.dice.serial().to_string()})), marks::HOME, ROAMING);
+    let spec = json!({"components": [component("stray", vec![stray])]});
+    vec![stage.declare(object("Application", &format!("{ROAMING}/stray"), json!({"spec": spec})))]
+}
+
+fn edit_definition(stage: &mut Stage) -> Vec<Step> {
+    let (user, namespace) = stage.dice.pick(&[(User::Admin, PLATFORM), (stage.author, HOME)]);
+    vec![Step::Do(user, Operation::Apply(definition(namespace, stage.dice.pick(&["disk", "volume"]))))]
+}
+
+fn use_containers(stage: &mut Stage) -> Vec<Step> {
+    let database = object("Database", &format!("{PLATFORM}/manual"), json!({"spec": {"size": "1"}}));
+    vec![applied(if stage.dice.percent(50) { database } else { claim(&format!("{TEAM}/own-data")) })]
+}
+
+fn edit_schema(stage: &mut Stage) -> Vec<Step> {
+    let fields: &[&str] = if stage.dice.percent(50) { &["size"] } else { &["size", "speed"] };
+    vec![applied(custom_kind("Tuning", fields))]
+}
+
+fn join_cluster(stage: &mut Stage) -> Vec<Step> {
+    let mut secret = member_cluster();
+    secret["metadata"]["labels"]["region"] = stage.dice.pick(&["edge", "edge", "edge", "retired"]).into();
+    vec![applied(secret)]
+}
+
+fn settings(stage: &mut Stage) -> Id {
+    let application = pick(stage);
+    application.sibling("ConfigMap", &format!("{}-settings", application.name))
+}
+
+fn drift(stage: &mut Stage) -> Vec<Step> {
+    let id = settings(stage);
+    let is_edit = stage.dice.percent(70);
+    let operation =
+        if is_edit { Operation::Tamper(id, json!({"data": {"version": EDITED}})) } else { Operation::Delete(id) };
+    vec![Step::Do(User::Admin, operation)]
+}
+
+fn toggle_finalizer(stage: &mut Stage) -> Vec<Step> {
+    let finalizers = stage.dice.subset(&["simulator.test/operator"], 40);
+    vec![Step::Do(User::Operator, Operation::Tamper(settings(stage), json!({"metadata": {"finalizers": finalizers}})))]
+}
+
+fn pause(stage: &mut Stage) -> Vec<Step> {
+    vec![Step::Do(User::Admin, Operation::Tamper(web(), json!({"spec": {"paused": stage.dice.percent(70)}})))]
+}
+
+fn scale(stage: &mut Stage) -> Vec<Step> {
+    vec![Step::Do(User::Admin, Operation::Tamper(web(), json!({"spec": {"replicas": stage.dice.pick(&[2, 3])}})))]
+}
+
+fn application(stage: &mut Stage, id: &Id) -> Value {
+    let release = stage.dice.serial();
+    let name = |part: &str| format!("{}-{part}", id.name);
+    let mut settings = config_map(&name("settings"), json!({"version": release.to_string()}));
+    if stage.author_of(id) == User::Member {
+        settings = annotated(settings, marks::HOME, &id.namespace);
+    }
+    let mut components = vec![component(&name("settings"), vec![settings])];
+    let kept = json!({"selector": {"componentNames": [name("archive")]}, "strategy": "never"});
+    let mut policies = vec![policy("garbage-collect", "garbage-collect", json!({"rules": [kept]}))];
+    if id.name == "edge" {
+        policies.push(policy("hub", "topology", json!({"clusters": ["local"]})));
+        policies.push(policy(
+            "edge",
+            "topology",
+            json!({"clusterLabelSelector": {"region": "edge"}, "allowEmpty": true}),
+        ));
+    } else {
+        components.extend(data_components(stage, id));
+    }
+    if id.name == "shop" {
+        components.extend(workload_components(stage, release));
+    }
+    if ["shop", "blog"].contains(&id.name.as_str()) && stage.has(Group::Sharing) {
+        let rules = json!({"rules": [{"selector": {"resourceNames": ["common-data"]}}]});
+        policies.push(policy("shared-resource", "shared-resource", rules));
+        components.extend(stage.dice.percent(60).then(|| component("common", vec![claim("common-data")])));
+    }
+
+    let mut annotations = json!({});
+    if stage.sometimes(Group::Pins, 65) {
+        annotations["app.oam.dev/publishVersion"] = format!("p{release}").into();
+    }
+    if stage.sometimes(Group::Holds, 40) {
+        annotations["prune.stanchion.dev/confirm"] = "true".into();
+    }
+    let metadata = json!({"labels": {"release": release.to_string()}, "annotations": annotations});
+    let spec = json!({"components": components, "policies": policies});
+    object("Application", &format!("{}/{}", id.namespace, id.name), json!({"metadata": metadata, "spec": spec}))
+}
+
+fn data_components(stage: &mut Stage, id: &Id) -> Vec<Value> {
+    let name = |part: &str| format!("{}-{part}", id.name);
+    let has_containers = stage.has(Group::Containers);
+    let mut components = Vec::new();
+    if stage.dice.percent(65) {
+        components.push(component(&name("data"), vec![claim(&name("data"))]));
+    }
+    if id.name == "blog" && has_containers && stage.dice.percent(70) {
+        components.push(component(&name("archive"), vec![claim(&format!("{TEAM}/{}", name("archive")))]));
+    } else if stage.dice.percent(15) {
+        components.push(component(&name("archive"), vec![claim(&name("archive"))]));
+    }
+    if id.name == "blog" {
+        let database = object("Database", "posts", json!({"spec": {"size": "1"}}));
+        components.extend(stage.sometimes(Group::Containers, 70).then(|| component("posts", vec![database])));
+        return components;
+    }
+    if stage.sometimes(Group::Statefulsets, 70) {
+        let password = stage.has(Group::Passwords).then(|| name("password"));
+        let when_deleted = if id.name == "shop" { "Retain" } else { "Delete" };
+        let mut objects = vec![stateful_set(&name("db"), when_deleted, password.as_deref())];
+        objects.extend(password.map(|name| object("Secret", &name, json!({"stringData": {"password": "example"}}))));
+        components.push(component(&name("db"), objects));
+    }
+    if stage.sometimes(Group::Definitions, 85) {
+        components.push(json!({"name": name("store"), "type": "store"}));
+    }
+    if id.name == "shop" && stage.sometimes(Group::Containers, 70) {
+        components.push(component("kinds", vec![custom_kind("Database", &["size"])]));
+    }
+    if id.name == "shop" && stage.sometimes(Group::Containers, 70) {
+        components.push(component("namespaces", vec![namespace(TEAM, json!({}))]));
+    }
+    components
+}
+
+fn workload_components(stage: &mut Stage, release: u32) -> Vec<Value> {
+    let mut components = Vec::new();
+    let groups = [Group::Growth, Group::Failures, Group::Pauses, Group::Autoscalers];
+    if groups.into_iter().any(|group| stage.has(group)) || stage.dice.percent(30) {
+        let mut objects = vec![workload("Deployment", &web().name, &format!("web:{release}"))];
+        if stage.sometimes(Group::Failures, 30) {
+            let template = &mut objects[0]["spec"]["template"];
+            *template = annotated(template.take(), "simulated.stanchion.dev/waiting", "ImagePullBackOff");
+        }
+        if stage.has(Group::Growth) {
+            let mut cache = claim("shop-cache");
+            cache["spec"]["resources"]["requests"]["storage"] = format!("{}Gi", 1 + release / 4).into();
+            objects.push(cache);
+        }
+        components.push(component("web", objects));
+    }
+    if stage.sometimes(Group::Jobs, 60) {
+        let migration = annotated(job("shop-migration", 2), "release", &release.to_string());
+        components.push(component("migration", vec![migration]));
+    }
+    if stage.has(Group::Schemas) {
+        let spec = json!({"size": release.to_string(), "speed": "high"});
+        components.push(component("tuning", vec![object("Tuning", "shop", json!({"spec": spec}))]));
+    }
+    components
+}
+
+fn component(name: &str, objects: Vec<Value>) -> Value {
+    json!({"name": name, "type": "k8s-objects", "properties": {"objects": objects}})
+}
+
+fn policy(name: &str, kind: &str, properties: Value) -> Value {
+    json!({"name": name, "type": kind, "properties": properties})
+}
+
+/// Returns the definition of the type `store`, which renders the claim `COMPONENT-SUFFIX`.
+fn definition(namespace: &str, suffix: &str) -> Value {
+    let output = claim(&format!("COMPONENT-{suffix}")).to_string().replace("COMPONENT", r"\(context.name)");
+    let schematic = json!({"cue": {"template": format!("output: {output}\nparameter: {{}}\n")}});
+    let spec = json!({"workload": {"type": "autodetects.core.oam.dev"}, "schematic": schematic});
+    annotated(
+        object("ComponentDefinition", &format!("{namespace}/store"), json!({"spec": spec})),
+        marks::SUFFIX,
+        suffix,
+    )
+}
+
+/// Returns a CRD whose spec has some string fields.
+fn custom_kind(kind: &str, fields: &[&str]) -> Value {
+    let plural = format!("{}s", kind.to_lowercase());
+    let properties = Value::from_iter(fields.iter().map(|field| (*field, json!({"type": "string"}))));
+    let schema = json!({"type": "object", "properties": {"spec": {"type": "object", "properties": properties}}});
+    let version = json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}});
+    let names = json!({"kind": kind, "plural": plural});
+    let spec = json!({"group": CUSTOM_GROUP, "scope": "Namespaced", "names": names, "versions": [version]});
+    object(CRD, &format!("{plural}.{CUSTOM_GROUP}"), json!({"spec": spec}))
+}

@@ -1,0 +1,106 @@
+//! The groups of operations from which a mixed world is composed.
+
+use clap::ValueEnum;
+
+/// A kind of parent, or something that users and their tools do to parents of any kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub enum Group {
+    /// Edit and delete replications, with every creation, deletion and protection policy
+    Replications,
+    /// Edit and delete Applications, in a tenant and outside
+    Applications,
+    /// Request, approve and end the permits of global and namespaced templates
+    Permits,
+    /// Move namespaces; delete and orphan Tenants
+    Moves,
+    /// Change the labels that replications select by
+    Labels,
+    /// Cordon Tenants and replications
+    Cordons,
+    /// Apply and prune with a GitOps tool
+    Gitops,
+    /// Delete in the foreground
+    Foreground,
+    /// Delete parents with --cascade=orphan
+    Orphaning,
+    /// Give a replication another name
+    Renames,
+    /// Restore a backup into a new cluster
+    Restores,
+    /// Declare passwords beside claims
+    Passwords,
+    /// Declare StatefulSets that retain or delete their claims
+    Statefulsets,
+    /// Replicate with the scopes Tenant and None
+    Scopes,
+    /// Set apply conditions
+    Conditions,
+    /// Copy objects by a selector that a tenant's object matches too
+    Sources,
+    /// Replicate as a ServiceAccount
+    Accounts,
+    /// Require confirmations, and decide about held objects
+    Holds,
+    /// Edit a ComponentDefinition
+    Definitions,
+    /// Declare a Namespace and a CRD in which others have data
+    Containers,
+    /// Share a claim between Applications
+    Sharing,
+    /// Declare Jobs, and restart Applications
+    Jobs,
+    /// Edit and delete managed objects by hand
+    Drift,
+    /// Let an operator in kube-system set finalizers and edit objects
+    Operators,
+    /// Preview edits and rollbacks
+    Previews,
+    /// Roll Applications back
+    Rollbacks,
+    /// Set publish versions
+    Pins,
+    /// Grow a claim from version to version
+    Growth,
+    /// Deploy an image that never starts
+    Failures,
+    /// Pause Deployments
+    Pauses,
+    /// Add fields to a CRD, and remove them
+    Schemas,
+    /// Join and relabel a member cluster
+    Clusters,
+    /// Scale Deployments that have an autoscaler
+    Autoscalers,
+}
+
+impl Group {
+    /// The groups that create parents. The others have no effect without one of them.
+    pub const PARENTS: [Group; 3] = [Group::Replications, Group::Applications, Group::Permits];
+
+    /// The groups with which seeds fail today, and which run only on request. docs/simulator.md lists their failures.
+    pub const FAILING: &[Group] = &[
+        Group::Moves,
+        Group::Labels,
+        Group::Cordons,
+        Group::Gitops,
+        Group::Foreground,
+        Group::Restores,
+        Group::Passwords,
+        Group::Conditions,
+        Group::Sources,
+        Group::Containers,
+        Group::Operators,
+        Group::Rollbacks,
+        Group::Pins,
+        Group::Growth,
+        Group::Failures,
+        Group::Pauses,
+        Group::Schemas,
+        Group::Clusters,
+        Group::Autoscalers,
+    ];
+
+    pub fn name(self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+}

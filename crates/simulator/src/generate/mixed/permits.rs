@@ -1,0 +1,95 @@
+//! An owner requests, approves and ends permits that grant access, lend storage and seed a ConfigMap.
+
+use super::Group;
+use super::stage::{Activity, HOME, ROAMING, Stage, applied};
+use crate::generate::manifests::{annotated, claim, config_map, object, role_binding};
+use crate::id::{EDITED, Id, marks};
+use crate::scenario::{Choice, Operation, Step, User, Wait};
+use serde_json::{Value, json};
+
+const GLOBAL: &str = "GlobalResourcePermitTemplate";
+const NAMESPACED: &str = "ResourcePermitTemplate";
+/// The kind and the name of each template. Its permit has the same name.
+const TEMPLATES: [(&str, &str); 3] = [(GLOBAL, "incident"), (GLOBAL, "glance"), (NAMESPACED, "scratch")];
+/// A duration in seconds that ends only during the downtime before a restore.
+const LONG: u64 = 7200;
+const SHORT: u64 = 20;
+
+pub const ACTIVITIES: &[Activity] = &[
+    Activity { needs: &[Group::Permits], weight: 6, turn: advance },
+    Activity { needs: &[Group::Permits], weight: 3, turn: end },
+    Activity { needs: &[Group::Permits, Group::Drift], weight: 2, turn: drift },
+];
+
+pub fn set_up(stage: &mut Stage) -> Vec<Step> {
+    let incident = template(stage, GLOBAL, "incident", LONG, vec![access("incident", LONG)]);
+    let glance = template(stage, GLOBAL, "glance", SHORT, vec![access("glance", SHORT)]);
+    let note = annotated(config_map(&format!("{ROAMING}/scratch-note"), json!({"version": "1"})), marks::HOME, HOME);
+    let targets = [claim(&format!("{ROAMING}/scratch-data")), claim("scratch-data"), note];
+    let mut blocks = vec![json!({"targets": targets, "policy": {"protect": stage.dice.percent(50)}})];
+    if stage.has(Group::Conditions) {
+        let seed = annotated(config_map("scratch-seed", json!({"version": "1"})), marks::ONCE, "true");
+        let deletion = stage.dice.pick(&["Orphan", "Remove"]);
+        let policy = json!({"condition": "object == null", "protect": false, "deletion": deletion});
+        blocks.push(json!({"targets": [seed], "policy": policy}));
+    }
+    let scratch = template(stage, NAMESPACED, &format!("{HOME}/scratch"), LONG, blocks);
+    let mut steps = vec![applied(incident), applied(glance), Step::Do(stage.author, Operation::Apply(scratch))];
+    steps.extend([Step::Wait(Wait::Idle), request(TEMPLATES[0]), request(TEMPLATES[2])]);
+    steps
+}
+
+fn advance(stage: &mut Stage) -> Vec<Step> {
+    let template = pick(stage);
+    let approver = stage.dice.pick(&[User::Admin, User::Member]);
+    let approval = Step::Do(approver, Operation::Approve(id(template), Choice::First));
+    match stage.dice.below(100) {
+        0..35 => vec![request(template)],
+        35..65 => vec![request(template), Step::Wait(Wait::Idle), approval],
+        _ => vec![approval],
+    }
+}
+
+fn end(stage: &mut Stage) -> Vec<Step> {
+    let id = id(pick(stage));
+    let operation = match stage.dice.percent(75) {
+        true => Operation::Expire(id),
+        false if stage.sometimes(Group::Foreground, 50) => Operation::Foreground(id),
+        false => Operation::Delete(id),
+    };
+    vec![Step::Do(stage.dice.pick(&[User::Admin, User::Member]), operation)]
+}
+
+fn drift(stage: &mut Stage) -> Vec<Step> {
+    let is_seed = stage.sometimes(Group::Conditions, 70);
+    let path = if is_seed { format!("{HOME}/scratch-seed") } else { format!("{ROAMING}/scratch-note") };
+    vec![Step::Do(User::Member, Operation::Tamper(Id::new("ConfigMap", &path), json!({"data": {"version": EDITED}})))]
+}
+
+fn pick(stage: &mut Stage) -> (&'static str, &'static str) {
+    TEMPLATES[stage.dice.pick(&[0, 1, 2, 2])]
+}
+
+fn id((_, name): (&str, &str)) -> Id {
+    Id::new("ResourcePermit", &format!("{HOME}/{name}"))
+}
+
+fn request((kind, name): (&str, &str)) -> Step {
+    let spec = json!({"template": {"kind": kind, "name": name}});
+    let permit = object("ResourcePermit", &format!("{HOME}/{name}"), json!({"spec": spec}));
+    Step::Do(User::Member, Operation::Apply(permit))
+}
+
+fn access(permit: &str, seconds: u64) -> Value {
+    let binding = annotated(role_binding(&format!("{permit}-access"), "edit", "carol"), marks::PERMIT, permit);
+    json!({"targets": [annotated(binding, marks::SECONDS, &seconds.to_string())]})
+}
+
+fn template(stage: &mut Stage, kind: &str, path: &str, seconds: u64, blocks: Vec<Value>) -> Value {
+    let approvals = json!({"auto": stage.dice.percent(50)});
+    let mut spec = json!({"defaultDuration": format!("{seconds}s"), "approvals": approvals, "resources": blocks});
+    if stage.dice.percent(15) {
+        spec["keepFor"] = "7d".into();
+    }
+    object(kind, path, json!({"spec": spec}))
+}

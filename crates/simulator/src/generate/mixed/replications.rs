@@ -1,0 +1,229 @@
+//! Users edit, rename and delete replications of every scope and policy.
+
+use super::Group;
+use super::stage::{Activity, HOME, PLATFORM, ROAMING, Stage, applied};
+use crate::generate::manifests::{annotated, claim, config_map, object, role_binding, stateful_set, tenant_namespace};
+use crate::id::{EDITED, Id, marks};
+use crate::scenario::{Operation, Semantics, Step, User, Wait};
+use serde_json::{Value, json};
+
+const KINDS: &[&str] = &["GlobalTenantResource", "TenantResource"];
+const ONCE: &str = "object == null";
+
+pub const ACTIVITIES: &[Activity] = &[
+    Activity { needs: &[Group::Replications], weight: 9, turn: edit },
+    Activity { needs: &[Group::Replications], weight: 2, turn: remove },
+    Activity { needs: &[Group::Replications, Group::Renames], weight: 4, turn: rename },
+    Activity { needs: &[Group::Replications, Group::Holds], weight: 2, turn: |stage| stage.decide(KINDS) },
+    Activity { needs: &[Group::Replications, Group::Drift], weight: 2, turn: drift },
+];
+
+/// The replications that declare the same objects. They are named `SERIES-one` and `SERIES-two`.
+#[derive(Clone, Copy, PartialEq)]
+enum Series {
+    Global,
+    Local,
+    /// A GlobalTenantResource with the scope Tenant.
+    Scoped,
+    /// A GlobalTenantResource with the scope None.
+    Single,
+}
+
+impl Series {
+    fn name(self) -> &'static str {
+        match self {
+            Series::Global => "global",
+            Series::Local => "local",
+            Series::Scoped => "scoped",
+            Series::Single => "single",
+        }
+    }
+
+    fn ids(self) -> [Id; 2] {
+        ["one", "two"].map(|number| match self {
+            Series::Local => Id::new("TenantResource", &format!("{HOME}/local-{number}")),
+            _ => Id::new("GlobalTenantResource", &format!("{}-{number}", self.name())),
+        })
+    }
+
+    /// Returns the path of one of its objects.
+    fn path(self, name: &str) -> String {
+        let name = format!("{}-{name}", self.name());
+        match self {
+            Series::Global | Series::Local => name,
+            Series::Scoped => format!("{{{{tenant.name}}}}-b/{name}"),
+            Series::Single => format!("{PLATFORM}/{name}"),
+        }
+    }
+
+    fn pick(stage: &mut Stage) -> Self {
+        if stage.sometimes(Group::Scopes, 45) {
+            stage.dice.pick(&[Series::Scoped, Series::Scoped, Series::Scoped, Series::Single])
+        } else {
+            stage.dice.pick(&[Series::Global, Series::Local])
+        }
+    }
+}
+
+pub fn set_up(stage: &mut Stage) -> Vec<Step> {
+    let mut steps = vec![Step::Do(User::Member, Operation::Apply(claim(&format!("{HOME}/inherited-data"))))];
+    if stage.has(Group::Accounts) {
+        steps.push(applied(object("ServiceAccount", &format!("{HOME}/copier"), json!({}))));
+        let account = format!("system:serviceaccount:{HOME}:copier");
+        steps.extend([HOME, ROAMING].map(|it| applied(role_binding(&format!("{it}/copier"), "admin", &account))));
+    }
+    if has_sources(stage) {
+        let source = |path: &str| {
+            object("ConfigMap", path, json!({"metadata": {"labels": {"copy": "yes"}}, "data": {"version": "source"}}))
+        };
+        let private = annotated(source(&format!("{HOME}/private")), marks::HOME, HOME);
+        steps.extend([
+            applied(source(&format!("{PLATFORM}/public"))),
+            Step::Do(User::Member, Operation::Apply(private)),
+        ]);
+    }
+    let scoped = stage.has(Group::Scopes).then_some(Series::Scoped);
+    for series in [Series::Global, Series::Local].into_iter().chain(scoped) {
+        let manifest = replication(stage, series, &series.ids()[0]);
+        steps.push(stage.declare(manifest));
+    }
+    steps
+}
+
+/// Under the rules of 0.4, the manual lets a tenant's object be a source for all tenants.
+fn has_sources(stage: &Stage) -> bool {
+    stage.has(Group::Sources) && stage.semantics == Semantics::V0_5
+}
+
+/// Edits the present replication of a series. Sometimes, a second one declares the same objects.
+fn edit(stage: &mut Stage) -> Vec<Step> {
+    let series = Series::pick(stage);
+    let mut ids = series.ids();
+    if stage.is_present(&ids[1]) != stage.sometimes(Group::Renames, 15) {
+        ids.reverse();
+    }
+    let manifest = replication(stage, series, &ids[0]);
+    vec![stage.edit(manifest)]
+}
+
+fn remove(stage: &mut Stage) -> Vec<Step> {
+    stage.pick_present(KINDS).map(|id| stage.remove(id)).into_iter().collect()
+}
+
+fn rename(stage: &mut Stage) -> Vec<Step> {
+    let mut ids = Series::pick(stage).ids();
+    if !stage.is_present(&ids[0]) {
+        ids.reverse();
+    }
+    let [old, new] = ids;
+    let Some(mut manifest) = stage.latest(&old).filter(|_| stage.is_present(&old)).cloned() else { return Vec::new() };
+    manifest["metadata"]["name"] = new.name.into();
+    let mut steps = vec![stage.declare(manifest)];
+    steps.extend(stage.dice.percent(50).then_some(Step::Wait(Wait::Idle)));
+    steps.push(stage.remove(old));
+    steps
+}
+
+fn drift(stage: &mut Stage) -> Vec<Step> {
+    let series = stage.dice.pick(&[Series::Global, Series::Local]);
+    let name = if stage.sometimes(Group::Conditions, 50) { "seed" } else { "settings" };
+    let id = Id::new("ConfigMap", &format!("{HOME}/{}", series.path(name)));
+    let is_edit = stage.dice.percent(70);
+    let operation =
+        if is_edit { Operation::Tamper(id, json!({"data": {"version": EDITED}})) } else { Operation::Delete(id) };
+    vec![Step::Do(User::Member, operation)]
+}
+
+fn replication(stage: &mut Stage, series: Series, id: &Id) -> Value {
+    let mut spec = json!({"resyncPeriod": "24h", "resources": blocks(stage, series)});
+    if stage.sometimes(Group::Cordons, 12) {
+        spec["cordoned"] = true.into();
+    }
+    match series {
+        Series::Local if stage.sometimes(Group::Accounts, 70) => spec["serviceAccount"] = json!({"name": "copier"}),
+        Series::Local => {}
+        Series::Single => spec["scope"] = "None".into(),
+        Series::Global | Series::Scoped => {
+            let labels = if stage.dice.percent(75) { json!({"plan": "full"}) } else { json!({"team": "solar"}) };
+            spec["tenantSelector"] = json!({"matchLabels": labels});
+            spec["scope"] = if series == Series::Scoped { "Tenant" } else { "Namespace" }.into();
+        }
+    }
+    let manifest = object(&id.kind, &format!("{}/{}", id.namespace, id.name), json!({"spec": spec}));
+    if stage.sometimes(Group::Holds, 60) {
+        annotated(manifest, "prune.stanchion.dev/confirm", "true")
+    } else {
+        manifest
+    }
+}
+
+fn blocks(stage: &mut Stage, series: Series) -> Vec<Value> {
+    let in_namespaces = matches!(series, Series::Global | Series::Local);
+    let version = stage.dice.below(3).to_string();
+    let settings = |name: &str| {
+        let settings = config_map(&series.path(name), json!({"version": version}));
+        if series == Series::Single { settings } else { annotated(settings, marks::TENANT, "{{tenant.name}}") }
+    };
+    let mut blocks = vec![block(stage, vec![settings("settings")])];
+    if stage.sometimes(Group::Conditions, 30) {
+        blocks[0]["policy"]["condition"] =
+            stage.dice.pick(&["object != null", "now > timestamp('2020-01-01T00:00:00Z')"]).into();
+    }
+    if stage.sometimes(Group::Conditions, 80) {
+        let mut seed = block(stage, vec![annotated(settings("seed"), marks::ONCE, "true")]);
+        seed["policy"]["condition"] = ONCE.into();
+        blocks.push(seed);
+    }
+    if stage.dice.percent(80) {
+        let mut database = database(stage, series, in_namespaces);
+        if in_namespaces && (stage.has(Group::Statefulsets) || stage.dice.percent(60)) {
+            database["namespaceSelector"] = json!({"matchLabels": {"part": "b"}});
+        }
+        blocks.push(database);
+    }
+    if series == Series::Local && stage.dice.percent(30) {
+        let selector = json!({"matchLabels": {"part": "a"}});
+        let items = [claim("inherited-data")];
+        blocks.push(json!({"rawItems": items, "namespaceSelector": selector, "policy": {"creation": "Merge"}}));
+    }
+    if series == Series::Scoped && stage.sometimes(Group::Containers, 80) {
+        blocks.push(json!({"rawItems": [tenant_namespace("{{tenant.name}}-tools", "{{tenant.name}}")]}));
+    }
+    if series == Series::Global && has_sources(stage) {
+        let item = json!({"apiVersion": "v1", "kind": "ConfigMap", "selector": {"matchLabels": {"copy": "yes"}}});
+        blocks.push(json!({"namespacedItems": [item]}));
+    }
+    stage.dice.shuffle(&mut blocks);
+    blocks
+}
+
+/// Returns a block with a claim. It can also have a StatefulSet, and a password that is generated once.
+fn database(stage: &mut Stage, series: Series, in_namespaces: bool) -> Value {
+    let password = (in_namespaces && stage.has(Group::Passwords)).then(|| series.path("password"));
+    let mut items = vec![claim(&series.path("data"))];
+    if let Some(password) = &password {
+        items[0] = annotated(items[0].take(), marks::PASSWORD, password);
+    }
+    if in_namespaces && stage.has(Group::Statefulsets) {
+        let when_deleted = if series == Series::Global { "Delete" } else { "Retain" };
+        items.push(stateful_set(&series.path("db"), when_deleted, password.as_deref()));
+    }
+    let mut block = block(stage, items);
+    if let Some(password) = &password {
+        let secret = object("Secret", password, json!({"stringData": {"password": "{{ randAlphaNum 12 }}"}}));
+        block["generators"] = json!([{"template": annotated(secret, marks::ONCE, "true").to_string()}]);
+        block["policy"]["condition"] = ONCE.into();
+    }
+    block
+}
+
+fn block(stage: &mut Stage, items: Vec<Value>) -> Value {
+    let dice = &mut stage.dice;
+    let policy = json!({
+        "creation": if dice.percent(50) { "Merge" } else { "Owner" },
+        "deletion": if dice.percent(20) { "Orphan" } else { "Remove" },
+        "protect": dice.percent(60),
+        "force": dice.percent(40),
+    });
+    json!({"rawItems": items, "policy": policy})
+}

@@ -1,0 +1,255 @@
+//! The objects that the specs of Applications, replications and permits ask for, as the manual describes them.
+//!
+//! This model covers the forms that the generator writes: literal manifests, generators whose text is JSON, selectors
+//! with `matchLabels`, and the definition of [`marks::SUFFIX`].
+
+use crate::id::{CLAIM, CRD, CUSTOM_GROUP, Id, TENANT, annotation, is_terminating, items, label, marks, text, uid};
+use crate::state::State;
+use serde_json::{Value, json};
+use std::rc::Rc;
+
+/// The kinds whose changes can change the declarations, apart from the Secrets of clusters.
+pub const INPUT_KINDS: [&str; 9] = [
+    "Application",
+    "ComponentDefinition",
+    "TenantResource",
+    "GlobalTenantResource",
+    "ResourcePermit",
+    "ResourcePermitTemplate",
+    "GlobalResourcePermitTemplate",
+    "Tenant",
+    "Namespace",
+];
+
+/// One object that one parent asks for.
+pub struct Declaration {
+    pub id: Id,
+    pub cluster: Cluster,
+    /// The tenant for which a replication renders the object, or else an empty string.
+    pub tenant: String,
+    pub item: Rc<Item>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cluster {
+    Local,
+    Member,
+}
+
+/// A manifest in the spec of a parent.
+pub struct Item {
+    pub parent: Id,
+    pub parent_uid: String,
+    pub policy: Policy,
+    /// The component, if its definition decides the name of the object.
+    pub defined_by: Option<String>,
+    /// The JSON pointers and values of the fields by which a user recognizes the version.
+    pub content: Vec<(String, Value)>,
+}
+
+#[derive(Clone, Copy, Default)]
+pub struct Policy {
+    /// `deletion: Orphan`, or `strategy: never`.
+    pub keeps: bool,
+    /// `creation: Merge`.
+    pub adopts: bool,
+    pub protects: bool,
+    pub condition: Condition,
+    /// Whether the rules of 0.4 already make a deletion wait for a cordon.
+    pub obeys_cordons: bool,
+    /// Whether the scope of a replication lets the manifest name its namespace.
+    pub names_namespace: bool,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum Condition {
+    #[default]
+    None,
+    /// `object == null`.
+    Once,
+    Other,
+}
+
+/// Returns the declarations of all parents that are not being deleted.
+pub fn declarations(state: &State) -> Vec<Declaration> {
+    let living = |kind| state.of_kind(kind).filter(|(_, parent)| !is_terminating(parent));
+    let mut found = Vec::new();
+    for (id, parent) in living("GlobalTenantResource").chain(living("TenantResource")) {
+        replication(state, id, parent, &mut found);
+    }
+    for (id, parent) in living("Application") {
+        application(state, id, parent, &mut found);
+    }
+    for (id, parent) in living("ResourcePermit") {
+        permit(state, id, parent, &mut found);
+    }
+    found
+}
+
+/// Returns whether the status of a parent claims that its present spec is in effect.
+pub fn is_ready(state: &State, id: &Id) -> bool {
+    let Some(parent) = state.living(id) else { return false };
+    let status = &parent["status"];
+    let is_current = status["observedGeneration"] == parent["metadata"]["generation"];
+    let has_condition = items(status, "/conditions").iter().any(|it| it["type"] == "Ready" && it["status"] == "True");
+    match id.kind.as_str() {
+        "Application" => is_current && status["status"] == "running",
+        "ResourcePermit" => has_condition && status["phase"] == "Active",
+        _ => is_current && has_condition && parent["spec"]["cordoned"] != true,
+    }
+}
+
+/// One rendering of a block: its tenant and its namespace, either of which can be empty.
+type Turn<'a> = (&'a str, &'a str);
+
+fn replication(state: &State, id: &Id, parent: &Value, found: &mut Vec<Declaration>) {
+    let spec = &parent["spec"];
+    let tenants = state.of_kind("Tenant").filter(|(_, tenant)| !is_terminating(tenant));
+    let tenants = tenants.filter(|(name, tenant)| match id.namespace.as_str() {
+        "" => selects(&spec["tenantSelector"], tenant),
+        home => state.tenant_of(home) == name.name,
+    });
+    let tenants: Vec<&str> = tenants.map(|(name, _)| name.name.as_str()).collect();
+    let namespaces = state.of_kind("Namespace").filter(|(_, namespace)| tenants.contains(&label(namespace, TENANT)));
+    let namespaces: Vec<_> = namespaces.filter(|(_, namespace)| !is_terminating(namespace)).collect();
+    let obeys_cordons = !label(parent, "app.stanchion.dev/confined").is_empty();
+    let names_namespace = matches!(text(spec, "/scope"), "None" | "Tenant");
+    for block in items(spec, "/resources") {
+        let turns: Vec<Turn> = match text(spec, "/scope") {
+            "None" => vec![("", "")],
+            "Tenant" => tenants.iter().map(|tenant| (*tenant, "")).collect(),
+            _ => {
+                let selected = namespaces.iter().filter(|(_, it)| selects(&block["namespaceSelector"], it));
+                selected.map(|(name, namespace)| (label(namespace, TENANT), name.name.as_str())).collect()
+            }
+        };
+        let templates = items(block, "/generators").iter().map(|generator| text(generator, "/template"));
+        let generated: Vec<Value> = templates.filter_map(|template| serde_json::from_str(template).ok()).collect();
+        for manifest in items(block, "/rawItems").iter().chain(&generated) {
+            let item =
+                item(id, parent, manifest, Policy { obeys_cordons, names_namespace, ..block_policy(block) }, None);
+            let written = Id::of(manifest);
+            for (tenant, namespace) in &turns {
+                let id = rendered(&written, (tenant, namespace));
+                let owner = if namespace.is_empty() { state.tenant_of(id.place()) } else { tenant };
+                if owner == *tenant || owner.is_empty() || tenant.is_empty() {
+                    let tenant = (*tenant).to_owned();
+                    found.push(Declaration { id, cluster: Cluster::Local, tenant, item: item.clone() });
+                }
+            }
+        }
+    }
+}
+
+fn rendered(written: &Id, (tenant, namespace): Turn) -> Id {
+    let substitute = |text: &str| {
+        if !text.contains('{') {
+            return text.to_owned();
+        }
+        text.replace("{{tenant.name}}", tenant).replace("{{namespace}}", namespace)
+    };
+    let namespace = if namespace.is_empty() { substitute(&written.namespace) } else { namespace.to_owned() };
+    Id { kind: written.kind.clone(), namespace, name: substitute(&written.name) }
+}
+
+fn block_policy(block: &Value) -> Policy {
+    let policy = &block["policy"];
+    Policy {
+        keeps: policy["deletion"] == "Orphan",
+        adopts: policy["creation"] == "Merge",
+        protects: policy["protect"] != false,
+        condition: match text(policy, "/condition") {
+            "" => Condition::None,
+            "object == null" => Condition::Once,
+            _ => Condition::Other,
+        },
+        ..Policy::default()
+    }
+}
+
+fn permit(state: &State, id: &Id, parent: &Value, found: &mut Vec<Declaration>) {
+    let kind = text(parent, "/spec/template/kind");
+    let name = text(parent, "/spec/template/name");
+    let is_global = kind.starts_with("Global");
+    let template = state.get(&if is_global { Id::new(kind, name) } else { id.sibling(kind, name) });
+    let has_ended = matches!(text(parent, "/status/phase"), "Expired" | "Denied" | "Failed");
+    let Some(template) = template.filter(|_| !has_ended) else { return };
+    for block in items(template, "/spec/resources") {
+        for manifest in items(block, "/targets") {
+            let item = item(id, parent, manifest, Policy { obeys_cordons: !is_global, ..block_policy(block) }, None);
+            found.push(Declaration { id: placed(id, manifest), cluster: Cluster::Local, tenant: String::new(), item });
+        }
+    }
+}
+
+fn application(state: &State, id: &Id, parent: &Value, found: &mut Vec<Declaration>) {
+    let clusters = clusters(state, parent);
+    let rules = policies(parent, "garbage-collect").flat_map(|properties| items(properties, "/rules"));
+    let kept =
+        rules.filter(|rule| rule["strategy"] == "never").flat_map(|rule| items(rule, "/selector/componentNames"));
+    let kept: Vec<&Value> = kept.collect();
+    for component in items(parent, "/spec/components") {
+        let name = text(component, "/name");
+        let policy = Policy { keeps: kept.contains(&&component["name"]), obeys_cordons: true, ..Policy::default() };
+        let definition = state.get(&id.sibling("ComponentDefinition", text(component, "/type")));
+        let defined = definition.map(|definition| {
+            json!({"kind": CLAIM, "metadata": {"name": format!("{name}-{}", annotation(definition, marks::SUFFIX))}})
+        });
+        for manifest in items(component, "/properties/objects").iter().chain(&defined) {
+            let item = item(id, parent, manifest, policy, defined.is_some().then(|| name.to_owned()));
+            for &cluster in &clusters {
+                found.push(Declaration {
+                    id: placed(id, manifest),
+                    cluster,
+                    tenant: String::new(),
+                    item: item.clone(),
+                });
+            }
+        }
+    }
+}
+
+fn clusters(state: &State, application: &Value) -> Vec<Cluster> {
+    let topologies: Vec<&Value> = policies(application, "topology").collect();
+    let names = |cluster: &str| topologies.iter().any(|it| items(it, "/clusters").iter().any(|name| name == cluster));
+    let mut selectors = topologies.iter().filter_map(|topology| topology["clusterLabelSelector"].as_object());
+    let is_selected = state
+        .living(&Id::new("Secret", "vela-system/member"))
+        .is_some_and(|member| selectors.any(|labels| labels.iter().all(|(key, value)| value == label(member, key))));
+    let local = (topologies.is_empty() || names("local")).then_some(Cluster::Local);
+    local.into_iter().chain((is_selected || names("member")).then_some(Cluster::Member)).collect()
+}
+
+/// Returns the properties of an Application's policies of one type.
+fn policies<'a>(application: &'a Value, kind: &'a str) -> impl Iterator<Item = &'a Value> {
+    let all = items(application, "/spec/policies").iter();
+    all.filter(move |policy| policy["type"] == kind).map(|policy| &policy["properties"])
+}
+
+/// Returns the ID of a manifest, whose namespace defaults to that of its parent.
+fn placed(parent: &Id, manifest: &Value) -> Id {
+    let id = Id::of(manifest);
+    let is_placed = !id.namespace.is_empty() || ["Namespace", CRD].contains(&id.kind.as_str());
+    if is_placed { id } else { parent.sibling(&id.kind, &id.name) }
+}
+
+fn selects(selector: &Value, object: &Value) -> bool {
+    selector["matchLabels"].as_object().into_iter().flatten().all(|(key, value)| value == label(object, key))
+}
+
+fn item(id: &Id, parent: &Value, manifest: &Value, policy: Policy, defined_by: Option<String>) -> Rc<Item> {
+    let parent_uid = uid(parent).to_owned();
+    Rc::new(Item { parent: id.clone(), parent_uid, policy, defined_by, content: content(manifest) })
+}
+
+fn content(manifest: &Value) -> Vec<(String, Value)> {
+    let section = match manifest["kind"].as_str() {
+        Some("ConfigMap") => "/data",
+        Some("Deployment") => "/spec/template/spec/containers/0",
+        _ if text(manifest, "/apiVersion").starts_with(CUSTOM_GROUP) => "/spec",
+        _ => return Vec::new(),
+    };
+    let fields = manifest.pointer(section).and_then(Value::as_object).into_iter().flatten();
+    let literal = fields.filter(|(_, value)| value.as_str().is_some_and(|text| !text.contains("{{")));
+    literal.map(|(key, value)| (format!("{section}/{key}"), value.clone())).collect()
+}

@@ -1,0 +1,128 @@
+//! A status that reports success is true: the declared objects exist with their content, and the withdrawn ones are gone.
+
+use super::Facts;
+use super::declarations::{Cluster, Condition, Declaration, is_ready};
+use super::ledger::Ledger;
+use crate::id::{CRD, CUSTOM_GROUP, Id, is_terminating, label, text};
+use crate::state::State;
+use crate::user::is_listed_as_healthy;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// Checks a cluster that has recovered.
+pub fn check(facts: &Facts, member: Option<&State>) {
+    let &Facts { state, ledger, report } = facts;
+    let mut claims = BTreeMap::new();
+    for declaration in &ledger.declarations {
+        let Declaration { id, cluster, item, .. } = declaration;
+        let claim = *claims.entry(&item.parent).or_insert_with(|| claim(facts, &item.parent));
+        let cluster_state = if *cluster == Cluster::Local { Some(state) } else { member };
+        let (Some(claim), Some(cluster_state)) = (claim, cluster_state) else { continue };
+        if claim == Claim::RolledBack && id.kind != "Deployment" || !is_due(facts, declaration) {
+            continue;
+        }
+        report.count("checked delivery");
+        if let Some((defect, detail)) = defect(ledger, cluster_state, declaration, claim) {
+            let (invariant, words) = match claim {
+                Claim::Success => ("false success", "reports success"),
+                Claim::RolledBack => ("rollback without effect", "was rolled back"),
+            };
+            let place = if *cluster == Cluster::Local { "" } else { " in a member cluster" };
+            let signature = format!("{invariant}: {} {defect}{place} ({})", id.kind, item.parent.kind);
+            report.violate(signature, format!("{} {words}, but {id} {detail}", item.parent));
+        }
+    }
+    check_withdrawn(facts);
+}
+
+/// Returns the ConfigMaps and Secrets that all their parents are Ready with and protect.
+pub fn protected(state: &State, ledger: &Ledger) -> Vec<Id> {
+    let mut verdicts = BTreeMap::new();
+    for Declaration { id, tenant, item, .. } in &ledger.declarations {
+        let is_in_tenant = tenant.is_empty() || state.tenant_of(&id.namespace) == tenant;
+        let is_protected = item.policy.protects && is_in_tenant && is_ready(state, &item.parent);
+        *verdicts.entry(id).or_insert(true) &= is_protected && !is_across_tenants(state, id, &item.parent);
+    }
+    let is_probed = |id: &Id| ["ConfigMap", "Secret"].contains(&id.kind.as_str()) && !ledger.is_doomed(state, id);
+    verdicts.into_iter().filter(|(id, verdict)| *verdict && is_probed(id)).map(|(id, _)| id.clone()).collect()
+}
+
+/// The reason why a user expects the spec of a parent to be in effect.
+#[derive(Clone, Copy, PartialEq)]
+enum Claim {
+    Success,
+    /// An Application was rolled back, and neither a tenant nor an approval can hold that up.
+    RolledBack,
+}
+
+fn claim(&Facts { state, ledger, .. }: &Facts, id: &Id) -> Option<Claim> {
+    let parent = state.living(id)?;
+    if is_ready(state, id) && (id.kind != "Application" || is_listed_as_healthy(parent)) {
+        return Some(Claim::Success);
+    }
+    let is_unhindered = parent["spec"]["workflow"].is_null() && !state.is_or_was_in_tenant(&id.namespace);
+    (ledger.is_rolled_back(id) && is_unhindered).then_some(Claim::RolledBack)
+}
+
+/// Returns whether the manual promises that a declared object exists.
+fn is_due(&Facts { state, ledger, .. }: &Facts, Declaration { id, tenant, item, .. }: &Declaration) -> bool {
+    let is_healed = match item.policy.condition {
+        Condition::None => true,
+        Condition::Once => item.parent.kind != "ResourcePermit",
+        Condition::Other => false,
+    };
+    let is_served = || state.of_kind(CRD).any(|(_, it)| !is_terminating(it) && text(it, "/spec/names/kind") == id.kind);
+    let has_place = !ledger.is_doomed(state, id) && (!id.api_version().starts_with(CUSTOM_GROUP) || is_served());
+    let is_in_tenant = tenant.is_empty() || id.kind == "Namespace" || state.tenant_of(&id.namespace) == tenant;
+    let is_writable = is_in_tenant && !state.is_cordoned(id.place()) && !is_across_tenants(state, id, &item.parent);
+    // A Job removes itself, and a changed definition takes effect only with the next version.
+    is_healed && has_place && is_writable && id.kind != "Job" && item.defined_by.is_none()
+}
+
+/// Returns whether a parent in the namespace of a tenant has lost that tenant, or the object is outside it.
+fn is_across_tenants(state: &State, id: &Id, parent: &Id) -> bool {
+    let home = state.tenant_of(&parent.namespace);
+    state.is_or_was_in_tenant(&parent.namespace) && (home.is_empty() || home != state.tenant_of(id.place()))
+}
+
+/// Returns how an object differs from its declaration, as a word and as the end of a sentence.
+fn defect(ledger: &Ledger, state: &State, declaration: &Declaration, claim: Claim) -> Option<(&'static str, String)> {
+    let Declaration { id, cluster, item, .. } = declaration;
+    let Some(object) = state.get(id) else { return Some(("missing", "does not exist".to_owned())) };
+    let parents = ledger.declarations.iter().filter(|other| other.id == *id && other.cluster == *cluster).count();
+    if is_terminating(object) || item.policy.condition != Condition::None || parents > 1 {
+        return None;
+    }
+    for (pointer, declared) in &item.content {
+        let actual = object.pointer(pointer).unwrap_or(&Value::Null);
+        if actual != declared {
+            return Some(("differs", format!("has {pointer} = {actual}, not {declared}")));
+        }
+    }
+    if id.kind != "Deployment" || claim != Claim::Success {
+        return None;
+    }
+    let image = text(object, "/spec/template/spec/containers/0/image");
+    let pods = state.of_kind("Pod").filter(|(pod, it)| pod.namespace == id.namespace && label(it, "app") == id.name);
+    let is_running = pods.map(|(_, pod)| pod).any(|pod| {
+        text(pod, "/spec/containers/0/image") == image && pod["status"]["containerStatuses"][0]["ready"] == true
+    });
+    (!is_running).then(|| ("not running", format!("has no ready Pod with the image {image}")))
+}
+
+/// Checks that the objects without data which every parent has withdrawn are gone.
+fn check_withdrawn(&Facts { state, ledger, report }: &Facts) {
+    for (id, entry) in ledger.entries().filter(|(id, _)| ["ConfigMap", "Deployment"].contains(&id.kind.as_str())) {
+        let is_finished = |parent: &Id| state.get(parent).is_none() || is_ready(state, parent);
+        let is_withdrawn = entry.records.iter().all(|(parent, record)| record.end.is_some() && is_finished(parent));
+        if !is_withdrawn || entry.may_remain || state.is_cordoned(id.place()) {
+            continue;
+        }
+        report.count("checked withdrawn object");
+        if let (Some(_), Some(parent)) = (state.living(id), entry.records.keys().next()) {
+            let cause = if state.get(parent).is_some() { "an edit" } else { "a deletion" };
+            let signature = format!("left behind: {} after {cause} ({})", id.kind, parent.kind);
+            report.violate(signature, format!("{id} still exists after {cause} of {parent}"));
+        }
+    }
+}

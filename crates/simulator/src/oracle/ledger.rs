@@ -1,0 +1,273 @@
+//! The history of the declarations and of the users' deletions.
+//!
+//! A controller may act on any state since the last calm moment. The ledger therefore remembers whether an object was
+//! deletable at some time since then, and forgets that at the next calm moment.
+
+use super::declarations::{Cluster, Condition, Declaration, INPUT_KINDS, declarations, is_ready};
+use super::obstacles::{End, Obstacle, Record, Standing, obstacle};
+use crate::id::{CLAIM, Id, TENANT, annotation, is_terminating, label, text, uid};
+use crate::scenario::{Cascade, Operation, Semantics};
+use crate::state::{Commit, State};
+use crate::user::{Accepted, FIELD_MANAGERS};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The parts of an input on which the declarations or the obstacles depend.
+const INPUT_FIELDS: [&str; 5] =
+    ["/metadata/labels", "/metadata/annotations", "/metadata/deletionTimestamp", "/status/phase", "/spec"];
+const ROLLBACKS: &str = "app.stanchion.dev/rollbacks";
+
+pub struct Ledger {
+    pub semantics: Semantics,
+    pub declarations: Vec<Declaration>,
+    /// Whether nothing has happened since the last calm moment.
+    pub is_calm: bool,
+    pub is_restoring: bool,
+    entries: BTreeMap<Id, Entry>,
+    /// The UIDs of the objects that users have deleted or approved for deletion, and of the namespaces of such Tenants.
+    condemned: BTreeSet<String>,
+    /// The UIDs of the Applications that users have deleted with `--cascade=orphan`.
+    orphaned: BTreeSet<String>,
+    /// The Applications whose spec was last changed by a rollback.
+    rolled_back: BTreeSet<Id>,
+    /// The claims that a user has created, which a parent can only adopt.
+    foreign: BTreeSet<Id>,
+}
+
+/// The history of one name in the local cluster.
+pub struct Entry {
+    /// The records of the parents that have declared the object.
+    pub records: BTreeMap<Id, Record>,
+    /// The present obstacle to a deletion, unless there was a moment without one.
+    pub obstacle: Option<Obstacle>,
+    /// Whether a parent has ever had a reason to leave the present object behind.
+    pub may_remain: bool,
+}
+
+impl Ledger {
+    pub fn new(semantics: Semantics) -> Self {
+        Ledger {
+            semantics,
+            declarations: Vec::new(),
+            is_calm: false,
+            is_restoring: false,
+            entries: BTreeMap::new(),
+            condemned: BTreeSet::new(),
+            orphaned: BTreeSet::new(),
+            rolled_back: BTreeSet::new(),
+            foreign: BTreeSet::new(),
+        }
+    }
+
+    pub fn entries(&self) -> impl Iterator<Item = (&Id, &Entry)> {
+        self.entries.iter()
+    }
+
+    /// Returns the parents that have declared an object and may still manage it.
+    pub fn parents(&self, id: &Id) -> impl Iterator<Item = &Id> + use<'_> {
+        self.entries.get(id).into_iter().flat_map(|entry| entry.records.keys())
+    }
+
+    /// Returns why no parent may delete an object as data.
+    pub fn obstacle(&self, id: &Id) -> Option<Obstacle> {
+        let entry = self.entries.get(id).filter(|_| !self.foreign.contains(id));
+        entry.map_or(Some(Obstacle::Foreign), |entry| entry.obstacle)
+    }
+
+    /// Returns whether a user has asked for the deletion of the object with this UID.
+    pub fn is_condemned(&self, uid: &str) -> bool {
+        self.condemned.contains(uid)
+    }
+
+    /// Returns whether the namespace of an object is gone, is being deleted, or is about to be.
+    pub fn is_doomed(&self, state: &State, id: &Id) -> bool {
+        let namespace = state.living(&Id::new("Namespace", &id.namespace));
+        !id.namespace.is_empty() && namespace.is_none_or(|namespace| self.is_condemned(uid(namespace)))
+    }
+
+    pub fn is_rolled_back(&self, application: &Id) -> bool {
+        self.rolled_back.contains(application)
+    }
+
+    pub fn operation(&mut self, state: &State, operation: &Operation, accepted: &Accepted) {
+        self.is_calm &= matches!(operation, Operation::Preview(_));
+        for (object, cascade) in &accepted.deleted {
+            let uid = uid(object).to_owned();
+            match (text(object, "/kind"), cascade) {
+                ("Tenant", Cascade::Orphan) => {}
+                ("Application", Cascade::Orphan) if !self.is_condemned(&uid) => _ = self.orphaned.insert(uid),
+                _ => {
+                    self.orphaned.remove(&uid);
+                    self.condemned.insert(uid);
+                }
+            }
+        }
+        self.condemn_members(state);
+    }
+
+    pub fn commit(&mut self, state: &State, commit: &Commit) {
+        let Commit { id, before, after } = commit;
+        self.is_calm = false;
+        if self.is_restoring {
+            return;
+        }
+        match (before, after) {
+            (None, Some(claim)) if id.kind == CLAIM && is_from_user(claim) => _ = self.foreign.insert(id.clone()),
+            (Some(_), None) => {
+                self.foreign.remove(id);
+                if let Some(entry) = self.entries.get_mut(id) {
+                    entry.may_remain = entry.records.values().any(leaves_objects);
+                }
+            }
+            _ => {}
+        }
+        let is_input = INPUT_KINDS.contains(&id.kind.as_str()) || id.kind == "Secret" && id.namespace == "vela-system";
+        if is_input && INPUT_FIELDS.iter().any(|field| commit.changes(field)) {
+            self.note_input(state, commit);
+        }
+    }
+
+    /// Forgets the states on which no controller can act any more.
+    pub fn calm(&mut self, state: &State) {
+        self.is_calm = true;
+        let parents: BTreeSet<&Id> = self.declarations.iter().map(|declaration| &declaration.item.parent).collect();
+        let ready: BTreeSet<&Id> = parents.into_iter().filter(|parent| is_ready(state, parent)).collect();
+        for Declaration { id, cluster, tenant, item } in &self.declarations {
+            let is_applied = *cluster == Cluster::Local && ready.contains(&item.parent);
+            let Some(entry) = self.entries.get_mut(id).filter(|_| is_applied) else { continue };
+            // The parents that have withdrawn the object have handed it over to this one.
+            entry.records.retain(|parent, record| record.end.is_none() || *parent == item.parent);
+            if let Some(record) = entry.records.get_mut(&item.parent) {
+                record.keeps = item.policy.keeps;
+                record.tenants = BTreeSet::from([tenant.clone()]);
+            }
+        }
+        // An Application whose version has not succeeded can still prune for an earlier one.
+        let is_unfinished = |id: &Id| id.kind == "Application" && state.get(id).is_some() && !is_ready(state, id);
+        for entry in self.entries.values_mut().filter(|entry| entry.obstacle.is_none()) {
+            if !entry.records.keys().any(is_unfinished) {
+                entry.obstacle = Some(Obstacle::Declared);
+            }
+        }
+        self.update_obstacles(state);
+    }
+
+    pub fn begin_restore(&mut self) {
+        self.is_restoring = true;
+        self.foreign.clear();
+        self.rolled_back.clear();
+    }
+
+    pub fn end_restore(&mut self, state: &State) {
+        self.is_restoring = false;
+        self.update_records(state, End::Edit, None);
+        // A backup has no status, and so no inventory of the objects that a replication was about to delete.
+        for entry in self.entries.values_mut() {
+            entry.may_remain |= entry.records.values().any(|record| record.end.is_some());
+        }
+        self.update_obstacles(state);
+    }
+
+    fn note_input(&mut self, state: &State, commit: &Commit) {
+        let id = &commit.id;
+        let [old, new] = [&commit.before, &commit.after].map(|it| it.as_deref().map(|it| annotation(it, ROLLBACKS)));
+        let is_rollback = old.is_some() && old != new && new.is_some_and(|record| !record.is_empty());
+        let is_edit = !is_rollback && (commit.changes("/spec") || commit.deleted().is_some());
+        if is_rollback {
+            self.rolled_back.insert(id.clone());
+        } else if is_edit {
+            self.rolled_back.remove(id);
+        }
+        if let Some(parent) = &commit.after {
+            let approved = annotation(parent, "prune.stanchion.dev/approve").split(',');
+            self.condemned.extend(approved.filter(|uid| !uid.is_empty()).map(str::to_owned));
+        }
+        let end = match id.kind.as_str() {
+            "Namespace" | "Tenant" => End::Label,
+            _ if is_rollback => End::Rollback,
+            _ => End::Edit,
+        };
+        self.condemn_members(state);
+        self.update_records(state, end, is_edit.then_some(id));
+        self.update_obstacles(state);
+    }
+
+    fn condemn_members(&mut self, state: &State) {
+        for (id, tenant) in state.of_kind("Tenant") {
+            if self.is_condemned(uid(tenant)) {
+                let members = state.of_kind("Namespace").filter(|(_, namespace)| label(namespace, TENANT) == id.name);
+                self.condemned.extend(members.map(|(_, namespace)| uid(namespace).to_owned()));
+            }
+        }
+    }
+
+    /// Reads the declarations again. `end` is the cause of those that have gone, and `edited` a parent with a new spec.
+    fn update_records(&mut self, state: &State, end: End, edited: Option<&Id>) {
+        for (parent, record) in self.entries.values_mut().flat_map(|entry| &mut entry.records) {
+            // A manager that has missed the earlier change attributes the removal to the edit.
+            if record.end.is_none() || Some(parent) == edited {
+                record.end = Some(end);
+            }
+        }
+        self.declarations = declarations(state);
+        for Declaration { id, cluster, tenant, item } in &self.declarations {
+            // A rollback renders with recorded definitions, which the model does not know.
+            let is_unknown = item.defined_by.is_some() && self.rolled_back.contains(&item.parent);
+            if *cluster != Cluster::Local {
+                continue;
+            }
+            let entry = self.entries.entry(id.clone()).or_insert_with(Entry::new);
+            let record = entry.records.entry(item.parent.clone()).or_insert_with(|| Record {
+                item: item.clone(),
+                tenants: BTreeSet::new(),
+                keeps: true,
+                end: None,
+            });
+            record.item = item.clone();
+            record.keeps &= item.policy.keeps;
+            record.end = is_unknown.then_some(End::Rollback);
+            if !record.tenants.contains(tenant) {
+                record.tenants.insert(tenant.clone());
+            }
+            entry.may_remain |= leaves_objects(record);
+        }
+    }
+
+    fn update_obstacles(&mut self, state: &State) {
+        for (id, entry) in &mut self.entries {
+            let mut obstacles = Vec::new();
+            for (parent, record) in &entry.records {
+                let is_deleted = state.get(parent).is_none_or(is_terminating);
+                let is_orphaned = is_deleted && self.orphaned.contains(&record.item.parent_uid);
+                let standing = Standing { is_orphaned, is_rolled_back: self.rolled_back.contains(parent) };
+                obstacles.push(obstacle(state, self.semantics, id, record, standing));
+            }
+            let is_temporary = |obstacle: &Obstacle| matches!(obstacle, Obstacle::Declared | Obstacle::Cordoned);
+            entry.may_remain |= !obstacles.iter().flatten().all(is_temporary);
+            let present = if obstacles.contains(&Some(Obstacle::Declared)) {
+                Some(Obstacle::Declared)
+            } else if obstacles.contains(&None) {
+                None
+            } else {
+                obstacles.first().copied().flatten()
+            };
+            entry.obstacle = entry.obstacle.and(present);
+        }
+    }
+}
+
+impl Entry {
+    fn new() -> Self {
+        Entry { records: BTreeMap::new(), obstacle: Some(Obstacle::Declared), may_remain: false }
+    }
+}
+
+fn is_from_user(created: &Value) -> bool {
+    FIELD_MANAGERS.contains(&text(created, "/metadata/managedFields/0/manager"))
+}
+
+/// Returns whether the policy of a record can leave an object behind.
+fn leaves_objects(record: &Record) -> bool {
+    let policy = record.item.policy;
+    policy.keeps || policy.adopts || policy.condition != Condition::None
+}

@@ -1,0 +1,150 @@
+//! Runs many seeds, and summarizes their outcomes.
+
+use crate::generate::{self, Generated, Group};
+use crate::outcome::{Outcome, Violation};
+use crate::output::Output;
+use crate::run::Options;
+use crate::scenario::Scenario;
+use crate::{Error, child, known, shrink};
+use clap::ValueEnum;
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+
+#[derive(clap::Args)]
+pub struct Sweep {
+    /// Number of seeds
+    #[arg(long, default_value = "100")]
+    seeds: NonZeroUsize,
+    /// First seed
+    #[arg(long, value_name = "SEED", default_value_t = 0)]
+    from: u64,
+    /// Skip the seeds of other workloads
+    #[arg(long, value_name = "NAME", value_parser = generate::workload_names())]
+    workload: Option<String>,
+    /// Run each seed twice, and fail if the traces differ
+    #[arg(long)]
+    twice: bool,
+    /// Only list the failures
+    #[arg(long)]
+    no_shrink: bool,
+    /// Number of concurrent runs; by default one per core
+    #[arg(long)]
+    jobs: Option<NonZeroUsize>,
+    #[command(flatten)]
+    selection: Selection,
+    #[command(flatten)]
+    output: Output,
+}
+
+/// The groups from which mixed worlds are composed.
+#[derive(clap::Args)]
+pub struct Selection {
+    /// Compose mixed worlds from these groups; by default, from all that the product satisfies
+    #[arg(long, value_name = "GROUP,...", value_delimiter = ',')]
+    groups: Vec<Group>,
+    /// Compose mixed worlds from all groups, including those that fail today
+    #[arg(long, conflicts_with = "groups")]
+    all_groups: bool,
+    /// Add these groups
+    #[arg(long, value_name = "GROUP,...", value_delimiter = ',', hide_possible_values = true)]
+    with: Vec<Group>,
+    /// Leave these groups out
+    #[arg(long, value_name = "GROUP,...", value_delimiter = ',', hide_possible_values = true)]
+    without: Vec<Group>,
+}
+
+impl Selection {
+    pub fn groups(&self) -> Vec<Group> {
+        let is_default = |group: &Group| self.groups.is_empty() && (self.all_groups || !Group::FAILING.contains(group));
+        let is_named = |group: &Group| self.groups.contains(group) || self.with.contains(group);
+        let all = Group::value_variants().iter().copied();
+        all.filter(|group| (is_default(group) || is_named(group)) && !self.without.contains(group)).collect()
+    }
+}
+
+struct Run {
+    seed: u64,
+    workload: &'static str,
+    groups: Vec<Group>,
+    outcome: Outcome,
+}
+
+impl Run {
+    fn new_violations(&self) -> impl Iterator<Item = &Violation> {
+        self.outcome.violations.iter().filter(|violation| !known::is_known(self.workload, &violation.signature))
+    }
+}
+
+impl Sweep {
+    /// Returns whether no seed has a violation that is not known.
+    pub fn run(&self) -> Result<bool, Error> {
+        let jobs = self.jobs.map_or_else(std::thread::available_parallelism, Ok)?.get();
+        let allowed = self.selection.groups();
+        let is_selected = |seed: &u64| self.workload.as_deref().is_none_or(|it| it == generate::workload_name(*seed));
+        let seeds = (self.from..=u64::MAX).filter(is_selected).take(self.seeds.get());
+        let runs = child::in_parallel(jobs, seeds, |seed| {
+            let Generated { workload, groups, scenario } = generate::generate(seed, &allowed);
+            let outcome = if self.twice { run_twice(&scenario)? } else { child::run(&scenario, &Options::default())? };
+            let run = Run { seed, workload, groups, outcome };
+            run.new_violations().for_each(|violation| println!("seed {seed} ({workload}): {violation}"));
+            Ok(run)
+        })?;
+        print_summary(&runs, &allowed);
+
+        let failures: Vec<_> = runs.iter().filter_map(|run| Some((run.seed, run.new_violations().next()?))).collect();
+        if let Some((seed, violation)) = failures.first().filter(|_| !self.no_shrink) {
+            let scenario = generate::generate(*seed, &allowed).scenario;
+            self.output.save(shrink::scenario(&scenario, &violation.signature)?)?;
+        }
+        let clean = runs.iter().filter(|run| run.outcome.violations.is_empty()).count();
+        let failed = failures.len();
+        let known = runs.len() - clean - failed;
+        println!("{} seeds: {clean} without a violation, {known} with known ones only, {failed} failed", runs.len());
+        Ok(failures.is_empty())
+    }
+}
+
+fn run_twice(scenario: &Scenario) -> Result<Outcome, Error> {
+    let run_traced = || {
+        let directory = tempfile::tempdir()?;
+        child::run(scenario, &Options { trace: Some(directory.path().to_owned()), until: None })
+    };
+    let mut outcome = run_traced()?;
+    if run_traced()?.digest != outcome.digest {
+        outcome.violations.insert(0, Violation::new("not deterministic", "two runs wrote different traces"));
+    }
+    Ok(outcome)
+}
+
+fn print_summary(runs: &[Run], allowed: &[Group]) {
+    let mut counters = BTreeMap::<&str, u64>::new();
+    let mut violations = BTreeMap::<(&str, &str), Vec<&Run>>::new();
+    for run in runs {
+        for (name, count) in &run.outcome.counters {
+            *counters.entry(name).or_default() += count;
+        }
+        for violation in &run.outcome.violations {
+            violations.entry((run.workload, &violation.signature)).or_default().push(run);
+        }
+    }
+    for (name, count) in counters {
+        println!("{count:8} {name}");
+    }
+    for ((workload, signature), runs) in violations {
+        let state = if known::is_known(workload, signature) { "known" } else { "FAILED" };
+        let seeds: Vec<u64> = runs.iter().take(3).map(|run| run.seed).collect();
+        println!("{:8} {state}: {workload} | {signature}, first in seeds {seeds:?}", runs.len());
+        let common = names(allowed.iter().filter(|group| runs.iter().all(|run| run.groups.contains(group))));
+        if !common.is_empty() {
+            println!("{:8} each has the groups {common}", "");
+        }
+    }
+    let omitted = names(Group::value_variants().iter().filter(|group| !allowed.contains(group)));
+    if !omitted.is_empty() {
+        println!("groups that were not run: {omitted}");
+    }
+}
+
+fn names<'a>(groups: impl Iterator<Item = &'a Group>) -> String {
+    groups.map(|group| group.name()).collect::<Vec<_>>().join(",")
+}
