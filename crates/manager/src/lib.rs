@@ -15,6 +15,8 @@ mod error;
 mod families;
 pub mod probes;
 mod reexports;
+#[doc(hidden)]
+pub mod retention;
 pub mod webhook;
 mod wiring;
 

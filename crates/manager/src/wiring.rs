@@ -3,6 +3,7 @@
 use crate::admission::Admission;
 use crate::boundary::Tenants;
 use crate::families::Families;
+use crate::retention;
 use application::definition::catalog::SYSTEM_NAMESPACE;
 use application::internal::Limits;
 use client::internal::in_current_term;
@@ -55,6 +56,7 @@ pub struct Manager {
     limits: Limits,
     prune_rules: Rules,
     semantics: Semantics,
+    retention: retention::Settings,
 }
 
 impl Manager {
@@ -75,6 +77,11 @@ impl Manager {
         if install {
             install_crds(&client, families).await?;
         }
+        let retention = retention::Settings {
+            duration: admission.retained_volumes,
+            clock: clock.clone(),
+            metrics: metrics.clone(),
+        };
         let applications = application::Options { clock: clock.clone(), metrics: metrics.clone(), ..applications };
         let options = tenancy::Options { clock, user: user.clone(), admission: admission.tenancy.clone(), metrics };
         let tenancy =
@@ -98,6 +105,7 @@ impl Manager {
             limits,
             prune_rules,
             semantics: admission.semantics(),
+            retention,
         })
     }
 
@@ -129,6 +137,7 @@ impl Manager {
             tenancy.set_prune_rules(self.prune_rules);
             tasks.spawn(in_current_term(tenancy.run()));
         }
+        tasks.spawn(in_current_term(retention::run(self.client, self.retention)));
         while tasks.join_next().await.is_some() {}
     }
 }

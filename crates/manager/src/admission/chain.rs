@@ -3,6 +3,7 @@
 use super::ExplicitRules;
 use crate::boundary::{application_inputs, author, values_warnings};
 use crate::families::Families;
+use crate::retention;
 use application::admission::{Checks, definitions, identity, is_application};
 use application::internal::{Restrictions, confinement};
 use client::Client;
@@ -13,6 +14,7 @@ use parking_lot::Mutex;
 use runtime::admission::{Request, STARTING, wait_until};
 use runtime::internal::Semantics;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 use tenancy::admission::Context;
 use tenancy::internal::{QuotaWebhooks, Rejection};
 
@@ -30,6 +32,8 @@ pub struct Admission {
     checks: Checks,
     pub(crate) restrictions: Restrictions,
     pub(crate) prune_rules: Rules,
+    /// The value of `--retain-volumes`.
+    pub(crate) retained_volumes: Option<Duration>,
     pub(crate) families: Families,
     /// Supervises the caches, once the manager is opening.
     pub(crate) monitor: Arc<OnceLock<Monitor>>,
@@ -60,6 +64,12 @@ impl Admission {
     #[doc(hidden)]
     pub fn with_prune_rules(self, prune_rules: Rules) -> Self {
         Admission { prune_rules, ..self }
+    }
+
+    /// Sets how long the manager that is opened with this chain keeps the volume of a deleted claim.
+    #[doc(hidden)]
+    pub fn with_retained_volumes(self, duration: Option<Duration>) -> Self {
+        Admission { retained_volumes: duration, ..self }
     }
 
     /// Selects the semantics of this chain, and of the manager that is opened with it.
@@ -184,6 +194,9 @@ impl Admission {
             mutating.push(former.0);
             validating.extend(former.1);
         }
+        if self.retained_volumes.is_some() {
+            validating.push(retention::warning::webhook(user));
+        }
         if let Some(rules) = &self.explicit_rules {
             rules.apply(&mut mutating);
             rules.apply(&mut validating);
@@ -283,6 +296,7 @@ impl Admission {
                 context.warnings.extend(Box::pin(validating).await.map_err(String::from)?);
             }
         }
+        context.warnings.extend(object.and_then(|object| retention::warning::for_write(request, object)));
         Ok(())
     }
 
