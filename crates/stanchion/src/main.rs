@@ -27,6 +27,7 @@ mod terminal;
 mod test_servers;
 mod trace;
 mod transfer;
+mod volume;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use std::process::ExitCode;
@@ -55,6 +56,7 @@ struct Cli {
 enum Command {
     /// Run the API server
     #[command(mut_args = help::hide_uncommon, after_help = help::MORE_FLAGS, after_long_help = "")]
+    #[command(mut_arg("retain_volumes", |flag| flag.requires("manager")))]
     Server(Box<server::Args>),
     /// Run the controllers of tenants, permits and Applications against a cluster
     Manager(Box<manager::Args>),
@@ -78,6 +80,8 @@ enum Command {
     Permit(permit::Args),
     /// Show a tenant's rules, quota usage and trusted objects
     Tenant(tenant::Args),
+    /// List and restore the volumes of deleted claims
+    Volume(volume::Args),
     /// List the objects that --semantics 0.5 would change
     Semantics(semantics::Args),
     /// Show the field managers of an object, or preview a server-side apply
@@ -152,6 +156,7 @@ fn run(command: Command) -> Outcome {
         Command::Node(args) => node::run(args).map(|()| ExitCode::SUCCESS),
         Command::Permit(args) => permit::run(args).map(|()| ExitCode::SUCCESS),
         Command::Tenant(args) => tenant::run(args).map(|()| ExitCode::SUCCESS),
+        Command::Volume(args) => volume::run(args).map(|()| ExitCode::SUCCESS),
         Command::Semantics(args) => Ok(semantics::run(&args)),
         Command::Ownership(args) => ownership::run(args).map(|()| ExitCode::SUCCESS),
         Command::Cue(args) => cue::run(&args).map(|()| ExitCode::SUCCESS),

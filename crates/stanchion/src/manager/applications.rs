@@ -1,6 +1,6 @@
 //! Flags of the Application controller, named like KubeVela's.
 
-use super::{helm, prune, rate_limit, restrictions};
+use super::{helm, prune, rate_limit, restrictions, retention};
 use application::admission::Checks;
 use application::egress;
 use application::internal::{ConflictingSemantics, Semantics as ApplicationSemantics};
@@ -74,6 +74,9 @@ pub struct Args {
     prune: prune::Args,
 
     #[command(flatten)]
+    retention: retention::Args,
+
+    #[command(flatten)]
     pub(super) rate_limit: rate_limit::Args,
 }
 
@@ -113,6 +116,7 @@ impl Args {
             .with_checks(checks)
             .with_restrictions(self.restrictions.get())
             .with_prune_rules(self.prune.rules())
+            .with_retained_volumes(self.retention.duration())
     }
 
     /// How the controller runs.

@@ -6,6 +6,7 @@ mod helm;
 mod prune;
 mod rate_limit;
 mod restrictions;
+mod retention;
 mod webhooks;
 
 use crate::cluster::{ClusterArgs, Failure};
