@@ -33,6 +33,8 @@ semantics: ""
 # The meaning of Applications without the annotation app.stanchion.dev/semantics: "0.3", or "0.2" for that of release 0.2.
 # "0.2" cannot be combined with semantics "0.5".
 applicationSemantics: "0.3"
+# Keep the volume of a deleted claim of a tenant or an Application for this long, such as 12h or 7d. Empty disables it.
+retainVolumes: ""
 # Limits for all Applications.
 allowCrossNamespaceResource: true
 # For example whitelist:Deployment.v1.apps,Service.v1 or blacklist:Secret.v1. Empty allows all types.

@@ -86,6 +86,9 @@ spec:
         {{- end }}
         - --application-semantics=0.2
         {{- end }}
+        {{- with .Values.retainVolumes }}
+        - --retain-volumes={{ . }}
+        {{- end }}
         - --cluster-namespace={{ .Values.multicluster.namespace }}
         - --allow-cross-namespace-resource={{ ne (toString .Values.allowCrossNamespaceResource) "false" }}
         - --ref-objects-available-scope={{ .Values.refObjectsAvailableScope | default "global" }}

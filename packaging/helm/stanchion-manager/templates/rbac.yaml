@@ -51,6 +51,10 @@ rules:
 - {apiGroups: [""], resources: [namespaces, secrets], verbs: [{{ $read }}]}
 - {apiGroups: [""], resources: [users, groups], verbs: [impersonate]}
 {{- end }}
+{{- /* Volume retention. The rules stay without retainVolumes, because the manager must then restore the original policies. */}}
+- {apiGroups: [""], resources: [persistentvolumes], verbs: [{{ $read }}, patch]}
+- {apiGroups: [""], resources: [namespaces, persistentvolumeclaims], verbs: [{{ $read }}]}
+- {apiGroups: [apps], resources: [statefulsets], verbs: [{{ $read }}]}
 {{- range .Values.rbac.extraRules }}
 - {{ toJson . }}
 {{- end }}
