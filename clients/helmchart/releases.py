@@ -157,9 +157,9 @@ def test_an_atomic_installation_that_fails_spares_an_existing_claim(e: Environme
     e.cluster.apply(claim)
     release.deploy("has been uninstalled", options={"atomic": True})
     assert is_intact(release.get("PersistentVolumeClaim", "data"))
-    # The claim is tracked now. No controller here removes its finalizer.
-    assert e.cluster.delete("Application", release.key).ok
-    eventually(lambda: is_intact(release.get("PersistentVolumeClaim", "data")), False)
+    release.deploy("has been uninstalled", values={"color": "red"}, options={"atomic": True})
+    release.delete()
+    assert is_intact(release.get("PersistentVolumeClaim", "data"))
 
 
 def test_a_release_from_helm_is_adopted(e: Environment) -> None:

@@ -48,6 +48,7 @@ pub mod internal {
     pub mod operations {
         pub use crate::ops::applications::Applications;
         pub use crate::ops::error::OperationError as Error;
+        pub use crate::ops::losses::Command;
         pub use crate::ops::rollback::RollbackRequest;
         pub use crate::ops::seen::Seen;
         pub use crate::ops::summary::{service_health, summary};

@@ -5,20 +5,24 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 use object::Value;
+use runtime::internal::Semantics;
 
 use client::{DeleteParams, Error, Patch, PatchParams, WriteParams};
 
 use crate::cluster::{self, Deleted, FieldConflict};
+use crate::displaced;
 use crate::guard::{WriteError, delete_if_unchanged, retry_on_conflict};
 use crate::identity::{Identity, ObjectKey};
 use crate::item::Item;
 use crate::keeper::Desired;
 use crate::managed;
-use crate::names::{LIFECYCLE_MANAGER, REPLICA};
+use crate::names::{Family, LIFECYCLE_MANAGER, REPLICA};
 use crate::outage::is_transient;
 use crate::parent::Parent;
 use crate::plan::{self, Rivals, Target};
 use crate::policy::{Creation, Deletion};
+use crate::prune::{GENERATED, is_generated};
+use crate::removal::{self, Clearance};
 use crate::run::{Done, Work, digest, manager};
 use crate::secrets;
 use crate::tracking::{self, Operations, Others};
@@ -105,12 +109,41 @@ impl Work<'_> {
 
     /// Returns the object of a target with its tracking.
     pub(crate) fn marked(&self, desired: &Desired, live: Option<&Value>, created: bool, others: Others) -> Value {
-        // With an owner reference, a foreground deletion of the parent would delete an orphan too.
-        let unreferenced = (desired.policy.deletion == Deletion::Orphan)
-            .then(|| Parent { owner_reference: None, ..self.parent.clone() });
+        let unreferenced =
+            (!self.is_referenced(desired, live)).then(|| Parent { owner_reference: None, ..self.parent.clone() });
         let (mut object, parent) = (desired.object.clone(), unreferenced.as_ref().unwrap_or(self.parent));
         tracking::mark(&mut object, live, parent, created, desired.policy.protect, others);
+        // A template that reuses the live values renders no random ones again.
+        if live.is_some_and(|live| live.annotation(GENERATED).is_some()) && desired.origin.contains("generator") {
+            object.set_at(&["metadata", "annotations", GENERATED], "true".into());
+        }
         object
+    }
+
+    /// Returns whether a target refers to its parent as its owner, as in Capsule. A foreground deletion of the parent then
+    /// deletes it before any verdict, so it must be one that a rendering brings back.
+    fn is_referenced(&self, desired: &Desired, live: Option<&Value>) -> bool {
+        let rules = self.keeper.shared.prune_rules.lock();
+        let is_data = |object: &Value| Identity::of(object).is_some_and(|id| rules.is_data(&id.object(), object));
+        rules.semantics < Semantics::V0_5
+            && desired.policy.deletion == Deletion::Remove
+            && desired.condition.is_none()
+            && !is_data(&desired.object)
+            && !live.is_some_and(is_data)
+    }
+
+    /// Returns the patch that makes the tracking of an object follow its target without an apply, if it is the parent's.
+    fn retrack(&self, target: Target<'_>, desired: &Desired, live: Option<&Value>) -> Option<Operations> {
+        let key = target.item.identity.object();
+        let family_protects = self.keeper.shared.index.lock().family_protects(&key, target.manager, self.parent.family);
+        let mut operations = plan::skip(live, target, desired.policy, family_protects)?;
+        if desired.policy.deletion == Deletion::Remove && !self.is_referenced(desired, live) {
+            operations.extend(tracking::remove_owner_reference(live?, self.parent));
+        }
+        if is_generated(&key, &desired.object) && !is_generated(&key, live?) {
+            tracking::add(live?, "annotations", GENERATED, "true", &mut operations);
+        }
+        Some(operations)
     }
 
     async fn attempt(
@@ -140,22 +173,25 @@ impl Work<'_> {
         let live = adopted.as_ref().or(live);
         let key = item.identity.object();
         let rivals = self.keeper.shared.index.lock().rivals(&key, manager);
+        let restored = live.and_then(|live| self.restored(item, live, rivals));
+        let item = restored.as_ref().unwrap_or(item);
         let target = Target { item, manager, parent: self.parent };
         if let Some(condition) = &desired.condition {
             let Ok(is_met) = condition(live) else {
                 let message = "ConditionEvaluationFailed: expression could not be evaluated";
                 return Attempt::done(self.failed(item.clone(), message));
             };
-            let inheritance =
-                live.filter(|_| !is_met && rivals.handed_over).and_then(|it| self.inheritance(target, desired, it));
+            let inheritance = live.filter(|_| !is_met).and_then(|it| self.inheritance(target, desired, it, rivals));
             let mut anticipated = item.clone();
             if (is_met || inheritance.is_some()) && !self.dry_run && anticipated.state.anticipate(desired.policy) {
                 return Attempt::done(Done { needs_record: true, ..Done::kept(anticipated, 0) });
             }
-            if let Some(operations) = inheritance {
+            if let Some((inheritance, live)) = inheritance.zip(live) {
                 *writes += 1;
-                return Attempt::done(match self.patch_tracking(&item.identity, operations).await {
-                    Ok(live) => self.skip(target, desired, Some(&live), rivals, writes).await,
+                return Attempt::done(match self.inherit(inheritance, target, desired, live).await {
+                    Ok((item, live)) => {
+                        self.skip(Target { item: &item, ..target }, desired, Some(&live), rivals, writes).await
+                    }
                     Err(error) => self.tracking_failed(item.clone(), "taking over the object failed", &error),
                 });
             }
@@ -223,7 +259,7 @@ impl Work<'_> {
         {
             return failed("replacing immutable object failed", &error);
         }
-        match self.delete(id, live.meta_str("uid"), live.meta_str("resourceVersion")).await {
+        match self.delete(id, live, Clearance::TO_REPLACE).await {
             Err(error) if !runtime::internal::controller::Error::from(error.clone()).is_race() => {
                 failed("replacing immutable object failed", &error)
             }
@@ -256,7 +292,7 @@ impl Work<'_> {
         if (item.identity.kind.group.as_str(), item.identity.kind.kind.as_str()) == ("", "Namespace") {
             return Some(Done::dropped(0));
         }
-        let waiting = self.failed(item.clone(), "waiting for resource deletion");
+        let waiting = self.failed(item.clone(), plan::DELETING);
         Some(Done { retry_after: Some(SOON), ..waiting })
     }
 
@@ -288,6 +324,12 @@ impl Work<'_> {
         }
         // What is believed absent is never taken from somebody who made it meanwhile.
         let force = desired.policy.force && plan.live.is_some();
+        if let Some(live) = plan.live.filter(|_| force && !plan.created && self.parent.family == Family::ResourcePermit)
+        {
+            let trial = Patch::Apply { object: object.clone(), manager: manager.to_owned(), force };
+            let params = PatchParams { dry_run: true, ..PatchParams::default() };
+            displaced::record(&mut object, live, &self.cluster.patch(&item.identity, &trial, &params).await?, manager);
+        }
         let params = PatchParams { dry_run: self.dry_run, ..PatchParams::default() };
         let mut apply = Patch::Apply { object, manager: manager.to_owned(), force };
         self.noting(&item.identity, async {
@@ -370,9 +412,8 @@ impl Work<'_> {
             index.applied(&key, manager, content, plan.created);
         }
         // An apply does not remove metadata that was patched in while a condition was false.
-        let family_protects = shared.index.lock().family_protects(&key, manager, self.parent.family);
         let mut leftovers = tracking::forget_legacy(&written);
-        leftovers.extend(plan::skip(Some(&written), target, desired.policy, family_protects).unwrap_or_default());
+        leftovers.extend(self.retrack(target, desired, Some(&written)).unwrap_or_default());
         if !leftovers.is_empty() {
             *writes += 1;
             if let Err(error) = self.patch_tracking(&item.identity, leftovers).await {
@@ -405,11 +446,10 @@ impl Work<'_> {
             item.state.last_apply.get_or_insert_with(|| seconds(self.keeper.shared.now()));
         }
         let key = item.identity.object();
-        let family_protects = self.keeper.shared.index.lock().family_protects(&key, target.manager, self.parent.family);
         if !self.dry_run {
             self.keeper.shared.index.lock().skipped(&key, target.manager, inherited);
         }
-        if let Some(operations) = plan::skip(live, target, desired.policy, family_protects) {
+        if let Some(operations) = self.retrack(target, desired, live) {
             if !operations.is_empty() {
                 *writes += 1;
                 if let Err(error) = self.patch_tracking(&item.identity, operations).await {
@@ -457,13 +497,15 @@ impl Work<'_> {
     }
 
     /// Deletes the object if it still is the one that was looked at.
-    pub(crate) async fn delete(&self, id: &Identity, uid: &str, resource_version: &str) -> Result<Deleted, Error> {
-        let params = DeleteParams { dry_run: self.dry_run, ..delete_if_unchanged(uid, resource_version) };
-        self.cluster.delete(id, &params).await
+    pub(crate) async fn delete(&self, id: &Identity, live: &Value, clearance: Clearance) -> Result<Deleted, Error> {
+        let uid = live.meta_str("uid");
+        let params =
+            DeleteParams { dry_run: self.dry_run, ..delete_if_unchanged(uid, live.meta_str("resourceVersion")) };
+        removal::delete(self.cluster, id, uid, clearance, params).await
     }
 
     /// Makes a write, so that the watch's event of it is not taken for somebody else's.
-    async fn noting(
+    pub(crate) async fn noting(
         &self,
         id: &Identity,
         write: impl Future<Output = Result<Value, Error>> + Send,
@@ -504,7 +546,7 @@ fn is_written(before: &Value, after: &Value) -> bool {
 }
 
 /// A time as objects carry it.
-fn seconds(time: jiff::Timestamp) -> compact_str::CompactString {
+pub(crate) fn seconds(time: jiff::Timestamp) -> compact_str::CompactString {
     let whole = time.saturating_sub(SignedDuration::from_nanos(i64::from(time.subsec_nanosecond()))).unwrap_or(time);
     whole.to_string().into()
 }

@@ -8,45 +8,12 @@ use object::{Status, Value};
 use crate::cluster::{Answer, Cluster, Deleted, Events, Scope};
 use crate::identity::{Identity, Kind};
 
-/// What a namespace is to the tenant for which objects are cleaned up.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
-    /// It belongs to the tenant or to none.
-    Open,
-    /// It is cordoned, so clean-up waits.
-    Cordoned,
-    /// It belongs to another tenant, so its objects are released and never deleted.
-    Foreign,
-}
-
-/// The namespaces as one tenant's clean-up sees them.
-pub trait Territory: Send + Sync {
-    /// Reads the standing of a namespace from the API server.
-    fn standing<'a>(&'a self, namespace: &'a str) -> Answer<'a, Standing>;
-}
-
-impl dyn Territory {
-    /// Reads the standing of the namespace that an object is in, or that it is.
-    ///
-    /// # Errors
-    ///
-    /// A request fails.
-    pub async fn standing_of(&self, id: &Identity) -> Result<Standing, Error> {
-        match place(id) {
-            "" => Ok(Standing::Open),
-            namespace => self.standing(namespace).await,
-        }
-    }
-}
-
 /// A cluster that repeats a get, patch or delete as the manager if the tenant is not authorized for it.
 pub struct Cleanup {
     /// The cluster with the tenant's permissions. It is absent if the tenant may no longer use that cluster.
     pub tenant: Option<Arc<dyn Cluster>>,
     /// The cluster with the manager's permissions.
     pub manager: Arc<dyn Cluster>,
-    /// The tenant's namespaces.
-    pub territory: Arc<dyn Territory>,
 }
 
 impl Cleanup {
@@ -86,26 +53,16 @@ impl Cluster for Cleanup {
 
     fn patch<'a>(&'a self, id: &'a Identity, patch: &'a Patch, params: &'a PatchParams) -> Answer<'a, Value> {
         Box::pin(async move {
-            if let Some(outcome) = self.try_tenant(|tenant| tenant.patch(id, patch, params)).await {
-                return outcome;
-            }
-            match self.territory.standing_of(id).await? {
-                Standing::Cordoned => Err(cordoned(id)),
-                Standing::Open | Standing::Foreign => self.manager.patch(id, patch, params).await,
+            match self.try_tenant(|tenant| tenant.patch(id, patch, params)).await {
+                Some(outcome) => outcome,
+                None => self.manager.patch(id, patch, params).await,
             }
         })
     }
 
+    #[allow(clippy::disallowed_methods, reason = "this forwards a deletion that has been cleared")]
     fn delete<'a>(&'a self, id: &'a Identity, params: &'a DeleteParams) -> Answer<'a, Deleted> {
         Box::pin(async move {
-            // The tenant's RoleBindings outlive a move of the namespace for a moment, so this comes first.
-            match self.territory.standing_of(id).await? {
-                Standing::Open => {}
-                Standing::Cordoned => return Err(cordoned(id)),
-                Standing::Foreign => {
-                    return Err(forbidden(format!("namespace {} now belongs to another tenant", place(id))));
-                }
-            }
             match self.try_tenant(|tenant| tenant.delete(id, params)).await {
                 Some(outcome) => outcome,
                 None => self.manager.delete(id, params).await,
@@ -130,20 +87,12 @@ impl Cluster for Cleanup {
     }
 }
 
-fn place(id: &Identity) -> &str {
-    if id.kind.group.is_empty() && id.kind.kind == "Namespace" { &id.name } else { &id.namespace }
-}
-
 /// Returns whether authorization rejected a request, as opposed to admission. API servers tell them apart only in the
 /// message, which is the same for every authorizer.
 fn is_unauthorized(error: &Error) -> bool {
     let message = error.status().map_or("", |status| &status.message);
     let reason = message.split_once("forbidden: ").map_or("", |(_, reason)| reason);
     error.is_forbidden() && reason.starts_with("User \"") && reason.contains("\" cannot ")
-}
-
-fn cordoned(id: &Identity) -> Error {
-    forbidden(format!("namespace {} is cordoned; clean-up continues when the cordon is lifted", place(id)))
 }
 
 fn forbidden(message: String) -> Error {

@@ -29,6 +29,7 @@
 mod apply;
 mod cleanup;
 mod cluster;
+mod displaced;
 mod fight;
 mod freshness;
 pub mod guard;
@@ -52,11 +53,14 @@ mod promise;
 #[doc(hidden)]
 pub mod prune;
 mod release;
+#[doc(hidden)]
+pub mod removal;
 mod resync;
 mod run;
 mod secrets;
 mod seen;
 mod slice;
+mod surroundings;
 pub mod tracking;
 mod turns;
 mod watch;
@@ -73,10 +77,12 @@ pub use resync::jittered;
 /// Items that other crates of this workspace need. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::cleanup::{Cleanup, Standing, Territory};
+    pub use crate::cleanup::Cleanup;
     pub use crate::hold::{Hold, Holds};
+    pub use crate::names::{is_pruning_key, permit_uid};
     pub use crate::outage::is_transient;
     pub use crate::promise::Declarer;
-    pub use crate::prune;
-    pub use crate::slice::{Objection, Remainder, Slice, Successors};
+    pub use crate::slice::{Remainder, Slice};
+    pub use crate::surroundings::{Location, Surroundings, Survey, Territory, namespace_of};
+    pub use crate::{prune, removal};
 }

@@ -71,6 +71,12 @@ pub(crate) fn has_foreign_key(live: &Value, key: &str) -> bool {
     owners.filter_map(|entry| entry.str_at(&["manager"])).any(|manager| !names::is_keeper_manager(manager))
 }
 
+/// Returns whether a replication or a permit has applied the object.
+pub(crate) fn has_keeper_entry(live: &Value) -> bool {
+    let mut managers = entries(live).iter().filter_map(|entry| entry.str_at(&["manager"]));
+    managers.any(|manager| names::is_replication_manager(manager) || names::is_permit_manager(manager))
+}
+
 /// Returns whether an entry owns fields outside the metadata.
 pub(crate) fn has_body(entry: &Value) -> bool {
     entry.get("fieldsV1").and_then(Value::as_object).is_some_and(|fields| fields.keys().any(|key| key != "f:metadata"))

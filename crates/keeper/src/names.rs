@@ -34,6 +34,21 @@ pub const LIFECYCLE_MANAGER: &str = "projectcapsule.dev/resource/controller";
 /// The longest name of a field manager, in bytes.
 pub const MANAGER_LENGTH: usize = 128;
 
+/// The beginnings of the labels and annotations by which kubectl, Argo CD and Flux find the objects that they prune.
+const PRUNING_KEYS: [&str; 5] = [
+    "applyset.kubernetes.io/",
+    "argocd.argoproj.io/instance",
+    "argocd.argoproj.io/tracking-id",
+    "helm.toolkit.fluxcd.io/name",
+    "kustomize.toolkit.fluxcd.io/name",
+];
+
+/// Returns whether a label or annotation would make a GitOps tool take an object for its own, and so delete it. No object
+/// inherits such a key from its parent or from its source.
+pub fn is_pruning_key(key: &str) -> bool {
+    PRUNING_KEYS.iter().any(|start| key.starts_with(start))
+}
+
 /// Whether a label belongs to the tracking.
 pub fn is_tracking_label(key: &str) -> bool {
     matches!(key, CREATED_BY | MANAGED_BY | PROTECTED_BY | LEGACY) || key.starts_with(PROTECTION_PREFIX)
@@ -119,6 +134,11 @@ impl Naming {
 /// Whether a field manager is that of some permit.
 pub(crate) fn is_permit_manager(manager: &str) -> bool {
     manager.starts_with(PERMIT_PREFIX)
+}
+
+/// Returns the UID of the permit that has a field manager.
+pub fn permit_uid(manager: &str) -> Option<&str> {
+    manager.strip_prefix(PERMIT_PREFIX)?.split('/').next()
 }
 
 /// Returns whether a field manager has the form of those that the keeper writes with.

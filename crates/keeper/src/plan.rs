@@ -2,12 +2,15 @@
 
 use compact_str::CompactString;
 use object::Value;
+use runtime::status::is_deleted;
 
 use crate::item::Item;
 use crate::managed;
 use crate::names::Family;
 use crate::parent::Parent;
 use crate::policy::{Creation, Deletion, Policy};
+use crate::prune::Guard;
+use crate::removal::{Cause, Content, Facts, Heir, Ownership, Verdict, decide};
 use crate::tracking::{self, Operations};
 
 /// A target, and who it belongs to.
@@ -154,7 +157,7 @@ pub fn deletion(Item { state, .. }: &Item, parent: &Parent) -> Deletion {
     }
 }
 
-/// What releasing `target` takes. `live` is the object as it is.
+/// Returns what releasing `target` takes if nothing else is known about it. `live` is the object as it is.
 ///
 /// `family_protects`: another of the parent's family protects the object.
 pub fn release(
@@ -165,36 +168,69 @@ pub fn release(
     family_protects: bool,
 ) -> Release {
     let Some(live) = live else { return Release::Forget };
-    let Target { item, manager, parent } = target;
-    if !is_ours(live, target) {
-        return Release::Forget;
-    }
-    // Without heirs, another item's record of the creation is outdated, and must not keep the object alive.
-    let created = is_created(live, target, Rivals { created: rivals.created && heirs != Heirs::None, ..rivals });
-    // The fields of an orphan that this item has never applied belong to an earlier parent of the same name.
-    let is_untouched = !created && item.state.last_apply.is_none() && live.label(tracking::MANAGED_BY).is_none();
-    if is_untouched && parent.family == Family::Replications {
-        return Release::Forget;
-    }
-    let deleting = live.at(&["metadata", "deletionTimestamp"]).is_some();
-    match (heirs, deletion(item, parent)) {
-        (Heirs::Waiting, Deletion::Remove) => Release::Wait("waiting for another parent to adopt the object"),
-        (Heirs::Holding, Deletion::Remove) => {
-            Release::Disown { operations: tracking::reprotect(live, parent, false, family_protects), fields: true }
-        }
-        (Heirs::Holding | Heirs::Waiting, Deletion::Orphan) => {
-            // An heir that has recorded the object as its own would only put the provenance back.
-            Release::Disown { operations: tracking::disown(live, manager, created && !rivals.created), fields: false }
-        }
-        (Heirs::None, Deletion::Orphan) => {
-            Release::Disown { operations: tracking::orphan(live, parent), fields: false }
-        }
-        (Heirs::None, Deletion::Remove) if created && deleting => Release::Wait("waiting for resource deletion"),
-        (Heirs::None, Deletion::Remove) if created => Release::Delete {
+    let sharing = Sharing { heirs, rivals, family_protects };
+    match decide(&facts(live, target, sharing, Content::Plain), &Guard::default()) {
+        Verdict::Leave => Release::Forget,
+        Verdict::Wait(obstacle) => Release::Wait(obstacle.message()),
+        Verdict::Delete(_) if is_deleted(live) => Release::Wait(DELETING),
+        Verdict::Delete(_) => Release::Delete {
             uid: live.meta_str("uid").into(),
             resource_version: live.meta_str("resourceVersion").into(),
         },
-        (Heirs::None, Deletion::Remove) => Release::Disown { operations: tracking::forget(live, parent), fields: true },
+        verdict => {
+            let (operations, fields) = disowning(verdict, live, target, sharing);
+            Release::Disown { operations, fields }
+        }
+    }
+}
+
+/// The message of an item whose object is being deleted.
+pub(crate) const DELETING: &str = "waiting for resource deletion";
+
+/// What the other claims on an object mean for its release.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sharing {
+    pub heirs: Heirs,
+    pub rivals: Rivals,
+    /// Whether another parent of the family protects the object.
+    pub family_protects: bool,
+}
+
+/// Returns the facts that the object, its item and the other claims show, for a release on request.
+pub(crate) fn facts(live: &Value, target: Target<'_>, sharing: Sharing, content: Content) -> Facts {
+    let Target { item, parent, .. } = target;
+    // The fields of an orphan that this item has never applied belong to an earlier parent of the same name.
+    let is_untouched = item.state.last_apply.is_none()
+        && live.label(tracking::MANAGED_BY).is_none()
+        && parent.family == Family::Replications;
+    let ownership = match is_ours(live, target) {
+        true if has_created(live, target, sharing) => Ownership::Created,
+        true if !is_untouched => Ownership::Adopted,
+        _ => Ownership::None,
+    };
+    let heir = match sharing.heirs {
+        Heirs::None => Heir::None,
+        Heirs::Waiting => Heir::Awaited,
+        Heirs::Holding => Heir::Ready,
+    };
+    let is_kept = deletion(item, parent) == Deletion::Orphan;
+    Facts { ownership, heir, is_kept, ..Facts::new(content, Cause::Requested) }
+}
+
+fn has_created(live: &Value, target: Target<'_>, Sharing { heirs, rivals, .. }: Sharing) -> bool {
+    // Without heirs, another item's record of the creation is outdated, and must not keep the object alive.
+    is_created(live, target, Rivals { created: rivals.created && heirs != Heirs::None, ..rivals })
+}
+
+/// Returns the patch of the tracking for a verdict under which the object stays, and whether the parent's fields go.
+pub(crate) fn disowning(verdict: Verdict, live: &Value, target: Target<'_>, sharing: Sharing) -> (Operations, bool) {
+    let Target { manager, parent, .. } = target;
+    match (verdict, sharing.heirs) {
+        (Verdict::HandOver, _) => (tracking::reprotect(live, parent, false, sharing.family_protects), true),
+        (Verdict::Withdraw, _) => (tracking::forget(live, parent), true),
+        (_, Heirs::None) => (tracking::orphan(live, parent), false),
+        // An heir that has recorded the object as its own would only put the provenance back.
+        _ => (tracking::disown(live, manager, has_created(live, target, sharing) && !sharing.rivals.created), false),
     }
 }
 

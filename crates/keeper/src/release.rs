@@ -1,52 +1,86 @@
-//! Releases one target.
+//! Releases the items that a parent no longer wants: gathers the facts about each, and executes the verdict.
 
-use crate::apply::SOON;
-use client::Error;
-use object::Value;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use client::Error;
+use object::Value;
+use runtime::status::is_deleted;
+
+use crate::apply::SOON;
 use crate::cluster::Deleted;
 use crate::guard::{WriteError, retry_on_conflict};
-use crate::hold::Clearance;
+use crate::hold::{Hold, Holds};
 use crate::item::Item;
-use crate::managed;
-use crate::plan::{self, Heirs, Release, Rivals, Target};
+use crate::names::Family;
+use crate::plan::{self, DELETING, Heirs, Sharing, Target};
 use crate::policy::Deletion;
 use crate::promise::{self, Declarer};
+use crate::prune::{Guard, is_generated};
+use crate::removal::{Cause, Content, Facts, Heir, Ownership, Verdict, decide};
 use crate::run::{Done, Work, manager};
-use crate::slice::Objection;
+use crate::surroundings::{Surroundings, Survey};
 use crate::tracking::{self, MANAGED_BY, Operations};
+use crate::turns::in_turns;
+use crate::{displaced, managed};
 
-/// What releasing a target takes, and the state on which that is based.
-pub(crate) struct Planned {
-    pub release: Release,
-    pub live: Option<Value>,
-    pub heirs: Heirs,
-    rivals: Rivals,
+/// The terms under which the items of one run are released.
+#[derive(Clone, Copy)]
+pub(crate) struct Prune<'a> {
+    pub guard: &'a Guard,
+    pub cause: Cause,
+    /// The held deletions before the run.
+    pub holds: &'a Holds,
+    pub surroundings: Option<&'a dyn Surroundings>,
+    /// Whether the run would delete more objects than the guard allows.
+    pub is_over_limit: bool,
 }
 
-/// A release that cannot be completed yet.
-struct Waiting {
-    message: String,
-    delay: Duration,
-    declarers: Vec<Declarer>,
+/// The object of an item, and the facts that the keeper has about it.
+struct Observed {
+    live: Value,
+    sharing: Sharing,
+    facts: Facts,
 }
 
-impl Waiting {
-    fn briefly(message: &str) -> Self {
-        Waiting { message: message.to_owned(), delay: SOON, declarers: Vec::new() }
-    }
+/// A release that is not complete.
+enum Unfinished {
+    Waiting { message: String, delay: Duration, declarers: Vec<Declarer> },
+    Deleting,
+    Held { hold: Hold, declarers: Vec<Declarer> },
 }
 
 impl Work<'_> {
-    /// Releases a target, and drops its item once nothing is left to do.
-    pub async fn release(&self, mut item: Item, clearance: Clearance) -> Done {
+    /// Returns whether releasing `items` would exceed a limit of the guard. `inventory` is the number of items before the run.
+    pub async fn exceeds_limit(&self, prune: Prune<'_>, items: &[Item], inventory: usize) -> bool {
+        let new = || items.iter().filter(|item| !prune.holds.contains_key(&item.identity.object()));
+        if prune.cause == Cause::Requested || !prune.guard.is_exceeded(new().count(), inventory) {
+            return false;
+        }
+        // An heir may give up, and a request that has failed may succeed later.
+        let may_delete = |item: Item| async move {
+            match self.observe(&item, &manager(self.parent, &item), prune.guard).await {
+                Ok(Some(Observed { live, facts, .. })) => {
+                    facts.ownership == Ownership::Created
+                        && !facts.is_kept
+                        && facts.heir != Heir::Ready
+                        && !is_deleted(&live)
+                }
+                observed => observed.is_err(),
+            }
+        };
+        let (mut count, items) = (0, Vec::from_iter(new().map(|item| (item.tenant.clone(), item.clone()))));
+        in_turns(items, self.keeper.shared.options.width.max(1), may_delete, |it| count += usize::from(it)).await;
+        prune.guard.is_exceeded(count, inventory)
+    }
+
+    /// Releases a target, and drops its item once nothing is left to do. Also returns the hold that the item has afterwards.
+    pub async fn release(&self, mut item: Item, prune: Prune<'_>) -> (Done, Option<Hold>) {
         let manager = manager(self.parent, &item);
         let total = AtomicUsize::new(0);
         let outcome = retry_on_conflict(|_| async {
             let mut writes = 0;
-            let outcome = self.try_release(&item, &manager, clearance, &mut writes).await;
+            let outcome = self.try_release(&item, &manager, prune, &mut writes).await;
             total.fetch_add(writes, Ordering::Relaxed);
             // The server reports a failed `test` operation of a JSON patch as Invalid.
             outcome.map_err(|e| {
@@ -55,36 +89,43 @@ impl Work<'_> {
         })
         .await;
         let writes = total.into_inner();
-        let why = match outcome {
+        let known = prune.holds.get(&item.identity.object()).cloned();
+        let (message, retry_after, hold) = match outcome {
             Ok(None) => {
                 let shared = &self.keeper.shared;
                 if !self.dry_run && shared.index.lock().notify_unapplied(&item.identity.object(), &self.parent.key) {
                     shared.drifted.notify_one();
                 }
-                return Done::dropped(writes);
+                return (Done::dropped(writes), None);
             }
-            Ok(Some(Waiting { message, delay, declarers })) => {
+            Ok(Some(Unfinished::Deleting)) => (DELETING.to_owned(), Some(SOON), None),
+            Ok(Some(Unfinished::Waiting { message, delay, declarers })) => {
                 promise::observe(&mut item, &declarers);
-                // Waiting is no failure.
-                (item.state.ready, item.state.message) = (None, message);
-                return Done { retry_after: Some(delay), ..Done::kept(item, writes) };
+                (message, Some(delay), known)
             }
-            Err(error) => error,
+            Ok(Some(Unfinished::Held { hold, declarers })) => {
+                promise::observe(&mut item, &declarers);
+                (hold.message(), None, Some(hold))
+            }
+            Err(error) => {
+                let action = match (plan::deletion(&item, self.parent), item.state.created) {
+                    (Deletion::Orphan, _) => "orphaning failed",
+                    (Deletion::Remove, true) => "pruning failed",
+                    (Deletion::Remove, false) => "disowning failed",
+                };
+                return (Done { writes, ..self.request_failed(item, action, &error) }, known);
+            }
         };
-        let what = match (plan::deletion(&item, self.parent), item.state.created) {
-            (Deletion::Orphan, _) => "orphaning failed",
-            (Deletion::Remove, true) => "pruning failed",
-            (Deletion::Remove, false) => "disowning failed",
-        };
-        let failed = self.request_failed(item, what, &why);
-        Done { writes, ..failed }
+        // Waiting is no failure.
+        (item.state.ready, item.state.message) = (None, message);
+        (Done { retry_after, ..Done::kept(item, writes) }, hold)
     }
 
-    /// Reads the object of an item, and decides how to release it.
-    pub async fn plan_release(&self, item: &Item, manager: &str) -> Result<Planned, Error> {
+    /// Reads the object of an item. Returns `None` if there is nothing to release.
+    async fn observe(&self, item: &Item, manager: &str, guard: &Guard) -> Result<Option<Observed>, Error> {
         let id = &item.identity;
         if self.cluster.scope(&id.kind).await?.is_none() {
-            return Ok(Planned { release: Release::Forget, live: None, heirs: Heirs::None, rivals: Rivals::default() });
+            return Ok(None);
         }
         // The field manager alone proves nothing: an earlier parent of the same name may have orphaned the object.
         let is_proven = |live: &Value| !self.needs_proof || item.state.created || live.label(MANAGED_BY).is_some();
@@ -92,35 +133,32 @@ impl Work<'_> {
             Err(error) if error.is_forbidden() && self.is_unwritten(item, manager).await => None,
             read => read?.filter(is_proven),
         };
-        let live = self.adopt_field_manager(item, manager, live.as_ref()).await?.or(live);
-        let key = id.object();
-        let target = Target { item, manager, parent: self.parent };
-        let is_orphaned = plan::deletion(item, self.parent) == Deletion::Orphan;
-        let (heirs, rivals, family_protects, is_retained) = {
-            let shared = &self.keeper.shared;
-            let bears_data = shared.prune_rules.lock().bears_data(&key);
-            let mut index = shared.index.lock();
-            let rivals = index.rivals(&key, manager);
-            let heirs = live.as_ref().map_or(Heirs::None, |live| {
-                let bequeathed = !is_orphaned && plan::is_created(live, target, rivals);
-                index.heirs(&key, live, manager, bequeathed, shared.now(), bears_data)
-            });
-            let family_protects = index.family_protects(&key, manager, self.parent.family);
-            let is_retained =
-                bears_data && live.as_ref().is_some_and(|it| index.is_orphaned_by_other(&key, it, manager));
-            (heirs, rivals, family_protects, is_retained)
+        let Some(live) = self.adopt_field_manager(item, manager, live.as_ref()).await?.or(live) else {
+            return Ok(None);
         };
+        let (key, target) = (id.object(), Target { item, manager, parent: self.parent });
+        let content = match (Content::of(&guard.rules, &key, &live), self.parent.family) {
+            (content, Family::Replications) => content,
+            // Any object of a permit may grant access, and its holder must not prolong that with an annotation.
+            (Content::Data, Family::ResourcePermit) if !is_generated(&key, &live) => Content::Data,
+            (_, Family::ResourcePermit) => Content::Access,
+        };
+        let (shared, is_data) = (&self.keeper.shared, content == Content::Data);
+        let mut index = shared.index.lock();
+        let rivals = index.rivals(&key, manager);
+        let bequeathed =
+            plan::deletion(item, self.parent) == Deletion::Remove && plan::is_created(&live, target, rivals);
+        let heirs = index.heirs(&key, &live, manager, bequeathed, shared.now(), is_data);
         if heirs == Heirs::Waiting {
-            self.keeper.shared.drifted.notify_one();
+            shared.drifted.notify_one();
         }
-        let release = match (plan::release(live.as_ref(), target, heirs, rivals, family_protects), &live) {
-            (Release::Delete { .. }, Some(live)) if is_retained => {
-                tracing::info!(object = %id, "retaining an object that another replication has orphaned");
-                Release::Disown { operations: tracking::orphan(live, self.parent), fields: false }
-            }
-            (release, _) => release,
-        };
-        Ok(Planned { release, live, heirs, rivals })
+        let sharing =
+            Sharing { heirs, rivals, family_protects: index.family_protects(&key, manager, self.parent.family) };
+        let mut facts = plan::facts(&live, target, sharing, content);
+        let is_last_owner = facts.ownership == Ownership::Created && heirs == Heirs::None;
+        facts.is_kept |= is_data && is_last_owner && index.is_orphaned_by_other(&key, &live, manager);
+        facts.is_redeclared = index.claimants(&key).iter().any(|parent| **parent == *self.parent.key);
+        Ok(Some(Observed { live, sharing, facts }))
     }
 
     /// Returns whether an item has never been written. An identity that could not apply it may not be able to read it either,
@@ -133,93 +171,120 @@ impl Work<'_> {
         cluster.get(identity).await.is_ok_and(|live| !live.is_some_and(is_written))
     }
 
-    /// Releases a target. Returns what it waits for if that cannot be completed yet.
+    /// Adds the facts about the prune and about the surroundings. A deletion that has begun only has to be awaited.
+    async fn survey(
+        &self,
+        item: &Item,
+        observed: &Observed,
+        prune: Prune<'_>,
+        is_overdue: bool,
+    ) -> Result<Survey, Error> {
+        let Observed { live, facts, .. } = observed;
+        if is_deleted(live) || facts.is_kept || facts.ownership == Ownership::None {
+            return Ok(Survey::of(*facts));
+        }
+        let hold = prune.holds.get(&item.identity.object());
+        let facts = Facts {
+            cause: hold.map_or(prune.cause, |hold| Cause::Held(hold.reason)),
+            choice: prune.guard.choice(live.meta_str("uid")),
+            is_over_limit: prune.is_over_limit,
+            is_promised: promise::promiser(item).is_some(),
+            ..*facts
+        };
+        match prune.surroundings {
+            Some(surroundings) => surroundings.survey(item, live, facts, is_overdue).await,
+            None => Ok(Survey::of(facts)),
+        }
+    }
+
+    /// Decides about a target, and executes the verdict.
     async fn try_release(
         &self,
         item: &Item,
         manager: &str,
-        clearance: Clearance,
+        prune: Prune<'_>,
         writes: &mut usize,
-    ) -> Result<Option<Waiting>, Error> {
-        let Planned { release, live, heirs, rivals } = self.plan_release(item, manager).await?;
-        let (id, target) = (&item.identity, Target { item, manager, parent: self.parent });
-        let is_orphaned = plan::deletion(item, self.parent) == Deletion::Orphan;
-        let shared = &self.keeper.shared;
+    ) -> Result<Option<Unfinished>, Error> {
+        let Some(observed) = self.observe(item, manager, prune.guard).await? else { return Ok(None) };
+        let (shared, id) = (&self.keeper.shared, &item.identity);
         let is_overdue = shared.index.lock().is_overdue(&id.object(), manager, shared.now());
-        match (release, &live) {
-            (Release::Forget, _) | (_, None) => Ok(None),
-            (Release::Wait(why), Some(live)) if heirs == Heirs::Waiting => {
-                let declarers = self.declarers(item, live).await?;
-                let delay = if is_overdue { self.retry_delay(item) } else { SOON };
-                Ok(Some(Waiting { message: why.to_owned(), delay, declarers }))
+        let Survey { facts, message, declarers } = self.survey(item, &observed, prune, is_overdue).await?;
+        let warn = |reason, message: String| prune.surroundings.iter().for_each(|it| it.warn(reason, &message));
+        let live = &observed.live;
+        match decide(&facts, prune.guard) {
+            Verdict::Leave => Ok(None),
+            Verdict::Hold(reason) => {
+                let hold = Hold { reason, uid: live.meta_str("uid").to_owned() };
+                Ok(Some(Unfinished::Held { hold, declarers }))
             }
-            (Release::Wait(why), _) => Ok(Some(Waiting::briefly(why))),
-            (Release::Delete { .. }, _) if clearance == Clearance::Unjudged => {
-                Ok(Some(Waiting::briefly("waiting for the deletion guard")))
+            Verdict::Wait(obstacle) => {
+                // An heir that has been notified needs only a moment.
+                let is_notified = observed.sharing.heirs == Heirs::Waiting;
+                let delay = if is_notified && !is_overdue { SOON } else { self.retry_delay(item) };
+                let message = message.filter(|_| !is_notified).unwrap_or_else(|| obstacle.message().to_owned());
+                if is_overdue {
+                    warn("DeletionWaiting", format!("{}: {message}", id.object()));
+                }
+                Ok(Some(Unfinished::Waiting { message, delay, declarers }))
             }
-            (Release::Delete { uid, resource_version }, Some(live)) => {
-                if let Some(Objection { message, declarers }) = self.objection(item, live, is_overdue).await? {
-                    return Ok(Some(Waiting { message, delay: self.retry_delay(item), declarers }));
+            Verdict::Delete(_) if is_deleted(live) => Ok(Some(Unfinished::Deleting)),
+            Verdict::Delete(clearance) => match self.delete(id, live, clearance).await {
+                Ok(deleted) => {
+                    *writes += 1;
+                    Ok((deleted == Deleted::Waiting).then_some(Unfinished::Deleting))
                 }
-                if let Some(promiser) = promise::promiser(item) {
-                    if self.disown(target, live, tracking::orphan(live, self.parent), false, writes).await? {
-                        self.successors.iter().for_each(|successors| successors.report_kept(item, promiser));
-                    }
-                    return Ok(None);
-                }
-                match self.delete(id, &uid, &resource_version).await {
-                    Ok(deleted) => {
-                        *writes += 1;
-                        Ok((deleted == Deleted::Waiting).then(|| Waiting::briefly("waiting for resource deletion")))
-                    }
-                    Err(error) if error.is_not_found() => Ok(None),
-                    Err(error) => Err(error),
-                }
-            }
-            (Release::Disown { operations, fields }, Some(live)) => {
-                let mut outcome = self.disown(target, live, operations.clone(), fields, writes).await;
-                if let Some(cluster) = self.privileged
-                    && outcome.as_ref().is_err_and(Error::is_forbidden)
-                    && heirs == Heirs::Holding
-                    && shared.index.lock().stays_protected(&id.object())
-                {
-                    outcome = Work { cluster, ..*self }.disown(target, live, operations, fields, writes).await;
-                }
-                if !outcome? {
-                    return Ok(None);
-                }
-                if heirs == Heirs::Holding && !is_orphaned && plan::is_created(live, target, rivals) {
-                    shared.index.lock().hand_over(&id.object());
+                Err(error) if error.is_not_found() => Ok(None),
+                Err(error) => Err(error),
+            },
+            verdict @ (Verdict::Orphan | Verdict::HandOver | Verdict::Withdraw) => {
+                let target = Target { item, manager, parent: self.parent };
+                self.let_stay(verdict, target, &observed, writes).await?;
+                if let Some(promiser) = promise::promiser(item).filter(|_| verdict == Verdict::Orphan) {
+                    warn("Orphaned", format!("keeping {id}: {promiser} had declared it with the policy Orphan"));
                 }
                 Ok(None)
             }
         }
     }
 
-    /// Returns the parents that declare an object, if it bears data.
-    pub async fn declarers(&self, item: &Item, live: &Value) -> Result<Vec<Declarer>, Error> {
-        let is_data = self.keeper.shared.prune_rules.lock().destroys_data(&item.identity.object(), live);
-        let objection = if is_data { self.objection(item, live, false).await? } else { None };
-        Ok(objection.map(|objection| objection.declarers).unwrap_or_default())
-    }
-
-    async fn objection(&self, item: &Item, live: &Value, is_overdue: bool) -> Result<Option<Objection>, Error> {
-        match self.successors {
-            Some(successors) => successors.objection(item, live, is_overdue).await,
-            None => Ok(None),
+    /// Executes a verdict under which the object stays.
+    async fn let_stay(
+        &self,
+        verdict: Verdict,
+        target: Target<'_>,
+        observed: &Observed,
+        writes: &mut usize,
+    ) -> Result<(), Error> {
+        let (Observed { live, sharing, .. }, key) = (observed, target.item.identity.object());
+        let index = &self.keeper.shared.index;
+        let (operations, fields) = plan::disowning(verdict, live, target, *sharing);
+        let mut exists = self.disown(target, observed, operations.clone(), fields, writes).await;
+        if let Some(cluster) = self.privileged
+            && exists.as_ref().is_err_and(Error::is_forbidden)
+            && sharing.heirs == Heirs::Holding
+            && index.lock().stays_protected(&key)
+        {
+            exists = Work { cluster, ..*self }.disown(target, observed, operations, fields, writes).await;
         }
+        if exists? && verdict == Verdict::HandOver && plan::is_created(live, target, sharing.rivals) {
+            index.lock().hand_over(&key);
+        }
+        Ok(())
     }
 
     /// Changes the tracking of an object, and removes the parent's `fields`. Returns whether the object still exists.
     async fn disown(
         &self,
         target: Target<'_>,
-        live: &Value,
-        operations: Operations,
+        Observed { live, facts, .. }: &Observed,
+        mut operations: Operations,
         fields: bool,
         writes: &mut usize,
     ) -> Result<bool, Error> {
         let (id, manager) = (&target.item.identity, target.manager);
+        if fields {
+            operations.extend(displaced::restore(live, manager));
+        }
         let mut latest = None;
         if !operations.is_empty() {
             *writes += 1;
@@ -229,13 +294,13 @@ impl Work<'_> {
             }
         }
         // An adopted orphan may consist of the parent's fields, and its data depends on them.
-        let bears_data = self.keeper.shared.prune_rules.lock().bears_data(&id.object());
+        let is_data = facts.content == Content::Data;
         let is_sole_author =
             managed::applied(live, manager).is_some_and(managed::has_body) && !managed::has_other_author(live, manager);
-        if fields && !(bears_data && is_sole_author) {
+        if fields && !(is_data && is_sole_author) {
             *writes += 1;
             match self.take_fields(target, live).await {
-                Err(error) if bears_data && error.is_invalid() => {
+                Err(error) if is_data && error.is_invalid() => {
                     tracing::warn!(object = %id, %error, "keeping the fields of a released object");
                 }
                 response => latest = Some(response?),

@@ -10,7 +10,7 @@ use compact_str::CompactString;
 use object::{Value, json};
 
 use crate::cluster::{Cluster, Scope};
-use crate::hold::Clearance;
+use crate::hold::Hold;
 use crate::identity::{Identity, Kind, ObjectKey};
 use crate::index::Claim;
 use crate::item::{Item, State};
@@ -18,7 +18,9 @@ use crate::keeper::{Desired, Extent, Journal, Keeper, Outcome, Run};
 use crate::matching::{Matched, match_items};
 use crate::parent::Parent;
 use crate::policy::{Deletion, Policy};
-use crate::slice::{Remainder, Slice, Successors, reject_new};
+use crate::release::Prune;
+use crate::removal::Cause;
+use crate::slice::{Remainder, Slice, reject_new};
 use crate::turns::in_turns;
 use crate::{plan, tracking};
 
@@ -68,9 +70,8 @@ impl Keeper {
         }
 
         let mut outcome = Outcome::default();
-        let (parent, successors) = (run.parent, slice.map(|slice| slice.successors));
-        let (verify, privileged) = (run.verify, slice.map(|slice| slice.manager));
-        let work = Work { keeper: self, cluster, parent, dry_run, verify, needs_proof: false, successors, privileged };
+        let (parent, verify, privileged) = (run.parent, run.verify, slice.map(|slice| slice.manager));
+        let work = Work { keeper: self, cluster, parent, dry_run, verify, needs_proof: false, privileged };
         let (width, work, mut inherited) = (self.shared.options.width.max(1), &work, false);
         let apply = |group: Vec<(Item, Desired)>| async move {
             let mut done = Vec::with_capacity(group.len());
@@ -109,29 +110,40 @@ impl Keeper {
         }
         let releaser = slice.and_then(|slice| slice.releaser);
         let work = &Work { cluster: releaser.unwrap_or(cluster), needs_proof: releaser.is_some(), ..*work };
-        let unwanted =
-            if let Some(&Slice { guard: Some(guard), total, .. }) = slice.filter(|_| run.extent == Extent::Whole) {
-                let (released, held) = work.screen(guard, matched.unwanted, &mut remainder.holds, total).await;
-                match held.len() {
-                    0 => self.shared.held.lock().remove(run.parent.key.as_str()),
-                    count => self.shared.held.lock().insert(run.parent.key.to_string(), count),
-                };
-                outcome.items.extend(held);
-                released
-            } else {
-                Clearance::all(matched.unwanted)
-            };
-        let unwanted = unwanted.into_iter().map(|cleared| (cleared.0.tenant.clone(), cleared));
+        let default = self.guard(&Value::Null);
+        let mut prune = Prune {
+            guard: slice.map_or(&default, |slice| slice.guard),
+            cause: slice.map_or(Cause::Requested, |slice| slice.cause),
+            holds: &remainder.holds.clone(),
+            surroundings: slice.map(|slice| slice.surroundings),
+            is_over_limit: false,
+        };
+        prune.is_over_limit = work.exceeds_limit(prune, &matched.unwanted, slice.map_or(0, |slice| slice.total)).await;
+        for item in &matched.unwanted {
+            remainder.holds.remove(&item.identity.object());
+        }
+        let mut held = 0;
+        let unwanted = matched.unwanted.into_iter().map(|item| (item.tenant.clone(), item));
         in_turns(
             unwanted,
             width,
-            |(item, clearance)| work.release(item, clearance),
-            |done: Done| {
+            |item| work.release(item, prune),
+            |(done, hold): (Done, Option<Hold>)| {
+                if let Some((item, hold)) = done.item.as_ref().zip(hold) {
+                    remainder.holds.insert(item.identity.object(), hold);
+                    held += 1;
+                }
                 outcome.release_failures += usize::from(done.is_failure());
                 outcome.take(done);
             },
         )
         .await;
+        if run.extent == Extent::Whole && prune.cause != Cause::Requested {
+            match held {
+                0 => self.shared.held.lock().remove(run.parent.key.as_str()),
+                count => self.shared.held.lock().insert(run.parent.key.to_string(), count),
+            };
+        }
         outcome.items.extend(kept);
         outcome.items = sorted(std::mem::take(&mut outcome.items));
         let before = sorted(before);
@@ -211,7 +223,6 @@ pub(crate) struct Work<'a> {
     pub verify: bool,
     /// Whether `cluster` has more permissions than the identity that applied the targets.
     pub needs_proof: bool,
-    pub successors: Option<&'a dyn Successors>,
     /// The cluster that passes the protection of other parents.
     pub privileged: Option<&'a dyn Cluster>,
 }

@@ -1,32 +1,35 @@
 //! Reconciliation of a part of an inventory, so that the work does not grow with the rest.
 
 use std::collections::HashSet;
+use std::sync::LazyLock;
 
 use client::Error;
-use object::Value;
 
-use crate::cluster::{Answer, Cluster};
+use crate::cluster::Cluster;
 use crate::hold::Holds;
 use crate::identity::ObjectKey;
 use crate::item::Item;
 use crate::keeper::{Desired, Journal, Keeper, Outcome, Run};
 use crate::matching::Matched;
 use crate::parent::Parent;
-use crate::promise::Declarer;
 use crate::prune::Guard;
+use crate::removal::Cause;
 use crate::run::manager;
+use crate::surroundings::Surroundings;
 
 /// The settings of a run whose inventory may be only a part of the parent's. Claims for other items are not touched, and
 /// the journal receives only this part.
 pub struct Slice<'a> {
     /// Selects the items that are not released even if nothing renders them.
     pub is_retained: &'a (dyn Fn(&Item) -> bool + Sync),
-    /// The deletion guard, if the releases are subject to it.
-    pub guard: Option<&'a Guard>,
+    /// The rules and the user's decisions.
+    pub guard: &'a Guard,
+    /// The reason why the items that nothing renders are released, unless the surroundings know a better one.
+    pub cause: Cause,
     /// The held deletions among the items.
     pub holds: &'a Holds,
-    /// Is consulted before each deletion.
-    pub successors: &'a dyn Successors,
+    /// Is consulted before each release.
+    pub surroundings: &'a dyn Surroundings,
     /// The size of the parent's whole inventory, to which the guard's share refers.
     pub total: usize,
     /// The number of items that may be added. If more are new, none of them is applied.
@@ -40,29 +43,12 @@ pub struct Slice<'a> {
 }
 
 impl<'a> Slice<'a> {
-    /// Returns the settings of a run that releases all its items, without the deletion guard.
-    pub fn releasing(holds: &'a Holds, successors: &'a dyn Successors, manager: &'a dyn Cluster) -> Self {
-        Slice { is_retained: &|_| false, guard: None, holds, successors, total: 0, room: 0, releaser: None, manager }
+    /// Returns the settings of a run that releases all its items on request, so that none is held.
+    pub fn releasing(guard: &'a Guard, surroundings: &'a dyn Surroundings, manager: &'a dyn Cluster) -> Self {
+        static NO_HOLDS: LazyLock<Holds> = LazyLock::new(Holds::new);
+        let (cause, holds) = (Cause::Requested, &*NO_HOLDS);
+        Slice { is_retained: &|_| false, guard, cause, holds, surroundings, total: 0, room: 0, releaser: None, manager }
     }
-}
-
-/// The parents as they are declared. The keeper itself knows only those that have been reconciled.
-pub trait Successors: Send + Sync {
-    /// Returns why the deletion of an item's object has to wait, if a parent declares it or may do so. `is_overdue` is set once the
-    /// usual time for a hand-over has passed.
-    fn objection<'a>(&'a self, item: &'a Item, live: &'a Value, is_overdue: bool) -> Answer<'a, Option<Objection>>;
-
-    /// Reports that an object was orphaned, because the parent with this name had declared it with that policy.
-    fn report_kept(&self, item: &Item, promiser: &str);
-}
-
-/// The reason why a deletion has to wait.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Objection {
-    /// The message of the item.
-    pub message: String,
-    /// The parents that declare the object, if it bears data and they are known.
-    pub declarers: Vec<Declarer>,
 }
 
 /// The work that a run has left undone.
@@ -99,6 +85,12 @@ impl Keeper {
                 self.shared.drifted.notify_one();
             }
         }
+    }
+
+    /// Returns whether a parent has created an object and is releasing it with the policy `Remove`.
+    #[doc(hidden)]
+    pub fn is_removed_by(&self, object: &ObjectKey, parent: &str) -> bool {
+        self.shared.index.lock().is_removed_by(object, parent)
     }
 
     /// Removes a parent's claims on everything but `inventory`.

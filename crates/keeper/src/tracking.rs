@@ -155,12 +155,7 @@ pub fn reprotect(live: &Value, parent: &Parent, protect: bool, keep_protection: 
             wanted.push(("annotations", SERVICE_ACCOUNT, account));
         }
         for (field, key, value) in wanted {
-            if live.at(&["metadata", field, key]).and_then(Value::as_str) != Some(value) {
-                if live.at(&["metadata", field]).is_none() && !operations.iter().any(|made| is_at(made, field)) {
-                    operations.push(operation("add", &["metadata", field], Some(Map::new().into())));
-                }
-                operations.push(operation("add", &["metadata", field, key], Some(value.into())));
-            }
+            add(live, field, key, value, &mut operations);
         }
     } else if !keep_protection {
         remove_labels(live, |key| key == marker, &mut operations);
@@ -211,6 +206,16 @@ pub fn disown(live: &Value, manager: &str, created: bool) -> Operations {
     guarded(live, operations)
 }
 
+/// Extends a patch so that it sets one of the `labels` or `annotations`, unless the object has it.
+pub(crate) fn add(live: &Value, field: &str, key: &str, value: &str, operations: &mut Operations) {
+    if live.at(&["metadata", field, key]).and_then(Value::as_str) != Some(value) {
+        if live.at(&["metadata", field]).is_none() && !operations.iter().any(|made| is_at(made, field)) {
+            operations.push(operation("add", &["metadata", field], Some(Map::new().into())));
+        }
+        operations.push(operation("add", &["metadata", field, key], Some(value.into())));
+    }
+}
+
 fn owner_reference(live: &Value, parent: &Parent) -> Option<usize> {
     let uid = parent.owner_reference.as_ref()?.get("uid")?;
     live.at(&["metadata", "ownerReferences"])?.as_array()?.iter().position(|known| known.get("uid") == Some(uid))
@@ -230,7 +235,7 @@ fn remove_at(live: &Value, field: &str, key: &str, operations: &mut Operations) 
 }
 
 /// The operations behind a test of the version they were made for; none stay none.
-fn guarded(live: &Value, operations: Operations) -> Operations {
+pub(crate) fn guarded(live: &Value, operations: Operations) -> Operations {
     if operations.is_empty() {
         return operations;
     }
@@ -238,7 +243,7 @@ fn guarded(live: &Value, operations: Operations) -> Operations {
     std::iter::once(test).chain(operations).collect()
 }
 
-fn operation(op: &str, path: &[&str], value: Option<Value>) -> Value {
+pub(crate) fn operation(op: &str, path: &[&str], value: Option<Value>) -> Value {
     let path: String = path.iter().map(|step| format!("/{}", step.replace('~', "~0").replace('/', "~1"))).collect();
     let mut operation = map! { "op" => op, "path" => path };
     if let Some(value) = value {

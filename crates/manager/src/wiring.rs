@@ -96,7 +96,7 @@ impl Manager {
             );
         }
         let boundary = admission.confines().then(|| Arc::new(Tenants(boundary)) as _);
-        let prune_rules = admission.prune_rules.clone();
+        let prune_rules = Rules { semantics: admission.semantics(), ..admission.prune_rules.clone() };
         let limits = Limits { boundary, restrictions: admission.restrictions.clone() };
         Ok(Manager {
             client,

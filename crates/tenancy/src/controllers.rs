@@ -124,6 +124,8 @@ impl Controllers {
             permit_templates: open(&PERMIT_TEMPLATES),
             global_permit_templates: open(&GLOBAL_PERMIT_TEMPLATES),
             pending: PendingScopes::default(),
+            gaps: Mutex::default(),
+            semantics: options.admission.semantics(),
             user: options.user,
             executors: Mutex::default(),
             granted: Mutex::default(),
@@ -206,6 +208,9 @@ impl Controllers {
             WIDTH,
             &shared.metrics,
         );
+
+        crate::permit::strays::start(&mut tasks, &shared);
+        permit_controller::follow_namespaces(&shared, &permits);
 
         let cluster: Arc<dyn keeper::Cluster> = Arc::new(shared.client.clone());
         let keeper = shared.keeper.clone();

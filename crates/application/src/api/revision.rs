@@ -130,13 +130,7 @@ pub fn new(application: &Value, number: i64, hash: &str, definitions: Map) -> Va
         "name" => format!("{}-v{number}", application.name()),
         "namespace" => application.namespace(),
         "labels" => labels,
-        "ownerReferences" => vec![map! {
-            "apiVersion" => APPLICATIONS.api_version(),
-            "kind" => "Application",
-            "name" => application.name(),
-            "uid" => application.meta_str("uid"),
-            "controller" => true,
-        }],
+        "ownerReferences" => vec![owner(application)],
     };
     if let Some(version) = application.annotation(names::PUBLISH_VERSION).filter(|version| !version.is_empty()) {
         metadata.insert("annotations", map! { names::PUBLISH_VERSION => version });
@@ -157,6 +151,23 @@ pub(crate) fn snapshot(object: &Value) -> Value {
     object.remove_at(&["metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration"]);
     object.metadata_mut().retain(|key, _| ["name", "namespace", "labels", "annotations"].contains(&key));
     object
+}
+
+/// Returns whether a revision has no owner reference.
+pub(crate) fn is_ownerless(revision: &Value) -> bool {
+    revision.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default().is_empty()
+}
+
+/// Returns the owner reference of an Application's revisions.
+pub(crate) fn owner(application: &Value) -> Value {
+    map! {
+        "apiVersion" => APPLICATIONS.api_version(),
+        "kind" => "Application",
+        "name" => application.name(),
+        "uid" => application.meta_str("uid"),
+        "controller" => true,
+    }
+    .into()
 }
 
 #[cfg(test)]

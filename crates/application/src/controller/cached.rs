@@ -35,9 +35,16 @@ pub(super) fn reduce_tracker(tracker: &mut Value) {
     reduce(tracker, &[names::APP_NAME, names::APP_NAMESPACE, names::APP_UID]);
 }
 
+/// The field that marks a reduced revision which has no owner.
+pub(super) const OWNERLESS: &str = "ownerless";
+
 /// Reduces a revision to what identifies it.
 pub(super) fn reduce_revision(revision: &mut Value) {
+    let is_ownerless = crate::api::revision::is_ownerless(revision);
     reduce(revision, &[names::APP_NAME, names::APP_NAMESPACE, names::REVISION_HASH]);
+    if is_ownerless {
+        revision.set_at(&[OWNERLESS], true.into());
+    }
 }
 
 fn reduce(object: &mut Value, labels: &[&str]) {

@@ -133,18 +133,17 @@ impl Controller {
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<Option<Waiting>, Error> {
         let guard = self.guard(application);
-        let mut garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, Occasion::Deleting).await?;
+        let mut garbage =
+            Garbage::find(dispatcher.writer, &dispatcher.trackers, Occasion::Deleting, &guard.rules).await?;
         let verdicts = garbage.decide(&guard);
-        if let Some(waiting) =
-            Box::pin(self.await_heirs(application, doomed(&garbage, &verdicts), &guard.rules)).await?
-        {
+        if let Some(waiting) = Box::pin(self.await_heirs(application, doomed(&garbage, &verdicts))).await? {
             return Ok(Some(waiting));
         }
         let has_run = Box::pin(helm::run_delete_hooks(application, &garbage, &verdicts, dispatcher)).await;
         self.report_releases(application, dispatcher);
         if has_run.map_err(|error| error.to_string())? {
             // The hooks have added objects.
-            garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, Occasion::Deleting).await?;
+            garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, Occasion::Deleting, &guard.rules).await?;
         }
         dispatcher.sweep(&garbage, &garbage.decide(&guard), &depends(application)).await
     }

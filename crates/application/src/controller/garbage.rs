@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use client::events::EventType;
 use client::{Patch, PatchParams};
-use keeper::internal::prune::{self, APPROVE, Cause, DELETION_HELD, Guard, RELEASE, Rules, Verdict};
+use keeper::internal::prune::{self, APPROVE, DELETION_HELD, Guard, RELEASE, Rules};
+use keeper::internal::removal::{Cause, Verdict};
 use object::{Value, map};
 use runtime::metrics::Gauge;
 
@@ -94,7 +95,7 @@ impl Controller {
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<Option<Waiting>, Error> {
         let (guard, actor) = (self.guard(application), dispatcher.writer.actor);
-        let mut garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, occasion).await?;
+        let mut garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, occasion, &guard.rules).await?;
         let renderer = Renderer { client: &self.client, catalogue: &self.catalogue, fleet: &self.fleet, actor };
         let next = if version.is_recorded { revision.application() } else { application };
         let explained = Box::pin(renderer.explain(&mut garbage, &guard.rules, application, next, &revision.name)).await;
@@ -102,12 +103,10 @@ impl Controller {
         let verdicts = garbage.decide(&guard);
         let doomed = doomed(&garbage, &verdicts);
         // The cache may lack an edit that declares the data again, or withdraws an approval.
-        if doomed.iter().any(|item| guard.rules.bears_data(&item.entry.identity.object()))
-            && is_edited(application, &*object.confirm().await?)
-        {
+        if doomed.iter().any(|item| item.is_data()) && is_edited(application, &*object.confirm().await?) {
             return Ok(Some(Waiting { message: "Waiting for the latest edit.".to_owned(), is_away: false }));
         }
-        if let Some(waiting) = Box::pin(self.await_heirs(application, doomed, &guard.rules)).await? {
+        if let Some(waiting) = Box::pin(self.await_heirs(application, doomed)).await? {
             return Ok(Some(waiting));
         }
         Box::pin(helm::run_delete_hooks(application, &garbage, &verdicts, dispatcher))

@@ -1,6 +1,6 @@
 //! Delays the deletion of a shared object while another Application that declares it has not joined yet.
 
-use keeper::internal::prune::{Rules, Verdict};
+use keeper::internal::removal::Verdict;
 use object::Value;
 use runtime::status::{is_deleted, is_observed};
 
@@ -20,10 +20,7 @@ use crate::version::{Version, publish_version};
 /// Returns the items that a sweep would delete.
 pub(super) fn doomed<'a>(garbage: &'a Garbage, verdicts: &[Verdict]) -> Vec<&'a Item> {
     let decided = garbage.items.iter().zip(verdicts);
-    decided
-        .filter(|(item, verdict)| **verdict == Verdict::Delete && item.is_candidate())
-        .map(|(item, _)| item)
-        .collect()
+    decided.filter(|(item, verdict)| verdict.is_deletion() && item.is_candidate()).map(|(item, _)| item).collect()
 }
 
 impl Controller {
@@ -34,7 +31,6 @@ impl Controller {
         &self,
         application: &Value,
         mut doomed: Vec<&Item>,
-        rules: &Rules,
     ) -> Result<Option<Waiting>, Error> {
         doomed.retain(|item| item.object().annotation(names::SHARED_BY).is_some());
         if doomed.is_empty() {
@@ -47,14 +43,11 @@ impl Controller {
                 || is_in(AppPhase::RunningWorkflow)
                 || !["", run].contains(&publish_version(&other));
             // Only data is worth waiting for an approval.
-            let is_awaited = |entry: &Entry| {
-                is_deploying || is_in(AppPhase::Suspending) && rules.bears_data(&entry.identity.object())
-            };
-            let mut entries =
-                doomed.iter().map(|item| &item.entry).filter(|it| is_awaited(it) && self.may_join(&other, it));
+            let is_awaited = |item: &Item| is_deploying || is_in(AppPhase::Suspending) && item.is_data();
+            let mut items = doomed.iter().filter(|item| is_awaited(item) && self.may_join(&other, &item.entry));
             if other.meta_str("uid") == application.meta_str("uid")
                 || !may_share(&other)
-                || entries.clone().next().is_none()
+                || items.clone().next().is_none()
             {
                 continue;
             }
@@ -62,8 +55,8 @@ impl Controller {
                 Err(error) if error.is_transient() => return Err(error),
                 declared => declared.unwrap_or_default(),
             };
-            if let Some(entry) = entries.find(|entry| declared.iter().any(|it| self.is_same(it, entry))) {
-                let (heir, object) = (client::cache::key(&other), located(entry));
+            if let Some(item) = items.find(|item| declared.iter().any(|it| self.is_same(it, &item.entry))) {
+                let (heir, object) = (client::cache::key(&other), located(&item.entry));
                 let message = format!("Waiting for Application {heir} to take over {object}.");
                 return Ok(Some(Waiting { message, is_away: false }));
             }

@@ -17,6 +17,7 @@ mod post_dispatch;
 mod recent;
 mod reconcile;
 mod releases;
+mod repair;
 mod resolve;
 mod restart;
 mod sealing;

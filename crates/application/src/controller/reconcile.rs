@@ -49,6 +49,7 @@ impl Controller {
             return Ok(Some(delay));
         }
         self.grant(&application).await?;
+        self.adopt_revisions(object).await?;
         let mut pass = Pass::new(object, &application, state, self.options.resync, self.now());
         self.deploy(&mut pass, listed).await?;
         Ok(Some(pass.delay))
@@ -110,6 +111,7 @@ impl Controller {
         };
         let is_complete = trackers.current.as_ref().is_some_and(|current| has_succeeded(&pass.reported.run, current));
         let mut dispatcher = Dispatcher { writer, client: &self.client, trackers, is_complete };
+        super::repair::disinherit(application, &mut dispatcher).await?;
         let outcome = match declared {
             Ok(declared) => self.run_pipeline(pass, declared, &mut dispatcher).await,
             Err(stopped) => Err(stopped),

@@ -7,8 +7,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use client::{Patch, PatchParams};
-use keeper::internal::prune::Rules;
-use keeper::internal::{Cleanup, Standing};
+use keeper::internal::{Cleanup, Location};
 use keeper::tracking::{MANAGED_BY, OF_ANOTHER, PROTECTED_BY, PROTECTION_PREFIX};
 use keeper::{Cluster, Identity};
 use object::{Map, Status, Value};
@@ -35,12 +34,11 @@ impl Writer<'_> {
 
     /// Returns a cluster in which recorded objects can be released, whatever permissions the tenant has left.
     pub(crate) fn cleanup_cluster(&self, name: &str) -> Result<Arc<dyn Cluster>, String> {
-        let Some(boundary) = self.fleet.limits().boundary.as_ref().filter(|_| self.is_confined()) else {
+        if self.fleet.limits().boundary.is_none() || !self.is_confined() {
             return self.finalizer_cluster(name);
-        };
-        let territory = boundary.territory(self.home()).map_err(|error| error.to_string())?;
+        }
         let (tenant, manager) = (self.site(name).ok().map(|site| site.cluster), self.fleet.site(name)?.cluster);
-        Ok(Arc::new(Cleanup { tenant, manager, territory }))
+        Ok(Arc::new(Cleanup { tenant, manager }))
     }
 
     /// Returns a cluster in which the controller can remove its own finalizer from a recorded object, even in a cordon.
@@ -48,14 +46,9 @@ impl Writer<'_> {
         Ok(if self.is_confined() { self.fleet.site(name)? } else { self.site(name)? }.cluster)
     }
 
-    /// Returns whether clean-up must release an object instead of deleting it, because it now belongs to another tenant.
-    pub(crate) async fn is_foreign(&self, object: &Identity) -> Result<bool, Error> {
-        Ok(object.namespace != self.home() && self.standing(object).await? == Standing::Foreign)
-    }
-
     /// Checks that healing does not restore an object in another tenant, which may have taken the namespace's name since.
     pub(super) async fn check_restorable(&self, object: &Identity) -> Result<(), Error> {
-        match !self.is_confined() && self.is_foreign(object).await? {
+        match !self.is_confined() && object.namespace != self.home() && self.locate(object).await?.is_foreign {
             true => {
                 let message = "its namespace belongs to another tenant, so it is not restored; \
                     an administrator can deploy it with `stanchion app restart`";
@@ -65,29 +58,17 @@ impl Writer<'_> {
         }
     }
 
-    /// Checks that a trusted Application does not delete data in a cordoned namespace. A confined one deletes nothing there.
-    pub(super) async fn check_cordon(&self, object: &Identity) -> Result<(), Error> {
-        let is_data = Rules::default().bears_data(&object.object());
-        match is_data && !self.is_confined() && self.standing(object).await? == Standing::Cordoned {
-            true => {
-                let message = "its namespace is cordoned; clean-up continues when the cordon is lifted";
-                Err(Error::request(object, Status::new(403, "Forbidden", message).into()))
-            }
-            false => Ok(()),
-        }
-    }
-
     /// Returns what an object's namespace is to the Application's tenant. That also limits the clean-up of a trusted
     /// Application, because members can delete it.
-    async fn standing(&self, object: &Identity) -> Result<Standing, Error> {
-        let Some(boundary) = &self.fleet.limits().boundary else { return Ok(Standing::Open) };
-        let standing = async {
+    pub(super) async fn locate(&self, object: &Identity) -> Result<Location, Error> {
+        let Some(boundary) = &self.fleet.limits().boundary else { return Ok(Location::default()) };
+        let location = async {
             match self.is_confined() || boundary.guards(self.home()).await? {
-                true => boundary.territory(self.home())?.standing_of(object).await,
-                false => Ok(Standing::Open),
+                true => boundary.territory(self.home())?.locate_object(object).await,
+                false => Ok(Location::default()),
             }
         };
-        standing.await.map_err(|error| Error::request(object, error))
+        location.await.map_err(|error| Error::request(object, error))
     }
 
     /// Returns the namespace of the Application.

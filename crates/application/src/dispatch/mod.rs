@@ -6,6 +6,7 @@ mod copies;
 pub(crate) mod drift;
 mod first;
 pub(crate) mod record;
+mod removal;
 pub(crate) mod run_once;
 pub mod write;
 

@@ -1,4 +1,4 @@
-//! Writing and deleting one object of an application.
+//! Reads and writes one object of an Application.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -14,7 +14,8 @@ use crate::policy::{Policies, Propagation, Stage};
 use crate::tracker::Entry;
 use client::{DeleteParams, Patch, PatchParams, WriteParams};
 use keeper::guard::delete_if_unchanged;
-use keeper::{Cluster, Deleted, Identity, Kind, Scope};
+use keeper::internal::removal::{self, Clearance};
+use keeper::{Cluster, Identity, Kind, Scope};
 use object::{Value, map};
 use runtime::internal::controller::{WriteError, retry_on_conflict};
 use runtime::status::is_deleted;
@@ -296,7 +297,10 @@ impl Writer<'_> {
                 }
                 let old = live.clone().unwrap_or_default();
                 let old = self.release(entry, &old).await?.unwrap_or(old);
-                cluster.delete(id, &exactly(&old, Some(Propagation::Cascading))).await.map_err(failed)?;
+                let deletion = exactly(&old, Some(Propagation::Cascading));
+                removal::delete(cluster, id, old.meta_str("uid"), Clearance::TO_REPLACE, deletion)
+                    .await
+                    .map_err(failed)?;
                 run_once::hold(&mut object);
                 cluster.create(id, &object, &params).await
             }
@@ -367,48 +371,6 @@ impl Writer<'_> {
         let versions = crate::api::spec::list(&group, &["versions"]).iter().filter_map(|it| it.str_at(&["version"]));
         Ok(versions.filter(|it| *it != own.version).map(|it| Kind { version: it.into(), ..own.clone() }).collect())
     }
-
-    /// Lets go of an object that the application owns or shares: others who share it take it over, policies may leave it
-    /// behind, else it is deleted. Whether it is gone, as far as the application is concerned.
-    ///
-    /// # Errors
-    ///
-    /// Why it cannot be.
-    pub async fn remove(&self, entry: &Entry, live: &Value) -> Result<bool, String> {
-        // The object may have been found in another version than the recorded one.
-        let kind = Identity::of(live).map_or_else(|| entry.identity.kind.clone(), |found| found.kind);
-        let id = &Identity { kind, ..entry.identity.clone() };
-        let cluster = self.cleanup_cluster(&entry.cluster)?;
-        self.fleet.journal.note_copy(self.owner, entry, None);
-        let released = self.release(entry, live).await?;
-        let live = released.as_ref().unwrap_or(live);
-        // Helm deletes in the background. The server's default for a Job would leave its Pods running.
-        let is_of_release = live.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER);
-        let propagation = self.policies.propagation(live).or(is_of_release.then_some(Propagation::Cascading));
-        let patch = three_way::leave(live, self.owner).or_else(|| {
-            (entry.skip_gc || self.orphans || self.policies.protects(live)).then(|| {
-                let labels = map! { names::APP_NAME => Value::Null, names::APP_NAMESPACE => Value::Null };
-                let annotations = map! { names::SHARED_BY => Value::Null };
-                let version = live.meta_str("resourceVersion");
-                map! { "metadata" => map! { "labels" => labels, "annotations" => annotations, "resourceVersion" => version } }.into()
-            })
-        });
-        let outcome = match patch {
-            Some(patch) => cluster.patch(id, &Patch::Merge(patch), &patching(false)).await.map(|_| true),
-            None if is_deleted(live) => return Ok(false),
-            None => {
-                self.check_cordon(id).await?;
-                let deleted = cluster.delete(id, &exactly(live, propagation)).await;
-                deleted.map(|deleted| deleted == Deleted::Gone)
-            }
-        };
-        match outcome {
-            Err(error) if error.is_not_found() => Ok(true),
-            // Somebody changed it meanwhile; the next round looks again.
-            Err(error) if is_overtaken(&error) => Ok(false),
-            outcome => outcome.map_err(|error| Error::request(id, error).into()),
-        }
-    }
 }
 
 /// Returns whether a create failed only because the object that it replaces still exists.
@@ -417,13 +379,13 @@ fn is_in_use(error: &client::Error) -> bool {
         || ["already allocated", "exceeded quota"].iter().any(|text| error.to_string().contains(text))
 }
 
-fn exactly(live: &Value, propagation: Option<Propagation>) -> DeleteParams {
+pub(super) fn exactly(live: &Value, propagation: Option<Propagation>) -> DeleteParams {
     DeleteParams {
         propagation: (propagation == Some(Propagation::Cascading)).then_some(client::Propagation::Background),
         ..delete_if_unchanged(live.meta_str("uid"), live.meta_str("resourceVersion"))
     }
 }
 
-fn patching(dry_run: bool) -> PatchParams {
+pub(super) fn patching(dry_run: bool) -> PatchParams {
     PatchParams { field_manager: MANAGER.into(), dry_run, ..PatchParams::default() }
 }

@@ -5,7 +5,12 @@ use std::collections::{BTreeMap, HashSet};
 
 use compact_str::CompactString;
 use futures_util::FutureExt;
-use keeper::internal::prune::{Candidate, Cause, Guard, Part, Rules, Verdict};
+use keeper::ObjectKey;
+use keeper::internal::prune::{Guard, Rules};
+use keeper::internal::removal::{
+    Candidate, Cause, Content, Contents, Facts, Heir, Ownership, Part, Role, Standing, Verdict, decide_all,
+    is_container, read_contents,
+};
 use object::Value;
 use runtime::status::is_deleted;
 
@@ -13,8 +18,7 @@ use super::needs::{self, Remainder};
 use super::{GcDecision, Occasion, executors, fate, own};
 use crate::api::names;
 use crate::dispatch::write::Writer;
-use crate::dispatch::{Error, side_by_side};
-use crate::merge::three_way;
+use crate::dispatch::{Error, located, side_by_side};
 use crate::policy::Policies;
 use crate::tracker::{Entry, ResourceKey, Tracker, TrackerKind, Trackers};
 
@@ -44,8 +48,8 @@ pub(crate) struct Item {
     pub tracker: Option<usize>,
     /// Its live state.
     pub found: Found,
-    /// Whether a policy, another tenant, or another Application that shares it keeps it in place.
-    pub is_protected: bool,
+    /// The facts about it, except for its cause.
+    pub facts: Facts,
     /// The reason why it is no longer desired.
     pub cause: Cause,
     /// Its component, even if its entry names none.
@@ -72,7 +76,55 @@ impl Item {
     pub(super) fn new(entry: &Entry, tracker: Option<usize>, cause: Cause) -> Self {
         let (recorded, entry) = (entry.to_object(), Entry { raw: None, ..entry.clone() });
         let (component, part, held_uid) = Default::default();
-        Item { entry, recorded, tracker, found: Found::Gone, is_protected: false, cause, component, part, held_uid }
+        let facts = Facts::new(Content::of(&Rules::default(), &entry.identity.object(), &recorded), cause);
+        Item { entry, recorded, tracker, found: Found::Gone, facts, cause, component, part, held_uid }
+    }
+
+    /// Reads the live object and the facts about it. `recorded` has the policies under which it was dispatched.
+    async fn look_up(
+        &mut self,
+        writer: Writer<'_>,
+        recorded: Option<&Policies>,
+        rules: &Rules,
+        inventory: &HashSet<ResourceKey>,
+    ) {
+        let (entry, is_held) = (&self.entry, matches!(self.cause, Cause::Held(_)));
+        let read = async {
+            let Some(live) = writer.owned(entry).await? else { return Ok(None) };
+            let (mut facts, key) = (writer.facts(entry, &live, rules).await?, entry.identity.object());
+            if is_container(&key) && !facts.is_kept && !is_held && !is_deleted(&live) {
+                let client = writer.fleet.client_as(&entry.cluster, None)?;
+                let is_own = |object: &ObjectKey| {
+                    inventory.contains(&ResourceKey { cluster: entry.cluster.clone(), object: object.clone() })
+                };
+                let contents = read_contents(&client, &key, &live, &is_own).await;
+                facts.contents = contents.map_err(|error| Error::request(&entry.identity, error))?;
+            }
+            Ok::<_, String>(Some((live, facts)))
+        };
+        let known = writer.known_facts(entry, &self.recorded, rules);
+        (self.found, self.facts) = match read.await {
+            Ok(Some((live, facts))) => (Found::Present(live), facts),
+            Ok(None) => (Found::Gone, known),
+            Err(why) => (writer.fleet.trouble(&entry.cluster).map_or(Found::Failed(why), Found::Unreachable), known),
+        };
+        self.facts.is_kept |= recorded.is_some_and(|policies| policies.protects(self.object()));
+    }
+
+    fn to_candidate(&self) -> Candidate<'_> {
+        let facts = Facts {
+            ownership: if matches!(self.found, Found::Gone) { Ownership::None } else { Ownership::Created },
+            // Nothing can stop a deletion that has begun.
+            cause: if is_deleted(self.object()) { Cause::Requested } else { self.cause },
+            ..self.facts
+        };
+        let (cluster, key) = (self.entry.cluster.as_str(), self.entry.identity.object());
+        Candidate { cluster, key, uid: self.uid(), object: self.object(), facts, part: &self.part }
+    }
+
+    /// Returns whether a policy, another tenant, or another Application that shares the object keeps it in place.
+    pub fn is_protected(&self) -> bool {
+        self.facts.is_kept || self.facts.standing == Standing::Foreign || self.facts.heir == Heir::Ready
     }
 
     /// Returns the live object if it is known, otherwise the recorded one.
@@ -92,13 +144,18 @@ impl Item {
     }
 
     /// Returns whether the guard holds the object unless an edit removed it.
-    pub fn is_guarded(&self, rules: &Rules) -> bool {
-        self.part.is_beside_data || rules.destroys_data(&self.entry.identity.object(), self.object())
+    pub fn is_guarded(&self) -> bool {
+        self.part.is_beside_data || self.is_data()
+    }
+
+    /// Returns whether the object is data.
+    pub fn is_data(&self) -> bool {
+        self.facts.content == Content::Data
     }
 
     /// Returns whether removing the object would start its deletion.
     pub fn is_candidate(&self) -> bool {
-        !self.is_protected && !matches!(self.found, Found::Gone) && !is_deleted(self.object())
+        !self.is_protected() && !matches!(self.found, Found::Gone) && !is_deleted(self.object())
     }
 }
 
@@ -108,7 +165,12 @@ impl Garbage {
     /// # Errors
     ///
     /// If the recorded policies of a tracker are invalid.
-    pub async fn find(writer: Writer<'_>, trackers: &Trackers, occasion: Occasion) -> Result<Self, Error> {
+    pub async fn find(
+        writer: Writer<'_>,
+        trackers: &Trackers,
+        occasion: Occasion,
+        rules: &Rules,
+    ) -> Result<Self, Error> {
         let mut garbage = Garbage::list(writer, trackers, occasion);
         // Only a version that was rolled out can lift the protection that an earlier one gave to its objects.
         let is_lifted = occasion == Occasion::Succeeded || writer.orphans;
@@ -116,30 +178,12 @@ impl Garbage {
             garbage.trackers.iter().map(|(tracker, _)| if is_lifted { Ok(None) } else { tracker.policies() });
         let recorded = recorded.collect::<Result<Vec<_>, _>>()?;
         let wanted: HashSet<&ResourceKey> = garbage.wanted.iter().collect();
+        let listed = garbage.items.iter().map(|item| item.entry.key());
+        let inventory: HashSet<ResourceKey> = listed.chain(garbage.wanted.iter().cloned()).collect();
         // A held object that is rendered again is no garbage.
         let lookups = garbage.items.iter_mut().filter(|item| !wanted.contains(&item.entry.key())).map(|item| {
             let policies = item.tracker.and_then(|index| recorded.get(index)?.as_ref());
-            let cluster = item.entry.cluster.clone();
-            let lookup = async move {
-                let mut is_foreign = false;
-                let found = async {
-                    let live = writer.owned(&item.entry).await?;
-                    is_foreign = live.is_some() && writer.is_foreign(&item.entry.identity).await?;
-                    Ok::<_, String>(live)
-                };
-                item.found = match found.await {
-                    Ok(live) => live.map_or(Found::Gone, Found::Present),
-                    Err(why) => {
-                        writer.fleet.trouble(&item.entry.cluster).map_or(Found::Failed(why), Found::Unreachable)
-                    }
-                };
-                item.is_protected = item.entry.skip_gc
-                    || writer.orphans
-                    || is_foreign
-                    || policies.into_iter().chain([writer.policies]).any(|it| it.protects(item.object()))
-                    || three_way::leave(item.object(), writer.owner).is_some();
-            };
-            (cluster, lookup.boxed())
+            (item.entry.cluster.clone(), item.look_up(writer, policies, rules, &inventory).boxed())
         });
         side_by_side(lookups.collect()).await;
         needs::relate(&mut garbage.items, &garbage.remainder);
@@ -203,14 +247,11 @@ impl Garbage {
     }
 
     /// Adds a live object of a Helm release that no tracker lists yet, for a forecast.
-    pub fn add(&mut self, entry: &Entry, mut live: Value, policies: &Policies) {
+    pub fn add(&mut self, entry: &Entry, mut live: Value, policies: &Policies, rules: &Rules) {
         live.set_at(&["metadata", "annotations", names::PRODUCER], names::HELM_PRODUCER.into());
-        let is_protected = policies.protects(&live);
-        self.items.push(Item {
-            found: Found::Present(live),
-            is_protected,
-            ..Item::new(entry, None, Cause::Unexplained)
-        });
+        let content = Content::of(rules, &entry.identity.object(), &live);
+        let facts = Facts { is_kept: policies.protects(&live), ..Facts::new(content, Cause::Unexplained) };
+        self.items.push(Item { found: Found::Present(live), facts, ..Item::new(entry, None, Cause::Unexplained) });
         self.inventory += 1;
         needs::relate(&mut self.items, &self.remainder);
     }
@@ -223,26 +264,28 @@ impl Garbage {
 
     /// Returns a verdict for each item. Every prune of an Application passes through here.
     pub fn decide(&self, guard: &Guard) -> Vec<Verdict> {
-        let candidates = self.items.iter().filter(|item| item.is_candidate()).map(|item| Candidate {
-            cluster: &item.entry.cluster,
-            key: item.entry.identity.object(),
-            uid: item.uid(),
-            object: item.object(),
-            cause: item.cause,
-        });
-        let protected = self.items.iter().filter(|item| item.is_protected && !matches!(item.found, Found::Gone));
-        let protected = protected.map(|item| (item.entry.cluster.as_str(), item.entry.identity.object()));
-        let wanted = self.wanted.iter().map(|key| (key.cluster.as_str(), key.object.clone()));
-        let staying: Vec<_> = wanted.chain(protected).collect();
-        let parts: Vec<&Part> = self.items.iter().filter(|item| item.is_candidate()).map(|item| &item.part).collect();
-        let candidates: Vec<Candidate<'_>> = candidates.collect();
-        let mut decided = guard.decide_parts(&candidates, &parts, &staying, self.inventory).into_iter();
-        let verdict = |item: &Item| match item.is_candidate() {
-            true => decided.next().unwrap_or(Verdict::Release),
-            false if item.is_protected => Verdict::Release,
-            false => Verdict::Delete,
+        let candidates: Vec<Candidate<'_>> = self.items.iter().map(Item::to_candidate).collect();
+        let staying: Vec<_> = self.wanted.iter().map(|key| (key.cluster.as_str(), key.object.clone())).collect();
+        decide_all(&candidates, &staying, self.inventory, guard)
+    }
+
+    /// Returns a sentence for each of the `verdicts` that deletes data, or a Secret that remaining claims may need.
+    pub fn losses(&self, verdicts: &[Verdict]) -> Vec<String> {
+        let describe = |item: &Item| match (item.facts.content, item.facts.contents) {
+            (Content::Data, Contents::Nothing) if item.cause == Cause::Rollback => {
+                Some("is deleted with its data; with --semantics 0.5, the manager would hold it")
+            }
+            (Content::Data, Contents::Nothing) => Some("is deleted with its data"),
+            (Content::Data, _) => Some("is deleted with data that the Application does not manage"),
+            _ if item.part.is_beside_data && item.part.role == Role::Secret => Some(
+                "is deleted, although claims remain that may need it; with --semantics 0.5, the manager would leave it",
+            ),
+            _ => None,
         };
-        self.items.iter().map(verdict).collect()
+        let decided = self.items.iter().zip(verdicts);
+        let doomed = decided
+            .filter(|(item, verdict)| item.is_candidate() && matches!(verdict, Verdict::Delete(_) | Verdict::Wait(_)));
+        doomed.filter_map(|(item, _)| Some(format!("{} {}", located(&item.entry), describe(item)?))).collect()
     }
 }
 

@@ -9,8 +9,7 @@ use std::collections::{HashMap, HashSet};
 use object::Value;
 
 use crate::api::names;
-use crate::api::revision::Revision;
-use crate::api::spec::list;
+use crate::api::revision::{Revision, is_ownerless};
 use crate::policy::GarbageCollect;
 use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 
@@ -121,9 +120,8 @@ pub fn surplus<'a>(revisions: &'a [String], limit: usize, in_use: &HashSet<&str>
 /// Kubernetes removes its own finalizer as soon as it has removed the owner references of the revisions, which may be
 /// before the manager sees it. Revisions without an owner therefore count as the same request.
 pub(crate) fn leaves_objects(application: &Value, revisions: &[Revision]) -> bool {
-    let is_ownerless = |revision: &Revision| list(&revision.object, &["metadata", "ownerReferences"]).is_empty();
     application.meta_list("finalizers").iter().any(|it| [names::ORPHAN_FINALIZER, CASCADE_ORPHAN].contains(it))
-        || !revisions.is_empty() && revisions.iter().all(is_ownerless)
+        || !revisions.is_empty() && revisions.iter().all(|revision| is_ownerless(&revision.object))
 }
 
 #[cfg(test)]

@@ -1,13 +1,16 @@
-//! Finds the Secrets that data needs: those of the same component or Helm release in the same cluster.
+//! Finds the Secrets that data needs: those of the same component or Helm release in the same cluster, and those
+//! that its workloads refer to.
 
 use std::collections::{HashMap, HashSet};
 
 use compact_str::CompactString;
-use keeper::internal::prune::{Cause, Part, Role, Rules, has_claims};
+use keeper::internal::prune::has_claims;
+use keeper::internal::removal::{Cause, Part, Role};
 use object::Value;
 
 use super::garbage::{Found, Item};
 use crate::api::names;
+use crate::api::spec::list;
 use crate::tracker::Entry;
 
 /// The prefix of the names of Helm's revisions.
@@ -49,6 +52,7 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder) {
         let units = units(&item.entry, &component, item.object());
         (item.part, item.component) = (Part { units, role: role(&item.entry), ..Part::default() }, component);
     }
+    join_users(items);
     let sources = || items.iter().filter(|item| leaves_data(item));
     let left = sources().flat_map(|item| &item.part.units);
     let left: HashSet<String> = left.chain(remainder.with_claims.difference(&remainder.deployed)).cloned().collect();
@@ -65,6 +69,38 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder) {
     postpone(items);
 }
 
+/// Adds each Secret to the units of the workloads that refer to it.
+fn join_users(items: &mut [Item]) {
+    let mut users = HashMap::<_, Vec<String>>::new();
+    let key =
+        |item: &Item, name: &str| (item.entry.cluster.clone(), item.entry.identity.namespace.clone(), name.to_owned());
+    for item in items.iter() {
+        for name in item.object().at(&["spec", "template", "spec"]).map(secret_names).unwrap_or_default() {
+            users.entry(key(item, name)).or_default().extend(item.part.units.iter().cloned());
+        }
+    }
+    for item in items.iter_mut().filter(|item| item.part.role == Role::Secret) {
+        let units = users.remove(&key(item, &item.entry.identity.name));
+        item.part.units.extend(units.unwrap_or_default());
+    }
+}
+
+/// Returns the Secrets from which a Pod gets variables or files.
+fn secret_names(pod: &Value) -> Vec<&str> {
+    let mut names = Vec::new();
+    for container in [list(pod, &["containers"]), list(pod, &["initContainers"])].into_iter().flatten() {
+        names.extend(
+            list(container, &["env"]).iter().filter_map(|it| it.str_at(&["valueFrom", "secretKeyRef", "name"])),
+        );
+        names.extend(list(container, &["envFrom"]).iter().filter_map(|it| it.str_at(&["secretRef", "name"])));
+    }
+    for volume in list(pod, &["volumes"]) {
+        names.extend(volume.str_at(&["secret", "secretName"]));
+        names.extend(list(volume, &["projected", "sources"]).iter().filter_map(|it| it.str_at(&["secret", "name"])));
+    }
+    names
+}
+
 /// Returns whether claims may remain after an item has left the inventory. Helm deletes a dropped StatefulSet before garbage
 /// collection sees it, and its manifest is then unknown.
 fn leaves_data(item: &Item) -> bool {
@@ -73,8 +109,8 @@ fn leaves_data(item: &Item) -> bool {
         Found::Gone if matches!(item.cause, Cause::Held(_)) => false,
         Found::Gone if object.get("spec").is_none() => key.kind == "StatefulSet",
         Found::Gone => has_claims(&key, object),
-        _ if item.is_protected => is_volume(&item.entry) || has_claims(&key, object),
-        _ => has_claims(&key, object) && !Rules::default().destroys_data(&key, object),
+        _ if item.is_protected() => is_volume(&item.entry) || has_claims(&key, object),
+        _ => has_claims(&key, object) && !item.is_data(),
     }
 }
 
@@ -134,7 +170,8 @@ fn core_kind(entry: &Entry) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use keeper::internal::prune::{Guard, Verdict};
+    use keeper::internal::prune::Guard;
+    use keeper::internal::removal::Verdict;
 
     use super::*;
     use crate::gc::garbage::Garbage;
@@ -164,6 +201,7 @@ mod tests {
         let name = |(item, verdict): (&Item, Verdict)| match (verdict, &item.found) {
             (Verdict::Hold(reason), _) => reason.name().to_owned(),
             (_, Found::Failed(_)) => "Postponed".to_owned(),
+            (Verdict::Delete(_), _) => "Delete".to_owned(),
             (other, _) => format!("{other:?}"),
         };
         garbage.items.iter().zip(garbage.decide(&Guard::default())).map(name).collect::<Vec<_>>().join(" ")
@@ -190,10 +228,10 @@ mod tests {
         assert_eq!(verdicts(vec![item(DATABASE, "db"), item(PASSWORD, "db")], &none), "Delete NotRemovedByEdit");
         let mut dropped = item(DATABASE, "db");
         dropped.found = Found::Gone;
-        assert_eq!(verdicts(vec![dropped, item(PASSWORD, "db")], &none), "Delete NotRemovedByEdit");
+        assert_eq!(verdicts(vec![dropped, item(PASSWORD, "db")], &none), "Leave NotRemovedByEdit");
         let mut kept = item(CLAIM, "db");
-        kept.is_protected = true;
-        assert_eq!(verdicts(vec![kept, item(PASSWORD, "db")], &none), "Release NotRemovedByEdit");
+        kept.facts.is_kept = true;
+        assert_eq!(verdicts(vec![kept, item(PASSWORD, "db")], &none), "Orphan NotRemovedByEdit");
 
         let (mut remainder, mut hook) = (Remainder::default(), item(CLAIM, "db").entry);
         hook.from_trait = "helm/team/shop".into();
@@ -201,6 +239,24 @@ mod tests {
         assert_eq!(verdicts(vec![item(RECORD, "db")], &remainder), "NotRemovedByEdit");
         remainder.add(&item("v1 Secret sh.helm.release.v1.shop.v2", "db").entry, false);
         assert_eq!(verdicts(vec![item(RECORD, "db")], &remainder), "Delete");
+    }
+
+    #[test]
+    fn a_secret_of_another_component_stays_with_the_claims_of_a_workload_that_uses_it() {
+        for (pod, expected) in [
+            ("containers: [{env: [{valueFrom: {secretKeyRef: {name: password}}}]}]", "NotRemovedByEdit"),
+            ("initContainers: [{envFrom: [{secretRef: {name: password}}]}]", "NotRemovedByEdit"),
+            ("volumes: [{secret: {secretName: password}}]", "NotRemovedByEdit"),
+            ("volumes: [{projected: {sources: [{secret: {name: password}}]}}]", "NotRemovedByEdit"),
+            ("volumes: [{secret: {secretName: other}}], imagePullSecrets: [{name: password}]", "Delete"),
+        ] {
+            let mut database = item(DATABASE, "db");
+            let mut live = database.object().clone();
+            live.set_at(&["spec", "template", "spec"], object::yaml::parse(format!("{{{pod}}}").as_bytes()).unwrap());
+            database.found = Found::Present(live);
+            let found = verdicts(vec![database, item(PASSWORD, "secrets")], &Remainder::default());
+            assert_eq!(found, format!("Delete {expected}"), "{pod}");
+        }
     }
 
     #[test]

@@ -6,7 +6,8 @@ use std::time::Duration;
 use client::Api;
 use compact_str::CompactString;
 use futures_util::FutureExt;
-use keeper::internal::prune::{Cause, Guard, Verdict};
+use keeper::internal::prune::Guard;
+use keeper::internal::removal::{Cause, Verdict};
 use object::{Value, map};
 use runtime::status::is_deleted;
 
@@ -14,7 +15,6 @@ use super::garbage::{Found, Garbage, Item};
 use super::{GcDecision, Occasion};
 use crate::api::names;
 use crate::dispatch::record::{Slot, update};
-use crate::dispatch::write::Writer;
 use crate::dispatch::{Dispatcher, Error, joined, side_by_side};
 use crate::gc;
 use crate::tracker::held::Hold;
@@ -44,8 +44,9 @@ impl Dispatcher<'_> {
     ///
     /// If an object in a reachable cluster cannot be read or deleted. The other objects are still collected.
     pub async fn collect(&mut self, occasion: Occasion, depends: &Dependencies) -> Result<Option<Waiting>, String> {
-        let garbage = Garbage::find(self.writer, &self.trackers, occasion).await?;
-        Ok(self.sweep(&garbage, &garbage.decide(&Guard::default()), depends).await?)
+        let guard = Guard::default();
+        let garbage = Garbage::find(self.writer, &self.trackers, occasion, &guard.rules).await?;
+        Ok(self.sweep(&garbage, &garbage.decide(&guard), depends).await?)
     }
 
     /// Executes the verdicts about the items of `garbage`. Nothing is deleted until the held objects are recorded.
@@ -66,7 +67,7 @@ impl Dispatcher<'_> {
         let mut rest = Rest::default();
         // A Namespace is released before its contents are. Afterwards nothing would show that it has to stay.
         let (spared, mut decided): (Vec<_>, Vec<_>) = decided.into_iter().partition(|(item, verdict)| {
-            (item.cause, *verdict) == (Cause::Requested, Verdict::Release)
+            (item.cause, *verdict) == (Cause::Requested, Verdict::Orphan)
                 && item.is_candidate()
                 && matches!(item.found, Found::Present(_))
         });
@@ -154,8 +155,11 @@ impl Dispatcher<'_> {
         let removals =
             items.iter().filter(|(item, _)| due.contains(&item.entry.key())).filter_map(|(item, verdict)| {
                 let (Found::Present(live), entry) = (&item.found, &item.entry) else { return None };
-                let writer = Writer { orphans: *verdict != Verdict::Delete, ..self.writer };
-                Some((entry.cluster.clone(), async move { (entry, writer.remove(entry, live).await) }.boxed()))
+                let (writer, verdict) = (self.writer, *verdict);
+                Some((
+                    entry.cluster.clone(),
+                    async move { (entry, writer.execute(entry, live, verdict).await) }.boxed(),
+                ))
             });
         for (entry, outcome) in side_by_side(removals.collect()).await {
             match outcome {
@@ -207,12 +211,7 @@ impl Dispatcher<'_> {
         let is_changed = !unused.is_empty();
         for entry in unused {
             let gone = match self.writer.owned(&entry).await {
-                Ok(Some(live)) => match self.writer.is_foreign(&entry.identity).await {
-                    Ok(is_foreign) => {
-                        Writer { orphans: self.writer.orphans || is_foreign, ..self.writer }.remove(&entry, &live).await
-                    }
-                    Err(error) => Err(error.into()),
-                },
+                Ok(Some(live)) => self.writer.remove(&entry, &live).await,
                 Ok(None) => Ok(true),
                 Err(error) => Err(error),
             };

@@ -10,6 +10,7 @@ use futures_util::TryStreamExt;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, StatusCode};
 use keeper::internal::prune::Guard;
+use keeper::internal::removal::Clearance;
 use object::{Value, json, map};
 use parking_lot::Mutex;
 
@@ -120,6 +121,8 @@ impl Gatekeeper<'_, '_, '_> {
     async fn write(&self, request: &Request<Bytes>) -> Result<Response> {
         let mut write = Write::parse(request)?;
         let live = if write.method == Method::POST { None } else { self.find(&write.path).await? };
+        // An object that existed before is not the Application's to delete until the operation has succeeded.
+        let is_adoption = self.inventory.is_adoption || live.as_ref().is_some_and(|live| !self.inventory.owns(live));
         if let Some(live) = live {
             self.inventory.check_access(&live)?;
             self.note_held_data(&write.path, &live).await?;
@@ -137,7 +140,7 @@ impl Gatekeeper<'_, '_, '_> {
         }
         let object = parse_body(trial).await?;
         self.inventory.check_access(&object)?;
-        self.inventory.record(std::slice::from_ref(&object)).await?;
+        Inventory { is_adoption, ..self.inventory.clone() }.record(std::slice::from_ref(&object)).await?;
         let role = self.inventory.role(&object);
         self.progress.lock().has_written |= role != Role::Prerequisite;
         self.progress.lock().hook = (role == Role::Hook && is_run(&object)).then(|| name_of(&object));
@@ -201,7 +204,7 @@ impl Gatekeeper<'_, '_, '_> {
             (write.method, write.path) = (Method::PATCH, path);
             write.content_type = HeaderValue::from_static("application/merge-patch+json");
         } else if role == Role::Hook || Record::read(live.clone()).is_none() {
-            self.inventory.delete(&live).await?;
+            self.inventory.delete(&live, Clearance::TO_REPLACE).await?;
         }
         Ok(())
     }
@@ -211,7 +214,7 @@ impl Gatekeeper<'_, '_, '_> {
             return Ok(rejection(StatusCode::NOT_FOUND, "the object was not found"));
         };
         let (key, role) = (self.inventory.entry(&live)?.key(), self.inventory.role(&live));
-        let is_collectable = role == Role::Member && self.inventory.is_collectable(&live, self.guard).await?;
+        let clearance = if role == Role::Member { self.inventory.clear(&live, self.guard).await? } else { None };
         let deletion = {
             let progress = self.progress.lock();
             Deletion {
@@ -221,8 +224,8 @@ impl Gatekeeper<'_, '_, '_> {
                     || self.inventory.owns(&live)
                     || live.namespace() == self.target().namespace,
                 becomes_hook: progress.hooks.contains(&name_of(&live)),
-                destroys_data: self.guard.rules.destroys_data(&key.object, &live),
-                is_collectable,
+                is_data: self.guard.rules.is_data(&key.object, &live),
+                clearance,
             }
         };
         match deletion.decide() {
@@ -234,9 +237,9 @@ impl Gatekeeper<'_, '_, '_> {
                 }
                 return Ok(response);
             }
-            Fate::Prune => {
+            Fate::Prune(clearance) => {
                 self.inventory.stop_healing(&key).await?;
-                self.inventory.delete(&live).await?;
+                self.inventory.delete(&live, clearance).await?;
             }
             Fate::Spare => {
                 // The object stays in a tracker, so its deletion passes the guard.

@@ -8,6 +8,7 @@ use std::collections::HashSet;
 use client::resources::SECRETS;
 use client::{Client, DeleteParams, ListParams, Patch, PatchParams};
 use keeper::internal::prune::{Guard, Rules};
+use keeper::internal::removal::{self, Cause, Clearance, Facts, Verdict};
 use keeper::{Cluster, Identity, Scope};
 use object::{Map, Value, map};
 use tokio::sync::Mutex;
@@ -106,8 +107,9 @@ impl Inventory<'_, '_, '_> {
         let identity = Identity::of(object).ok_or("an object has no apiVersion, kind or name")?;
         let skip_gc = match self.role(object) {
             Role::Prerequisite => true,
-            Role::Hook => Rules::default().destroys_data(&identity.object(), object) || !is_transient(object),
-            Role::Member | Role::Record => self.is_adoption,
+            Role::Hook => Rules::default().is_data(&identity.object(), object) || !is_transient(object),
+            Role::Member => self.is_adoption || !self.owns(object),
+            Role::Record => self.is_adoption,
         };
         let (cluster, from_trait) = (self.target.cluster.clone(), self.target.marker().into());
         Ok(Entry { identity, cluster, from_trait, skip_gc, ..Entry::default() })
@@ -130,7 +132,11 @@ impl Inventory<'_, '_, '_> {
                 known => (known, &mut root),
             };
             if known.is_none_or(|known| is_versioned && known.raw.is_some()) {
-                added.push(Entry { skip_gc: entry.skip_gc || known.is_some_and(|known| known.skip_gc), ..entry });
+                // The adoption of an object may have failed in an earlier version.
+                let earlier = find(trackers.history.iter().filter(|it| is_active(it)), &entry);
+                let is_borrowed = earlier.is_some_and(|it| it.skip_gc && it.from_trait == entry.from_trait);
+                let skip_gc = entry.skip_gc || is_borrowed || known.is_some_and(|known| known.skip_gc);
+                added.push(Entry { skip_gc, ..entry });
             }
         }
         if !root.is_empty() {
@@ -159,16 +165,13 @@ impl Inventory<'_, '_, '_> {
         Ok(dispatcher.forget(Slot::Current, &keys).await?)
     }
 
-    /// Returns whether garbage collection would delete an object that has left the manifest, whatever else has left it.
-    /// A Secret stays while its component has a held object, so that is not known yet.
-    pub async fn is_collectable(&self, live: &Value, guard: &Guard) -> Result<bool> {
+    /// Returns the permission to delete an object that has left the manifest, if garbage collection would delete it
+    /// whatever else has left. A Secret stays while its component has a held object, so that is not known yet.
+    pub async fn clear(&self, live: &Value, guard: &Guard) -> Result<Option<Clearance>> {
         let (policies, entry) = (self.writer.policies, self.entry(live)?);
-        Ok(self.component.is_some()
-            && !self.is_adoption
-            && !guard.has_limits()
+        let is_garbage = self.component.is_some()
             && entry.identity.kind.kind != "Secret"
             && !policies.collect.keep_legacy
-            && !policies.protects(live)
             && policies.collects(live) == Collect::OnUpdate
             && self.owns(live)
             && live.annotation(names::SHARED_BY).is_none()
@@ -176,8 +179,16 @@ impl Inventory<'_, '_, '_> {
             && {
                 let trackers = &self.dispatcher.lock().await.trackers;
                 is_tracked(trackers, &entry) && find(&trackers.root, &entry).is_none()
-            }
-            && !self.writer.is_foreign(&entry.identity).await?)
+            };
+        if !is_garbage {
+            return Ok(None);
+        }
+        let facts = self.writer.facts(&entry, live, &guard.rules).await?;
+        let worst = Facts { cause: Cause::Unexplained, is_over_limit: guard.has_limits(), ..facts };
+        Ok(match removal::decide(&worst, guard) {
+            Verdict::Delete(clearance) => Some(clearance),
+            _ => None,
+        })
     }
 
     /// Removes the manifest of an object from every version, so that none creates it again.
@@ -289,9 +300,9 @@ impl Inventory<'_, '_, '_> {
     }
 
     /// Deletes exactly the object that was read.
-    pub async fn delete(&self, live: &Value) -> Result<()> {
-        let params = DeleteParams { uid: live.meta_str("uid").to_owned(), ..DeleteParams::background() };
-        self.cluster()?.delete(&self.entry(live)?.identity, &params).await?;
+    pub async fn delete(&self, live: &Value, clearance: Clearance) -> Result<()> {
+        let (cluster, id) = (self.cluster()?, self.entry(live)?.identity);
+        removal::delete(&*cluster, &id, live.meta_str("uid"), clearance, DeleteParams::background()).await?;
         Ok(())
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use keeper::internal::removal::Clearance;
 use object::Value;
 
 use super::inventory::Role;
@@ -118,9 +119,9 @@ pub(super) struct Deletion {
     pub is_in_reach: bool,
     /// Whether the new revision has a hook of its kind and name.
     pub becomes_hook: bool,
-    pub destroys_data: bool,
-    /// Whether garbage collection would certainly delete it: no policy, limit or held object can retain it.
-    pub is_collectable: bool,
+    pub is_data: bool,
+    /// The permission to delete it, if no policy, limit or held object can make garbage collection retain it.
+    pub clearance: Option<Clearance>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,7 +129,7 @@ pub(super) enum Fate {
     /// The request is sent.
     Forward,
     /// It has left the manifest. It is no longer healed, and is deleted.
-    Prune,
+    Prune(Clearance),
     /// It stays, and Helm receives a success.
     Spare,
 }
@@ -139,11 +140,11 @@ impl Deletion {
             _ if self.is_deletable => Fate::Forward,
             _ if !self.is_in_reach => Fate::Spare,
             Role::Record => Fate::Forward,
-            _ if self.destroys_data => Fate::Spare,
+            _ if self.is_data => Fate::Spare,
             Role::Hook => Fate::Forward,
             _ if self.becomes_hook => Fate::Forward,
-            Role::Member if self.is_collectable => Fate::Prune,
-            Role::Member | Role::Prerequisite => Fate::Spare,
+            Role::Member => self.clearance.map_or(Fate::Spare, Fate::Prune),
+            Role::Prerequisite => Fate::Spare,
         }
     }
 }
@@ -157,7 +158,7 @@ mod tests {
     #[test]
     fn helm_deletes_no_data_that_existed_before() {
         for (role, facts, expected) in [
-            (Role::Member, "collectable", Fate::Prune),
+            (Role::Member, "collectable", Fate::Prune(Clearance::TO_REPLACE)),
             (Role::Member, "", Fate::Spare),
             (Role::Member, "collectable data", Fate::Spare),
             (Role::Member, "collectable untrusted", Fate::Spare),
@@ -176,8 +177,8 @@ mod tests {
                 is_deletable: facts.contains("deletable"),
                 is_in_reach: !facts.contains("untrusted"),
                 becomes_hook: facts.contains("hook"),
-                destroys_data: facts.contains("data"),
-                is_collectable: facts.contains("collectable"),
+                is_data: facts.contains("data"),
+                clearance: facts.contains("collectable").then_some(Clearance::TO_REPLACE),
             };
             assert_eq!(deletion.decide(), expected, "{role:?} {facts}");
         }

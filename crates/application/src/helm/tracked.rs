@@ -111,7 +111,7 @@ impl Target {
         tracker.entries.iter().any(|entry| entry.cluster == self.cluster && is_borrowed(entry))
     }
 
-    /// Subjects the objects of an adopted release to garbage collection. Returns whether that changed the tracker.
+    /// Subjects the adopted objects of a release to garbage collection. Returns whether that changed the tracker.
     pub fn complete_adoption(&self, tracker: &mut Tracker) -> bool {
         let own = tracker.entries.iter_mut().filter(|it| it.component.is_empty() && self.has_entry(it));
         own.fold(false, |is_changed, entry| std::mem::take(&mut entry.skip_gc) | is_changed)

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
 use client::resources::SECRETS;
-use keeper::internal::prune::{Guard, Verdict};
+use keeper::internal::prune::Guard;
+use keeper::internal::removal::Verdict;
 use object::Value;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -55,7 +56,7 @@ pub(crate) async fn run_delete_hooks(
         if skips_hooks(garbage, &target) {
             continue;
         }
-        let deleted = decided.iter().filter(|(item, verdict)| item.is_candidate() && *verdict == Verdict::Delete);
+        let deleted = decided.iter().filter(|(item, verdict)| item.is_candidate() && verdict.is_deletion());
         let deletable = deleted.map(|(item, _)| item.entry.key()).collect();
         let name = target.name.clone();
         has_run |= uninstall(target, deletable, dispatcher).await.map_err(|error| {
@@ -89,7 +90,7 @@ fn doomed(
     order: Option<&HashMap<String, Vec<String>>>,
 ) -> Vec<Target> {
     let present = || decided.iter().filter(|(item, _)| matches!(item.found, Found::Present(_)));
-    let deleted = present().filter(|(_, verdict)| *verdict == Verdict::Delete);
+    let deleted = present().filter(|(_, verdict)| verdict.is_deletion());
     let deleted: Vec<&Entry> = deleted.map(|(item, _)| &item.entry).collect();
     let due: HashSet<ResourceKey> = gc::due(&deleted, order).into_iter().map(Entry::key).collect();
     let mut releases = BTreeMap::new();

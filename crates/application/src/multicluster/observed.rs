@@ -85,6 +85,7 @@ impl Cluster for Observed {
         self.site.cluster.patch(id, patch, params)
     }
 
+    #[allow(clippy::disallowed_methods, reason = "this forwards a deletion that has been cleared")]
     fn delete<'a>(&'a self, id: &'a Identity, params: &'a DeleteParams) -> Answer<'a, Deleted> {
         self.site.cluster.delete(id, params)
     }

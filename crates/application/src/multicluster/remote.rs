@@ -157,6 +157,7 @@ impl Cluster for Remote {
         Box::pin(self.ask(WRITE, Cluster::patch(&self.client, id, patch, params)))
     }
 
+    #[allow(clippy::disallowed_methods, reason = "this forwards a deletion that has been cleared")]
     fn delete<'a>(&'a self, id: &'a Identity, params: &'a DeleteParams) -> Answer<'a, Deleted> {
         Box::pin(self.ask(WRITE, Cluster::delete(&self.client, id, params)))
     }

@@ -27,19 +27,19 @@ type Outcome<'a> = BoxFuture<'a, Result<Value, OperationError>>;
 /// The Applications of a cluster, with the permissions of a client. Those of a namespace's admin are sufficient.
 #[derive(Clone)]
 pub struct Applications {
-    client: Client,
+    pub(super) client: Client,
     connector: Arc<dyn Connector>,
     cluster_namespace: String,
 }
 
 /// A fleet, and the reason why it lacks the member clusters.
-struct Connected {
+pub(super) struct Connected {
     fleet: Arc<Fleet>,
     denial: Option<String>,
 }
 
 impl Connected {
-    fn clusters(&self) -> Clusters<'_> {
+    pub(super) fn clusters(&self) -> Clusters<'_> {
         Clusters { fleet: &self.fleet, denial: self.denial.as_deref() }
     }
 }
@@ -216,7 +216,7 @@ impl Applications {
     }
 
     /// Returns the local cluster, and on request the member clusters whose Secrets the caller may read.
-    async fn connect(&self, with_members: bool) -> Result<Connected, Error> {
+    pub(super) async fn connect(&self, with_members: bool) -> Result<Connected, Error> {
         let local = |denial| Connected { fleet: Fleet::local(&self.client), denial };
         if !with_members {
             return Ok(local(None));

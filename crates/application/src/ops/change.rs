@@ -2,6 +2,7 @@
 
 use inspect::internal::{LineDiff, mask_pair};
 use keeper::internal::prune::Reason;
+use keeper::internal::removal::Verdict;
 use object::{Value, map};
 
 use super::clusters::{Unreadable, key};
@@ -49,6 +50,18 @@ pub(super) struct Change {
 }
 
 impl Change {
+    /// Returns the change that a verdict about a live object leads to, once its obstacles are gone.
+    pub fn of_verdict(entry: &Entry, live: &Value, verdict: Verdict) -> Option<Self> {
+        match verdict {
+            Verdict::Leave => None,
+            Verdict::Hold(reason) => Some(Change::bare(entry, Effect::Hold(reason))),
+            Verdict::Orphan | Verdict::HandOver | Verdict::Withdraw => {
+                Some(Change::bare(entry, Effect::Action(Action::Orphan)))
+            }
+            Verdict::Delete(_) | Verdict::Wait(_) => Change::new(entry, Action::Delete, Some(live.clone()), None),
+        }
+    }
+
     /// Returns a change without states.
     pub fn bare(entry: &Entry, effect: Effect) -> Self {
         Change { entry: Entry { raw: None, ..entry.clone() }, effect, before: None, after: None }

@@ -1,7 +1,7 @@
 //! The parts of a forecast that concern Helm releases and the claims of StatefulSets.
 
 use client::{Client, WriteParams};
-use keeper::internal::prune::{Guard, Verdict, has_claims};
+use keeper::internal::prune::{Guard, has_claims};
 use keeper::{Identity, Kind};
 use object::{Value, json};
 
@@ -122,16 +122,12 @@ impl Forecast {
         let mut garbage = Garbage::default();
         for entry in dropped {
             match clusters.read(entry).await {
-                Ok(live) => live.into_iter().for_each(|live| garbage.add(entry, live, policies)),
+                Ok(live) => live.into_iter().for_each(|live| garbage.add(entry, live, policies, &guard.rules)),
                 Err(why) => self.changes.push(Change::unknown(entry, why)),
             }
         }
         for (item, verdict) in garbage.items.iter().zip(garbage.decide(guard)) {
-            self.changes.extend(match verdict {
-                Verdict::Hold(reason) => Some(Change::bare(&item.entry, Effect::Hold(reason))),
-                Verdict::Release => Some(Change::bare(&item.entry, Effect::Action(Action::Orphan))),
-                Verdict::Delete => Change::new(&item.entry, Action::Delete, Some(item.object().clone()), None),
-            });
+            self.changes.extend(Change::of_verdict(&item.entry, item.object(), verdict));
         }
     }
 

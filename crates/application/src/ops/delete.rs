@@ -3,11 +3,10 @@
 use std::collections::HashMap;
 
 use client::{Client, DeleteParams, Patch, PatchParams};
-use keeper::internal::prune::Guard;
 use object::{Value, map};
 use runtime::status::is_deleted;
 
-use super::{Error, resources, update};
+use super::{Error, forecast, resources, update};
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
 use crate::api::names;
 use crate::api::revision::Revision;
@@ -78,14 +77,15 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
         }
         return Ok(vec!["the manager completes the deletion, because you cannot remove ResourceTrackers".to_owned()]);
     }
-    let garbage = Garbage::find(writer, &trackers, Occasion::Deleting).await;
+    let guard = forecast::guard(&trackers, application);
+    let garbage = Garbage::find(writer, &trackers, Occasion::Deleting, &guard.rules).await;
     // If the manager has finished and the Application was created again, the trackers and objects may be the new one's.
     if client.api(&APPLICATIONS).find(namespace, name).await?.is_some_and(|current| current.meta_str("uid") != uid) {
         return Ok(Vec::new());
     }
     let mut dispatcher = Dispatcher { writer, client, trackers, is_complete: true };
     let swept = match garbage {
-        Ok(garbage) => dispatcher.sweep(&garbage, &garbage.decide(&Guard::default()), &HashMap::new()).await,
+        Ok(garbage) => dispatcher.sweep(&garbage, &garbage.decide(&guard), &HashMap::new()).await,
         Err(why) => Err(why),
     };
     let mut left = Vec::from_iter(swept.err().map(String::from));

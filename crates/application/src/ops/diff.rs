@@ -331,7 +331,7 @@ async fn simulate(writer: Writer<'_>, entry: &Entry, live: Option<Value>, stage:
 }
 
 impl From<Forecast> for Diff {
-    fn from(Forecast { changes, outlook, mut warnings, is_uncertain }: Forecast) -> Diff {
+    fn from(Forecast { changes, outlook, mut warnings, is_uncertain, .. }: Forecast) -> Diff {
         let mut differences = Vec::new();
         for Change { entry, effect, before, after } in changes {
             let object = located(&entry);

@@ -1,7 +1,8 @@
 //! Predicts what garbage collection and the deletion guard would do. Writes nothing.
 
 use client::Client;
-use keeper::internal::prune::{Guard, Verdict};
+use keeper::internal::prune::Guard;
+use keeper::internal::removal::Verdict;
 use object::{Value, map};
 
 use super::change::{Action, Change, Effect};
@@ -24,6 +25,8 @@ pub(super) struct Forecast {
     pub outlook: Vec<String>,
     /// The limits of the comparison.
     pub warnings: Vec<String>,
+    /// A sentence for each deletion of data.
+    pub losses: Vec<String>,
     /// Whether a new version has parts that cannot be compared in advance.
     pub is_uncertain: bool,
 }
@@ -64,7 +67,7 @@ impl Forecast {
             if let Some(namespace) = today.destination(&entry.key(), &current.entries) {
                 let sentence = format!("{object} would move to namespace {namespace} with the next version");
                 forecast.outlook.push(format!("{sentence}, and the old object would be {fate}"));
-            } else if today.is_complete && rules.destroys_data(&entry.identity.object(), &entry.to_object()) {
+            } else if today.is_complete && rules.is_data(&entry.identity.object(), &entry.to_object()) {
                 forecast
                     .outlook
                     .push(format!("{object} is no longer rendered, and would be {fate} with the next version"));
@@ -87,11 +90,12 @@ impl Forecast {
         let guard = guard(&trackers, next);
         let successor = Tracker { entries: desired, metadata: map! { "name" => "next" }.into(), ..Tracker::default() };
         trackers.history.extend(trackers.current.replace(successor));
-        let found = Garbage::find(writer, &trackers, Occasion::Succeeded).await;
+        let found = Garbage::find(writer, &trackers, Occasion::Succeeded, &guard.rules).await;
         let mut garbage = found.map_err(|error| Error::Rejected(error.to_string()))?;
         renderer.explain(&mut garbage, &guard.rules, next, next, revision).await?;
         let (verdicts, known) = (garbage.decide(&guard), self.changes.len());
         self.outlook.extend(helm::describe_uninstallations(next, &garbage, &verdicts));
+        self.losses.extend(garbage.losses(&verdicts));
         for (item, verdict) in garbage.items.iter().zip(verdicts) {
             let entry = &item.entry;
             self.changes.extend(match (&item.found, verdict) {
@@ -119,8 +123,7 @@ impl Forecast {
                     self.warnings.extend(claims.iter().map(warn));
                     Some(Change::bare(entry, Effect::Hold(reason)))
                 }
-                (Found::Present(_), Verdict::Release) => Some(Change::bare(entry, Effect::Action(Action::Orphan))),
-                (Found::Present(live), Verdict::Delete) => Change::new(entry, Action::Delete, Some(live.clone()), None),
+                (Found::Present(live), _) => Change::of_verdict(entry, live, verdict),
             });
         }
         if is_inferred && self.changes.len() > known {

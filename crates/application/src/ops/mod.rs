@@ -15,6 +15,7 @@ pub(crate) mod error;
 mod forecast;
 pub(crate) mod held;
 mod history;
+pub(crate) mod losses;
 mod mask;
 mod messages;
 mod namespaced;

@@ -1,5 +1,6 @@
 //! The namespace, labels and annotations that every rendered object receives.
 
+use keeper::internal::is_pruning_key;
 use object::{Map, Value};
 
 use super::Context;
@@ -144,7 +145,7 @@ pub(crate) fn propagates(key: &str, value: &Value, context: &Context) -> bool {
         .filter_map(|filter| context.annotations.get(filter).and_then(Value::as_str))
         .flat_map(|keys| keys.split(','))
         .any(|kept| kept.trim() == key);
-    let is_internal = INTERNAL.iter().any(|prefix| key.starts_with(prefix));
+    let is_internal = INTERNAL.iter().any(|prefix| key.starts_with(prefix)) || is_pruning_key(key);
     // An Application that another one manages has its own manifest in this annotation.
     let skips_record = key == names::LAST_APPLIED && matches!(value.as_str(), Some("-" | "skip"));
     !is_filtered && (!is_internal || skips_record || PROPAGATED.contains(&key))

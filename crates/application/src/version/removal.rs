@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::Client;
-use keeper::internal::prune::{Cause, Rules};
+use keeper::internal::prune::Rules;
+use keeper::internal::removal::Cause;
 use object::{Value, json};
 
 use super::{Version, publish_version};
@@ -82,10 +83,7 @@ impl Renderer<'_> {
         let may_have_moved = |item: &Item| has_moved(&wanted, item);
         let mut revisions = BTreeMap::<String, Vec<usize>>::new();
         for (index, item) in garbage.items.iter().enumerate().filter(|_| rules.is_enabled) {
-            if item.is_candidate()
-                && item.cause == Cause::Unexplained
-                && (item.is_guarded(rules) || may_have_moved(item))
-            {
+            if item.is_candidate() && item.cause == Cause::Unexplained && (item.is_guarded() || may_have_moved(item)) {
                 revisions.entry(garbage.revision(item).to_owned()).or_default().push(index);
             }
         }
@@ -124,7 +122,7 @@ impl Renderer<'_> {
                 if may_have_moved(item) && has_moved(recorded.as_ref().unwrap_or(&before), item) {
                     item.cause = Cause::Moved;
                 } else if (before.contains(&key) || has_left) && !after.contains(&key) && !may_be_adopted {
-                    item.cause = Cause::Edit;
+                    item.cause = if is_rollback { Cause::Rollback } else { Cause::Edit };
                 }
             }
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jiff::{SignedDuration, Timestamp};
 use object::Value;
 
-use super::{Claim, Index};
+use super::{Claim, Index, SKIPPED};
 use crate::identity::ObjectKey;
 use crate::managed;
 use crate::names::is_permit_manager;
@@ -41,10 +41,22 @@ impl Index {
         self.claims(key).filter(|claim| claim.created && claim.leaving.is_some()).map(|claim| &*claim.manager)
     }
 
-    /// Notifies the other parents that have not applied an object which `parent` has released, because it may have been in
-    /// their way. Returns whether there are any.
+    /// Returns whether any item has a claim with a field manager.
+    pub fn is_claimed_by(&self, key: &ObjectKey, manager: &str) -> bool {
+        self.claims(key).any(|claim| *claim.manager == *manager)
+    }
+
+    /// Returns whether `parent` has created an object and is releasing it with the policy `Remove`.
+    pub fn is_removed_by(&self, key: &ObjectKey, parent: &str) -> bool {
+        self.claims(key).any(|claim| *claim.parent == *parent && claim.created && claim.leaving.is_some())
+    }
+
+    /// Notifies the parents that have not applied an object which `parent` has released: it may have been in their way, or
+    /// they can now adopt it. Returns whether there are any.
     pub fn notify_unapplied(&mut self, key: &ObjectKey, parent: &str) -> bool {
-        let is_unapplied = |claim: &&Claim| *claim.parent != *parent && claim.leaving.is_none() && claim.content == 0;
+        let is_unapplied = |claim: &&Claim| {
+            claim.leaving.is_none() && (claim.content == SKIPPED || claim.content == 0 && *claim.parent != *parent)
+        };
         let parents: Vec<_> = self.claims(key).filter(is_unapplied).map(|claim| claim.parent.clone()).collect();
         for parent in &parents {
             self.drifted.entry(parent.clone()).or_default().insert(key.clone());
@@ -70,7 +82,7 @@ impl Index {
 
     /// Returns who else wants the object that `manager` releases, and notifies those who have yet to take it. If it is
     /// `bequeathed`, one of them has to know durably that it now owns the object: from its record, or from the object.
-    /// The wait ends when it is overdue, except for an heir that already holds an object which `bears_data`: without that
+    /// The wait ends when it is overdue, except for an heir that already holds an object which `is_data`: without that
     /// knowledge, it would never delete the object.
     pub fn heirs(
         &mut self,
@@ -79,7 +91,7 @@ impl Index {
         manager: &str,
         bequeathed: bool,
         now: Timestamp,
-        bears_data: bool,
+        is_data: bool,
     ) -> Heirs {
         // After a lost response, only the object shows who created it.
         let claims = self.objects.get_mut(key).into_iter().flat_map(|entry| &mut entry.claims);
@@ -95,7 +107,7 @@ impl Index {
         }
         // This is the result if nobody takes the object in time.
         let late = if is_held { Heirs::Holding } else { Heirs::None };
-        if self.is_overdue(key, manager, now) && !(is_held && bears_data) {
+        if self.is_overdue(key, manager, now) && !(is_held && is_data) {
             return late;
         }
         let waiting: Vec<Arc<str>> = self.claims(key).filter(staying).map(|claim| claim.parent.clone()).collect();

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use crate::common::{Fixture, Recorded, map, parent, run};
 use client::{BoxFuture, Client, DeleteParams, List, Patch, PatchParams, WriteParams};
 use keeper::internal::prune::{Guard, Rules};
-use keeper::internal::{Holds, Objection, Slice, Successors};
+use keeper::internal::removal::{Cause, Facts};
+use keeper::internal::{Slice, Surroundings, Survey};
 use keeper::{
     Answer, Cluster, Condition, Creation, Deleted, Deletion, Desired, Events, Extent, Identity, Item, Kind, Policy,
     Run, Scope,
@@ -189,32 +190,29 @@ async fn a_policy_change_that_meets_a_concurrent_write_is_retried() {
     assert_eq!((outcome.apply_failures, outcome.retry_after), (0, None));
 }
 
-struct NoSuccessors;
+/// Surroundings without tenants and other declarations.
+struct Empty;
 
-impl Successors for NoSuccessors {
-    fn objection<'a>(&'a self, _: &'a Item, _: &'a Value, _: bool) -> Answer<'a, Option<Objection>> {
-        Box::pin(async { Ok(None) })
+impl Surroundings for Empty {
+    fn survey<'a>(&'a self, _: &'a Item, _: &'a Value, facts: Facts, _: bool) -> Answer<'a, Survey> {
+        Box::pin(async move { Ok(Survey::of(facts)) })
     }
 
-    fn report_kept(&self, _: &Item, _: &str) {}
+    fn warn(&self, _: &str, _: &str) {}
 }
 
 #[tokio::test]
-async fn an_heir_that_leaves_after_the_guard_has_looked_does_not_let_a_deletion_pass() {
+async fn an_heir_that_leaves_after_the_guard_has_counted_does_not_let_a_deletion_pass() {
     let (f, old, recorded) = (Fixture::new().await, parent("old"), Recorded::default());
     f.run(&old, &recorded, wanted("{}", OWNER, None)).await;
     f.run(&parent("new"), &Recorded::default(), wanted("{}", OWNER, Some(always(false)))).await;
-    let rules = Rules { data_kinds: vec!["ConfigMap".into()], confirm: true, ..Rules::default() };
-    let (guard, holds) = (Guard::of(&rules, &Value::Null), Holds::new());
-    let slice = Slice { guard: Some(&guard), ..Slice::releasing(&holds, &NoSuccessors, &f.client) };
-    let prune = async |cluster: &dyn Cluster| {
-        let run =
-            Run { parent: &old, inventory: recorded.items(), desired: vec![], extent: Extent::Whole, verify: false };
-        f.keeper.reconcile_slice(cluster, run, &recorded, &slice).await.unwrap()
-    };
+    let guard = Guard::of(&Rules { max_count: Some(0), ..Rules::default() }, &Value::Null);
+    let slice = Slice { cause: Cause::Edit, ..Slice::releasing(&guard, &Empty, &f.client) };
+    let run = Run { parent: &old, inventory: recorded.items(), desired: vec![], extent: Extent::Whole, verify: false };
 
-    // The guard makes the first read, and the release the second.
-    let (outcome, _) = prune(&Between::new(&f.client, 2, Box::pin(async { f.keeper.forget("new") }))).await;
-    assert!(f.live("a").await.is_some() && outcome.retry_after.is_some());
-    assert_eq!(prune(&f.client).await.1.holds.len(), 1);
+    // The count makes the first read, and the release the second.
+    let cluster = Between::new(&f.client, 2, Box::pin(async { f.keeper.forget("new") }));
+    let (_, remainder) = f.keeper.reconcile_slice(&cluster, run, &recorded, &slice).await.unwrap();
+    assert!(f.live("a").await.is_some());
+    assert_eq!(remainder.holds.len(), 1);
 }

@@ -76,7 +76,7 @@ async fn protected_objects_keep_their_uids_whatever_the_identities_and_condition
 #[tokio::test(start_paused = true)]
 async fn an_object_that_moves_without_an_apply_loses_the_reference_to_its_former_parent() {
     let f = Fixture::new().await;
-    f.apply(&gtr("old", &spec("", CREATE_ONLY, &settings("first")))).await;
+    f.apply(&gtr("old", &spec("", "", &settings("first")))).await;
     f.ready(GTR, "", "old", "True", "").await;
     assert!(mentions(&f.there("solar-b", "settings").await, "GlobalTenantResource"));
     declare(&f, "new", &spec("", CREATE_ONLY, &settings("second"))).await;

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use application::api::kinds::APPLICATIONS;
+use application::internal::operations::Command;
 use application::internal::operations::{self, Applications, Seen, summary};
 use application::multicluster::Fleet;
 use application::ops::workflow::Control;
@@ -17,6 +18,9 @@ use super::validation::Doubts;
 use super::{files, view};
 use crate::cluster::{Connections, Failure};
 use crate::terminal::{Document, Output, Wait, note, print, say};
+
+/// The time that a command takes to find the data that it deletes.
+const LOSSES_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// A connection to a cluster, and the default namespace.
 pub struct Session {
@@ -192,6 +196,17 @@ impl Session {
         Ok(())
     }
 
+    /// Names the data that a command is about to delete. The manager decides, so an error does not stop the command.
+    pub(super) async fn print_losses(&self, name: &str, command: Command<'_>) {
+        let applications = self.applications();
+        match tokio::time::timeout(LOSSES_TIMEOUT, Box::pin(applications.losses(&self.namespace, name, command))).await
+        {
+            Ok(Ok(losses)) => losses.iter().for_each(|loss| note!("warning: {loss}")),
+            Ok(Err(error)) => note!("warning: cannot tell which data is deleted: {error}"),
+            Err(_) => note!("warning: cannot tell which data is deleted: a cluster did not respond in time"),
+        }
+    }
+
     /// Deletes Applications. None is deleted if one is not found.
     pub async fn delete(&self, names: &[String], orphan: bool, force: bool, wait: Wait) -> Result<(), Failure> {
         let mut applications = BTreeMap::new();
@@ -200,6 +215,9 @@ impl Session {
         }
         let begin = jiff::Timestamp::now();
         for (name, application) in &applications {
+            if !orphan {
+                self.print_losses(name, Command::Delete).await;
+            }
             if force {
                 let fleet = self.fleet_of(&resources::trackers(&self.client, application).await?).await?;
                 for left in delete::force(&self.client, &fleet, application, orphan).await? {

@@ -1,6 +1,6 @@
 //! `stanchion app history` and `stanchion app rollback`.
 
-use application::internal::operations::RollbackRequest;
+use application::internal::operations::{Command, RollbackRequest};
 use application::ops::rollback;
 use object::Value;
 
@@ -77,6 +77,7 @@ impl Session {
         document: Option<Document>,
     ) -> Result<(), Failure> {
         let before = self.application(name).await.unwrap_or_default();
+        self.print_losses(name, Command::Rollback(request.to)).await;
         let result = self.applications().rollback(&self.namespace, name, request).await?;
         changes::print_warnings(&result);
         let after = self.application(name).await;

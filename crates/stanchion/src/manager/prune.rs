@@ -37,6 +37,7 @@ impl Args {
             confirm: self.prune_confirm,
             max_count: self.prune_max_count,
             max_percent: self.prune_max_percent,
+            ..Rules::default()
         }
     }
 }

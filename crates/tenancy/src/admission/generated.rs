@@ -1,6 +1,6 @@
 //! Protects the objects that are generated from a Tenant or a GlobalResourceQuota.
 
-use super::protection::is_part_of_the_cluster;
+use super::components::is_part_of_the_cluster;
 use crate::api::GROUP;
 use crate::api::labels::{CONTROLLER, MANAGED_BY, ROLE_BINDING};
 use crate::index::{TENANT_LABEL, is_terminating};

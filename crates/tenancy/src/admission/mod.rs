@@ -14,6 +14,7 @@
 mod autoscaling;
 mod bookkeeping;
 pub(crate) mod boundary;
+mod components;
 mod confinement;
 mod executors;
 mod generated;
@@ -42,9 +43,9 @@ use crate::tenant::provisioner::PROBE;
 use crate::trust::family::Family;
 use client::Resource;
 use client::resources::NAMESPACES;
+use components::is_part_of_the_cluster;
 use object::Value;
 use parking_lot::Mutex;
-use protection::is_part_of_the_cluster;
 use rejection::Rejection;
 use runtime::admission::{Request, STARTING, wait_until};
 use std::collections::BTreeSet;
@@ -176,6 +177,7 @@ impl Admission {
         if confinement::concerns(request) {
             changed |= Box::pin(confinement::mutate(shared, request, object)).await?;
         }
+        changed |= Box::pin(trust::mark_values(shared, request, object)).await?;
         if pools::concerns(request) {
             changed |= Box::pin(pools::mutate(shared, request, object)).await?;
         }

@@ -2,7 +2,7 @@
 //!
 //! [`validate`] does not rely on [`mutate`] having run.
 
-use super::protection::is_part_of_the_cluster;
+use super::components::is_part_of_the_cluster;
 use crate::api::TENANTS;
 use crate::api::labels::{CONTROLLER, MANAGED_BY, TENANT_LABELS};
 use crate::api::matching::regex;
@@ -257,7 +257,7 @@ pub(super) fn reserved(shared: &Shared, registered: &Mutex<BTreeSet<String>>) ->
     let own = [
         // It holds the manager's ServiceAccount and the quota ledgers.
         crate::quota::ledger::namespace(shared),
-        // Admission exempts its ServiceAccounts.
+        // Admission exempts the ServiceAccounts of the cluster's controllers.
         "kube-system",
         configuration.impersonation.global_default_service_account_namespace.as_str(),
     ];

@@ -1,6 +1,6 @@
 //! Defaults and guards for ResourcePools and ResourcePoolClaims. They read live objects, because a status may be stale.
 
-use super::protection::is_part_of_the_cluster;
+use super::components::is_part_of_the_cluster;
 use super::rejection::Rejection;
 use super::{Context, is};
 use crate::api::amounts::{Amounts, add, excess};

@@ -2,6 +2,7 @@
 //!
 //! An object is protected by the inventory of a live parent. Labels neither protect nor authorize, and users may not set them.
 
+use super::components::is_part_of_the_cluster;
 use crate::api::metadata::Field;
 use crate::api::replication::{Page, Status};
 use crate::api::{INVENTORY_PAGES, PERMITS};
@@ -15,6 +16,7 @@ use crate::resources::pages;
 use crate::shared::{REPLICATION_PREFIX, Shared};
 use client::Cache;
 use client::cache::Selection;
+use keeper::internal::prune::is_generated;
 use keeper::{Item, ObjectKey};
 use kinds::read::Read;
 use object::Value;
@@ -177,6 +179,10 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     {
         return Ok(());
     }
+    // No rendering brings generated values back, so an administrator has to restore them.
+    if request.operation == "UPDATE" && shared.is_administrator(request) && is_generated(&target, old) {
+        return Ok(());
+    }
     let parents = indexed(shared, BY_PROTECTED, &key);
     let Some(parent) = parents.first() else { return unrecorded(shared, request, old, &target, &key) };
     if is_account && parents.iter().any(|parent| is_sender(request, account(shared, parent))) {
@@ -300,15 +306,6 @@ fn refusal(kind: &str, name: &str) -> String {
         _ => "",
     };
     format!("protected by {kind} {name}; only the controller or its service account may change it{managed}")
-}
-
-/// The controllers of the cluster itself, which do to every object what belongs to its kind: users, and what the names of
-/// further ones begin with.
-pub(super) const CLUSTER: [&str; 3] = ["system:kube-controller-manager", "system:kube-scheduler", "system:apiserver"];
-pub(super) const CLUSTER_PREFIXES: [&str; 2] = ["system:serviceaccount:kube-system:", "system:node:"];
-
-pub(super) fn is_part_of_the_cluster(user: &str) -> bool {
-    CLUSTER.contains(&user) || CLUSTER_PREFIXES.iter().any(|prefix| user.starts_with(prefix))
 }
 
 /// Returns whether a request to a subresource leaves the object's desired state alone.

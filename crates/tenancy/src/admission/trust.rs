@@ -3,7 +3,7 @@
 use super::rejection::Rejection;
 use super::{Context, confinement, is};
 use crate::shared::Shared;
-use crate::trust::content::{Content, UNTRUSTED_KEYS, contents, holds_values, is_revision};
+use crate::trust::content::{ALL_KEYS, Content, UNTRUSTED_KEYS, contents, holds_values, is_revision};
 use crate::trust::record::{self, Basis, Entry};
 use client::{Error, Resource};
 use jiff::{SignedDuration, Timestamp};
@@ -12,10 +12,13 @@ use object::{Map, Value};
 use runtime::admission::{Request, wait_until};
 use runtime::internal::confinement::{Author, UNCONFINE, is_confined};
 use runtime::status::generation;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The most entries that a record retains for versions other than the stored and the new one.
 const MOST_PENDING: usize = 64;
+/// The longest list of keys in an annotation, in bytes. A longer one is replaced by [`ALL_KEYS`].
+const LONGEST_MARK: usize = 4096;
 /// The age up to which an entry is not renewed. Several webhooks report the same write.
 const FRESH: SignedDuration = SignedDuration::from_secs(60);
 /// How long [`await_record`] watches the cache before each live read. The sum is below the timeout of a webhook.
@@ -60,15 +63,19 @@ async fn describe<'a>(
         author => author,
     };
     if author == Author::Controller && holds_values(&resource) {
-        new.retain(|content| !is_untrusted_copy(object, content) || old.contains(content));
+        new.retain(|content| !content.is_marked(object) || old.contains(content));
         // The manager replaces a value with its parent's, and never edits it.
         if shared.is_controller(request.user) {
-            let was_copy = |content: &Content| request.old.is_some_and(|old| is_untrusted_copy(old, content));
+            let was_copy = |content: &Content| request.old.is_some_and(|old| content.is_marked(old));
             old.retain(|it| {
-                let stays = new.contains(it) && (is_untrusted_copy(object, it) || !was_copy(it));
+                let stays = new.contains(it) && (it.is_marked(object) || !was_copy(it));
                 stays || record::find(&cached, it).is_some()
             });
         }
+    }
+    // A backup brings a member's values back through an administrator.
+    if request.old.is_none() && holds_values(&resource) {
+        new.retain(|content| !content.is_marked(object));
     }
     let is_review = author == Author::Administrator && is_review(&resource, request.old, object);
     let was_confined = !holds_values(&resource) && request.old.is_some_and(is_confined);
@@ -77,6 +84,42 @@ async fn describe<'a>(
     }
     let write = Write { old, new, author, user: request.user, is_review, awaits_upgrade: false, now: shared.now() };
     Ok(Some((resource, group, write)))
+}
+
+/// Lists the keys of values that a member writes in an annotation, and removes that when an administrator reviews the object.
+/// Returns whether the object changed.
+pub(super) async fn mark_values(shared: &Shared, request: &Request<'_>, object: &mut Value) -> Result<bool, Rejection> {
+    let kind = shared.trust.kind(|resource| holds_values(resource) && is(request, resource));
+    let Some((resource, _)) =
+        kind.filter(|_| request.subresource.is_empty() && shared.trust.is_guarded(request.namespace))
+    else {
+        return Ok(false);
+    };
+    let old = request.old.unwrap_or(&Value::Null);
+    let marked = |object: &'_ Value| {
+        Vec::from_iter(object.annotation(UNTRUSTED_KEYS).into_iter().flat_map(|it| it.split(',')).map(str::to_owned))
+    };
+    let has_changed = |key: &String| match key.as_str() {
+        ALL_KEYS => old.get("data") != object.get("data"),
+        key => old.at(&["data", key]) != object.at(&["data", key]),
+    };
+    let present = BTreeSet::from_iter(contents(&resource, object).into_iter().map(|content| content.key));
+    let mut keys = BTreeSet::from_iter(present.iter().filter(|key| has_changed(key)).cloned());
+    if keys.is_empty() && old.annotation(UNTRUSTED_KEYS).is_none() {
+        return Ok(false);
+    }
+    match confinement::author(shared, request).await? {
+        Author::Member => keys.extend(marked(old).into_iter().filter(|key| key == ALL_KEYS || present.contains(key))),
+        Author::Administrator if is_review(&resource, request.old, object) => keys.clear(),
+        Author::Administrator | Author::Controller => return Ok(false),
+    }
+    let (before, path) = (marked(object), ["metadata", "annotations", UNTRUSTED_KEYS]);
+    match Vec::from_iter(keys).join(",") {
+        list if list.is_empty() => _ = object.remove_at(&path),
+        list if list.len() > LONGEST_MARK => object.set_at(&path, ALL_KEYS.into()),
+        list => object.set_at(&path, list.into()),
+    }
+    Ok(before != marked(object))
 }
 
 /// Records the object of a write that admission has otherwise accepted.
@@ -240,10 +283,6 @@ fn is_derived(object: &Value) -> bool {
     let mut owners = object.sub("metadata").list("ownerReferences").iter();
     object.label(keeper::tracking::MANAGED_BY) == Some(keeper::Family::ResourcePermit.label())
         || owners.any(|owner| owner.text("apiVersion").starts_with("core.oam.dev/"))
-}
-
-fn is_untrusted_copy(object: &Value, content: &Content) -> bool {
-    object.annotation(UNTRUSTED_KEYS).is_some_and(|keys| keys.split(',').any(|key| key == content.key))
 }
 
 #[cfg(test)]

@@ -2,7 +2,8 @@
 //!
 //! It rejects about the same writes as webhooks that get no response, until another manager takes over.
 
-use super::protection::{PROTECTED_BY, is_part_of_the_cluster};
+use super::components::is_part_of_the_cluster;
+use super::protection::PROTECTED_BY;
 use super::rejection::Rejection;
 use crate::api::subject::is_superuser;
 use crate::api::tenant::Tenant;

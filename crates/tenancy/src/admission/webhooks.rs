@@ -4,7 +4,8 @@
 //! cluster works while no manager runs.
 
 use super::autoscaling::AUTOSCALER_USERS;
-use super::protection::{CLUSTER, CLUSTER_PREFIXES, MARKER, PROTECTED_BY};
+use super::components::not_cluster;
+use super::protection::{MARKER, PROTECTED_BY};
 use super::specs::TRUSTED_STATUSES;
 use crate::api::GROUP;
 use crate::api::labels::{CONTROLLER, CORDONED, FORMER_TENANT, MANAGED_BY, ROLE_BINDING};
@@ -270,11 +271,6 @@ impl Hook {
         let expressions: Vec<_> = labels.iter().map(|label| map! { "key" => *label, "operator" => operator }).collect();
         self.set("namespaceSelector", map! { "matchExpressions" => expressions }.into())
     }
-}
-
-fn not_cluster() -> String {
-    let prefixes = CLUSTER_PREFIXES.map(|prefix| format!("!request.userInfo.username.startsWith({})", quote(prefix)));
-    format!("!(request.userInfo.username in [{}]) && {}", CLUSTER.map(quote).join(", "), prefixes.join(" && "))
 }
 
 fn is_allowed(group: &str, resource: &str, verb: &str) -> String {

@@ -78,3 +78,6 @@ pub fn is_reserved(key: &str) -> bool {
 }
 /// Label of a namespace that has left its tenant. It selects the webhooks that record who writes there.
 pub const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
+/// Annotation of a namespace with the label [`FORMER_TENANT`]: its UID when its TrustRecord existed. With another UID, the
+/// namespace was restored, and a missing record does not mean that an administrator has released it.
+pub(crate) const RECORDED_UID: &str = "tenancy.stanchion.dev/recorded-uid";

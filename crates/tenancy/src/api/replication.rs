@@ -165,6 +165,16 @@ impl Spec {
         self.resources.iter().enumerate().filter(|(position, _)| self.orphans(*position)).map(|(_, block)| block)
     }
 
+    /// Returns whether a block spells out the name of a namespace, as opposed to deriving it from a tenant.
+    pub fn names(&self, namespace: &str) -> bool {
+        let is_separator = |it: char| !it.is_ascii_alphanumeric() && it != '-';
+        let has_word = |text: &str| text.split(is_separator).any(|word| word == namespace);
+        self.resources.iter().any(|block| {
+            block.raw_items.iter().any(|item| [item.namespace(), item.name()].contains(&namespace))
+                || block.generators.iter().any(|generator| has_word(&generator.template))
+        })
+    }
+
     /// Returns the policy of the blocks that have none, which follows from the deprecated fields.
     pub fn default_policy(&self) -> keeper::Policy {
         keeper::Policy {

@@ -15,6 +15,7 @@ pub mod phase;
 pub mod record;
 pub mod render;
 pub mod review;
+pub(crate) mod strays;
 pub mod template;
 pub(crate) mod template_controller;
 

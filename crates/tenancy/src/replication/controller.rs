@@ -1,14 +1,11 @@
 //! The controller of TenantResource and GlobalTenantResource.
 
-use super::departures::{
-    has_departed, has_moved, is_stranded, left_over, releaser, spare_foreign, spare_moved, withdrawer,
-};
-use super::failures::Unrenderable;
+use super::departures::{has_departed, has_moved, standing};
 use super::inventory::{Inventory, Limits, key};
 use super::pass::{Inputs, Pass, Stop, Totals};
 use super::record::{PARENTS_AT_ONCE, Store, is_current, read_inventory, set_finalizer, write_status};
-use super::successors::Declarations;
-use super::{Replication, Scope, held};
+use super::surroundings::Neighbourhood;
+use super::{Replication, Scope, dependencies, held};
 use crate::api::replication::Stored;
 use crate::api::resources::{Metadata, condition};
 use crate::api::subject::split_account;
@@ -22,7 +19,8 @@ use crate::shared::{REPLICATION_PREFIX, Shared};
 use client::{Cache, ListParams, Resource};
 use keeper::internal::Slice;
 use keeper::internal::prune::DELETION_HELD;
-use keeper::{Cluster, Deletion, Extent, Family, Item, Naming, Outcome, Parent, Policy, Run, State};
+use keeper::internal::removal::Standing;
+use keeper::{Deletion, Extent, Family, Item, Naming, Outcome, Parent, Policy, Run, State};
 use object::{Map, Value, map};
 use parking_lot::Mutex;
 use runtime::internal::controller::{Controller, Error, Handle, Live, ignore_gone};
@@ -167,6 +165,7 @@ impl Replications {
         let parent = format!("{REPLICATION_PREFIX}{key}");
         self.shared.acts_as(&parent, &Executor::Manager);
         self.shared.keeper.forget(&parent);
+        self.shared.gaps.lock().remove(key);
         let retained = self.paged.lock().remove(key);
         if let Some((uid, _)) = retained {
             pages::delete(&self.shared.client, pages::of_parent(&uid), |_| false).await?;
@@ -275,11 +274,11 @@ impl Replications {
             if declared.namespace.is_empty() { shared.tenancy.select(&declared.tenants) } else { Vec::new() };
         let tenants: Vec<String> = selected.iter().map(|tenant| tenant.name().to_owned()).collect();
         let store = Store::new(handle, &job.stored, job.obstacle, inventory, self.limits, &tenants);
-        let departed = select(&store, &request, |item| has_departed(shared, object, item));
+        let departed = select(&store, &request, |item| has_departed(&shared.tenancy, object, item));
         let mut again = Box::pin(job.withdraw(&executor, &store, departed)).await?;
         // The pass gets the first chance to hand these over. It may not know of a namespace that moves later.
-        let mut moved: BTreeSet<_> =
-            select(&store, &request, |item| has_moved(shared, &job.stored, item)).iter().map(key).collect();
+        let is_moved = |item: &Item| has_moved(&shared.tenancy, &job.stored, item);
+        let mut moved: BTreeSet<_> = select(&store, &request, is_moved).iter().map(key).collect();
         let retry = match job.apply(declared, request, &executor, &store, tenants).await {
             Ok(retry) => retry,
             Err(Stop::Failed { message, retry }) => {
@@ -293,8 +292,8 @@ impl Replications {
             Err(Stop::Error(error)) => return Err(error),
         };
         if !moved.is_empty() {
-            let (size, is_left_over) = (store.inventory.lock().len(), left_over(shared, object, &job.stored));
-            let rest = select(&store, &Request::whole(), |item| moved.contains(&key(item)) && is_left_over(item));
+            let size = store.inventory.lock().len();
+            let rest = select(&store, &Request::whole(), |item| moved.contains(&key(item)) && is_moved(item));
             let waiting = Box::pin(job.withdraw(&executor, &store, rest)).await?;
             // The conditions may still report the items that were released.
             let refresh = (store.inventory.lock().len() < size).then_some(Duration::from_secs(1));
@@ -311,8 +310,8 @@ impl Replications {
         let (Job { handle, stored, .. }, inventory) = (job, self.inventory(job, true).await?);
         let store = Store::new(handle, stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
         job.forget_deleted(&store).await?;
-        let is_left_over = left_over(job.shared, handle.seen(), stored);
-        let is_withdrawn = |item: &Item| has_departed(job.shared, handle.seen(), item) || is_left_over(item);
+        let tenancy = &job.shared.tenancy;
+        let is_withdrawn = |item: &Item| has_departed(tenancy, handle.seen(), item) || has_moved(tenancy, stored, item);
         let items = select(&store, &Request::whole(), is_withdrawn);
         let retry = job.withdraw(&job.recorded_executor(), &store, items).await?;
         self.retain(handle.seen(), stored, store.inventory.into_inner());
@@ -326,12 +325,13 @@ impl Replications {
         let store =
             Store::new(handle, &job.stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
         let executor = job.recorded_executor();
-        let withdrawn = select(&store, &Request::whole(), |item| is_stranded(shared, object, stored, item));
+        let has_left = |item: &Item| standing(&shared.tenancy, object, stored.scope(), false, item) != Standing::Own;
+        let withdrawn = select(&store, &Request::whole(), has_left);
         Box::pin(job.withdraw(&executor, &store, withdrawn)).await?;
         let items: Vec<Item> = store.inventory.lock().items().cloned().collect();
         let mut outcome = Outcome::default();
         if !items.is_empty() {
-            outcome = job.release(&executor, releaser(shared, object, &executor), &store, items).await?;
+            outcome = job.release(&executor, false, &store, items).await?;
             let mut condition = verdict(&outcome, None);
             if outcome.release_failures > 0 && matches!(executor, Executor::Account(_)) {
                 condition.message +=
@@ -366,19 +366,14 @@ impl Job<'_> {
     ) -> Result<Option<Duration>, Stop> {
         let (shared, Job { stored, parent, .. }, object) = (self.shared, self, &**self.handle.seen());
         let (key, obstacle) = (self.handle.key(), self.obstacle.get());
-        for name in &declared.depends_on {
-            let dependency = shared.replication(&declared.namespace, name);
-            if !dependency.as_deref().is_some_and(status::is_ready) {
-                let state = if dependency.is_some() { "ready" } else { "found" };
-                return Err(Unrenderable(format!("dependency {name} not {state}")).into());
-            }
-        }
+        let awaited = dependencies::awaited(shared, declared)?;
         shared.acts_as(&parent.key, executor);
         let limit = if declared.namespace.is_empty() { store.limits.global_items } else { store.limits.tenant_items };
         let (capacity, verify) =
             (if obstacle.is_some() { 0 } else { limit }, object.annotation(REQUESTED_AT).is_some());
         let mut pass =
             Pass::new(Inputs { shared, declared, object, stored, parent, executor, store, capacity, verify })?;
+        pass.collector.awaited = awaited;
         let size = store.inventory.lock().len();
         if is_whole {
             let requested = || {
@@ -407,6 +402,8 @@ impl Job<'_> {
             shared.warn(object, "FoughtOver", &format!("another actor keeps reverting {target}"));
         }
         let is_ready = condition.status == Some(true);
+        let gaps = (*rejected == 0).then(|| pass.collector.failures.clone());
+        dependencies::note_gaps(shared, stored, gaps, &store.inventory.lock(), is_whole);
         let mut fields = Map::new();
         if is_whole || !is_ready {
             let held = held::report(shared, object, &stored.status.conditions, &store.inventory.lock());
@@ -462,17 +459,16 @@ impl Job<'_> {
         if items.is_empty() {
             return Ok(None);
         }
-        let outcome =
-            self.release(executor, withdrawer(self.shared, self.handle.seen(), executor), store, items).await?;
+        let outcome = self.release(executor, true, store, items).await?;
         store.save(Map::new()).await?;
         Ok(outcome.retry_after)
     }
 
-    /// Releases items without rendering anything. The caller saves the inventory.
+    /// Releases items without rendering anything. `has_left` is set for those of a former tenant. The caller saves the inventory.
     async fn release(
         &self,
         executor: &Executor,
-        releaser: Option<Box<dyn Cluster>>,
+        has_left: bool,
         store: &Store<'_>,
         items: Vec<Item>,
     ) -> Result<Outcome, Error> {
@@ -480,15 +476,15 @@ impl Job<'_> {
         let journal = store.journal(&items);
         let mut inventory = inventory::without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
         inventory::honor_orphans(&stored.spec, &mut inventory);
-        spare_foreign(shared, object, executor, &mut inventory);
-        spare_moved(shared, object, stored, &mut inventory, |_| false);
         shared.acts_as(&parent.key, executor);
         let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
-        let (holds, successors) = (Default::default(), Declarations::new(shared, object, parent.family));
-        let slice = Slice { releaser: releaser.as_deref(), ..Slice::releasing(&holds, &successors, &shared.client) };
-        let (outcome, _) =
+        let surroundings = Neighbourhood::new(shared, object, parent, Some(stored), executor);
+        let surroundings = if has_left { surroundings.withdrawing() } else { surroundings };
+        let (guard, releaser) = (shared.guard(object), executor.releaser(&shared.client, has_left));
+        let slice = Slice { releaser: releaser.as_deref(), ..Slice::releasing(&guard, &surroundings, &shared.client) };
+        let (outcome, remainder) =
             shared.keeper.reconcile_slice(&executor.client(&shared.client), run, &journal, &slice).await?;
-        journal.replace(&outcome.items, &holds);
+        journal.replace(&outcome.items, &remainder.holds);
         Ok(outcome)
     }
 
@@ -498,6 +494,7 @@ impl Job<'_> {
 
     /// Reports that the replication cannot be rendered.
     async fn fail(&self, message: String) -> Result<(), Error> {
+        self.shared.gaps.lock().remove(&self.handle.key());
         let condition = Condition::failed(message);
         self.report(&condition);
         let mut fields = self.conditions(&[condition, Condition::cordoned(false)]);

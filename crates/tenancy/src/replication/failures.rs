@@ -18,7 +18,7 @@ impl From<String> for Unrenderable {
 }
 
 /// Rendering failures. Nothing is applied or pruned where they occurred.
-#[derive(Default)]
+#[derive(Clone, Default, PartialEq)]
 pub(crate) struct Failures {
     namespaces: HashSet<String>,
     /// The tenants whose own rendering failed, under `scope: Tenant`.
@@ -32,27 +32,49 @@ pub(crate) struct Failures {
 impl Failures {
     /// Records the failure for a namespace, or for a whole tenant if `namespace` is empty.
     pub fn add(&mut self, tenant: &str, namespace: &str, error: String) {
+        self.mark(tenant, namespace);
+        self.note(tenant, namespace, error);
+    }
+
+    /// Records the place of a failure without its error.
+    pub fn mark(&mut self, tenant: &str, namespace: &str) {
         if namespace.is_empty() {
             self.tenants.insert(tenant.to_owned());
-            self.errors.push((format!("tenant {tenant}"), error));
         } else {
             self.namespaces.insert(namespace.to_owned());
             self.affected.insert(tenant.to_owned());
-            self.errors.push((format!("namespace {namespace}"), error));
         }
     }
 
-    /// Returns the first error.
+    /// Records an error that does not stop the work in its place.
+    pub fn note(&mut self, tenant: &str, namespace: &str, error: String) {
+        let place = if namespace.is_empty() { format!("tenant {tenant}") } else { format!("namespace {namespace}") };
+        self.errors.push((place, error));
+    }
+
+    /// Adds the places of other failures.
+    pub fn include(&mut self, other: &Failures) {
+        self.namespaces.extend(other.namespaces.iter().cloned());
+        self.tenants.extend(other.tenants.iter().cloned());
+        self.affected.extend(other.affected.iter().cloned());
+    }
+
+    /// Returns whether a failure concerns a namespace, or any part of a tenant if `namespace` is empty.
+    pub fn concerns(&self, tenant: &str, namespace: &str) -> bool {
+        self.tenants.contains(tenant)
+            || self.namespaces.contains(namespace)
+            || namespace.is_empty() && self.affected.contains(tenant)
+    }
+
+    /// Returns the first error, if any rendering has failed.
     pub fn first(&self) -> Option<String> {
-        self.errors.first().map(|(_, error)| error.clone())
+        let has_failed = !self.tenants.is_empty() || !self.namespaces.is_empty();
+        self.errors.first().filter(|_| has_failed).map(|(_, error)| error.clone())
     }
 
     /// Returns whether a failed rendering might have contained an item.
     pub fn covers(&self, item: &Item) -> bool {
-        let (tenant, namespace) = (item.tenant.as_str(), item.identity.namespace.as_str());
-        self.tenants.contains(tenant)
-            || self.namespaces.contains(namespace)
-            || namespace.is_empty() && self.affected.contains(tenant)
+        self.concerns(&item.tenant, &item.identity.namespace)
     }
 
     /// Adds the failures to the Ready condition of the remaining work.

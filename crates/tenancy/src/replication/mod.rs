@@ -1,13 +1,15 @@
 //! TenantResource and GlobalTenantResource: what their objects say.
 
 pub(crate) mod controller;
-mod departures;
-mod failures;
+pub(crate) mod departures;
+mod dependencies;
+pub(crate) mod failures;
 mod held;
 pub(crate) mod inventory;
 mod pass;
 pub(crate) mod record;
 pub(crate) mod successors;
+pub(crate) mod surroundings;
 pub mod targets;
 pub(crate) mod triggers;
 

@@ -3,11 +3,10 @@
 //! A replication that fits its status needs one batch. A paged one has small batches, and serves the namespaces that are
 //! requested meanwhile between them.
 
-use super::departures::{has_moved, releaser, spare_foreign, spare_moved};
 use super::failures::Unrenderable;
 use super::inventory::key;
 use super::record::Store;
-use super::successors::Declarations;
+use super::surroundings::Neighbourhood;
 use super::targets::{Collector, MOST_BYTES, MOST_TARGETS};
 use super::{Replication, Scope, is_global, spare};
 use crate::api::replication::Stored;
@@ -17,12 +16,12 @@ use crate::resources::inventory::without_deleted_namespaces;
 use crate::shared::{REPLICATION_PREFIX, Shared};
 use crate::tenant::identity;
 use client::Client;
+use keeper::internal::removal::Cause;
 use keeper::internal::{Remainder, Slice};
 use keeper::{Desired, Extent, Identity, Item, Kind, Outcome, Parent, Run, tracking};
 use object::{Map, Value, json};
 use runtime::internal::controller::Error;
 use runtime::status::{generation, is_deleted};
-use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
@@ -260,28 +259,21 @@ impl<'a> Pass<'a> {
             let is_above = |key: &str| is_global(key) || !key.starts_with(REPLICATION_PREFIX);
             desired.iter_mut().for_each(|target| spare(&shared.keeper, target, is_above));
         }
-        let (journal, guard, failures) = (store.journal(&items), shared.keeper.guard(object), &self.collector.failures);
-        let mut inventory = without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
-        spare_foreign(shared, object, executor, &mut inventory);
-        let rendered = LazyCell::new(|| {
-            desired.iter().filter_map(|target| Some(Identity::of(&target.object)?.object())).collect::<HashSet<_>>()
-        });
-        spare_moved(shared, object, stored, &mut inventory, |item| {
-            let key = item.identity.object();
-            // An earlier batch may have applied the object for the new tenant.
-            let is_heir = |other: &Item| {
-                other.tenant != item.tenant && other.identity.object() == key && !has_moved(shared, stored, other)
-            };
-            failures.covers(item)
-                || rendered.contains(&key)
-                || store.inventory.lock().in_namespace(&item.identity.namespace).any(is_heir)
-        });
-        let releaser = releaser(shared, object, executor);
+        let (journal, guard, failures) = (store.journal(&items), shared.guard(object), &self.collector.failures);
+        let inventory = without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
+        let releaser = executor.releaser(&shared.client, false);
         let room = capacity.saturating_sub(store.inventory.lock().len());
-        let is_retained = |item: &Item| failures.covers(item);
-        let (holds, successors) = (&journal.holds, &Declarations::new(shared, object, parent.family));
-        let (guard, releaser, manager) = (Some(&guard), releaser.as_deref(), &shared.client);
-        let slice = Slice { is_retained: &is_retained, guard, holds, successors, total, room, releaser, manager };
+        let slice = Slice {
+            is_retained: &|item: &Item| failures.covers(item),
+            guard: &guard,
+            cause: Cause::Edit,
+            holds: &journal.holds,
+            surroundings: &Neighbourhood::new(shared, object, parent, Some(stored), executor),
+            total,
+            room,
+            releaser: releaser.as_deref(),
+            manager: &shared.client,
+        };
         let run = Run { parent, inventory, desired, extent, verify };
         let (outcome, Remainder { unwanted, rejected, holds }) =
             shared.keeper.reconcile_slice(&self.client, run, &journal, &slice).await?;

@@ -3,7 +3,6 @@
 //! The keeper knows a parent's objects only once that parent has been reconciled. An object that a user moves from one
 //! parent to another would be deleted if the first were faster, so the specs of the others are rendered here.
 
-use super::departures::is_stranded;
 use super::{Replication, Scope, targets};
 use crate::api::replication::{Block, Stored};
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
@@ -11,13 +10,13 @@ use crate::index::{TENANT_LABEL, resource_version};
 use crate::resources::executor::Executor;
 use crate::resources::render::Moment;
 use crate::shared::Shared;
-use client::{Cache, Change, Error, ListParams};
-use keeper::internal::prune::Rules;
-use keeper::internal::{Declarer, Objection, Successors};
-use keeper::{Answer, Deletion, Desired, Family, Identity, Item, ObjectKey};
+use client::{Error, ListParams};
+use keeper::internal::removal::{Facts, Heir};
+use keeper::internal::{Declarer, Survey};
+use keeper::{Deletion, Desired, Identity, ObjectKey};
 use object::Value;
 use parking_lot::Mutex;
-use runtime::internal::controller::{Live, is_declared_change};
+use runtime::internal::controller::Live;
 use runtime::internal::typed;
 use runtime::status::{generation, is_deleted, is_observed};
 use std::collections::{BTreeSet, HashMap};
@@ -28,7 +27,10 @@ type Rendering = Option<Arc<HashMap<ObjectKey, Deletion>>>;
 
 /// How a replication declares an object, or may do so.
 pub struct Relation {
-    declarer: Declarer,
+    /// Is absent if the policy is unknown. A guess can promise to keep an object, but it cannot revoke that.
+    declarer: Option<Declarer>,
+    /// Whether it is the parent that prunes.
+    is_pruner: bool,
     /// The message of an item whose deletion waits for it.
     message: String,
 }
@@ -41,10 +43,6 @@ pub struct Declarations<'a> {
     shared: &'a Shared,
     /// The parent that prunes.
     pruner: &'a Value,
-    /// The parsed pruner, or `None` if it is invalid.
-    parsed: OnceLock<Option<Stored>>,
-    family: Family,
-    rules: Rules,
     /// The metadata of all replications.
     listed: tokio::sync::OnceCell<Vec<Live>>,
     /// The other cached replications that have not been reconciled since their last edit.
@@ -53,83 +51,45 @@ pub struct Declarations<'a> {
     renderings: Mutex<HashMap<(String, String, Versions), Rendering>>,
 }
 
-impl Successors for Declarations<'_> {
-    fn objection<'a>(&'a self, item: &'a Item, live: &'a Value, is_overdue: bool) -> Answer<'a, Option<Objection>> {
-        Box::pin(async move {
-            let objection = if self.rules.destroys_data(&item.identity.object(), live) {
-                self.for_data(item).await?
-            } else if is_overdue || self.family == Family::ResourcePermit {
-                // The object may grant access, so no other parent can prolong its life.
-                None
-            } else {
-                let unobserved = self.unobserved.get_or_init(|| self.find_unobserved());
-                let first = self.relations(unobserved, &item.identity).await.into_iter().next();
-                first.map(|Relation { message, .. }| Objection { message, declarers: Vec::new() })
-            };
-            if let Some(Objection { message, .. }) = objection.as_ref().filter(|_| is_overdue) {
-                self.shared.warn(self.pruner, "DeletionWaiting", &format!("{}: {message}", item.identity.object()));
-            }
-            Ok(objection)
-        })
-    }
-
-    fn report_kept(&self, item: &Item, promiser: &str) {
-        let message = format!("keeping {}: {promiser} had declared it with the policy Orphan", item.identity);
-        self.shared.warn(self.pruner, "Orphaned", &message);
-    }
-}
-
 impl<'a> Declarations<'a> {
-    pub fn new(shared: &'a Shared, pruner: &'a Value, family: Family) -> Self {
-        let rules = shared.keeper.guard(pruner).rules;
-        let (parsed, listed, unobserved, renderings) = Default::default();
-        Declarations { shared, pruner, parsed, family, rules, listed, unobserved, renderings }
+    pub fn new(shared: &'a Shared, pruner: &'a Value) -> Self {
+        let (listed, unobserved, renderings) = Default::default();
+        Declarations { shared, pruner, listed, unobserved, renderings }
     }
 
-    /// Decides from live reads. The pruner counts too: it may have been edited again, or rendered from an outdated cache.
-    async fn for_data(&self, item: &Item) -> Result<Option<Objection>, Error> {
-        let (shared, id) = (self.shared, &item.identity);
-        let waiting = |name: &str| {
-            let message = format!("waiting until the manager has seen the latest change of {name}");
-            Ok(Some(Objection { message, declarers: Vec::new() }))
-        };
-        for (cache, name) in [(&shared.tenancy.namespaces, &id.namespace), (&shared.tenancy.tenants, &item.tenant)] {
-            if !name.is_empty() && is_outdated(cache, name).await? {
-                return waiting(name);
-            }
-        }
-        let (versions, mut parents) = (self.versions(self.pruner, &id.namespace), Vec::new());
+    /// Adds the heirs of data to its facts, from live reads. The pruner counts too: it may have been edited again, or rendered
+    /// from an outdated cache.
+    pub async fn of_data(&self, id: &Identity, facts: Facts) -> Result<Survey, Error> {
+        let mut parents = Vec::new();
         for live in self.listed.get_or_try_init(|| self.list()).await? {
             if is_deleted(live) || !self.reaches(live, id) {
                 continue;
             }
             let version = |object: &Value| (object.meta_str("uid").to_owned(), generation(object));
-            match shared.replication(live.namespace(), live.name()).filter(|cached| version(cached) == version(live)) {
+            match self
+                .shared
+                .replication(live.namespace(), live.name())
+                .filter(|cached| version(cached) == version(live))
+            {
                 Some(cached) => parents.push(cached),
-                None => return waiting(&client::cache::key(live)),
+                None => {
+                    let key = client::cache::key(live);
+                    let message = Some(format!("waiting until the manager has seen the latest change of {key}"));
+                    return Ok(Survey { message, ..Survey::of(Facts { heir: Heir::Unknown, ..facts }) });
+                }
             }
         }
-        let relations = self.relations(&parents, id).await;
-        if let Some(message) = relations.first().map(|first| first.message.clone()) {
-            return Ok(Some(Objection { message, declarers: relations.into_iter().map(|it| it.declarer).collect() }));
-        }
-        // The run chose between orphaning and deleting when it began, and a namespace may have moved since.
-        if versions != self.versions(self.pruner, &id.namespace) || self.would_orphan(item) {
-            return waiting(if id.namespace.is_empty() { self.pruner.namespace() } else { &id.namespace });
-        }
-        Ok(None)
+        Ok(survey(self.relations(&parents, id).await, facts))
+    }
+
+    /// Adds the heirs that have not been reconciled since their last edit to the facts of an object.
+    pub async fn of_unobserved(&self, id: &Identity, facts: Facts) -> Survey {
+        let relations = self.relations(self.unobserved.get_or_init(|| self.find_unobserved()), id).await;
+        Survey { declarers: Vec::new(), ..survey(relations, facts) }
     }
 
     fn versions(&self, parent: &Value, namespace: &str) -> Versions {
         [namespace, parent.namespace()].map(|name| resource_version(&*self.shared.tenancy.namespace(name)?))
-    }
-
-    /// Returns whether a run that began now would orphan an item.
-    fn would_orphan(&self, item: &Item) -> bool {
-        let parsed = || self.parsed.get_or_init(|| typed::read(self.pruner).ok()).as_ref();
-        self.family == Family::Replications
-            && self.rules.bears_data(&item.identity.object())
-            && parsed().is_none_or(|stored| is_stranded(self.shared, self.pruner, stored, item))
     }
 
     async fn list(&self) -> Result<Vec<Live>, Error> {
@@ -167,26 +127,31 @@ impl<'a> Declarations<'a> {
         if !self.reaches(parent, id) {
             return None;
         }
-        let stored = typed::read::<Stored>(parent).ok()?;
+        let key = client::cache::key(parent);
+        let is_pruner = parent.meta_str("uid") == self.pruner.meta_str("uid");
+        let Ok(stored) = typed::read::<Stored>(parent) else {
+            let message = format!("waiting for the replication {key}, which cannot be read and may declare the object");
+            return Some(Relation { declarer: None, is_pruner, message });
+        };
         let mentions = |block: &Block| block.mentions(&id.kind.kind, &id.name);
         let is_mentioned = stored.spec.resources.iter().any(mentions);
         if !is_mentioned && stored.spec.resources.iter().all(|block| block.generators.is_empty()) {
             return None;
         }
         let (verb, deletion) = match self.render(parent, &stored, &id.namespace).await {
-            Some(objects) => ("declares", *objects.get(&id.object())?),
+            Some(objects) => ("declares", Some(*objects.get(&id.object())?)),
             None if !is_mentioned => return None,
             None => {
                 let may_orphan = stored.spec.orphan_blocks().any(mentions);
-                ("cannot be rendered and may declare", if may_orphan { Deletion::Orphan } else { Deletion::Remove })
+                ("cannot be rendered and may declare", may_orphan.then_some(Deletion::Orphan))
             }
         };
         let name = match parent.namespace() {
             "" => format!("{} {}", stored.kind(), parent.name()),
             namespace => format!("{} {} in {namespace}", stored.kind(), parent.name()),
         };
-        let message = format!("waiting for {} {}, which {verb} the object", stored.kind(), client::cache::key(parent));
-        Some(Relation { declarer: Declarer { name, deletion }, message })
+        let message = format!("waiting for {} {key}, which {verb} the object", stored.kind());
+        Some(Relation { declarer: deletion.map(|deletion| Declarer { name, deletion }), is_pruner, message })
     }
 
     /// Renders a replication for one namespace, or for all if that is empty.
@@ -209,6 +174,16 @@ impl<'a> Declarations<'a> {
     }
 }
 
+/// Returns the survey of an object to which some replications have a relation.
+fn survey(relations: Vec<Relation>, mut facts: Facts) -> Survey {
+    let message = relations.first().map(|first| first.message.clone());
+    if message.is_some() {
+        facts.heir = Heir::Awaited;
+    }
+    facts.is_redeclared |= relations.iter().any(|relation| relation.is_pruner);
+    Survey { facts, message, declarers: relations.into_iter().filter_map(|relation| relation.declarer).collect() }
+}
+
 /// Returns the deletion policy of each object. `Orphan` wins if several targets declare one.
 fn deletions(targets: &[Desired]) -> HashMap<ObjectKey, Deletion> {
     let mut all = HashMap::new();
@@ -219,12 +194,4 @@ fn deletions(targets: &[Desired]) -> HashMap<ObjectKey, Deletion> {
         }
     }
     all
-}
-
-/// Returns whether a cluster-scoped object differs from its cached version in more than its status.
-async fn is_outdated(cache: &Cache, name: &str) -> Result<bool, Error> {
-    let Some(api) = cache.api() else { return Ok(false) };
-    let new = Live::read(api, "", name).await?.map(|live| Arc::new(live.into_value()));
-    let change = Change { old: cache.get("", name), new };
-    Ok((change.old.is_some() || change.new.is_some()) && is_declared_change(&change))
 }

@@ -1,10 +1,12 @@
 //! Everything that a TenantResource or GlobalTenantResource declares, rendered.
 
+use super::dependencies::not_ready;
 use super::failures::{Failures, Unrenderable};
 use super::{Replication, Scope};
+use crate::api::labels::FORMER_TENANT;
 use crate::api::replication::Spec;
 use crate::index::{TENANT_LABEL, Tenancy, is_terminating};
-use crate::resources::block::{Block, Generator};
+use crate::resources::block::{Block, Generator, Reference};
 use crate::resources::load::{Loader, redactor_of};
 use crate::resources::render::{self, Moment, Names, Rendered, sanitise};
 use crate::resources::{boundary, inventory};
@@ -12,10 +14,13 @@ use crate::shared::Shared;
 use crate::shared::rules::template_data;
 use crate::trust::Trust;
 use client::{Client, Clock};
-use keeper::{Deletion, Desired};
+use keeper::internal::namespace_of;
+use keeper::internal::prune::{GENERATED, holds_values};
+use keeper::{Deletion, Desired, Identity};
 use kinds::read::Read;
 use object::selector::Labels;
 use object::{Map, Value};
+use runtime::internal::{Semantics, typed};
 use runtime::runner::compute;
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
@@ -24,7 +29,7 @@ use template::Data;
 use tokio::time::Instant;
 
 /// The name that stands for the tenant of what is rendered once.
-const NO_TENANT: &str = "None";
+pub(super) const NO_TENANT: &str = "None";
 /// The most targets for one namespace or tenant, and their largest size as JSON.
 pub(super) const MOST_TARGETS: usize = 20_000;
 pub(super) const MOST_BYTES: usize = 32 << 20;
@@ -32,6 +37,8 @@ pub(super) const MOST_BYTES: usize = 32 << 20;
 const MOST_BYTES_OF_TENANTS: usize = 64 << 20;
 /// The time that failed renderings may take before the remaining namespaces are given up.
 const FAILURE_BUDGET: Duration = Duration::from_secs(5);
+/// The fields of a Secret or ConfigMap that have its values.
+const VALUES: [&str; 3] = ["data", "stringData", "binaryData"];
 /// The label of objects that are copies themselves.
 const CREATED_BY: &str = "projectcapsule.dev/created-by";
 
@@ -71,7 +78,9 @@ pub async fn collect(
     moment: Moment,
     only: Option<&BTreeSet<String>>,
 ) -> Result<Collected, String> {
+    let spec: Option<Spec> = typed::read(metadata.sub("spec")).ok();
     let mut collector = Collector::new(parent, metadata.clone(), tenancy, client, clock, moment)?;
+    collector.spec = spec.as_ref();
     collector.outside_namespaces().await.map_err(|error| error.0)?;
     let mut namespaces = if parent.scope == Scope::Namespace { collector.namespaces() } else { Vec::new() };
     namespaces.retain(|name| only.is_none_or(|only| only.contains(name)));
@@ -115,8 +124,11 @@ pub(super) struct Collector<'a> {
     bytes: usize,
     /// The length of `desired` and the value of `bytes` before the current namespace or tenant.
     start: (usize, usize),
-    /// For each block, whether it is stored without a policy.
-    lacks_policy: Vec<bool>,
+    /// The spec as it is stored.
+    spec: Option<&'a Spec>,
+    semantics: Semantics,
+    /// The dependencies that are not Ready, with the places where they have failed.
+    pub awaited: Vec<(String, Failures)>,
     /// Absent in a preview.
     trust: Option<&'a Trust>,
     pub failures: Failures,
@@ -151,7 +163,9 @@ impl<'a> Collector<'a> {
             desired: Vec::new(),
             bytes: 0,
             start: (0, 0),
-            lacks_policy: Vec::new(),
+            spec: None,
+            semantics: Semantics::default(),
+            awaited: Vec::new(),
             failures: Failures::default(),
             wasted: Duration::ZERO,
             has_succeeded: false,
@@ -162,14 +176,13 @@ impl<'a> Collector<'a> {
     pub fn of_stored(
         parent: &'a Replication,
         object: &Value,
-        spec: &Spec,
+        spec: &'a Spec,
         shared: &'a Shared,
         client: Client,
     ) -> Result<Self, String> {
         let metadata = object::map! { "metadata" => object.sub("metadata").clone() }.into();
         let collector = Self::new(parent, metadata, &shared.tenancy, client, &shared.clock, Moment::at(shared.now()))?;
-        let lacks_policy = spec.resources.iter().map(|block| block.policy.is_none()).collect();
-        Ok(Collector { lacks_policy, trust: Some(&shared.trust), ..collector })
+        Ok(Collector { spec: Some(spec), semantics: shared.semantics, trust: Some(&shared.trust), ..collector })
     }
 
     /// Returns the namespaces of the selected tenants.
@@ -246,6 +259,12 @@ impl<'a> Collector<'a> {
     async fn turn(&mut self, turn: &Turn<'_>, selects: impl Fn(&Labels) -> bool) -> Result<(), Unrenderable> {
         let (parent, started) = (self.parent, Instant::now());
         self.start = (self.desired.len(), self.bytes);
+        let namespace = turn.names().namespace;
+        let is_awaited = |gaps: &Failures| turn.tenant.is_none() || gaps.concerns(turn.tenant_name, namespace);
+        if let Some((name, _)) = self.awaited.iter().find(|(_, gaps)| is_awaited(gaps)) {
+            self.failures.add(turn.tenant_name, namespace, not_ready(name));
+            return Ok(());
+        }
         let mut copied = HashSet::new();
         for (number, block) in parent.blocks.iter().enumerate() {
             if !selects(&block.namespaces) {
@@ -273,6 +292,53 @@ impl<'a> Collector<'a> {
         compute(|| render::generator(place, generator, data, &moment))
     }
 
+    /// Renders a generator, and marks the objects whose random values would be lost with them.
+    fn generate_marked(&self, place: (usize, usize), block: &Block, data: &Data<'_>) -> Result<Vec<Rendered>, String> {
+        let Some(generator) = block.generators.get(place.1) else { return Ok(Vec::new()) };
+        let mut made = self.generate(place, generator, data)?;
+        // A CRD without the field prunes the policy that would have preserved a generated key.
+        let stored = self.spec.and_then(|spec| spec.resources.get(place.0));
+        let lacks_policy = stored.is_some_and(|block| block.policy.is_none());
+        // Without a condition or a context, every rendering replaces the values anyway.
+        let can_preserve = block.condition.is_some() || !block.context.is_empty();
+        let has_values = |target: &Rendered| Identity::of(&target.object).is_some_and(|id| holds_values(&id.object()));
+        if !lacks_policy && !(can_preserve && made.iter().any(has_values)) {
+            return Ok(made);
+        }
+        for (target, again) in made.iter_mut().zip(self.generate(place, generator, data)?) {
+            if lacks_policy && *target != again {
+                target.origin += inventory::RANDOM;
+            }
+            if has_values(target) && VALUES.iter().any(|field| target.object.get(field) != again.object.get(field)) {
+                target.object.set_at(&["metadata", "annotations", GENERATED], "true".into());
+            }
+        }
+        Ok(made)
+    }
+
+    /// Returns whether a loaded object may be used. With the semantics of 0.5, a GlobalTenantResource passes an object from one
+    /// tenant to others only if it names the namespace.
+    fn is_source(&self, reference: &Reference, source: &Value, turn: &Turn<'_>) -> bool {
+        let is_unnamed =
+            self.parent.namespace.is_empty() && reference.namespace.is_none() && !source.namespace().is_empty();
+        let is_allowed = |namespace: Arc<Value>| match namespace.label(TENANT_LABEL) {
+            Some(tenant) => tenant == turn.tenant_name,
+            None => namespace.label(FORMER_TENANT).is_none(),
+        };
+        self.semantics < Semantics::V0_5
+            || !is_unnamed
+            || self.tenancy.namespace(source.namespace()).is_some_and(is_allowed)
+    }
+
+    /// Returns the namespace of a target that was rendered for a tenant, if it belongs to another one. A namespace that the
+    /// spec names is meant for all tenants.
+    fn foreign_namespace(&self, object: &Value, turn: &Turn<'_>) -> Option<String> {
+        let id = Identity::of(object).filter(|_| turn.tenant.is_some() && turn.namespace.is_none())?;
+        let namespace = namespace_of(&id);
+        let is_foreign = self.tenancy.tenant_of(namespace).is_some_and(|tenant| tenant != turn.tenant_name);
+        (is_foreign && !self.spec.is_some_and(|spec| spec.names(namespace))).then(|| namespace.to_owned())
+    }
+
     async fn block(
         &mut self,
         number: usize,
@@ -292,22 +358,15 @@ impl<'a> Collector<'a> {
         };
         let mut rendered = render::raw_items(number, block, &names);
         if !block.generators.is_empty() {
-            let context = self.loader.context(&block.context, &names, namespace, &may_read).await?;
-            for (i, generator) in block.generators.iter().enumerate() {
-                let data = self.data(turn, &context);
-                let mut made = self
-                    .generate((number, i), generator, &data)
-                    .map_err(|error| redactor_of(&context).redact(&error))?;
-                // A CRD without the field prunes the policy that would have preserved a generated key.
-                if self.lacks_policy.get(number) == Some(&true) {
-                    let again = self
-                        .generate((number, i), generator, &data)
-                        .map_err(|error| redactor_of(&context).redact(&error))?;
-                    for (target, _) in made.iter_mut().zip(again).filter(|(target, again)| **target != *again) {
-                        target.origin += inventory::RANDOM;
-                    }
-                }
-                rendered.extend(made);
+            let mut context = self.loader.context(&block.context, &names, namespace, &may_read).await?;
+            for (index, reference) in &block.context {
+                let loaded = context.get_mut(index).and_then(Value::as_array_mut);
+                loaded.into_iter().for_each(|loaded| loaded.retain(|source| self.is_source(reference, source, turn)));
+            }
+            let data = self.data(turn, &context);
+            for index in 0..block.generators.len() {
+                let made = self.generate_marked((number, index), block, &data);
+                rendered.extend(made.map_err(|error| redactor_of(&context).redact(&error))?);
             }
         }
         if turn.namespace.is_some() {
@@ -321,7 +380,11 @@ impl<'a> Collector<'a> {
                 for source in self.loader.load(reference, &names, &parent.namespace, &may_read).await?.iter() {
                     let key = (reference.kind.clone(), source.name().to_owned());
                     let is_copy = source.label(CREATED_BY) == Some(keeper::Family::Replications.label());
-                    if is_copy || source.namespace() == namespace || !copied.insert(key) {
+                    if is_copy
+                        || source.namespace() == namespace
+                        || !self.is_source(reference, source, turn)
+                        || !copied.insert(key)
+                    {
                         continue;
                     }
                     let mut object = render::copy(source, reference);
@@ -332,9 +395,15 @@ impl<'a> Collector<'a> {
         }
         for mut target in rendered {
             render::add_metadata(&mut target.object, block, &names);
-            let is_complete = keeper::Identity::of(&target.object).is_some();
+            let is_complete = Identity::of(&target.object).is_some();
             let is_namespaced = if is_complete { self.loader.is_namespaced(&target.object).await? } else { None };
             self.place(&mut target, is_namespaced, turn)?;
+            if let Some(foreign) = self.foreign_namespace(&target.object, turn) {
+                let error =
+                    format!("{} was not applied, because namespace {foreign} belongs to another tenant", target.origin);
+                self.failures.note(tenant, "", error);
+                continue;
+            }
             if !is_global && self.parent.account.is_none() {
                 boundary::within_rights(&target.object, &block.policy)
                     .map_err(|e| format!("{}: {e}", target.origin))?;

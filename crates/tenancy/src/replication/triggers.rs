@@ -1,6 +1,6 @@
 //! Queues replications after changes of their dependencies, heirs, tenants, namespaces and default ServiceAccounts.
 
-use super::depends_on;
+use super::dependencies::enqueue_dependents;
 use crate::index::TENANT_LABEL;
 use crate::resources::identity::Defaults;
 use crate::shared::Shared;
@@ -31,12 +31,7 @@ pub fn subscribe(shared: &Arc<Shared>) {
 
 fn on_dependency(shared: &Shared, change: &Change) {
     if change.old.as_deref().is_some_and(is_ready) != change.new.as_deref().is_some_and(is_ready) {
-        let siblings = match change.object().namespace() {
-            "" => shared.global_tenant_resources.list(),
-            namespace => shared.tenant_resources.in_namespace(namespace),
-        };
-        let dependents = siblings.iter().filter(|it| depends_on(it).any(|name| name == change.object().name()));
-        dependents.for_each(|dependent| shared.enqueue(&key(dependent)));
+        enqueue_dependents(shared, change.object().namespace(), change.object().name());
     }
 }
 

@@ -4,9 +4,12 @@ use super::boundary::is_restricted;
 use super::identity::{Account, acting_as};
 use crate::index::Tenancy;
 use client::Client;
+use keeper::Cluster;
+use keeper::internal::Cleanup;
 use object::Value;
 use runtime::admission::Request;
 use runtime::internal::confinement::is_confined;
+use std::sync::Arc;
 
 /// The prefix of the tenants' user names. Kubernetes reserves `system:`, so no authenticator issues them.
 pub const TENANT_USERS: &str = "system:stanchion:tenant:";
@@ -56,6 +59,18 @@ impl Executor {
             Executor::Account(account) => acting_as(manager, Some(account)),
             Executor::Tenant(name) => manager.acting_as(&format!("{TENANT_USERS}{name}"), &[GROUP]),
         }
+    }
+
+    /// Returns the cluster that releases items in place of [`Executor::client`], if clean-up must finish even when the executor
+    /// has lost its permissions. A tenant may lose them at any time, and a ServiceAccount when a namespace `has_left`.
+    pub fn releaser(&self, manager: &Client, has_left: bool) -> Option<Box<dyn Cluster>> {
+        let falls_back = match self {
+            Executor::Manager => false,
+            Executor::Account(_) => has_left,
+            Executor::Tenant(_) => true,
+        };
+        let cleanup = || Cleanup { tenant: Some(Arc::new(self.client(manager))), manager: Arc::new(manager.clone()) };
+        falls_back.then(|| Box::new(cleanup()) as _)
     }
 }
 

@@ -62,10 +62,11 @@ pub fn honor_orphans(spec: &Spec, items: &mut [Item]) {
     }
 }
 
-/// Returns whether an item bears data, and its record allows the deletion.
-pub(crate) fn is_at_risk(spec: &Spec, rules: &Rules, Item { identity, state, .. }: &Item) -> bool {
+/// Returns whether an item may be data, and its record allows the deletion.
+pub(crate) fn is_at_risk(spec: &Spec, rules: &Rules, item: &Item) -> bool {
+    let state = &item.state;
     let is_pruned = spec.prunes() && (state.created || state.last_apply.is_some());
-    state.policy.map_or(is_pruned, |policy| policy.deletion == Deletion::Remove) && rules.bears_data(&identity.object())
+    state.policy.map_or(is_pruned, |policy| policy.deletion == Deletion::Remove) && rules.may_be_data(item)
 }
 
 /// Returns the items at risk whose block has changed to `Orphan` since they were recorded.

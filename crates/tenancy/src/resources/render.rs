@@ -1,6 +1,8 @@
 //! From blocks to objects: pure functions of what was loaded.
 
 use super::block::{Block, Generator, Reference};
+use keeper::internal::is_pruning_key;
+use keeper::internal::prune::GENERATED;
 use object::{Map, Value};
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
@@ -95,8 +97,10 @@ pub fn copy(source: &Value, reference: &Reference) -> Value {
     let mut metadata = Map::new();
     metadata.insert("name", source.name());
     for key in ["labels", "annotations"] {
-        if let Some(value) = source.at(&["metadata", key]) {
-            metadata.insert(key, value.clone());
+        if let Some(mut entries) = source.at(&["metadata", key]).and_then(Value::as_object).cloned() {
+            // A GitOps tool would prune the copy, and the source has the generated values.
+            entries.retain(|key, _| !is_pruning_key(key) && key != GENERATED);
+            metadata.insert(key, entries);
         }
     }
     object.set_at(&["metadata"], metadata.into());

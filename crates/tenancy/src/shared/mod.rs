@@ -12,6 +12,7 @@ pub(crate) mod watches;
 use crate::api::configuration::{self, Configuration};
 use crate::api::subject::is_superuser;
 use crate::index::Tenancy;
+use crate::replication::failures::Failures;
 use crate::resources::executor::Executor;
 use crate::resources::identity::Defaults;
 use crate::trust::Trust;
@@ -20,6 +21,7 @@ use client::events::{EventType, Marks, Recorder};
 use client::internal::Priority;
 use client::{Cache, Client, Clock, Queue};
 use keeper::Keeper;
+use keeper::internal::prune::Guard;
 use locks::Locks;
 use object::Value;
 use parking_lot::Mutex;
@@ -27,11 +29,15 @@ use pending::PendingScopes;
 use quotas::Quotas;
 use rules::RuleCache;
 use runtime::admission::Request;
+use runtime::internal::Semantics;
 use runtime::metrics::Metrics;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+
+/// The UID and the generation of an object.
+type Version = (String, i64);
 
 /// The index of parents by the users that work for them.
 pub(crate) const BY_ACCOUNT: &str = "account";
@@ -83,6 +89,10 @@ pub(crate) struct Shared {
     pub replications: Queue,
     /// For how much of them there is work.
     pub pending: PendingScopes,
+    /// Where each replication that is not Ready has failed, by its key, with the UID and generation that were reconciled.
+    pub gaps: Mutex<HashMap<String, (Version, Failures)>>,
+    /// The value of `--semantics`.
+    pub semantics: Semantics,
     /// The user as whom the client works.
     pub user: String,
     /// The users that are impersonated for parents, by the parents' keys.
@@ -108,6 +118,13 @@ impl Shared {
             *source = current;
         }
         parsed.clone()
+    }
+
+    /// Returns the deletion guard of a replication or permit. Under the semantics of 0.4, it holds only what a limit holds.
+    pub fn guard(&self, parent: &Value) -> Guard {
+        let mut guard = self.keeper.guard(parent);
+        guard.rules.is_enabled &= guard.rules.semantics >= Semantics::V0_5;
+        guard
     }
 
     /// Returns whether the API server is known not to call admission.

@@ -7,7 +7,10 @@ use crate::generated::{ignore_gone, is_lost_race};
 use crate::index::{TENANT_LABEL, is_owned_by, is_terminating, without_former_owners};
 use crate::shared::Shared;
 use client::resources::NAMESPACES;
-use client::{ListParams, Patch, PatchParams, Propagation};
+use client::{DeleteParams, ListParams, Patch, PatchParams};
+use keeper::internal::prune::Guard;
+use keeper::internal::removal::{self, Cause, Clearance, Content, Facts, Ownership, Verdict};
+use keeper::{Identity, Kind};
 use object::{Value, map};
 use runtime::internal::controller::{Error, Handle, Live};
 use runtime::status::{generation, is_deleted};
@@ -173,6 +176,22 @@ impl<'a> Execution<'a> {
         namespace.patch(request).await
     }
 
+    async fn delete_namespace(&self, namespace: &Live, clearance: Clearance) -> Result<(), Error> {
+        if is_deleted(namespace) {
+            return Ok(());
+        }
+        let id = Identity { kind: Kind::new("v1", "Namespace"), namespace: "".into(), name: namespace.name().into() };
+        let params = DeleteParams {
+            resource_version: namespace.meta_str("resourceVersion").to_owned(),
+            ..DeleteParams::background()
+        };
+        match removal::delete(&self.shared.client, &id, namespace.meta_str("uid"), clearance, params).await {
+            Err(error) if error.is_conflict() => Err(Error::Stale(format!("Namespace {}", namespace.name()))),
+            Err(error) if !error.is_not_found() => Err(error.into()),
+            _ => Ok(()),
+        }
+    }
+
     async fn finalize(&mut self, tenant: &Live, records: &BTreeMap<String, Applied>) -> Result<(), Error> {
         let params = ListParams {
             label_selector: format!("{TENANT_LABEL}={}", tenant.name()),
@@ -180,13 +199,21 @@ impl<'a> Execution<'a> {
             ..ListParams::default()
         };
         let namespaces = Live::list(&self.shared.client.api(&NAMESPACES), "", &params).await?;
-        let (owned, spared): (Vec<_>, Vec<_>) = namespaces.into_iter().partition(|it| is_owned_by(it, tenant));
-        let mut result = Ok(());
-        for namespace in owned.iter().filter(|namespace| !is_deleted(namespace)) {
-            result = result.and(namespace.delete(Some(Propagation::Background)).await);
+        let (mut result, mut is_deleting, mut spared) = (Ok(()), false, Vec::new());
+        for namespace in namespaces {
+            // As in Capsule, the deletion of a Tenant is a request to delete everything in its namespaces.
+            let ownership = if is_owned_by(&namespace, tenant) { Ownership::Created } else { Ownership::None };
+            let facts = Facts { ownership, ..Facts::new(Content::Data, Cause::Requested) };
+            match removal::decide(&facts, &Guard::default()) {
+                Verdict::Delete(clearance) => {
+                    result = result.and(self.delete_namespace(&namespace, clearance).await);
+                    is_deleting = true;
+                }
+                _ => spared.push(namespace),
+            }
         }
         // A prune that has failed is repeated only while the Tenant exists.
-        if !owned.is_empty() || !self.errors.is_empty() {
+        if is_deleting || !self.errors.is_empty() {
             return result;
         }
         // Nobody would release a namespace that has just left, or revoke its RoleBindings, once the Tenant is gone.

@@ -20,8 +20,14 @@ const VOLATILE: [&str; 6] = [
     "reconcile.projectcapsule.dev/requestedAt",
 ];
 
-/// Annotation of a copied ConfigMap or Secret: the keys that were not trusted in its source, separated by commas.
+/// Annotation of a ConfigMap or Secret: the keys that a member has written, or that were not trusted in the source of a copy,
+/// separated by commas. Unlike a record, it survives a restore.
 pub(crate) const UNTRUSTED_KEYS: &str = "app.stanchion.dev/untrusted-keys";
+
+/// The key of the one part of a ConfigMap or Secret that has more than [`MOST_KEYS`] values.
+pub(crate) const ALL_KEYS: &str = "*";
+/// The most keys for which a record has an entry each. With many more, it would not fit into an object.
+const MOST_KEYS: usize = 4000;
 
 /// A part of an object that is trusted as a whole.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,6 +38,20 @@ pub(crate) struct Content {
     pub digest: String,
     /// The generation, which keeps an earlier version from being restored.
     pub generation: i64,
+}
+
+impl Content {
+    /// Returns whether the part includes a key.
+    pub fn covers(&self, key: &str) -> bool {
+        self.key == key || self.key == ALL_KEYS
+    }
+
+    /// Returns whether the annotation [`UNTRUSTED_KEYS`] of an object lists a key of the part.
+    pub fn is_marked(&self, object: &Value) -> bool {
+        object
+            .annotation(UNTRUSTED_KEYS)
+            .is_some_and(|keys| keys.split(',').any(|key| key == ALL_KEYS || self.covers(key)))
+    }
 }
 
 /// Returns whether a kind can hold Helm values.
@@ -55,7 +75,10 @@ pub(crate) fn contents(resource: &Resource, object: &Value) -> Vec<Content> {
         Content { key: key.to_owned(), digest, generation }
     };
     if holds_values(resource) {
-        values(resource, object).map(|(key, text)| content(key, text.clone())).collect()
+        match Vec::from_iter(values(resource, object)) {
+            all if all.len() > MOST_KEYS => vec![content(ALL_KEYS, object.sub("data").clone())],
+            all => all.into_iter().map(|(key, text)| content(key, text.clone())).collect(),
+        }
     } else if *resource == PERMITS {
         snapshot(object).map(|snapshot| Content { generation: 0, ..content("", snapshot) }).into_iter().collect()
     } else if is_confined(object) {

@@ -9,6 +9,7 @@ pub(crate) mod record;
 pub(crate) mod upkeep;
 
 use crate::api::TRUST_RECORDS;
+use crate::api::labels::{FORMER_TENANT, RECORDED_UID};
 use crate::api::trust::RecordSpec;
 use crate::index::{TENANT_LABEL, Tenancy};
 use client::resources::NAMESPACES;
@@ -56,6 +57,7 @@ impl Trust {
             let (uid, mut observed) = (change.object().meta_str("uid"), observed.lock());
             let membership = match (change.object().label(TENANT_LABEL), observed.remove(uid)) {
                 _ if change.is_deletion() => return,
+                _ if is_restored(change.object()) => Membership::Inside,
                 (Some(_), Some(Membership::Outside)) => Membership::Joining,
                 (_, Some(known)) => known,
                 (Some(_), None) => Membership::Inside,
@@ -98,6 +100,7 @@ impl Trust {
     fn has_had_tenant(&self, namespace: &Value) -> bool {
         let record = || self.records.get("", &record::name_of_namespace(namespace.name()));
         namespace.label(TENANT_LABEL).is_some()
+            || is_restored(namespace)
             || record().is_some_and(|record| record::is_about(&record, namespace))
             || self.membership(namespace).is_some_and(|it| it != Membership::Outside)
     }
@@ -116,7 +119,7 @@ impl Trust {
         if !self.guards(object.namespace()).await? {
             return Ok(true);
         }
-        let Some(content) = contents(resource, object).into_iter().find(|it| it.key == key) else { return Ok(false) };
+        let Some(content) = contents(resource, object).into_iter().find(|it| it.covers(key)) else { return Ok(false) };
         if record::find(&self.cached_entries(object), &content).is_some() {
             return Ok(true);
         }
@@ -289,8 +292,10 @@ impl Trust {
                     is_wanted(it.namespace()) && it.at(&["data", &source.key]) == object.at(&["data", &source.key])
                 });
                 for object in all {
-                    let read =
-                        contents(&source.resource, &object).into_iter().filter(|it| it.key == source.key).collect();
+                    let read = contents(&source.resource, &object)
+                        .into_iter()
+                        .filter(|it| it.covers(&source.key) && !it.is_marked(&object))
+                        .collect();
                     self.add(&source.resource, &object, read, basis).await?;
                 }
             }
@@ -324,4 +329,9 @@ impl Trust {
     fn api(&self) -> Api {
         self.client.api(&TRUST_RECORDS)
     }
+}
+
+/// Returns whether a namespace has the label of a former tenant, but has had no record under its UID.
+fn is_restored(namespace: &Value) -> bool {
+    namespace.label(FORMER_TENANT).is_some() && namespace.annotation(RECORDED_UID) != Some(namespace.meta_str("uid"))
 }

@@ -126,8 +126,11 @@ impl Session<'_, '_, '_> {
     pub(super) async fn delete(&self, cluster: &str, object: &Value) -> Result<()> {
         let api = self.writable_api(cluster, object).await?;
         let namespace = namespace(&api, object)?;
-        match limited(api.delete(namespace, name(object)?, &DeleteParams::background())).await {
+        // An object that the step has read names its UID, which protects a later object of the same name.
+        let params = DeleteParams::background().with_uid(object.meta_str("uid"));
+        match limited(api.delete(namespace, name(object)?, &params)).await {
             Err(super::Error::Cluster(error)) if error.is_not_found() => {}
+            Err(super::Error::Cluster(error)) if error.is_conflict() => return Ok(()),
             result => drop(result?),
         }
         let mut entry = Entry::of(object).ok_or("apiVersion and kind are required")?;

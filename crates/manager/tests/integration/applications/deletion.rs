@@ -135,7 +135,7 @@ impl Hub {
     }
 
     /// Applies a spec, and waits until garbage collection has finished.
-    async fn deploy(&self, annotations: &str, spec: &str) {
+    pub async fn deploy(&self, annotations: &str, spec: &str) {
         self.f.apply("app", annotations, spec).await;
         self.f
             .until("the Application is ready", async |_| {
@@ -148,7 +148,7 @@ impl Hub {
     }
 
     /// Waits for a state such as `/default/a-data, /default/b-data; held /default/a-data Moved`.
-    async fn expect(&self, expected: &str) {
+    pub async fn expect(&self, expected: &str) {
         self.f
             .until(expected, async |_| {
                 let mut state = Vec::from_iter(self.claims().await.into_keys()).join(", ");
@@ -192,7 +192,7 @@ pub fn db(name: &str, properties: &str) -> String {
     format!("{{name: {name}, type: db, properties: {{{properties}}}}}")
 }
 
-fn objects(name: &str, objects: &str) -> String {
+pub fn objects(name: &str, objects: &str) -> String {
     format!("{{name: {name}, type: k8s-objects, properties: {{objects: [{objects}]}}}}")
 }
 

@@ -1,5 +1,6 @@
 //! Applications against the real server, in process.
 
+mod containers;
 mod cue;
 mod definitions;
 mod deletion;

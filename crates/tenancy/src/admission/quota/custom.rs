@@ -1,7 +1,7 @@
 //! Finds the custom quotas that cover a write, and what it adds to each.
 
 use super::super::autoscaling::AUTOSCALER_USERS;
-use super::super::protection::is_part_of_the_cluster;
+use super::super::components::is_part_of_the_cluster;
 use super::super::rejection::Rejection;
 use super::{Charge, Warnings, claim};
 use crate::api::amounts::{Amounts, get};

@@ -1,6 +1,6 @@
 //! Finds the quota that would limit a write, on a server without a manager and so without caches.
 
-use super::super::protection::is_part_of_the_cluster;
+use super::super::components::is_part_of_the_cluster;
 use super::{custom, native_request, pools};
 use crate::api::quota::GlobalQuotaSpec;
 use crate::api::subject::is_superuser;

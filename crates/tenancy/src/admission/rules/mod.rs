@@ -19,7 +19,7 @@ mod service_options;
 pub(super) mod services;
 mod volumes;
 
-use super::protection::is_part_of_the_cluster;
+use super::components::is_part_of_the_cluster;
 use super::rejection::Rejection;
 use super::{Context, is};
 use crate::api::labels::{CONTROLLER, MANAGED_BY};

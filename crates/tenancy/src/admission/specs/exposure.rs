@@ -75,8 +75,7 @@ fn of_permit(shared: &Shared, parent: &Value, blocks: &[&Block]) -> Vec<Exposed>
     let Ok(permit) = typed::read::<Permit>(parent) else { return Vec::new() };
     let (rules, items) = (shared.keeper.guard(parent).rules, permit::controller::stored_items(&permit));
     let is_at_risk = |item: &Item| {
-        item.state.policy.is_none_or(|policy| policy.deletion == Deletion::Remove)
-            && rules.bears_data(&item.identity.object())
+        item.state.policy.is_none_or(|policy| policy.deletion == Deletion::Remove) && rules.may_be_data(item)
     };
     let describe = |item: &Item| Exposed {
         identity: item.identity.clone(),

@@ -128,6 +128,9 @@ pub(super) async fn review(
                 rules::validate_kinds(shared, &spec.rules).await?;
             }
         }
+        "globaltenantresources" if !is_spec_unchanged(request, object) => {
+            context.warnings.extend(replications::source_warning(object, shared.semantics));
+        }
         "capsuleconfigurations" => context.warnings.extend(unenforced::of_configuration(object)),
         "rulestatuses" => context
             .warnings

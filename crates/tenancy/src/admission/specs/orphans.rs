@@ -14,7 +14,7 @@ use crate::replication::successors::Declarations;
 use crate::resources::inventory::{declaring_block, is_at_risk, late_orphans};
 use crate::shared::Shared;
 use client::resources::NAMESPACES;
-use keeper::{Family, Item};
+use keeper::Item;
 use object::Value;
 use runtime::admission::Request;
 use runtime::internal::controller::{Error, Live};
@@ -78,7 +78,7 @@ pub(super) async fn review_shared(
     }
     let own = read_inventory(&shared.client, old, &stored).await.map_err(Error::from)?;
     let rules = shared.keeper.guard(old).rules;
-    let is_skipped = |item: &Item| item.state.last_apply.is_none() && rules.bears_data(&item.identity.object());
+    let is_skipped = |item: &Item| item.state.last_apply.is_none() && rules.may_be_data(item);
     if state == Unapplied::Skipped && !own.items().any(is_skipped) {
         return Ok(());
     }
@@ -98,7 +98,7 @@ pub(super) async fn review_shared(
 /// Returns the first of `exposed` that the old version of a replication declares, and that the new one does not.
 async fn find_withdrawn(shared: &Shared, old: &Value, new: Option<&Value>, exposed: Vec<Exposed>) -> Option<Exposed> {
     // Each caches the rendering of one version of the replication.
-    let [before, after] = [(); 2].map(|()| Declarations::new(shared, old, Family::Replications));
+    let [before, after] = [(); 2].map(|()| Declarations::new(shared, old));
     for data in exposed {
         if before.relation(old, &data.identity).await.is_none() {
             continue;

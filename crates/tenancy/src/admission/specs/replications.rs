@@ -1,11 +1,12 @@
 //! Defaults and validation of `resources` blocks.
 
-use crate::api::replication::Stored;
+use crate::api::replication::{Block, Stored};
 use crate::resources::block::{legacy_policy, parse};
 use crate::resources::condition::{ApplyCondition, Mode};
 use keeper::{Deletion, Policy};
 use kinds::read::{Read, list_mut};
 use object::Value;
+use runtime::internal::Semantics;
 
 /// Derives the policy of each block that has none from `settings` and `pruningOnDelete`. A policy that was derived earlier
 /// follows an edit of those fields, as long as the same write leaves the blocks alone.
@@ -37,6 +38,17 @@ pub(super) fn validate(object: &Value) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Returns a warning if a GlobalTenantResource would pass what one tenant writes to the others.
+pub(super) fn source_warning(object: &Value, semantics: Semantics) -> Option<String> {
+    let stored = parse::<Stored>(object).ok().filter(|_| semantics < Semantics::V0_5)?;
+    let has_unnamed_source = |block: &Block| block.namespaced_items.iter().any(|it| it.namespace.is_empty());
+    let position = stored.spec.resources.iter().position(has_unnamed_source)?;
+    Some(format!(
+        "spec.resources[{position}].namespacedItems has no namespace, so it also copies the objects of one tenant to the others; \
+         name the namespace, or run the manager with --semantics 0.5"
+    ))
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use super::deadline::{self, deadline, time};
 use super::record::{phase, reason_by};
 use crate::api::labels::FINALIZER;
 use crate::api::permit::{Actor, Failure, Permit, Phase, Stage, Transition};
-use crate::index::is_terminating;
+use crate::index::{TENANT_LABEL, is_terminating};
 use crate::resources::boundary;
 use crate::resources::executor::Executor;
 use crate::resources::identity::Account;
@@ -30,6 +30,10 @@ pub(crate) use targets::stored_items;
 
 /// The prefix of the keys of permits in the keeper.
 pub(crate) const PREFIX: &str = "permit/";
+/// Annotation of a permit: the UID that it had when the controller first saw it.
+const ORIGINAL_UID: &str = "tenancy.stanchion.dev/original-uid";
+/// The message of a permit that expires because its UID has changed.
+const RESTORED: &str = "the permit was restored or copied, and may have been revoked since; request a new one";
 /// The longest message about a problem, in characters.
 const LONGEST_MESSAGE: usize = 4096;
 /// The delay before a release is repeated.
@@ -132,6 +136,14 @@ impl Permits {
         // A cached permit may have expired since, so nothing is granted on its word.
         let object = handle.confirm().await?;
         let permit: Permit = typed::read(&object).map_err(Error::permanent)?;
+        // Only the metadata survives a restore, so it has to show that the permit has had a life under another UID.
+        let is_restored = object.annotation(ORIGINAL_UID).is_some_and(|uid| uid != permit.metadata.uid);
+        if object.annotation(ORIGINAL_UID).is_none() && !is_deleted(&object) {
+            let patch: Value =
+                map! { "metadata" => map! { "annotations" => map! { ORIGINAL_UID => permit.metadata.uid.as_str() } } }
+                    .into();
+            handle.patch(|latest| latest.annotation(ORIGINAL_UID).is_none().then(|| patch.clone())).await?;
+        }
         let (transitions, now) = (Mutex::new(permit.status.transitions.clone()), self.shared.now());
         let step = Step { shared: &self.shared, handle, object: &object, permit: &permit, transitions, now };
         if is_deleted(&object) || permit.status.phase == Phase::Expired {
@@ -139,8 +151,9 @@ impl Permits {
         }
         let deadline = deadline(&permit);
         let again = match permit.status.phase {
-            _ if deadline.is_some_and(|deadline| deadline <= now) => step.expire().await.map(|()| None),
+            _ if deadline.is_some_and(|deadline| deadline <= now) => step.expire("").await.map(|()| None),
             Phase::New => step.created().await.map(|()| None),
+            _ if is_restored => step.expire(RESTORED).await.map(|()| None),
             Phase::Created | Phase::Approved | Phase::Retrying => step.run_stage().await,
             Phase::Active => step.heal().await,
             waiting => step.set_status(step.conditions_of(waiting)).await.map(|()| None),
@@ -151,6 +164,21 @@ impl Permits {
         let remaining = deadline.map(|deadline| until(self.shared.now(), deadline).unwrap_or_default());
         Ok(again.into_iter().chain(remaining).min())
     }
+}
+
+/// Queues the permits of a tenant when one of its namespaces leaves it.
+pub(crate) fn follow_namespaces(shared: &Arc<Shared>, queue: &Queue) {
+    let (weak, queue) = (Arc::downgrade(shared), queue.clone());
+    shared.tenancy.namespaces.subscribe(move |change| {
+        let [old, new] = [&change.old, &change.new].map(|it| it.as_ref().and_then(|it| it.label(TENANT_LABEL)));
+        let Some((shared, former)) = weak.upgrade().zip(old).filter(|_| old != new && change.new.is_some()) else {
+            return;
+        };
+        let remaining = shared.tenancy.all_namespaces(former);
+        for namespace in remaining.iter().map(|it| it.name()).chain([change.object().name()]) {
+            shared.permits.in_namespace(namespace).iter().for_each(|permit| queue.add(client::cache::key(permit)));
+        }
+    });
 }
 
 /// One reconciliation of a permit.
@@ -249,9 +277,9 @@ impl Step<'_> {
         }
     }
 
-    /// Expires a permit whose deadline has passed.
-    async fn expire(&self) -> Result<(), Error> {
-        let result = self.advance(vec![self.transition(Phase::Expired, "ExpiredBySystem", "")], Map::new()).await;
+    /// Expires a permit whose deadline has passed, or for the reason in `message`.
+    async fn expire(&self, message: &str) -> Result<(), Error> {
+        let result = self.advance(vec![self.transition(Phase::Expired, "ExpiredBySystem", message)], Map::new()).await;
         if result.is_err() {
             // The inventory stays as it is, because the deadline of an unfinished activation depends on it.
             self.release().await?;

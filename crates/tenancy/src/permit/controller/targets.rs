@@ -3,25 +3,27 @@
 use super::{Step, Trouble, parent};
 use crate::api::PERMITS;
 use crate::api::permit::{Permit, RenderedBlock};
-use crate::replication::successors::Declarations;
+use crate::replication::surroundings::Neighbourhood;
 use crate::replication::{is_global, spare};
+use crate::resources::boundary::Reach;
 use crate::resources::executor::Executor;
 use crate::resources::identity::Account;
 use crate::resources::{block, boundary, inventory};
 use crate::tenant::identity;
 use client::{Client, Clock};
 use jiff::Timestamp;
-use keeper::internal::{Holds, Slice};
+use keeper::internal::Slice;
 use keeper::{Desired, Extent, Identity, Item, Outcome, Run};
 use runtime::internal::controller::Error;
 use runtime::status::rfc3339;
+use std::collections::BTreeSet;
 
 /// The annotation of a target with the end of its permit.
 const ACTIVE_UNTIL: &str = "projectcapsule.dev/active-until";
 
 impl Step<'_> {
     /// Applies the recorded snapshot, and stores the inventory. With `Extent::Part`, it only heals the objects that were
-    /// applied before, whatever their condition.
+    /// applied before, and releases those whose namespace has left the tenant.
     pub(super) async fn apply(&self, end: Option<Timestamp>, extent: Extent) -> Result<Outcome, Trouble> {
         let (shared, parent, executor) = (self.shared, parent(self.object), self.executor());
         if !shared.trust.verify(&PERMITS, self.object, "").await? {
@@ -38,9 +40,22 @@ impl Step<'_> {
         if boundary::is_restricted(self.object) && !matches!(executor, Executor::Account(_)) {
             desired.iter_mut().for_each(|desired| spare(&shared.keeper, desired, is_global));
         }
+        let departed = self.out_of_tenant(&executor, &desired).await?;
+        if let Some(namespace) = departed.first().filter(|_| extent == Extent::Whole) {
+            return Err(Trouble::unapplied(format!("namespace {namespace} is no longer in the permit's tenant")));
+        }
+        desired.retain(|target| !departed.contains(target.object.namespace()));
         let inventory = self.begin(&executor).await?;
         let run = Run { parent: &parent, inventory, desired, extent, verify: extent == Extent::Whole };
-        let outcome = shared.keeper.reconcile(&executor.client(&shared.client), run, self).await?;
+        let mut outcome = shared.keeper.reconcile(&executor.client(&shared.client), run, self).await?;
+        let has_left = |item: &mut Item| departed.contains(item.identity.namespace.as_str());
+        let withdrawn = Vec::from_iter(outcome.items.extract_if(.., has_left));
+        if !withdrawn.is_empty() {
+            let rest = self.release_items(&executor, withdrawn).await?;
+            outcome.items.extend(rest.items);
+            outcome.retry_after = outcome.retry_after.into_iter().chain(rest.retry_after).min();
+            Item::sort(&mut outcome.items);
+        }
         self.set_inventory(&outcome.items).await?;
         Ok(outcome)
     }
@@ -48,24 +63,46 @@ impl Step<'_> {
     /// Deletes or orphans all targets.
     pub(super) async fn release(&self) -> Result<Outcome, Error> {
         let executor = self.executor();
-        let outcome = self.release_as(&executor.client(&self.shared.client), self.begin(&executor).await?).await?;
-        if outcome.release_failures == 0 || executor == Executor::Manager {
+        self.release_items(&executor, self.begin(&executor).await?).await
+    }
+
+    async fn release_items(&self, executor: &Executor, items: Vec<Item>) -> Result<Outcome, Error> {
+        let outcome = self.release_through(&executor.client(&self.shared.client), executor, items).await?;
+        if outcome.release_failures == 0 || *executor == Executor::Manager {
             return Ok(outcome);
         }
         // Revoking the execution account's permissions must not extend the permit.
-        self.release_as(&self.shared.client, outcome.items).await
+        self.release_through(&self.shared.client, executor, outcome.items).await
     }
 
-    async fn release_as(&self, client: &Client, inventory: Vec<Item>) -> Result<Outcome, Error> {
-        let (parent, holds) = (&parent(self.object), Holds::new());
-        let successors = Declarations::new(self.shared, self.object, parent.family);
+    async fn release_through(
+        &self,
+        client: &Client,
+        executor: &Executor,
+        inventory: Vec<Item>,
+    ) -> Result<Outcome, Error> {
+        let (shared, parent) = (self.shared, &parent(self.object));
+        let (guard, surroundings) =
+            (shared.guard(self.object), Neighbourhood::new(shared, self.object, parent, None, executor));
         let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
-        Ok(self
-            .shared
-            .keeper
-            .reconcile_slice(client, run, self, &Slice::releasing(&holds, &successors, &self.shared.client))
-            .await?
-            .0)
+        let slice = Slice::releasing(&guard, &surroundings, &shared.client);
+        Ok(shared.keeper.reconcile_slice(client, run, self, &slice).await?.0)
+    }
+
+    /// Returns the namespaces of the targets that a permit may no longer write, because they are not in its tenant. The
+    /// rendering has checked that too, but a namespace can move at any time.
+    async fn out_of_tenant(&self, executor: &Executor, desired: &[Desired]) -> Result<BTreeSet<String>, Error> {
+        let (tenancy, home) = (&self.shared.tenancy, self.object.namespace());
+        let mut others = BTreeSet::from_iter(desired.iter().map(|target| target.object.namespace().to_owned()));
+        others.retain(|name| !["", home].contains(&name.as_str()));
+        if others.is_empty() || !boundary::is_restricted(self.object) || matches!(executor, Executor::Account(_)) {
+            return Ok(BTreeSet::new());
+        }
+        for name in others.iter().map(String::as_str).chain([home]) {
+            tenancy.catch_up(&tenancy.namespaces, name).await?;
+        }
+        others.retain(|name| !Reach::from(tenancy, home).includes(name));
+        Ok(others)
     }
 
     /// Announces a run to the keeper and to admission, and returns its inventory.
@@ -127,7 +164,7 @@ pub(super) fn desired(
 ) -> Result<Vec<Desired>, Trouble> {
     let mut all = Vec::new();
     for (i, RenderedBlock { policy, targets }) in blocks.iter().enumerate() {
-        let condition = if applied.is_none() { block::condition(policy).map_err(Trouble::unapplied)? } else { None };
+        let condition = block::condition(policy).map_err(Trouble::unapplied)?;
         let (condition, policy) = (condition.map(|condition| condition.into_keeper(clock.clone())), policy.rules());
         for target in targets {
             let id = Identity::of(target)

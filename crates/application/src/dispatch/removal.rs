@@ -1,0 +1,109 @@
+//! Gathers the facts about an object that an Application no longer wants, and executes the verdict about it.
+
+use client::{DeleteParams, Patch};
+use keeper::internal::prune::{Guard, Rules};
+use keeper::internal::removal::{self, Cause, Content, Cordon, Facts, Heir, Obstacle, Standing, Verdict};
+use keeper::{Deleted, Identity};
+use object::{Status, Value, map};
+use runtime::status::is_deleted;
+
+use super::Error;
+use super::write::{Writer, exactly, patching};
+use crate::api::error::is_overtaken;
+use crate::api::names;
+use crate::merge::three_way;
+use crate::policy::Propagation;
+use crate::tracker::Entry;
+
+impl Writer<'_> {
+    /// Returns the facts that need no request, for a requested deletion of an object in its live or recorded state.
+    pub(crate) fn known_facts(&self, entry: &Entry, object: &Value, rules: &Rules) -> Facts {
+        Facts {
+            is_kept: entry.skip_gc || self.orphans || self.policies.protects(object),
+            heir: if three_way::leave(object, self.owner).is_some() { Heir::Ready } else { Heir::None },
+            ..Facts::new(Content::of(rules, &entry.identity.object(), object), Cause::Requested)
+        }
+    }
+
+    /// Returns [`Writer::known_facts`] with the current state of the object's namespace.
+    pub(crate) async fn facts(&self, entry: &Entry, live: &Value, rules: &Rules) -> Result<Facts, Error> {
+        let mut facts = self.known_facts(entry, live, rules);
+        let is_at_home = entry.identity.namespace == self.home();
+        if is_at_home && !self.is_confined() && facts.content != Content::Data {
+            return Ok(facts);
+        }
+        let location = self.locate(&entry.identity).await?;
+        if location.is_foreign && !is_at_home {
+            facts.standing = Standing::Foreign;
+        }
+        if location.is_cordoned && !is_deleted(live) {
+            facts.cordon = if self.is_confined() { Cordon::OfAll } else { Cordon::OfData };
+        }
+        Ok(facts)
+    }
+
+    /// Removes an object that the Application owns or shares: other Applications that share it inherit it, a policy may
+    /// leave it in place, and otherwise it is deleted. Returns whether it is no longer the Application's.
+    ///
+    /// # Errors
+    ///
+    /// If a request fails, or a cordon forbids the deletion.
+    pub async fn remove(&self, entry: &Entry, live: &Value) -> Result<bool, String> {
+        let guard = Guard::default();
+        let facts = self.facts(entry, live, &guard.rules).await?;
+        self.execute(entry, live, removal::decide(&facts, &guard)).await
+    }
+
+    /// Executes a verdict. Returns whether the object is no longer the Application's.
+    pub(crate) async fn execute(&self, entry: &Entry, live: &Value, verdict: Verdict) -> Result<bool, String> {
+        // The object may have been found in another version than the recorded one.
+        let kind = Identity::of(live).map_or_else(|| entry.identity.kind.clone(), |found| found.kind);
+        let id = &Identity { kind, ..entry.identity.clone() };
+        let clearance = match verdict {
+            Verdict::Leave => return Ok(true),
+            Verdict::Hold(_) | Verdict::Wait(Obstacle::Heir | Obstacle::Unknown) => return Ok(false),
+            Verdict::Wait(cordon @ Obstacle::Cordon) => {
+                return Err(Error::request(id, Status::new(403, "Forbidden", cordon.message()).into()).into());
+            }
+            Verdict::Orphan | Verdict::HandOver | Verdict::Withdraw => None,
+            Verdict::Delete(clearance) => Some(clearance),
+        };
+        let cluster = self.cleanup_cluster(&entry.cluster)?;
+        self.fleet.journal.note_copy(self.owner, entry, None);
+        let released = self.release(entry, live).await?;
+        let live = released.as_ref().unwrap_or(live);
+        let outcome = match clearance {
+            None => {
+                let patch = three_way::leave(live, self.owner).unwrap_or_else(|| without_owner(live));
+                cluster.patch(id, &Patch::Merge(patch), &patching(false)).await.map(|_| true)
+            }
+            Some(_) if is_deleted(live) => return Ok(false),
+            Some(clearance) => {
+                let deleted = removal::delete(&*cluster, id, live.meta_str("uid"), clearance, self.deletion(live));
+                deleted.await.map(|deleted| deleted == Deleted::Gone)
+            }
+        };
+        match outcome {
+            Err(error) if error.is_not_found() => Ok(true),
+            // The object has changed since it was read, so the next reconciliation decides again.
+            Err(error) if is_overtaken(&error) => Ok(false),
+            outcome => outcome.map_err(|error| Error::request(id, error).into()),
+        }
+    }
+
+    fn deletion(&self, live: &Value) -> DeleteParams {
+        // Helm deletes in the background. The server's default for a Job would leave its Pods running.
+        let is_of_release = live.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER);
+        exactly(live, self.policies.propagation(live).or(is_of_release.then_some(Propagation::Cascading)))
+    }
+}
+
+/// Returns the patch that makes an object unmanaged.
+fn without_owner(live: &Value) -> Value {
+    let metadata = map! {
+        "labels" => map! { names::APP_NAME => Value::Null, names::APP_NAMESPACE => Value::Null },
+        "annotations" => map! { names::SHARED_BY => Value::Null },
+        "resourceVersion" => live.meta_str("resourceVersion"),
+    };
+    map! { "metadata" => metadata }.into()
+}

@@ -1,0 +1,59 @@
+//! Names the data that a command is about to delete. Writes nothing.
+
+use super::applications::Applications;
+use super::{Error, diff, forecast, get, resources, rollback};
+use crate::dispatch::write::Writer;
+use crate::gc::Occasion;
+use crate::gc::garbage::Garbage;
+use crate::policy::Policies;
+use crate::tracker::{Entry, Tracker, Trackers};
+
+/// A command that can delete data.
+#[derive(Clone, Copy, Debug)]
+pub enum Command<'a> {
+    /// The deletion of the Application.
+    Delete,
+    /// A rollback to a revision, or to the default one.
+    Rollback(Option<&'a str>),
+}
+
+impl Applications {
+    /// Returns a sentence for each object with data that a command would delete.
+    ///
+    /// # Errors
+    ///
+    /// If the Application, its trackers or its policies cannot be read.
+    pub async fn losses(&self, namespace: &str, name: &str, command: Command<'_>) -> Result<Vec<String>, Error> {
+        let application = match get(&self.client, namespace, name).await {
+            Err(Error::NotFound { .. }) => return Ok(Vec::new()),
+            found => found?,
+        };
+        let trackers = resources::trackers(&self.client, &application).await?;
+        if !may_have_data(&trackers) {
+            return Ok(Vec::new());
+        }
+        let connected = self.connect(true).await?;
+        if let Command::Rollback(to) = command {
+            let revisions = rollback::history(&self.client, &application).await?;
+            // The rollback itself reports that it has no target.
+            let Ok(target) = rollback::target(&application, &revisions, to) else { return Ok(Vec::new()) };
+            let next = rollback::pinned_to(application.clone(), &target);
+            return Ok(diff::forecast(&self.client, connected.clusters(), &next, &[]).await?.losses);
+        }
+        let (owner, guard) = (client::cache::key(&application), forecast::guard(&trackers, &application));
+        let policies = Policies::for_deletion(&application).map_err(Error::Rejected)?;
+        let fleet = connected.clusters().fleet;
+        let writer = Writer { fleet, owner: &owner, policies: &policies, orphans: false, actor: None };
+        let garbage = Garbage::find(writer, &trackers, Occasion::Deleting, &guard.rules).await;
+        let garbage = garbage.map_err(|error| Error::Rejected(error.to_string()))?;
+        Ok(garbage.losses(&garbage.decide(&guard)))
+    }
+}
+
+fn may_have_data(trackers: &Trackers) -> bool {
+    let rules = trackers.current.as_ref().map(Tracker::prune_rules).unwrap_or_default();
+    let may_be_data = |entry: &Entry| {
+        entry.identity.kind.kind == "StatefulSet" || rules.is_data(&entry.identity.object(), &entry.to_object())
+    };
+    resources::entries(trackers).any(may_be_data)
+}

@@ -1,0 +1,156 @@
+//! The values that a permit replaces by force, so that they return when it ends.
+//!
+//! Server-side apply would remove such a field, and a raised quota would become unlimited. The permit therefore applies an
+//! annotation with the earlier values in the same write. A Secret gets none, because more users can read its metadata.
+
+use object::{Map, Value, json, map};
+
+use crate::names::permit_uid;
+use crate::tracking::{Operations, guarded, operation};
+
+/// The start of the annotation, which the permit's UID completes. Its value is a JSON list of `path`, `before` and `after`.
+const PREFIX: &str = "displaced.stanchion.dev/";
+
+/// One replaced value.
+#[derive(Clone, Debug, PartialEq)]
+struct Displaced {
+    /// The keys and positions that lead to it.
+    path: Vec<String>,
+    before: Value,
+    after: Value,
+}
+
+/// Annotates the `object` that `manager` is about to apply with the values of `live` that the apply replaces. `result` is the
+/// response to its dry run.
+pub(crate) fn record(object: &mut Value, live: &Value, result: &Value, manager: &str) {
+    let Some(key) = annotation(manager).filter(|_| live.str_at(&["kind"]) != Some("Secret")) else { return };
+    let mut all = read(live.annotation(&key));
+    let annotations = live.at(&["metadata", "annotations"]).and_then(Value::as_object).into_iter().flat_map(Map::iter);
+    let others = annotations.filter(|(name, _)| name.starts_with(PREFIX) && *name != key);
+    let others: Vec<Displaced> = others.flat_map(|(_, text)| read(text.as_str())).collect();
+    let mut changes = Vec::new();
+    compare(&mut Vec::new(), live, result, &mut changes);
+    for mut change in changes {
+        // The value of another permit is temporary too.
+        if let Some(earlier) = others.iter().find(|it| it.path == change.path && it.after == change.before) {
+            change.before = earlier.before.clone();
+        }
+        all.retain(|known| known.path != change.path);
+        all.push(change);
+    }
+    if !all.is_empty() {
+        let write = |it: Displaced| map! { "path" => it.path, "before" => it.before, "after" => it.after };
+        let list = Value::from(Vec::from_iter(all.into_iter().map(write)));
+        object.set_at(&["metadata", "annotations", &key], json::to_string(&list).into());
+    }
+}
+
+/// Returns the patch that restores the values which `manager` has displaced, unless someone has changed them since.
+pub(crate) fn restore(live: &Value, manager: &str) -> Operations {
+    let all = read(annotation(manager).and_then(|key| live.annotation(&key)));
+    let unchanged = all.into_iter().filter(|it| is_content(&it.path) && find(live, &it.path) == Some(&it.after));
+    let replace =
+        |it: Displaced| operation("replace", &Vec::from_iter(it.path.iter().map(String::as_str)), Some(it.before));
+    guarded(live, unchanged.map(replace).collect())
+}
+
+fn annotation(manager: &str) -> Option<String> {
+    Some(format!("{PREFIX}{}", permit_uid(manager)?))
+}
+
+fn read(text: Option<&str>) -> Vec<Displaced> {
+    let list = text.and_then(|text| json::parse(text.as_bytes()).ok()).unwrap_or_default();
+    let entry = |it: &Value| {
+        let path = it.get("path")?.as_array()?.iter().map(|step| step.as_str().map(str::to_owned));
+        Some(Displaced {
+            path: path.collect::<Option<_>>()?,
+            before: it.get("before")?.clone(),
+            after: it.get("after")?.clone(),
+        })
+    };
+    list.as_array().unwrap_or_default().iter().filter_map(entry).collect()
+}
+
+/// Returns whether a path leads to a value that a template sets, as opposed to the status and the bookkeeping.
+fn is_content(path: &[String]) -> bool {
+    match Vec::from_iter(path.iter().map(String::as_str))[..] {
+        ["metadata", "labels" | "annotations", key] => !key.contains("projectcapsule.dev/") && !key.starts_with(PREFIX),
+        [] | ["metadata" | "status" | "apiVersion", ..] => false,
+        _ => true,
+    }
+}
+
+/// Collects the values that both states have, and that differ. A list that changes its length is one value.
+fn compare(path: &mut Vec<String>, before: &Value, after: &Value, changes: &mut Vec<Displaced>) {
+    let children: Vec<(String, &Value, &Value)> = match (before, after) {
+        _ if before == after => return,
+        (Value::Object(old), Value::Object(new)) => {
+            old.iter().filter_map(|(key, old)| Some((key.to_owned(), old, new.get(key)?))).collect()
+        }
+        (Value::Array(old), Value::Array(new)) if old.len() == new.len() && old.iter().zip(new).all(has_same_name) => {
+            old.iter().zip(new).enumerate().map(|(index, (old, new))| (index.to_string(), old, new)).collect()
+        }
+        _ => {
+            let change = Displaced { path: path.clone(), before: before.clone(), after: after.clone() };
+            return changes.extend(is_content(path).then_some(change));
+        }
+    };
+    for (step, before, after) in children {
+        path.push(step);
+        compare(path, before, after, changes);
+        path.pop();
+    }
+}
+
+/// Returns whether two elements are the same one of a list that merges by name, such as a Pod's containers.
+fn has_same_name((old, new): (&Value, &Value)) -> bool {
+    old.get("name").is_some() && old.get("name") == new.get("name") && old.get("kind").is_none()
+}
+
+fn find<'a>(object: &'a Value, path: &[String]) -> Option<&'a Value> {
+    path.iter().try_fold(object, |value, step| match value.as_array() {
+        Some(items) => items.get(step.parse::<usize>().ok()?),
+        None => value.get(step),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::names::Naming;
+
+    fn manager(uid: &str) -> String {
+        Naming::permit(uid, "", "").manager("", "", 0)
+    }
+
+    fn restored(live: &Value, uid: &str) -> Vec<String> {
+        let describe =
+            |it: &Value| format!("{} {}", it.str_at(&["path"]).unwrap(), json::to_string(it.get("value").unwrap()));
+        restore(live, &manager(uid)).iter().skip(1).map(describe).collect()
+    }
+
+    /// Returns a quota after the permit with a UID has set its number of Pods.
+    fn raised(live: &Value, uid: &str, pods: &str) -> Value {
+        let mut result = live.clone();
+        result.set_at(&["spec", "hard", "pods"], pods.into());
+        let mut applied = result.clone();
+        record(&mut applied, live, &result, &manager(uid));
+        applied
+    }
+
+    #[test]
+    fn a_stored_value_returns_unless_it_has_been_changed() {
+        let mut stored = json::parse(include_bytes!("displaced.fixture.json")).unwrap();
+        assert_eq!(restored(&stored, "0b6e"), [r#"/spec/hard/pods "2""#]);
+        assert_eq!(restored(&raised(&stored, "0b6e", "20"), "0b6e"), [r#"/spec/hard/pods "2""#]);
+        stored.set_at(&["spec", "hard", "pods"], "5".into());
+        assert_eq!(restored(&stored, "0b6e"), [""; 0]);
+    }
+
+    #[test]
+    fn a_second_permit_restores_the_value_from_before_the_first() {
+        let quota = object::yaml::parse(b"{kind: ResourceQuota, spec: {hard: {pods: '2'}}}").unwrap();
+        let both = raised(&raised(&quota, "a", "20"), "b", "50");
+        assert_eq!([restored(&both, "a"), restored(&both, "b")], [vec![], vec![r#"/spec/hard/pods "2""#.to_owned()]]);
+    }
+}

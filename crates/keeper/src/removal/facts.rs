@@ -1,0 +1,181 @@
+//! The inputs of the decision about one object.
+
+use crate::identity::ObjectKey;
+use crate::prune::{Reason, Rules};
+use object::Value;
+
+/// What is known about an object that its parent no longer wants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Facts {
+    /// How the object came to its parent.
+    pub ownership: Ownership,
+    /// What its deletion would end.
+    pub content: Content,
+    /// The reason why it is no longer wanted.
+    pub cause: Cause,
+    /// What its namespace is to the parent.
+    pub standing: Standing,
+    /// The cordon of its namespace.
+    pub cordon: Cordon,
+    /// Whether a policy keeps it.
+    pub is_kept: bool,
+    /// Whether an heir that is no longer awaited had declared it with the policy `Orphan`.
+    pub is_promised: bool,
+    /// Who else declares it.
+    pub heir: Heir,
+    /// Whether the parent itself declares it for another tenant.
+    pub is_redeclared: bool,
+    /// The user's decision about its UID. It counts only while the object is held.
+    pub choice: Option<Choice>,
+    /// Whether the prune deletes more objects than the user allows.
+    pub is_over_limit: bool,
+    /// The data that needs it, if it is a Secret.
+    pub need: Need,
+    /// The objects that would be deleted with it, if it is a Namespace or a CRD.
+    pub contents: Contents,
+}
+
+impl Facts {
+    /// Returns the facts about an object that its parent created, and that nothing else concerns.
+    pub fn new(content: Content, cause: Cause) -> Self {
+        Facts {
+            ownership: Ownership::Created,
+            content,
+            cause,
+            standing: Standing::Own,
+            cordon: Cordon::None,
+            is_kept: false,
+            is_promised: false,
+            heir: Heir::None,
+            is_redeclared: false,
+            choice: None,
+            is_over_limit: false,
+            need: Need::None,
+            contents: Contents::Nothing,
+        }
+    }
+}
+
+/// How an object came to its parent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ownership {
+    /// It is gone, or nothing proves that it is the parent's.
+    None,
+    /// It existed before, and the parent added fields.
+    Adopted,
+    /// The parent created it, or inherited it from its creator.
+    Created,
+}
+
+/// What the deletion of an object would end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Content {
+    /// Nothing that cannot be rendered again.
+    Plain,
+    /// Permissions or a credential.
+    Access,
+    /// Data, as [`Rules::is_data`] defines it.
+    Data,
+}
+
+impl Content {
+    /// Classifies a live object.
+    pub fn of(rules: &Rules, key: &ObjectKey, object: &Value) -> Self {
+        match (key.group.as_str(), key.kind.as_str()) {
+            _ if rules.is_data(key, object) => Content::Data,
+            ("rbac.authorization.k8s.io", _) | ("", "Secret" | "ServiceAccount") => Content::Access,
+            _ => Content::Plain,
+        }
+    }
+}
+
+/// The reason why an object is no longer wanted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause {
+    /// The user deleted its parent or its whole inventory, or its permit has ended.
+    Requested,
+    /// The user's edit removed it.
+    Edit,
+    /// The version to which the user rolled back does not have it.
+    Rollback,
+    /// It is missing from a rendering for another reason, or for an unknown one.
+    Unexplained,
+    /// The same spec now places it in another namespace.
+    Moved,
+    /// An earlier prune held it. It stays held until a user decides.
+    Held(Reason),
+}
+
+/// What the namespace of an object is to its parent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Standing {
+    /// It is where it was when the object was rendered.
+    Own,
+    /// It has left or outlived its tenant. The parent withdraws its copies, which may be that tenant's credentials.
+    Departed,
+    /// It belongs to another tenant, in which the parent may delete nothing.
+    Foreign,
+    /// It has changed, and the manager has not seen how.
+    Unknown,
+}
+
+/// How the cordon of a namespace binds a parent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cordon {
+    /// The namespace has no cordon.
+    None,
+    /// The parent acts for an administrator, and leaves only data alone.
+    OfData,
+    /// The parent acts for the tenant.
+    OfAll,
+}
+
+/// Another parent that declares an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Heir {
+    /// There is none.
+    None,
+    /// It has applied the object.
+    Ready,
+    /// It has yet to apply the object, or cannot be rendered and may declare it.
+    Awaited,
+    /// The manager has not seen the latest declarations.
+    Unknown,
+}
+
+/// The decision of a user about a held object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Choice {
+    /// It is to be deleted.
+    Approve,
+    /// It is to stay, unmanaged.
+    Release,
+}
+
+/// The data that needs a Secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Need {
+    /// There is none.
+    None,
+    /// Claims that outlive their component without being held, such as those of a StatefulSet.
+    RemainingClaims,
+    /// An object that is held.
+    HeldData,
+    /// A held object that the user has released.
+    ReleasedData,
+}
+
+/// The objects that would be deleted with a Namespace or a CRD.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Contents {
+    /// No data, or only data that the parent deletes anyway.
+    Nothing,
+    /// Claims or custom resources that no parent manages.
+    Unmanaged,
+    /// Claims or custom resources of another parent.
+    Managed,
+    /// They could not be listed.
+    Unknown,
+    /// Objects that the parent itself still wants, keeps or holds.
+    Staying,
+}

@@ -1,0 +1,168 @@
+//! Decides whether an object that its parent no longer wants may be deleted.
+//!
+//! Applications, Helm releases, replications, permits, Tenants and the previews gather [`Facts`] and call [`decide`]. Only its
+//! [`Clearance`] can be passed to [`delete`]. docs/deletion-reference.md has the same table for users.
+
+mod contents;
+mod facts;
+mod group;
+#[cfg(test)]
+mod tests;
+
+use client::{DeleteParams, Error};
+use runtime::internal::Semantics;
+
+pub use contents::{is_container, read_contents};
+pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Ownership, Standing};
+pub use group::{Candidate, Part, Role, decide_all};
+
+use crate::cluster::{Cluster, Deleted};
+use crate::identity::Identity;
+use crate::prune::{Guard, Reason};
+
+/// The decision about one object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// It is not the parent's, and nothing is written.
+    Leave,
+    /// It stays as it is, and is no longer managed.
+    Orphan,
+    /// It stays with another parent.
+    HandOver,
+    /// It stays, and loses the fields of the parent that had adopted it.
+    Withdraw,
+    /// It is decided again later.
+    Wait(Obstacle),
+    /// It stays in the inventory until a user decides.
+    Hold(Reason),
+    /// It is deleted.
+    Delete(Clearance),
+}
+
+/// The reason why a removal waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Obstacle {
+    /// Another parent declares the object, or may do so.
+    Heir,
+    /// Its namespace is cordoned.
+    Cordon,
+    /// A fact could not be read.
+    Unknown,
+}
+
+/// The permission to delete an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Clearance(());
+
+impl Clearance {
+    /// The permission for an object that is still wanted, and is deleted only to be created again as its parent specifies.
+    pub const TO_REPLACE: Clearance = Clearance(());
+}
+
+impl Verdict {
+    /// Returns whether the object is deleted.
+    pub fn is_deletion(self) -> bool {
+        matches!(self, Verdict::Delete(_))
+    }
+}
+
+impl Obstacle {
+    /// Returns the message for users.
+    pub fn message(self) -> &'static str {
+        match self {
+            Obstacle::Heir => "waiting for another parent to adopt the object",
+            Obstacle::Cordon => "its namespace is cordoned; clean-up continues when the cordon is lifted",
+            Obstacle::Unknown => "waiting until the manager can tell whether the object may be deleted",
+        }
+    }
+}
+
+/// Returns the verdict about an object. The first rule that applies decides.
+pub fn decide(facts: &Facts, guard: &Guard) -> Verdict {
+    let is_data = facts.content == Content::Data;
+    let follows_namespace = facts.is_redeclared && facts.heir != Heir::None;
+    let is_stranded = facts.standing == Standing::Departed && is_data && !follows_namespace;
+    let is_unknown = facts.standing == Standing::Unknown || facts.contents == Contents::Unknown;
+    let is_cordoned = match facts.cordon {
+        Cordon::None => false,
+        Cordon::OfData => is_data,
+        Cordon::OfAll => facts.content != Content::Access,
+    };
+    if facts.ownership == Ownership::None {
+        return Verdict::Leave;
+    }
+    if facts.standing == Standing::Foreign || is_stranded || facts.is_kept {
+        return Verdict::Orphan;
+    }
+    match (facts.cause, facts.choice, facts.heir) {
+        (Cause::Held(_), Some(Choice::Release), _) => return Verdict::Orphan,
+        (_, _, Heir::Ready) => return Verdict::HandOver,
+        (Cause::Held(reason), None, _) => return Verdict::Hold(reason),
+        (_, _, Heir::Awaited) => return Verdict::Wait(Obstacle::Heir),
+        (_, _, Heir::Unknown) => return Verdict::Wait(Obstacle::Unknown),
+        (_, _, Heir::None) => {}
+    }
+    if let Some(verdict) = spare(facts, guard).filter(|_| facts.ownership == Ownership::Created) {
+        return verdict;
+    }
+    match facts.ownership {
+        _ if is_unknown => Verdict::Wait(Obstacle::Unknown),
+        _ if is_cordoned => Verdict::Wait(Obstacle::Cordon),
+        Ownership::Created => Verdict::Delete(Clearance(())),
+        Ownership::Adopted | Ownership::None => Verdict::Withdraw,
+    }
+}
+
+/// Returns the verdict about an object that its parent created and that has no heir, unless nothing keeps it.
+fn spare(facts: &Facts, guard: &Guard) -> Option<Verdict> {
+    let rules = &guard.rules;
+    let is_strict = rules.is_enabled && rules.semantics >= Semantics::V0_5;
+    let is_data = facts.content == Content::Data;
+    let has_claims = facts.need == Need::RemainingClaims;
+    if facts.is_promised || facts.need == Need::ReleasedData {
+        return Some(Verdict::Orphan);
+    }
+    let reason = match facts.cause {
+        // Nobody could approve a hold once the parent is gone.
+        Cause::Requested => {
+            let is_in_use = match facts.contents {
+                Contents::Staying => true,
+                Contents::Managed => rules.is_enabled,
+                Contents::Unmanaged => is_strict,
+                Contents::Nothing | Contents::Unknown => false,
+            };
+            return (is_in_use || is_strict && has_claims).then_some(Verdict::Orphan);
+        }
+        Cause::Held(_) if facts.need == Need::HeldData => Reason::NeededByData,
+        Cause::Held(_) if facts.contents == Contents::Staying => Reason::InUse,
+        Cause::Held(_) => return None,
+        Cause::Moved if rules.is_enabled => Reason::Moved,
+        Cause::Unexplained if rules.is_enabled && (is_data || has_claims) => Reason::NotRemovedByEdit,
+        Cause::Rollback if is_strict && is_data => Reason::NotRemovedByEdit,
+        _ if rules.is_enabled && has_claims => Reason::ClaimsRemain,
+        _ if guard.is_invalid => Reason::InvalidSetting,
+        _ if rules.confirm && is_data => Reason::NeedsConfirmation,
+        _ if facts.is_over_limit => Reason::LimitExceeded,
+        _ if facts.need == Need::HeldData => Reason::NeededByData,
+        _ if facts.contents == Contents::Staying => Reason::InUse,
+        _ if rules.is_enabled && matches!(facts.contents, Contents::Managed | Contents::Unmanaged) => Reason::InUse,
+        _ => return None,
+    };
+    Some(Verdict::Hold(reason))
+}
+
+/// Deletes the object with a UID, and no later one of its name.
+///
+/// # Errors
+///
+/// The request fails.
+#[allow(clippy::disallowed_methods, reason = "this is the one call")]
+pub async fn delete(
+    cluster: &dyn Cluster,
+    id: &Identity,
+    uid: &str,
+    _: Clearance,
+    params: DeleteParams,
+) -> Result<Deleted, Error> {
+    cluster.delete(id, &params.with_uid(uid)).await
+}

@@ -1,0 +1,214 @@
+use object::Value;
+
+use super::*;
+use crate::prune::Rules;
+use crate::prune::tests::{key, parent};
+
+const HELD: Cause = Cause::Held(Reason::Moved);
+
+fn name(verdict: Verdict) -> String {
+    match verdict {
+        Verdict::Hold(reason) => reason.name().to_owned(),
+        Verdict::Delete(_) => "Delete".to_owned(),
+        other => format!("{other:?}"),
+    }
+}
+
+/// Returns each of `all` with each of the `values` of one more fact.
+fn vary<T: Copy>(all: Vec<Facts>, values: &[T], set: fn(&mut Facts, T)) -> Vec<Facts> {
+    let with = |mut facts: Facts, value: &T| {
+        set(&mut facts, *value);
+        facts
+    };
+    all.into_iter().flat_map(|facts| values.iter().map(move |value| with(facts, value))).collect()
+}
+
+/// Returns every combination of the facts, for one content and one cause.
+fn every_fact(content: Content, cause: Cause) -> Vec<Facts> {
+    let mut all = vec![Facts::new(content, cause)];
+    all = vary(all, &[Ownership::None, Ownership::Adopted, Ownership::Created], |it, value| it.ownership = value);
+    let standings = [Standing::Own, Standing::Departed, Standing::Foreign, Standing::Unknown];
+    all = vary(all, &standings, |it, value| it.standing = value);
+    all = vary(all, &[Cordon::None, Cordon::OfData, Cordon::OfAll], |it, value| it.cordon = value);
+    all = vary(all, &[false, true], |it, value| it.is_kept = value);
+    all = vary(all, &[false, true], |it, value| it.is_promised = value);
+    all = vary(all, &[Heir::None, Heir::Ready, Heir::Awaited, Heir::Unknown], |it, value| it.heir = value);
+    all = vary(all, &[false, true], |it, value| it.is_redeclared = value);
+    all = vary(all, &[None, Some(Choice::Approve), Some(Choice::Release)], |it, value| it.choice = value);
+    all = vary(all, &[false, true], |it, value| it.is_over_limit = value);
+    all = vary(all, &[Need::None, Need::RemainingClaims, Need::HeldData, Need::ReleasedData], |it, value| {
+        it.need = value
+    });
+    let contents = [Contents::Nothing, Contents::Unmanaged, Contents::Managed, Contents::Unknown, Contents::Staying];
+    vary(all, &contents, |it, value| it.contents = value)
+}
+
+fn guard(is_enabled: bool, semantics: Semantics) -> Guard {
+    Guard::of(&Rules { is_enabled, semantics, ..Rules::default() }, &Value::Null)
+}
+
+#[test]
+fn no_combination_of_facts_deletes_data_in_doubt() {
+    let guards = [guard(false, Semantics::V0_4), guard(true, Semantics::V0_4), guard(true, Semantics::V0_5)];
+    for cause in [Cause::Requested, Cause::Edit, Cause::Rollback, Cause::Unexplained, Cause::Moved, HELD] {
+        let all = every_fact(Content::Data, cause);
+        for guard in &guards {
+            for facts in all.iter().filter(|facts| decide(facts, guard).is_deletion()) {
+                let is_own = facts.ownership == Ownership::Created && facts.standing == Standing::Own;
+                let is_free =
+                    facts.heir == Heir::None && facts.cordon == Cordon::None && !facts.is_kept && !facts.is_promised;
+                let is_known = !matches!(facts.contents, Contents::Unknown | Contents::Staying);
+                let is_intended = match cause {
+                    Cause::Requested => true,
+                    Cause::Held(_) => facts.choice == Some(Choice::Approve),
+                    _ if facts.is_over_limit => false,
+                    Cause::Edit => true,
+                    Cause::Rollback => guard.rules.semantics == Semantics::V0_4,
+                    Cause::Unexplained | Cause::Moved => !guard.rules.is_enabled,
+                };
+                assert!(is_own && is_free && is_known && is_intended, "{facts:?} with {:?}", guard.rules);
+            }
+        }
+    }
+}
+
+#[test]
+fn the_end_of_access_waits_for_no_cordon_and_is_never_held() {
+    for facts in every_fact(Content::Access, Cause::Requested) {
+        let verdict = decide(&facts, &guard(true, Semantics::V0_5));
+        assert!(!matches!(verdict, Verdict::Hold(_) | Verdict::Wait(Obstacle::Cordon)), "{facts:?}");
+    }
+}
+
+#[test]
+fn each_row_of_the_manual_has_its_verdict() {
+    let data = Facts::new(Content::Data, Cause::Edit);
+    let plain = Facts::new(Content::Plain, Cause::Edit);
+    let requested = Facts { cause: Cause::Requested, ..data };
+    let secret = Facts { need: Need::RemainingClaims, ..Facts::new(Content::Access, Cause::Requested) };
+    let approved = Facts { cause: HELD, choice: Some(Choice::Approve), ..data };
+    let moved = Facts { standing: Standing::Departed, heir: Heir::Ready, ..data };
+    for (facts, released, strict) in [
+        (Facts { ownership: Ownership::None, ..data }, "Leave", "Leave"),
+        (Facts { standing: Standing::Foreign, ..plain }, "Orphan", "Orphan"),
+        (Facts { standing: Standing::Departed, ..plain }, "Delete", "Delete"),
+        (moved, "Orphan", "Orphan"),
+        (Facts { is_redeclared: true, ..moved }, "HandOver", "HandOver"),
+        (Facts { heir: Heir::Awaited, is_promised: true, ..data }, "Wait(Heir)", "Wait(Heir)"),
+        (Facts { is_promised: true, ..approved }, "Orphan", "Orphan"),
+        (Facts { cause: Cause::Rollback, ..data }, "Delete", "NotRemovedByEdit"),
+        (Facts { contents: Contents::Unmanaged, ..data }, "InUse", "InUse"),
+        (Facts { contents: Contents::Managed, ..approved }, "Delete", "Delete"),
+        (Facts { contents: Contents::Managed, ..requested }, "Orphan", "Orphan"),
+        (Facts { contents: Contents::Unmanaged, ..requested }, "Delete", "Orphan"),
+        (secret, "Delete", "Orphan"),
+        (Facts { cordon: Cordon::OfData, ..requested }, "Wait(Cordon)", "Wait(Cordon)"),
+        (Facts { cordon: Cordon::OfData, ..plain }, "Delete", "Delete"),
+        (Facts { cordon: Cordon::OfAll, ..plain }, "Wait(Cordon)", "Wait(Cordon)"),
+        (Facts { ownership: Ownership::Adopted, is_over_limit: true, ..plain }, "Withdraw", "Withdraw"),
+        (data, "Delete", "Delete"),
+    ] {
+        let verdicts = [Semantics::V0_4, Semantics::V0_5].map(|it| name(decide(&facts, &guard(true, it))));
+        assert_eq!(verdicts, [released, strict], "{facts:?}");
+    }
+}
+
+/// Returns the verdicts in an inventory of four. The name of an object is its UID.
+fn prune(rules: &Rules, annotations: &str, candidates: &[(&str, Cause)], staying: &[&str]) -> String {
+    let part = |(text, _): &(&str, Cause)| {
+        let role = match text.split_once('/').unwrap() {
+            ("Secret", "n/revision") => Role::Revision,
+            ("Secret", "n/password") => Role::Secret,
+            _ => Role::Other,
+        };
+        Part { units: vec!["unit".to_owned()], role, ..Part::default() }
+    };
+    let parts: Vec<Part> = candidates.iter().map(part).collect();
+    let candidates = candidates.iter().zip(&parts).map(|((text, cause), part)| {
+        let uid = text.rsplit('/').next().unwrap();
+        let facts = Facts::new(Content::of(rules, &key(text), &Value::Null), *cause);
+        Candidate { cluster: "", key: key(text), uid, object: &Value::Null, facts, part }
+    });
+    let staying: Vec<_> = staying.iter().map(|text| ("", key(text))).collect();
+    let verdicts = decide_all(&Vec::from_iter(candidates), &staying, 4, &Guard::of(rules, &parent(annotations)));
+    verdicts.into_iter().map(name).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn verdicts_follow_the_cause_and_the_annotations() {
+    for (annotations, cause, expected) in [
+        ("", Cause::Edit, "Delete Delete"),
+        ("", Cause::Unexplained, "NotRemovedByEdit Delete"),
+        ("", Cause::Moved, "Moved Moved"),
+        ("@confirm: 'true'", Cause::Edit, "NeedsConfirmation Delete"),
+        ("@confirm: 'true', @max-count: '0'", Cause::Requested, "Delete Delete"),
+        ("@max-count: '2'", Cause::Edit, "Delete Delete"),
+        ("@max-count: '1'", Cause::Edit, "LimitExceeded LimitExceeded"),
+        ("@max-percent: '50'", Cause::Edit, "Delete Delete"),
+        ("@max-percent: '49'", Cause::Edit, "LimitExceeded LimitExceeded"),
+        ("@max-percent: '101'", Cause::Edit, "InvalidSetting InvalidSetting"),
+        ("@max-count: ten", Cause::Edit, "InvalidSetting InvalidSetting"),
+        ("@confirm: 'yes'", Cause::Edit, "InvalidSetting InvalidSetting"),
+        ("@approve: 'x, a'", HELD, "Delete Moved"),
+        ("@approve: 'a,b', @release: b", HELD, "Delete Orphan"),
+        ("@approve: a", Cause::Unexplained, "NotRemovedByEdit Delete"),
+    ] {
+        let candidates = [("PersistentVolumeClaim/n/a", cause), ("ConfigMap/n/b", cause)];
+        assert_eq!(prune(&Rules::default(), annotations, &candidates, &[]), expected, "{annotations} {cause:?}");
+    }
+}
+
+#[test]
+fn flags_add_kinds_and_disable_the_default() {
+    let candidates = ["Cluster.db.io/n/a", "Cluster.other.io/n/b", "StatefulSet.apps/n/c", "Namespace//n"];
+    let candidates = candidates.map(|text| (text, Cause::Unexplained));
+    let rules = Rules { data_kinds: vec!["Cluster.db.io".into(), "StatefulSet".into()], ..Rules::default() };
+    assert_eq!(prune(&rules, "", &candidates, &[]), "NotRemovedByEdit Delete NotRemovedByEdit NotRemovedByEdit");
+    let rules = Rules { is_enabled: false, max_count: Some(1), ..rules };
+    assert_eq!(prune(&rules, "@max-count: '4'", &candidates, &["Secret/n/s"]), "Delete Delete Delete Delete");
+}
+
+#[test]
+fn a_namespace_or_crd_stays_with_its_contents() {
+    let decide =
+        |annotations, candidates: &[_], staying: &[_]| prune(&Rules::default(), annotations, candidates, staying);
+    let crd = "CustomResourceDefinition.apiextensions.k8s.io//queues.mq.io";
+    let both = |cause| [("Namespace//n", cause), (crd, cause)];
+    assert_eq!(decide("", &both(Cause::Edit), &["Secret/m/s"]), "Delete Delete");
+    assert_eq!(decide("", &both(Cause::Edit), &["Queue.mq.io/n/q"]), "InUse InUse");
+    assert_eq!(decide("", &both(Cause::Requested), &["Secret/n/s"]), "Orphan Delete");
+    let held = [("Namespace//n", HELD), ("Secret/n/s", HELD)];
+    assert_eq!(decide("@approve: 'n'", &held, &[]), "InUse Moved");
+    assert_eq!(decide("@approve: 'n,s'", &held, &[]), "Delete Delete");
+}
+
+#[test]
+fn secrets_share_the_fate_of_the_held_objects_of_their_unit() {
+    let needed = Cause::Held(Reason::NeededByData);
+    for (annotations, claims, secrets, expected) in [
+        ("", [Cause::Edit; 2], Cause::Edit, "Delete Delete Delete Delete"),
+        ("", [Cause::Requested; 2], Cause::Requested, "Delete Delete Delete Delete"),
+        ("", [Cause::Edit, Cause::Unexplained], Cause::Edit, "Delete NotRemovedByEdit NeededByData NeededByData"),
+        ("@approve: a", [HELD; 2], needed, "Delete Moved NeededByData NeededByData"),
+        ("@approve: 'a,b'", [HELD; 2], needed, "Delete Delete Delete Delete"),
+        ("@release: a", [HELD; 2], needed, "Orphan Moved Orphan Orphan"),
+        ("@release: a, @approve: b", [HELD; 2], needed, "Orphan Delete Orphan Orphan"),
+        ("@approve: 'password,revision'", [HELD; 2], needed, "Moved Moved Delete NeededByData"),
+        ("", [Cause::Edit; 2], needed, "Delete Delete NeededByData NeededByData"),
+        ("@approve: 'password,revision'", [Cause::Edit; 2], needed, "Delete Delete Delete Delete"),
+    ] {
+        let candidates = [
+            ("PersistentVolumeClaim/n/a", claims[0]),
+            ("PersistentVolumeClaim/n/b", claims[1]),
+            ("Secret/n/password", secrets),
+            ("Secret/n/revision", secrets),
+        ];
+        assert_eq!(prune(&Rules::default(), annotations, &candidates, &[]), expected, "{annotations} {claims:?}");
+    }
+    let candidates = [
+        ("PersistentVolume//a", Cause::Unexplained),
+        ("Secret/n/password", Cause::Edit),
+        ("Namespace//n", Cause::Edit),
+    ];
+    assert_eq!(prune(&Rules::default(), "", &candidates, &[]), "NotRemovedByEdit NeededByData InUse");
+}

@@ -1,0 +1,186 @@
+//! The removal of objects that replications and permits manage, after moves, cordons and renames.
+
+use std::time::Duration;
+
+use client::DeleteParams;
+use object::Value;
+
+use crate::common::{Fixture, GTR, data, gtr};
+use crate::permits::{move_to, phase, request, template};
+use crate::replications::{CLAIM, block, claim_state};
+
+const TENANT: &str = "capsule.clastix.io/v1beta2/Tenant";
+const NOTES: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}, data: {text: first}}";
+
+/// Returns a block that generates a password once.
+pub fn password(policy: &str) -> String {
+    let template = "{apiVersion: v1, kind: Secret, metadata: {name: password}, stringData: {value: {{ randAlphaNum 20 | quote }} }}";
+    format!("{{policy: {{condition: 'object == null', {policy}}}, generators: [{{template: '{template}'}}]}}")
+}
+
+/// Lets the manager finish whatever it is going to do. The clock of the test is simulated.
+pub async fn settle() {
+    tokio::time::sleep(Duration::from_secs(40)).await;
+}
+
+pub async fn replicate(f: &Fixture, name: &str, spec: &str) {
+    f.apply(&gtr(name, spec)).await;
+    f.ready(GTR, "", name, "True", "").await;
+}
+
+/// Activates the permit `p` for a template with one block.
+pub async fn activate(f: &Fixture, policy: &str, targets: &str) -> Value {
+    let resources = format!("[{{policy: {{{policy}}}, targets: [{targets}]}}]");
+    template(f, &format!("{{approvals: {{auto: true}}, keepFor: 1h, defaultDuration: 1h, resources: {resources}}}")).await;
+    request(f, "p", "").await;
+    phase(f, "p", "Active").await
+}
+
+fn in_second_namespace(object: &str) -> String {
+    object.replace("metadata: {", "metadata: {namespace: solar-b, ")
+}
+
+async fn stored_password(f: &Fixture) -> Value {
+    f.find("Secret", "solar-b", "password").await.unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_garbage_collector_cannot_reach_data_through_an_owner_reference() {
+    let f = Fixture::new().await;
+    replicate(&f, "g", &format!("resources: [{{rawItems: [{CLAIM}, {NOTES}]}}, {}]", password(""))).await;
+    for (kind, name, expected) in
+        [("PersistentVolumeClaim", "data", false), ("Secret", "password", false), ("ConfigMap", "notes", true)]
+    {
+        let object = f.find(kind, "solar-b", name).await.unwrap();
+        assert_eq!(object.at(&["metadata", "ownerReferences"]).is_some(), expected, "{kind}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_generated_password_moves_with_its_claim() {
+    let f = Fixture::new().await;
+    replicate(&f, "g", &format!("resources: [{{rawItems: [{CLAIM}]}}, {}]", password(""))).await;
+    let (claim, before) = (claim_state(&f).await, stored_password(&f).await);
+    f.namespace("solar-b", "wind").await;
+    settle().await;
+    assert_eq!(claim_state(&f).await, claim);
+    assert_eq!(data(&stored_password(&f).await, "value"), data(&before, "value"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_generated_password_is_held_with_its_claim() {
+    let f = Fixture::new().await;
+    replicate(&f, "g", &format!("resources: [{{rawItems: [{CLAIM}]}}, {}]", password(""))).await;
+    let before = stored_password(&f).await;
+    let edit = "{metadata: {annotations: {prune.stanchion.dev/confirm: 'true'}}, spec: {tenantSelector: {matchLabels: {a: b}}}}";
+    f.merge(GTR, "", "g", edit).await;
+    settle().await;
+    assert_eq!(stored_password(&f).await.meta_str("uid"), before.meta_str("uid"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_renamed_replication_protects_an_orphan_despite_a_false_condition() {
+    let f = Fixture::new().await;
+    let spec = format!("resources: [{}]", password("creation: Merge, deletion: Orphan"));
+    replicate(&f, "old", &spec).await;
+    let before = stored_password(&f).await;
+    f.delete(GTR, "", "old").await;
+    f.until(GTR, "", "old", |it| it.is_none()).await;
+    replicate(&f, "new", &spec).await;
+    settle().await;
+    let api = f.person("carol").await.api(&f.resource(&before).await);
+    let refusal = api.delete("solar-b", "password", &DeleteParams::default()).await.unwrap_err().to_string();
+    assert!(refusal.contains("protected by GlobalTenantResource new"), "{refusal}");
+    assert_eq!(data(&stored_password(&f).await, "value"), data(&before, "value"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replication_for_each_tenant_follows_no_namespace_to_another_tenant() {
+    let f = Fixture::new().await;
+    let items = format!("{CLAIM}, {NOTES}").replace("metadata: {", "metadata: {namespace: '{{tenant.name}}-b', ");
+    f.merge(TENANT, "", "solar", "{metadata: {labels: {team: solar}}}").await;
+    replicate(&f, "g", &format!("scope: Tenant\ntenantSelector: {{matchLabels: {{team: solar}}}}\n{}", block("", &items))).await;
+    let (uid, _) = claim_state(&f).await.unwrap();
+    f.namespace("solar-b", "wind").await;
+    f.gone("solar-b", "notes").await;
+    f.delete(GTR, "", "g").await;
+    f.until(GTR, "", "g", |it| it.is_none()).await;
+    assert_eq!(claim_state(&f).await, Some((uid, false)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failure_in_one_tenant_delays_a_dependent_replication_only_there() {
+    let f = Fixture::new().await;
+    f.apply(&in_second_namespace(NOTES)).await;
+    f.apply(&gtr("base", &block("", NOTES))).await;
+    f.apply(&gtr("top", &format!("dependsOn: [{{name: base}}]\n{}", block("", &NOTES.replace("notes", "top"))))).await;
+    f.there("wind-a", "top").await;
+    settle().await;
+    assert_eq!(f.find("ConfigMap", "solar-b", "top").await, None);
+    f.delete("ConfigMap", "solar-b", "notes").await;
+    settle().await;
+    f.there("solar-b", "top").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_permit_leaves_a_claim_whose_namespace_has_moved() {
+    let f = Fixture::new().await;
+    activate(&f, "", &in_second_namespace(&format!("{CLAIM}, {NOTES}"))).await;
+    let (uid, _) = claim_state(&f).await.unwrap();
+    f.namespace("solar-b", "wind").await;
+    move_to(&f, "p", "{phase: Expired}").await;
+    f.gone("solar-b", "notes").await;
+    settle().await;
+    assert_eq!(claim_state(&f).await, Some((uid, false)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pending_permit_writes_nothing_into_a_namespace_that_has_moved() {
+    let f = Fixture::new().await;
+    template(&f, &format!("{{defaultDuration: 1h, resources: [{{targets: [{}]}}]}}", in_second_namespace(NOTES))).await;
+    request(&f, "p", "").await;
+    phase(&f, "p", "Requested").await;
+    f.namespace("solar-b", "wind").await;
+    settle().await;
+    move_to(&f, "p", "{phase: Approved}").await;
+    phase(&f, "p", "Failed").await;
+    assert_eq!(f.find("ConfigMap", "solar-b", "notes").await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_expired_permit_waits_for_a_cordon_only_with_its_data() {
+    let f = Fixture::new().await;
+    activate(&f, "", &in_second_namespace(&format!("{CLAIM}, {NOTES}"))).await;
+    let claim = claim_state(&f).await;
+    f.merge(TENANT, "", "solar", "{spec: {cordoned: true}}").await;
+    move_to(&f, "p", "{phase: Expired}").await;
+    f.gone("solar-b", "notes").await;
+    settle().await;
+    assert_eq!(claim_state(&f).await, claim);
+    f.merge(TENANT, "", "solar", "{spec: {cordoned: false}}").await;
+    settle().await;
+    settle().await;
+    assert_eq!(claim_state(&f).await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_permit_does_not_heal_an_object_whose_condition_is_false() {
+    let f = Fixture::new().await;
+    activate(&f, "condition: 'object == null', protect: false", NOTES).await;
+    f.merge("ConfigMap", "solar-a", "notes", "{data: {text: mine}}").await;
+    settle().await;
+    assert_eq!(data(&f.there("solar-a", "notes").await, "text"), Some("mine"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_permit_restores_the_value_that_it_displaced() {
+    let f = Fixture::new().await;
+    f.apply(&in_second_namespace(NOTES)).await;
+    activate(&f, "creation: Merge, force: true", &in_second_namespace(&NOTES.replace("first", "second"))).await;
+    assert_eq!(data(&f.there("solar-b", "notes").await, "text"), Some("second"));
+    move_to(&f, "p", "{phase: Expired}").await;
+    settle().await;
+    let after = f.there("solar-b", "notes").await;
+    assert_eq!(data(&after, "text"), Some("first"));
+    assert!(!object::json::to_string(&after).contains("displaced"));
+}

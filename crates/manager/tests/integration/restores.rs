@@ -1,0 +1,100 @@
+//! Objects that return from a backup, with new UIDs and without their status.
+
+use object::{Value, yaml};
+
+use crate::common::Fixture;
+use crate::permits::phase;
+use crate::removals::{activate, password, replicate, settle};
+
+const BINDING: &str = "rbac.authorization.k8s.io/v1/RoleBinding";
+const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
+const UNTRUSTED_KEYS: &str = "app.stanchion.dev/untrusted-keys";
+/// The permit, the former tenant's namespace and the granted RoleBinding of a backup.
+const BACKUP: &[u8] = include_bytes!("restores.fixture.yaml");
+
+/// Creates an object as Velero does.
+async fn restore(f: &Fixture, saved: &Value) -> Value {
+    let mut object = saved.clone();
+    object.remove_at(&["status"]);
+    object.object_entry("metadata").retain(|key, _| ["name", "namespace", "labels", "annotations"].contains(&key));
+    let api = f.client.acting_as("velero", &["system:masters"]).api(&f.resource(&object).await);
+    test_kit::once_allowed(async || api.create(object.namespace(), &object).await).await.unwrap()
+}
+
+fn saved(kind: &str) -> Value {
+    let mut all = yaml::parse_all(BACKUP).unwrap().into_iter().map(|(object, _)| object);
+    all.find(|object| object.str_at(&["kind"]) == Some(kind)).unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_permit_grants_nothing() {
+    let f = Fixture::new().await;
+    let active =
+        activate(&f, "", "{apiVersion: v1, kind: ConfigMap, metadata: {name: 'by-{{ .request.name }}'}}").await;
+    let mut copy = active.clone();
+    copy.set_at(&["metadata", "name"], "copy".into());
+    for permit in [copy, saved("ResourcePermit")] {
+        restore(&f, &permit).await;
+        settle().await;
+        let found = f.find("capsule.clastix.io/v1beta2/ResourcePermit", "solar-a", permit.name()).await;
+        assert!(found.as_ref().is_none_or(|it| it.str_at(&["status", "phase"]) == Some("Expired")), "{found:?}");
+        assert_eq!(f.find("ConfigMap", "solar-a", &format!("by-{}", permit.name())).await, None);
+    }
+    phase(&f, "p", "Active").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_binding_that_no_permit_lists_is_deleted() {
+    let f = Fixture::new().await;
+    restore(&f, &saved("RoleBinding")).await;
+    f.until(BINDING, "solar-a", "incident", |it| it.is_none()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_namespace_remains_that_of_a_former_tenant() {
+    let f = Fixture::new().await;
+    let namespace = restore(&f, &saved("Namespace")).await;
+    settle().await;
+    assert!(f.find("Namespace", "", namespace.name()).await.unwrap().label(FORMER_TENANT).is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_values_of_a_member_are_marked_on_the_object() {
+    let f = Fixture::new().await;
+    settle().await;
+    let values =
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: values, namespace: solar-a}, data: {values.yaml: 'a: 1'}}";
+    let owner = f.client.acting_as("solar-owner", &["system:authenticated", "projectcapsule.dev"]);
+    let mut written = f.apply_as(&owner, values).await.unwrap();
+    assert_eq!(written.annotation(UNTRUSTED_KEYS), Some("values.yaml"));
+
+    written.set_at(&["metadata", "namespace"], "solar-b".into());
+    let restored = restore(&f, &written).await;
+    assert_eq!(f.find("tenancy.stanchion.dev/v1/TrustRecord", "", restored.meta_str("uid")).await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_administrator_can_put_a_saved_password_back() {
+    let f = Fixture::new().await;
+    replicate(&f, "g", &format!("resources: [{}]", password(""))).await;
+    let patch =
+        "{apiVersion: v1, kind: Secret, metadata: {name: password, namespace: solar-a}, data: {value: c2F2ZWQ=}}";
+    f.apply_as(&f.client.acting_as("admin", &["system:masters"]), patch).await.unwrap();
+    settle().await;
+    let secret = f.find("Secret", "solar-a", "password").await.unwrap();
+    assert_eq!(secret.str_at(&["data", "value"]), Some("c2F2ZWQ="));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_operator_in_kube_system_cannot_overwrite_a_protected_object() {
+    let f = Fixture::new().await;
+    replicate(&f, "g", &format!("resources: [{}]", password(""))).await;
+    let binding = "{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: unsealer, namespace: solar-a},
+        roleRef: {kind: ClusterRole, name: cluster-admin}, subjects: [{kind: ServiceAccount, name: unsealer, namespace: kube-system}]}";
+    f.apply(binding).await;
+    settle().await;
+    let patch = "{apiVersion: v1, kind: Secret, metadata: {name: password, namespace: solar-a}, data: {value: bmV3}}";
+    let operator = f.client.acting_as("system:serviceaccount:kube-system:unsealer", &["system:authenticated"]);
+    let refusal = f.apply_as(&operator, patch).await.unwrap_err().to_string();
+    assert!(refusal.contains("protected by GlobalTenantResource g"), "{refusal}");
+}

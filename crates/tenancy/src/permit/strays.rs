@@ -1,0 +1,144 @@
+//! Removes the roles and bindings that a permit has granted, and that no permit lists.
+//!
+//! Only the status of a permit has its inventory and its deadline. A restore from a backup drops that status, and so does
+//! the removal of the permit's finalizer. The access would otherwise never end.
+
+use super::controller::stored_items;
+use crate::api::PERMITS;
+use crate::api::permit::Permit;
+use crate::api::subject::RBAC;
+use crate::replication::surroundings::Neighbourhood;
+use crate::resources::executor::Executor;
+use crate::shared::Shared;
+use crate::shared::watches::isolated;
+use client::cache::Selection;
+use client::{BoxFuture, Cache, ListParams, Queue, Resource};
+use keeper::internal::{Slice, permit_uid};
+use keeper::tracking::{CREATED_BY, MANAGED_BY};
+use keeper::{Extent, Family, Identity, Item, Journal, Kind, Naming, Parent, Policy, Run, State};
+use kinds::read::Read;
+use object::Value;
+use runtime::internal::controller::{self, Controller, Error, Handle, Live};
+use runtime::internal::{resync_after, typed};
+use runtime::status::rfc3339;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::JoinSet;
+
+const KINDS: [Resource; 4] = [
+    Resource::known(RBAC, "v1", "rolebindings", "RoleBinding", true),
+    Resource::known(RBAC, "v1", "clusterrolebindings", "ClusterRoleBinding", false),
+    Resource::known(RBAC, "v1", "roles", "Role", true),
+    Resource::known(RBAC, "v1", "clusterroles", "ClusterRole", false),
+];
+/// The interval at which a listed object is checked again. That needs no request.
+const RECHECK: Duration = Duration::from_secs(30);
+
+/// The controller for one kind.
+struct Strays {
+    shared: Arc<Shared>,
+    /// The objects that have the label of permits.
+    objects: Arc<Cache>,
+}
+
+/// Starts the controllers. The keeper must have the inventories of all parents.
+pub(crate) fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
+    for resource in &KINDS {
+        let label_selector = format!("{MANAGED_BY}={}", Family::ResourcePermit.label());
+        let selection = Selection { label_selector, metadata_only: true, ..Selection::default() };
+        let objects = Cache::open(isolated(&shared.client).api(resource), selection);
+        controller::start(
+            tasks,
+            Arc::new(Strays { shared: shared.clone(), objects }),
+            &Queue::default(),
+            1,
+            &shared.metrics,
+        );
+    }
+}
+
+impl Controller for Strays {
+    const NAME: &'static str = "permit-grants";
+    type State = ();
+
+    fn sources(&self) -> Vec<&Cache> {
+        vec![&self.objects]
+    }
+
+    async fn reconcile(&self, handle: &Handle, (): &mut ()) -> Result<Option<Duration>, Error> {
+        let (resource, cached) = (handle.api().resource(), handle.seen());
+        let kind = Kind::new(&resource.api_version(), &resource.kind);
+        let identity = Identity { kind, namespace: cached.namespace().into(), name: cached.name().into() };
+        if !self.shared.keeper.claimants(&identity.object()).is_empty() {
+            return Ok(Some(resync_after(RECHECK)));
+        }
+        // A permit records an object before it writes it, so the list that follows this read has it.
+        let live = handle.confirm().await?;
+        if live.label(MANAGED_BY) != Some(Family::ResourcePermit.label()) || self.is_listed(&identity).await? {
+            return Ok(Some(resync_after(RECHECK)));
+        }
+        self.release(identity, &live).await
+    }
+}
+
+impl Strays {
+    /// Returns whether a permit lists an object. One that cannot be read may do so.
+    async fn is_listed(&self, identity: &Identity) -> Result<bool, Error> {
+        let permits = Live::list(&self.shared.client.api(&PERMITS), "", &ListParams::default()).await?;
+        let lists =
+            |permit: Permit| stored_items(&permit).iter().any(|item| item.identity.object() == identity.object());
+        Ok(permits.iter().any(|permit| typed::read(permit).map_or(true, lists)))
+    }
+
+    /// Releases an object as its permit would have done.
+    async fn release(&self, identity: Identity, live: &Value) -> Result<Option<Duration>, Error> {
+        let shared = &*self.shared;
+        let mut managers = live.sub("metadata").list("managedFields").iter().map(|entry| entry.text("manager"));
+        let parent = &Parent {
+            key: format!("stray/{identity}").into(),
+            family: Family::ResourcePermit,
+            naming: Naming::permit(managers.find_map(permit_uid).unwrap_or_default(), live.namespace(), live.name()),
+            owner_reference: None,
+            service_account: None,
+            prune_without_policy: true,
+        };
+        let state = State {
+            created: live.label(CREATED_BY) == Some(Family::ResourcePermit.label()),
+            last_apply: Some(rfc3339(shared.now()).into()),
+            policy: Some(Policy::default()),
+            ..State::default()
+        };
+        let inventory = vec![Item { identity, state, ..Item::default() }];
+        let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
+        let guard = shared.guard(&Value::Null);
+        let surroundings = Neighbourhood::new(shared, live, parent, None, &Executor::Manager);
+        let slice = Slice::releasing(&guard, &surroundings, &shared.client);
+        let released = shared.keeper.reconcile_slice(&shared.client, run, &NoJournal, &slice).await;
+        shared.keeper.forget(&parent.key);
+        let (outcome, _) = released?;
+        match (outcome.items.first(), outcome.writes) {
+            (Some(item), _) if outcome.release_failures > 0 => {
+                return Err(Error::transient(item.state.message.clone()));
+            }
+            (Some(_), _) => {}
+            (None, 0) => shared.warn(
+                live,
+                "PermitMissing",
+                "a permit has changed this object, and no permit lists it; review it",
+            ),
+            (None, _) => {
+                shared.warn(live, "PermitMissing", "the access has ended, because no permit lists this object")
+            }
+        }
+        Ok(outcome.retry_after)
+    }
+}
+
+/// The journal of a run that adds no item.
+struct NoJournal;
+
+impl Journal for NoJournal {
+    fn record<'a>(&'a self, _: &'a [Item]) -> BoxFuture<'a, Result<(), client::Error>> {
+        Box::pin(async { Ok(()) })
+    }
+}
