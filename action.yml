@@ -8,6 +8,8 @@ inputs:
     default: .
   args:
     description: Further flags of `stanchion check`, separated by white space.
+  base:
+    description: A Git revision to compare with, such as the base commit of a pull request. Only new findings then fail, and the job summary lists the changes.
   pull-charts:
     description: Whether to download the remote Helm charts first, so that their releases are validated.
     default: "false"
@@ -64,6 +66,7 @@ runs:
     env:
       CHECK_PATHS: ${{ inputs.paths }}
       CHECK_ARGS: ${{ inputs.args }}
+      CHECK_BASE: ${{ inputs.base }}
       CHECK_PULL: ${{ inputs.pull-charts }}
     run: |
       paths=()
@@ -71,5 +74,16 @@ runs:
         if [ -n "$path" ]; then paths+=("$path"); fi
       done <<<"$CHECK_PATHS"
       read -r -d '' -a flags <<<"$CHECK_ARGS" || true
-      if [ "$CHECK_PULL" = true ]; then stanchion charts pull -- "${paths[@]}"; fi
-      exec stanchion check --output github "${flags[@]}" -- "${paths[@]}"
+      base=()
+      if [ -n "$CHECK_BASE" ]; then
+        if ! git rev-parse --quiet --verify --end-of-options "$CHECK_BASE^{commit}" >/dev/null; then
+          depth=()
+          if [ "$(git rev-parse --is-shallow-repository)" = true ]; then depth=(--depth=1); fi
+          git fetch --quiet --no-tags "${depth[@]}" -- origin "$CHECK_BASE"
+          CHECK_BASE=FETCH_HEAD
+        fi
+        base=("--base=$CHECK_BASE")
+        flags+=("--summary=$GITHUB_STEP_SUMMARY")
+      fi
+      if [ "$CHECK_PULL" = true ]; then stanchion charts pull "${base[@]}" -- "${paths[@]}"; fi
+      exec stanchion check --output github "${base[@]}" "${flags[@]}" -- "${paths[@]}"

@@ -1,7 +1,8 @@
 //! Applications: the fields that their errors come from, and their validation for `stanchion app`.
 
 use crate::field;
-use crate::finding::{Diagnostic, Finding, Severity};
+use crate::finding::{Cause, Diagnostic, Finding, Severity};
+use crate::inventory::Request;
 use crate::pipeline::{self, Job, Target};
 use crate::platform::Rendering;
 use crate::sandbox::{Sandbox, StartError};
@@ -19,13 +20,13 @@ pub fn validate_applications(
 ) -> Result<Vec<Vec<Finding>>, StartError> {
     let all: Vec<Value> = reviewed.iter().map(|(application, _)| *application).chain(files).map(portable).collect();
     let (objects, context) = all.split_at(reviewed.len());
-    let (objects, context) = (objects.iter().collect(), context.iter().collect());
+    let (objects, context) = (objects.iter().map(|it| (it, Request::default())).collect(), context.iter().collect());
     let network = &crate::settings::Network::default();
     let job = Job { network, objects, context, old: Vec::new(), templates: &[], options, target: Target::Assumed };
     let renderings: Vec<_> = reviewed.iter().map(|(application, review)| rendering(application, review)).collect();
     let diagnostics = pipeline::diagnose_rendered(&Sandbox::start(&options.namespace, network)?, &job, &renderings);
     let findings = reviewed.iter().zip(diagnostics).map(|((application, _), diagnostics)| {
-        let finding = |Diagnostic { severity, field, message }| Finding {
+        let finding = |Diagnostic { severity, field, message, .. }| Finding {
             kind: "Application".to_owned(),
             name: application.name().to_owned(),
             field,
@@ -48,6 +49,7 @@ fn portable(object: &Value) -> Value {
 /// Returns the diagnostics and the objects of a review.
 pub(crate) fn rendering(application: &Value, review: &Review) -> Rendering {
     let unknown = review.unknown.iter().map(|it| Diagnostic::new(Severity::Warning, &it.field, it.to_string()));
+    let unknown = unknown.map(|warning| warning.caused_by(Cause::UnknownField));
     // The Application is valid under both meanings, so these hints never fail a check.
     let changed = review.changed_meanings.iter().map(|it| Diagnostic::new(Severity::Note, "spec", it));
     let mut rendering = Rendering { diagnostics: unknown.chain(changed).collect(), objects: Vec::new() };

@@ -1,6 +1,6 @@
 //! CRD changes that the API server accepts but that break stored objects or existing clients.
 
-use crate::finding::{Diagnostic, Severity};
+use crate::finding::{Cause, Diagnostic, Severity};
 use object::{Value, json};
 use std::collections::HashSet;
 
@@ -32,7 +32,7 @@ pub(crate) fn changes(old: &Value, new: &Value) -> Vec<Diagnostic> {
         Comparison { out: spec.out, location: format!("spec.versions[{index}]"), subject: name.to_owned() }
             .version(before, after);
     }
-    out
+    out.into_iter().map(|change| change.caused_by(Cause::Update)).collect()
 }
 
 struct Comparison<'a> {

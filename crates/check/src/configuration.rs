@@ -113,7 +113,7 @@ impl Configuration {
             schemas: get("schemas").list(Node::path)?,
             namespace: get("namespace").optional()?,
             validate: get("validate").optional()?,
-            build_timeout: get("build-timeout").optional()?,
+            build_timeout: get("build-timeout").seconds()?,
             service_cluster_ip_range: get("service-cluster-ip-range").validated::<ServiceCidrs>()?,
             service_node_port_range: get("service-node-port-range").validated::<PortRange>()?,
             require_coverage: get("require-coverage").switch()?,
@@ -212,6 +212,10 @@ impl<'a> Node<'a> {
         self.optional::<T>()?.map(|_| self.text()).transpose()
     }
 
+    fn seconds(&self) -> Result<Option<NonZeroU32>, ConfigurationError> {
+        self.optional().map_err(|_| self.error("must be a positive number of seconds, such as 90"))
+    }
+
     fn switch(&self) -> Result<bool, ConfigurationError> {
         self.value
             .as_bool()
@@ -282,6 +286,7 @@ mod tests {
             ("variables: {COUNTRY: no}", "put it in quotes"),
             ("variables: {a-b: c}", "letters, digits and underscores"),
             ("paths: [absent]", "No such file"),
+            ("build-timeout: 90s", "build-timeout: must be a positive number of seconds"),
             ("strict: maybe", "must be true or false"),
             ("strict: true\nstrict: false", "line 2: key \"strict\" already set"),
             ("strict: true\n---\nstrict: false", "only one document"),

@@ -93,16 +93,28 @@ pub struct Coverage {
     pub(crate) gaps: BTreeMap<Gap, usize>,
     /// The remote charts that the releases use.
     pub(crate) charts: BTreeSet<RemoteChart>,
+    /// The number of clusters.
+    pub(crate) clusters: usize,
+    /// The number of objects, other than CRDs, that no root is known to deploy with known inputs.
+    pub(crate) unproven: usize,
 }
 
 impl Coverage {
     /// Returns the lines that precede the summary. There are none for plain files that were all validated.
     pub fn lines(&self, outcome: &Outcome) -> Vec<String> {
         let (all, unchecked, mut lines) = (outcome.objects, without_schema(outcome), Vec::new());
-        if self.releases.is_empty() && self.gaps.is_empty() && unchecked == 0 {
+        if self.releases.is_empty() && self.gaps.is_empty() && unchecked + self.clusters + self.unproven == 0 {
             return lines;
         }
         lines.push(format!("validated: {} of {}", all.saturating_sub(unchecked), counted(all, "object")));
+        if self.clusters + self.unproven > 0 {
+            let deployed = all.saturating_sub(self.unproven);
+            let clusters =
+                if self.clusters > 0 { format!(", to {}", counted(self.clusters, "cluster")) } else { String::new() };
+            let others =
+                if self.unproven > 0 { "; the errors of the others are warnings, see --inventory" } else { "" };
+            lines.push(format!("deployed: {deployed} of {}{clusters}{others}", counted(all, "object")));
+        }
         if !self.releases.is_empty() {
             lines.push(format!("rendered: {} of {}", self.rendered(), counted(self.releases.len(), "Helm release")));
         }
@@ -117,11 +129,6 @@ impl Coverage {
         lines
     }
 
-    /// Returns the JSON report with the field `coverage`.
-    pub fn json(&self, outcome: &Outcome) -> String {
-        crate::report::json_with(outcome, Some(self), |_, _| {})
-    }
-
     pub(crate) fn fields(&self, outcome: &Outcome) -> Map {
         let gaps = self.gaps.iter().map(|(gap, count)| {
             let [reason, .., remedy] = gap.description();
@@ -129,6 +136,8 @@ impl Coverage {
         });
         map! {
             "validated" => outcome.objects.saturating_sub(without_schema(outcome)) as i64,
+            "deployed" => outcome.objects.saturating_sub(self.unproven) as i64,
+            "clusters" => self.clusters as i64,
             "releases" => self.releases.len() as i64,
             "rendered" => self.rendered() as i64,
             "gaps" => gaps.collect::<Vec<_>>(),

@@ -37,11 +37,48 @@ pub(crate) struct Diagnostic {
     pub severity: Severity,
     pub field: String,
     pub message: String,
+    pub cause: Cause,
+}
+
+/// The diagnostics whose severity depends on more than the server's response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    Other,
+    /// The server drops the field with a warning.
+    UnknownField,
+    /// Server-side apply rejects the field.
+    UndeclaredField,
+    /// Another Kubernetes version has the field.
+    FieldOfOtherVersion,
+    /// Another Kubernetes version has the API.
+    ApiOfOtherVersion,
+    /// The group has CRDs, but none for this kind.
+    MissingKind,
+    /// A catalog's schema has a rule that versions of a CRD often differ in: an enum, a required field or a CEL rule.
+    CatalogRule,
+    /// The namespace's Pod Security level does not allow the workload's Pods.
+    PodSecurity,
+    /// Another object lacks what this one refers to.
+    Reference,
+    /// It concerns the difference from the previous version.
+    Update,
+    /// The update is rejected, and the object is created again.
+    Recreated,
+}
+
+impl Cause {
+    pub fn is_unknown_field(self) -> bool {
+        matches!(self, Cause::UnknownField | Cause::UndeclaredField | Cause::FieldOfOtherVersion)
+    }
 }
 
 impl Diagnostic {
     pub fn new(severity: Severity, field: &str, message: impl Into<String>) -> Self {
-        Diagnostic { severity, field: field.to_owned(), message: message.into() }
+        Diagnostic { severity, field: field.to_owned(), message: message.into(), cause: Cause::Other }
+    }
+
+    pub fn caused_by(self, cause: Cause) -> Self {
+        Diagnostic { cause, ..self }
     }
 
     /// Returns a validation error. That of a `oneOf` or a similar keyword names its field only in the detail.
@@ -81,23 +118,6 @@ impl Finding {
         let (excerpt, kind, name, field) = Default::default();
         Finding { severity, file, line, excerpt, manifest: None, kind, name, field, message }
     }
-
-    /// Returns whether this is the server's warning about a field that the object's type lacks.
-    pub(crate) fn is_unknown_field(&self) -> bool {
-        self.severity == Severity::Warning && names_unknown_field(&self.message)
-    }
-
-    /// Like [`Self::is_unknown_field`], but also for an Application's properties and the objects that it renders.
-    pub(crate) fn is_dropped_field(&self) -> bool {
-        let of_rendered = self.message.strip_prefix("rendered ").and_then(|rest| rest.split_once(": "));
-        let message = of_rendered.map_or(self.message.as_str(), |(_, message)| message);
-        self.severity == Severity::Warning
-            && (names_unknown_field(message) || message.contains(" has no such property"))
-    }
-}
-
-pub(crate) fn names_unknown_field(message: &str) -> bool {
-    message.starts_with("unknown field ") || message.starts_with("field ") && message.contains(" exists in Kubernetes ")
 }
 
 /// All findings of a check.

@@ -4,24 +4,28 @@
 //! [`report`] formats the findings. The crate has no validation rules for objects of its own, and opens no socket.
 
 mod applications;
+mod apply;
 mod assumptions;
+mod baseline;
 mod breaking;
 mod configuration;
 mod coverage;
 mod decoding;
-mod delivery;
 mod field;
 mod finding;
 pub mod input;
+mod inventory;
 mod node_ports;
 mod parallel;
 mod pipeline;
 mod platform;
+mod proof;
+mod references;
 pub mod report;
 mod repository;
+mod review;
 mod sandbox;
 mod schemas;
-mod scopes;
 mod settings;
 mod summary;
 mod unknown;
@@ -41,12 +45,14 @@ pub mod internal {
     pub use crate::applications::validate_applications;
     pub use crate::configuration::{Configuration, ConfigurationError, exclusion};
     pub use crate::coverage::Coverage;
+    pub use crate::inventory::{Inventory, Listing};
     pub use crate::parallel::STACK;
     pub use crate::repository::{Chart, Sources, is_variable_name, read as read_repository, read_previous};
     pub use crate::repository::{PullError, PullOptions, Pulled, RemoteChart, pull};
+    pub use crate::review::{Action, Change, FieldChange};
     pub use crate::settings::{FieldValidation, Network, Settings};
     pub use crate::summary::{advice, summarize};
     pub use crate::validate::run;
-    pub use crate::versions::{Comparison, compare};
+    pub use crate::versions::{Report, compare};
     pub use crate::worker::{WorkerError, serve};
 }

@@ -1,14 +1,14 @@
 //! Sends objects to the sandbox in dependency order.
 
-use crate::finding::{Diagnostic, Severity};
+use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::{is_crd, type_of};
+use crate::inventory::{Identity, Method, Request, Update};
 use crate::platform::{self, Rendering};
 use crate::sandbox::{Mode, Sandbox, StartError, Verdict};
 use crate::schemas::JsonSchemas;
 use crate::settings::Network;
-use crate::upgrade::{self, Identity};
 use crate::validate::Options;
-use crate::{applications, assumptions, breaking, decoding, node_ports, parallel, unknown, unserved};
+use crate::{applications, apply, assumptions, breaking, decoding, node_ports, parallel, unknown, unserved, upgrade};
 use apiserver::catalogue::Resource;
 use object::Value;
 use std::collections::{HashMap, HashSet};
@@ -23,7 +23,7 @@ pub(crate) enum Target {
 
 /// The objects of a check, without their files.
 pub(crate) struct Job<'a> {
-    pub objects: Vec<&'a Value>,
+    pub objects: Vec<(&'a Value, Request)>,
     /// Objects that the cluster is assumed to have.
     pub context: Vec<&'a Value>,
     /// The previous versions of `objects`.
@@ -38,28 +38,31 @@ pub(crate) struct Job<'a> {
 /// Returns the diagnostics of each object, followed by those of each object of the context.
 pub(crate) fn diagnose(job: &Job) -> Result<Vec<Vec<Diagnostic>>, StartError> {
     let sandbox = Sandbox::start(&job.options.namespace, job.network)?;
-    let renderings = platform::render(&sandbox, &job.objects, &job.context, &job.options.namespace);
+    let objects: Vec<&Value> = job.objects.iter().map(|(object, _)| *object).collect();
+    let renderings = platform::render(&sandbox, &objects, &job.context, &job.options.namespace);
     Ok(diagnose_rendered(&sandbox, job, &renderings))
 }
 
 /// Like [`diagnose`], with a rendering for each object.
 pub(crate) fn diagnose_rendered(sandbox: &Sandbox, job: &Job, renderings: &[Rendering]) -> Vec<Vec<Diagnostic>> {
     let context = needed_context(job, renderings);
-    let all: Vec<&Value> = job.objects.iter().copied().chain(context.iter().map(|(_, object)| *object)).collect();
-    platform::install_crds(sandbox, &all, &job.old);
-    let (schemas, parameters) = (JsonSchemas::new(job.templates), parameter_kinds(&all));
+    let needed = context.iter().map(|(_, object)| (*object, Request::default()));
+    let all: Vec<(&Value, Request)> = job.objects.iter().copied().chain(needed).collect();
+    let values: Vec<&Value> = all.iter().map(|(object, _)| *object).collect();
+    platform::install_crds(sandbox, &values, &job.old);
+    let (schemas, parameters) = (JsonSchemas::new(job.templates), parameter_kinds(values.iter().copied()));
     let mut run =
         Run { sandbox, options: job.options, target: job.target, schemas, parameters, previous: HashMap::new() };
     run.deploy_previous(&job.old, &all);
     let installed = run.install(&all, renderings);
-    let has_policies = all.iter().any(|object| run.stage(object) == Stage::Policy);
+    let has_policies = values.iter().any(|object| run.stage(object) == Stage::Policy);
 
     let indexed: Vec<_> = job.objects.iter().zip(renderings).enumerate().collect();
-    let mut diagnostics = parallel::map(&indexed, |&(index, (&object, rendering))| {
+    let mut diagnostics = parallel::map(&indexed, |&(index, (&(object, request), rendering))| {
         // A second default PriorityClass is rejected even under the same name.
         let is_settled = |v: &&Verdict| !has_policies || v.error().is_some() || object.get("globalDefault").is_some();
         let verdict = installed.get(&index).filter(is_settled).cloned();
-        run.complete(object, verdict.unwrap_or_else(|| run.submit(object, Mode::DryRun)), rendering)
+        run.complete(object, request, verdict.unwrap_or_else(|| run.submit(object, request, Mode::DryRun)), rendering)
     });
     let mut of_context = vec![Vec::new(); job.context.len()];
     for ((position, _), index) in context.iter().zip(job.objects.len()..) {
@@ -74,19 +77,18 @@ fn needed_context<'a>(job: &Job<'a>, renderings: &[Rendering]) -> Vec<(usize, &'
     if job.context.is_empty() {
         return Vec::new();
     }
-    let identity = |object: &'a Value| {
-        let (group, _, kind) = type_of(object);
-        let namespace = Some(object.namespace()).filter(|it| *it != job.options.namespace && !is_crd(object));
-        [group, kind, namespace.unwrap_or_default(), object.name()]
-    };
-    let mut defined: HashSet<_> = job.objects.iter().copied().map(identity).collect();
-    let given = [&job.objects[..], &job.context].concat();
+    let identity = |object: &'a Value| crate::inventory::identity(object, &job.options.namespace);
+    let objects = || job.objects.iter().map(|(object, _)| *object);
+    let affects_others = affects_others(objects().chain(job.context.iter().copied()));
+    let mut defined: HashSet<_> = objects().filter(|object| affects_others(object)).map(identity).collect();
+    let given: Vec<&Value> = objects().chain(job.context.iter().copied()).collect();
     let rendered = renderings.iter().flat_map(|rendering| &rendering.objects);
     let mut groups: HashSet<&str> = given.iter().copied().chain(rendered).map(|object| type_of(object).0).collect();
-    groups.extend(parameter_kinds(&given).into_iter().map(|(group, _)| group));
+    groups.extend(parameter_kinds(given.iter().copied()).into_iter().map(|(group, _)| group));
     let is_used =
         |object: &Value| !is_crd(object) || object.str_at(&["spec", "group"]).is_some_and(|g| groups.contains(g));
-    job.context.iter().copied().enumerate().filter(|(_, it)| is_used(it) && defined.insert(identity(it))).collect()
+    let context = job.context.iter().copied().enumerate();
+    context.filter(|(_, it)| is_used(it) && affects_others(it) && defined.insert(identity(it))).collect()
 }
 
 /// Returns a warning if an object of the context was not stored, and so has no effect.
@@ -134,9 +136,9 @@ impl Stage {
     }
 }
 
-/// Returns a test of whether an object can change the verdicts on the other objects of a job.
-pub(crate) fn affects_others<'a>(job: &Job<'a>) -> impl Fn(&Value) -> bool + use<'a> {
-    let parameters = parameter_kinds(&[&job.objects[..], &job.context].concat());
+/// Returns a test of whether an object can change the verdicts on the other objects among `all`.
+pub(crate) fn affects_others<'a>(all: impl Iterator<Item = &'a Value>) -> impl Fn(&Value) -> bool {
+    let parameters = parameter_kinds(all);
     move |object| Stage::of(object, &parameters) != Stage::Independent || platform::is_definition(object)
 }
 
@@ -159,70 +161,80 @@ impl<'a> Run<'a> {
     }
 
     /// Stores the previous versions of `objects`, under the previous CRDs. Previous policies do not apply.
-    fn deploy_previous(&mut self, old: &[&'a Value], objects: &[&'a Value]) {
+    fn deploy_previous(&mut self, old: &[&'a Value], objects: &[(&'a Value, Request)]) {
         if old.is_empty() {
             return;
         }
-        let mut ports = node_ports::Unused::new(old.iter().chain(objects).copied());
+        let sandbox = self.sandbox;
+        let mut ports = node_ports::Unused::new(old.iter().copied().chain(objects.iter().map(|(object, _)| *object)));
         for stage in [Stage::Crd, Stage::Cluster, Stage::Configuration, Stage::Independent] {
-            let current: Vec<_> = objects.iter().copied().filter(|object| self.stage(object) == stage).collect();
-            let retained: HashSet<_> = current.iter().filter_map(|new| upgrade::identity(self.sandbox, new)).collect();
+            let current: Vec<_> = objects.iter().copied().filter(|(object, _)| self.stage(object) == stage).collect();
+            let successors: HashMap<_, _> =
+                current.iter().filter_map(|it| Some((upgrade::identity(sandbox, it.0)?, *it))).collect();
             for &object in old {
-                let identity = upgrade::identity(self.sandbox, object);
-                let is_needed =
-                    |identity: &Identity| retained.contains(identity) || stage == Stage::Crd && is_crd(object);
-                if let Some(identity) = identity.filter(is_needed) {
-                    let verdict = match ports.assign(object).zip(self.sandbox.resource(object)) {
-                        Some((service, resource)) => self.sandbox.create(&resource, &service, Mode::Store),
-                        None => self.store(object),
-                    };
-                    let stored = verdict.error().map_or(Ok(object), |error| Err(error.message.clone()));
-                    self.previous.insert(identity, stored);
-                }
+                let Some(identity) = upgrade::identity(sandbox, object).filter(|it| !self.previous.contains_key(it))
+                else {
+                    continue;
+                };
+                let removed_crd = (stage == Stage::Crd && is_crd(object)).then_some((object, Request::default()));
+                let Some((new, request)) = successors.get(&identity).copied().or(removed_crd) else { continue };
+                // The method decides which fields an update removes.
+                let request = Request { update: Update::Patch, ..request };
+                let verdict = self.store(ports.assign(object).as_ref().unwrap_or(object), None, request);
+                upgrade::bind_claim(sandbox, object, new);
+                self.previous.insert(identity, verdict.error().map_or(Ok(object), |error| Err(error.message.clone())));
             }
             // Previous objects can depend on a CRD or a class that only the current files contain.
             if matches!(stage, Stage::Crd | Stage::Cluster) {
-                current.iter().filter(|new| self.previous_of(new).is_none()).for_each(|new| self.sandbox.assume(new));
+                current
+                    .iter()
+                    .filter(|(new, _)| self.previous_of(new).is_none())
+                    .for_each(|(new, _)| sandbox.assume(new));
             }
             if stage == Stage::Cluster {
-                assumptions::provide(self.sandbox, old.iter().copied());
+                assumptions::provide(sandbox, old.iter().copied());
             }
         }
     }
 
     /// Stores the objects that affect others, and returns their verdicts by index.
-    fn install(&self, objects: &[&'a Value], renderings: &'a [Rendering]) -> HashMap<usize, Verdict> {
+    fn install(&self, objects: &[(&'a Value, Request)], renderings: &'a [Rendering]) -> HashMap<usize, Verdict> {
         let mut verdicts = HashMap::new();
-        let stages: Vec<Stage> = objects.iter().map(|object| self.stage(object)).collect();
+        let stages: Vec<Stage> = objects.iter().map(|(object, _)| self.stage(object)).collect();
         for stage in [Stage::Crd, Stage::Cluster, Stage::Configuration, Stage::Policy] {
-            let selected = objects.iter().zip(&stages).enumerate().filter(|(_, (_, own))| **own == stage);
-            verdicts.extend(selected.map(|(index, (object, _))| (index, self.store(object))));
+            for (index, (&(object, request), _)) in
+                objects.iter().zip(&stages).enumerate().filter(|(_, (_, own))| **own == stage)
+            {
+                verdicts.insert(index, self.store(object, self.previous_of(object), request));
+            }
             if stage == Stage::Cluster {
                 let rendered = renderings.iter().flat_map(|rendering| &rendering.objects);
-                assumptions::provide(self.sandbox, objects.iter().copied().chain(rendered));
+                assumptions::provide(self.sandbox, objects.iter().map(|(object, _)| *object).chain(rendered));
             }
         }
         verdicts
     }
 
     /// Creates an object, or updates it if it is built in or appears twice.
-    fn store(&self, object: &'a Value) -> Verdict {
-        let verdict = self.submit(object, Mode::Store);
-        let Some(resource) = self.sandbox.resource(object).filter(|_| verdict.already_exists) else { return verdict };
+    fn store(&self, object: &Value, previous: Option<&Previous>, request: Request) -> Verdict {
+        let verdict =
+            unknown::validate(object, Mode::Store, |object, mode| self.validate(object, previous, request, mode));
+        let is_taken = verdict.already_exists && request.update != Update::Skip;
+        let Some(resource) = self.sandbox.resource(object).filter(|_| is_taken) else { return verdict };
         let update = self.sandbox.patch(&resource, object, Mode::Store);
         // Two classes of one name are usually meant for different clusters. Two CRDs must agree on their objects.
-        if is_crd(object) { update } else { verdict }
+        if is_crd(object) && previous.is_none() { update } else { verdict }
     }
 
-    fn submit(&self, object: &'a Value, mode: Mode) -> Verdict {
+    fn submit(&self, object: &'a Value, request: Request, mode: Mode) -> Verdict {
         let previous = self.previous_of(object);
-        unknown::validate(object, |object| self.validate(object, previous, mode))
+        unknown::validate(object, mode, |object, mode| self.validate(object, previous, request, mode))
     }
 
     /// Validates an object on the server, or else against a JSON schema.
-    fn validate(&self, object: &Value, previous: Option<&Previous>, mode: Mode) -> Verdict {
+    fn validate(&self, object: &Value, previous: Option<&Previous>, request: Request, mode: Mode) -> Verdict {
         let Some(resource) = self.sandbox.resource(object) else { return self.validate_unserved(object) };
-        let mut verdict = self.write(&resource, object, previous, mode);
+        let mut verdict = self.write(&resource, object, previous, request, mode);
         // The server words the decoding error of a patch in other ways.
         if verdict.error().is_some_and(|error| previous.is_some() || decoding::is_decoding_error(&error.message)) {
             let located = decoding::locate(object, |part| {
@@ -242,54 +254,112 @@ impl<'a> Run<'a> {
             && unserved::lacks_crd(&catalogue, object)
             && let Some(diagnostics) = self.schemas.validate(object)
         {
-            return Verdict { diagnostics, already_exists: false };
+            return Verdict { diagnostics, ..Verdict::default() };
         }
         unserved::explain(&catalogue, object, self.options.ignore_missing_schemas, self.target).into()
     }
 
     /// Sends an update if there is a usable previous version, and otherwise a create.
-    fn write(&self, resource: &Resource, object: &Value, previous: Option<&Previous>, mode: Mode) -> Verdict {
+    fn write(
+        &self,
+        resource: &Resource,
+        object: &Value,
+        previous: Option<&Previous>,
+        request: Request,
+        mode: Mode,
+    ) -> Verdict {
         let needs_webhook = resource.definition.as_ref().is_some_and(|crd| crd.converts);
         let obstacle = match previous {
-            None => return self.sandbox.create(resource, object, mode),
+            None => return self.send(resource, object, None, request.method, mode),
             Some(Err(cause)) => format!("the previous version is invalid: {cause}"),
             Some(Ok(old))
                 if needs_webhook && [old, object].iter().any(|o| type_of(o).1 != resource.storage.version) =>
             {
                 "the conversion webhook is required".to_owned()
             }
-            Some(Ok(old)) => return self.sandbox.patch(resource, &upgrade::patch(old, object), mode),
+            Some(Ok(old)) => return self.update(resource, object, old, request, mode),
         };
-        let mut verdict = self.sandbox.create(resource, object, mode);
-        verdict.diagnostics.push(Diagnostic::new(
-            Severity::Warning,
-            "",
-            format!("not checked as an update: {obstacle}"),
-        ));
+        // An apply would be an update if the previous version is stored.
+        let method = if matches!(previous, Some(Ok(_))) { Method::Create } else { request.method };
+        let mut verdict = self.send(resource, object, None, method, mode);
+        let message = format!("not checked as an update: {obstacle}");
+        verdict.diagnostics.push(Diagnostic::new(Severity::Warning, "", message).caused_by(Cause::Update));
         verdict
     }
 
+    /// Sends an update. If that is rejected, a deployer with `force` deletes the object and creates it again.
+    fn update(&self, resource: &Resource, object: &Value, old: &Value, request: Request, mode: Mode) -> Verdict {
+        let mut verdict = self.send(resource, object, Some(old), request.method, mode);
+        verdict.diagnostics.iter_mut().for_each(|diagnostic| upgrade::name_changes(diagnostic, old, object));
+        let recreates = request.update == Update::Accepted || request.update == Update::Force && verdict.is_invalid;
+        let Some(rejection) = verdict.error().filter(|_| recreates).cloned() else { return verdict };
+        let created = self.sandbox.create(resource, object, Mode::DryRun).diagnostics;
+        verdict.diagnostics.retain(|it| it.severity != Severity::Error || it.message.starts_with(apply::TYPE_FAULT));
+        verdict.diagnostics.extend(created.into_iter().filter(|it| it.severity == Severity::Error));
+        if verdict.error().is_none() {
+            let message = format!(
+                "the object is deleted and created again, because its update is rejected: {}",
+                rejection.message
+            );
+            verdict
+                .diagnostics
+                .push(Diagnostic::new(Severity::Note, &rejection.field, message).caused_by(Cause::Recreated));
+        }
+        verdict
+    }
+
+    fn send(&self, resource: &Resource, object: &Value, old: Option<&Value>, method: Method, mode: Mode) -> Verdict {
+        let create_or_patch = |object: &Value| match old {
+            Some(old) => self.sandbox.patch(resource, &upgrade::patch(old, object), mode),
+            None => self.sandbox.create(resource, object, mode),
+        };
+        match method {
+            Method::ClientSide if !object.name().is_empty() => apply::client_side(object, create_or_patch),
+            Method::ServerSide if !object.name().is_empty() => {
+                apply::server_side(self.sandbox, resource, object, old.is_some(), mode)
+            }
+            _ => create_or_patch(object),
+        }
+    }
+
     /// Adds the diagnostics that do not come from the server to a verdict.
-    fn complete(&self, object: &'a Value, mut verdict: Verdict, rendering: &'a Rendering) -> Vec<Diagnostic> {
+    fn complete(
+        &self,
+        object: &'a Value,
+        request: Request,
+        mut verdict: Verdict,
+        rendering: &'a Rendering,
+    ) -> Vec<Diagnostic> {
         if verdict.error().is_none() {
             verdict.diagnostics.extend_from_slice(&rendering.diagnostics);
             verdict.diagnostics.extend(rendering.objects.iter().flat_map(|it| self.validate_rendered(object, it)));
             verdict.diagnostics.extend(unsatisfiable_bounds(object));
         }
         if let Some(Ok(old)) = self.previous_of(object).filter(|_| is_crd(object)) {
-            verdict.diagnostics.extend(breaking::changes(old, object));
+            let limit = if request.update == Update::Accepted { Severity::Note } else { Severity::Error };
+            let changes = breaking::changes(old, object).into_iter();
+            verdict.diagnostics.extend(changes.map(|it| Diagnostic { severity: it.severity.at_most(limit), ..it }));
+        }
+        let is_explained =
+            verdict.diagnostics.iter().any(|it| it.severity == Severity::Error && !unknown::is_follow_up(it));
+        for follow_up in verdict.diagnostics.iter_mut().filter(|it| is_explained && unknown::is_follow_up(it)) {
+            *follow_up = Diagnostic::new(
+                Severity::Note,
+                "",
+                "the CEL rules were not checked, because the object has other errors",
+            );
         }
         verdict.diagnostics
     }
 
     /// Validates an object that an Application would apply.
     fn validate_rendered(&self, application: &Value, object: &'a Value) -> Vec<Diagnostic> {
-        let attribute = |Diagnostic { severity, field, message }| {
+        let attribute = |Diagnostic { severity, field, message, cause }| {
             let message = decoding::with_field(&field, &message);
             let message = format!("rendered {} {}: {message}", type_of(object).2, object.name());
-            Diagnostic::new(severity, &applications::origin(application, object, &field), message)
+            Diagnostic::new(severity, &applications::origin(application, object, &field), message).caused_by(cause)
         };
-        self.submit(object, Mode::DryRun).diagnostics.into_iter().map(attribute).collect()
+        self.submit(object, Request::default(), Mode::DryRun).diagnostics.into_iter().map(attribute).collect()
     }
 
     fn previous_of(&self, object: &'a Value) -> Option<&Previous<'a>> {
@@ -297,7 +367,7 @@ impl<'a> Run<'a> {
     }
 }
 
-fn parameter_kinds<'a>(objects: &[&'a Value]) -> HashSet<(&'a str, &'a str)> {
-    let policies = objects.iter().filter(|object| type_of(object).0 == "admissionregistration.k8s.io");
+fn parameter_kinds<'a>(objects: impl Iterator<Item = &'a Value>) -> HashSet<(&'a str, &'a str)> {
+    let policies = objects.filter(|object| type_of(object).0 == "admissionregistration.k8s.io");
     policies.filter_map(|policy| policy.at(&["spec", "paramKind"])).map(type_of).map(|(g, _, kind)| (g, kind)).collect()
 }

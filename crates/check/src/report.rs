@@ -1,6 +1,5 @@
 //! Machine-readable reports. Each format escapes file names and messages by its own rules.
 
-use crate::coverage::Coverage;
 use crate::decoding::with_field;
 use crate::input::Input;
 use crate::summary::summarize;
@@ -21,11 +20,11 @@ pub fn describe(finding: &Finding) -> String {
 
 /// Returns the counts and findings as one JSON object.
 pub fn json(outcome: &Outcome) -> String {
-    json_with(outcome, None, |_, _| {})
+    json_with(outcome, Map::new(), |_, _| {})
 }
 
-/// Like [`json`]. `extend` can add fields to the finding at an index.
-pub(crate) fn json_with(outcome: &Outcome, coverage: Option<&Coverage>, extend: impl Fn(usize, &mut Map)) -> String {
+/// Like [`json`], with further fields. `extend` can add fields to the finding at an index.
+pub(crate) fn json_with(outcome: &Outcome, more: Map, extend: impl Fn(usize, &mut Map)) -> String {
     let findings = outcome.findings.iter().enumerate().map(|(index, f)| {
         let mut out = map! { "severity" => f.severity.name(), "file" => &*f.file, "message" => &*f.message };
         if f.line > 0 {
@@ -46,8 +45,8 @@ pub(crate) fn json_with(outcome: &Outcome, coverage: Option<&Coverage>, extend: 
         "unchecked" => outcome.count(Severity::Unchecked) as i64,
         "findings" => findings.collect::<Vec<Map>>(),
     };
-    if let Some(coverage) = coverage {
-        document.insert("coverage", coverage.fields(outcome));
+    for (key, value) in more {
+        document.insert(key, value);
     }
     json::to_string(&document.into()) + "\n"
 }

@@ -1,6 +1,6 @@
 //! The in-memory API server that validates the manifests.
 
-use crate::finding::{Diagnostic, Severity};
+use crate::finding::{Cause, Diagnostic, Severity};
 use crate::settings::Network;
 use apiserver::Server;
 use apiserver::admission::Chain;
@@ -39,12 +39,21 @@ pub(crate) enum Mode {
     DryRun,
 }
 
+#[derive(Clone, Copy)]
+enum Verb {
+    Create,
+    MergePatch,
+    Apply,
+}
+
 /// The server's response to one write.
 #[derive(Clone, Default)]
 pub(crate) struct Verdict {
     pub diagnostics: Vec<Diagnostic>,
     /// The object passed validation and admission, but its name is taken.
     pub already_exists: bool,
+    /// The object failed validation, as opposed to decoding or admission.
+    pub is_invalid: bool,
 }
 
 impl Verdict {
@@ -55,7 +64,7 @@ impl Verdict {
 
 impl From<Diagnostic> for Verdict {
     fn from(diagnostic: Diagnostic) -> Self {
-        Verdict { diagnostics: vec![diagnostic], already_exists: false }
+        Verdict { diagnostics: vec![diagnostic], ..Verdict::default() }
     }
 }
 
@@ -116,13 +125,22 @@ impl Sandbox {
     }
 
     pub fn create(&self, resource: &Resource, object: &Value, mode: Mode) -> Verdict {
-        self.send(Method::POST, &self.collection(resource, object), object, mode)
+        self.send(Verb::Create, &self.collection(resource, object), object, mode)
     }
 
     /// Applies a merge patch that includes the object's name and namespace.
     pub fn patch(&self, resource: &Resource, patch: &Value, mode: Mode) -> Verdict {
-        let path = format!("{}/{}", self.collection(resource, patch), utf8_percent_encode(patch.name(), SEGMENT));
-        self.send(Method::PATCH, &path, patch, mode)
+        self.send(Verb::MergePatch, &self.location(resource, patch), patch, mode)
+    }
+
+    /// Like [`Self::patch`], for the status.
+    pub fn patch_status(&self, resource: &Resource, patch: &Value) -> Verdict {
+        self.send(Verb::MergePatch, &(self.location(resource, patch) + "/status"), patch, Mode::Store)
+    }
+
+    /// Sends a server-side apply that overrides conflicts, as Flux and Argo CD do.
+    pub fn apply(&self, resource: &Resource, object: &Value, mode: Mode) -> Verdict {
+        self.send(Verb::Apply, &self.location(resource, object), object, mode)
     }
 
     /// Stores an object that the manifests depend on, unless it exists. If it is invalid, they report its absence.
@@ -130,6 +148,10 @@ impl Sandbox {
         if let Some(resource) = self.resource(object) {
             self.create(&resource, object, Mode::Store);
         }
+    }
+
+    fn location(&self, resource: &Resource, object: &Value) -> String {
+        format!("{}/{}", self.collection(resource, object), utf8_percent_encode(object.name(), SEGMENT))
     }
 
     fn collection(&self, resource: &Resource, object: &Value) -> String {
@@ -141,11 +163,17 @@ impl Sandbox {
         }
     }
 
-    fn send(&self, method: Method, path: &str, body: &Value, mode: Mode) -> Verdict {
-        let media_type = if method == Method::PATCH { "application/merge-patch+json" } else { "application/json" };
-        let query = match mode {
-            Mode::Store => "",
-            Mode::DryRun => "?dryRun=All",
+    fn send(&self, verb: Verb, path: &str, body: &Value, mode: Mode) -> Verdict {
+        let (method, media_type) = match verb {
+            Verb::Create => (Method::POST, "application/json"),
+            Verb::MergePatch => (Method::PATCH, "application/merge-patch+json"),
+            Verb::Apply => (Method::PATCH, "application/apply-patch+yaml"),
+        };
+        let query = match (verb, mode) {
+            (Verb::Apply, Mode::Store) => "?fieldManager=deployer&force=true",
+            (Verb::Apply, Mode::DryRun) => "?fieldManager=deployer&force=true&dryRun=All",
+            (_, Mode::Store) => "",
+            (_, Mode::DryRun) => "?dryRun=All",
         };
         let body = bytes::Bytes::from(json::to_vec(body));
         if body.len() > apiserver::http::MAX_BODY {
@@ -165,6 +193,7 @@ impl Sandbox {
                 let body = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
                 let status = json::parse(&body).unwrap_or_default();
                 verdict.already_exists = status.str_at(&["reason"]) == Some("AlreadyExists");
+                verdict.is_invalid = head.status == http::StatusCode::UNPROCESSABLE_ENTITY;
                 if !verdict.already_exists {
                     verdict.diagnostics.extend(errors(&status, head.status));
                 }
@@ -179,14 +208,15 @@ fn warning(header: &header::HeaderValue) -> Diagnostic {
     let quoted = header.as_bytes().strip_prefix(b"299 - ").unwrap_or(header.as_bytes());
     let text = json::parse(quoted).ok().and_then(|text| text.as_str().map(str::to_owned));
     let text = text.unwrap_or_else(|| String::from_utf8_lossy(quoted).into_owned());
-    let field = match text
-        .strip_prefix("unknown field ")
-        .or_else(|| Some(text.strip_prefix("field ")?.split_once(" exists in ")?.0))
-    {
-        Some(path) => path.trim_matches('"'),
-        None => text.split_once(": ").map(|(path, _)| path).filter(|path| !path.contains(' ')).unwrap_or_default(),
+    let later_field = text.strip_prefix("field ").and_then(|rest| rest.split_once(" exists in "));
+    let (field, cause) = match (text.strip_prefix("unknown field "), later_field, text.split_once(": ")) {
+        (Some(path), ..) => (path.trim_matches('"'), Cause::UnknownField),
+        (_, Some((path, _)), _) => (path.trim_matches('"'), Cause::FieldOfOtherVersion),
+        _ if text.starts_with("would violate PodSecurity") => ("", Cause::PodSecurity),
+        (.., Some((path, _))) if !path.contains(' ') => (path, Cause::Other),
+        _ => ("", Cause::Other),
     };
-    Diagnostic::new(Severity::Warning, field, &text)
+    Diagnostic::new(Severity::Warning, field, &text).caused_by(cause)
 }
 
 /// Returns one error for each cause of a Status, or else its message.

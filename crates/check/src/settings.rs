@@ -2,6 +2,7 @@
 
 use crate::Options;
 use object::internal::version::Version;
+use runtime::internal::Semantics;
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -12,8 +13,8 @@ pub struct Settings {
     pub options: Options,
     /// Directories, files and path templates with CRDs, admission policies and JSON schemas.
     pub schemas: Vec<PathBuf>,
-    /// How unknown fields are reported.
-    pub validation: FieldValidation,
+    /// How unknown fields are reported; by default, as the deployer's request treats them.
+    pub validation: Option<FieldValidation>,
     /// The Kubernetes versions that the user named, in ascending order.
     pub versions: Vec<Version>,
     /// Whether everything that would be deployed must be validated.
@@ -22,6 +23,16 @@ pub struct Settings {
     pub reports_releases: bool,
     /// The ranges for Services.
     pub network: Network,
+    /// The release whose rules apply.
+    pub semantics: Semantics,
+    /// Whether the user has named the cluster's feature gates.
+    pub has_feature_gates: bool,
+    /// Whether to list the changes since the previous revision, and to fail only on new findings.
+    pub reviews: bool,
+    /// The objects whose change is accepted, each optionally followed by `@` and a cluster.
+    pub accepted: Vec<String>,
+    /// The starts of the file names that distinguish the two revisions, in the order in which they are removed.
+    pub path_prefixes: Vec<String>,
 }
 
 /// The server's flags of the same names, as they are written.
@@ -34,12 +45,11 @@ pub struct Network {
 }
 
 /// The modes of kubectl's `--validate`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FieldValidation {
     /// An unknown field is an error.
     Strict,
     /// It is a warning.
-    #[default]
     Warn,
     /// It is not reported.
     Ignore,

@@ -30,7 +30,8 @@ pub fn advice(outcome: &Outcome) -> Option<String> {
     let objects = |is_meant: &dyn Fn(&Finding) -> bool| -> HashSet<usize> {
         outcome.findings.iter().filter(|finding| is_meant(finding)).filter_map(|finding| finding.manifest).collect()
     };
-    let count = objects(&Finding::is_unknown_field).difference(&objects(&|finding| outcome.fails(finding))).count();
+    let is_unknown_field = |it: &Finding| it.severity == Severity::Warning && it.message.starts_with("unknown field ");
+    let count = objects(&is_unknown_field).difference(&objects(&|finding| outcome.fails(finding))).count();
     let noun = if count == 1 { "object" } else { "objects" };
     (count > 0).then(|| format!("kubectl would reject {count} {noun} with unknown fields; --validate=strict does too"))
 }

@@ -6,7 +6,7 @@
 use crate::field;
 use crate::finding::{Diagnostic, Severity};
 use crate::input::{is_crd, path};
-use crate::sandbox::Verdict;
+use crate::sandbox::{Mode, Verdict};
 use object::Value;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -91,13 +91,13 @@ pub(crate) fn rewrite(value: &mut Value, replace: &mut dyn FnMut(&str) -> Option
 }
 
 /// Validates an object with `submit`. Findings that depend on an unknown value are replaced by one note.
-pub(crate) fn validate(object: &Value, submit: impl Fn(&Value) -> Verdict) -> Verdict {
+pub(crate) fn validate(object: &Value, mode: Mode, submit: impl Fn(&Value, Mode) -> Verdict) -> Verdict {
     if !contains_placeholder(object) {
-        return submit(object);
+        return submit(object, mode);
     }
     let mut fields = Vec::new();
     collect(object, &mut Vec::new(), "", &mut fields);
-    let (mut attempt, mut verdict) = (object.clone(), submit(object));
+    let (mut attempt, mut verdict) = (object.clone(), submit(object, mode));
     for _ in 0..MAX_ATTEMPTS {
         let faults = faults(&verdict, object);
         let rejected = fields.iter_mut().filter(|field| faults.iter().any(|path| path.starts_with(&field.path)));
@@ -106,11 +106,11 @@ pub(crate) fn validate(object: &Value, submit: impl Fn(&Value) -> Verdict) -> Ve
         }
         attempt = object.clone();
         fields.iter().for_each(|field| field.apply(&mut attempt));
-        verdict = submit(&attempt);
+        verdict = submit(&attempt, mode);
     }
     // Text that few formats allow reveals the other fields whose value matters.
     rewrite(&mut attempt, &mut |text| has_placeholder(text).then(|| format!("${{{text}}}").into()));
-    for path in faults(&submit(&attempt), object) {
+    for path in faults(&submit(&attempt, Mode::DryRun), object) {
         fields.iter_mut().filter(|field| field.path == path).for_each(|field| field.matters = true);
     }
     verdict.diagnostics.retain(|diagnostic| {
@@ -118,8 +118,6 @@ pub(crate) fn validate(object: &Value, submit: impl Fn(&Value) -> Verdict) -> Ve
         let causes = fields.iter_mut().filter(|field| field.may_cause(&path, diagnostic));
         causes.map(|field| field.matters = true).count() == 0
     });
-    // This error only accompanies others.
-    let is_follow_up = |diagnostic: &Diagnostic| diagnostic.message.contains("some validation rules were not checked");
     if verdict.diagnostics.iter().all(|diagnostic| diagnostic.severity != Severity::Error || is_follow_up(diagnostic)) {
         verdict.diagnostics.retain(|diagnostic| !is_follow_up(diagnostic));
     }
@@ -127,6 +125,11 @@ pub(crate) fn validate(object: &Value, submit: impl Fn(&Value) -> Verdict) -> Ve
     let note = |first: &&str| Diagnostic::new(Severity::Note, first, format!("{}: {NOTE}", names.join(", ")));
     verdict.diagnostics.extend(names.first().map(note));
     verdict
+}
+
+/// Returns whether an error only accompanies others.
+pub(crate) fn is_follow_up(error: &Diagnostic) -> bool {
+    error.message.contains("some validation rules were not checked")
 }
 
 /// Returns the paths of the rejected fields.
@@ -206,7 +209,8 @@ impl Field {
     }
 }
 
-fn child<'v>(value: &'v mut Value, step: &str) -> Option<&'v mut Value> {
+/// Returns a field or an item of a list.
+pub(crate) fn child<'v>(value: &'v mut Value, step: &str) -> Option<&'v mut Value> {
     match value {
         Value::Array(items) => items.get_mut(step.parse::<usize>().ok()?),
         other => other.get_mut(step),

@@ -1,6 +1,6 @@
 //! Explains why no resource serves an object.
 
-use crate::finding::{Diagnostic, Severity};
+use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::type_of;
 use crate::pipeline::Target;
 use apiserver::catalogue::{Catalogue, Resource};
@@ -12,9 +12,9 @@ use object::internal::version::selected;
 /// How the message about an unserved type starts.
 pub(crate) const NO_MATCHES: &str = "no matches for kind";
 /// How the message ends if another Kubernetes version has the type.
-pub(crate) const CHOOSE_VERSION: &str = "choose the version with --kubernetes-version";
+const CHOOSE_VERSION: &str = "choose the version with --kubernetes-version";
 /// How the message ends if other kinds of the group have a CRD.
-pub(crate) const NOT_IN_GROUP: &str = "none of the group's CRDs defines it; add its CRD to the files";
+const NOT_IN_GROUP: &str = "none of the group's CRDs defines it; add its CRD to the files";
 
 /// Returns an error that names the replacement or the Kubernetes versions with the API, or reports that the object's CRD is missing.
 pub(crate) fn explain(
@@ -42,12 +42,13 @@ pub(crate) fn explain(
     if let Some(span) = other_versions::of_kind(group, version, kind) {
         // Unless the user names a version, the cluster may well have the API.
         let may_exist = target == Target::Assumed && (ignore_missing_schemas || !is_built_in);
-        let remedy = match related.first().filter(|other| other.kind == kind && span.until < selected()) {
-            Some(successor) => format!("use {}", successor.api_version()),
-            None => CHOOSE_VERSION.to_owned(),
-        };
         let severity = if may_exist { Severity::Unchecked } else { Severity::Error };
-        return report(severity, "apiVersion", &format!("it exists in Kubernetes {span}; {remedy}"));
+        let report =
+            |remedy: &str| report(severity, "apiVersion", &format!("it exists in Kubernetes {span}; {remedy}"));
+        return match related.first().filter(|other| other.kind == kind && span.until < selected()) {
+            Some(successor) => report(&format!("use {}", successor.api_version())),
+            None => report(CHOOSE_VERSION).caused_by(Cause::ApiOfOtherVersion),
+        };
     }
     match related.first() {
         Some(other)
@@ -57,6 +58,7 @@ pub(crate) fn explain(
                 && version == "v1beta1" =>
         {
             report(Severity::Error, "apiVersion", &format!("use {}, or {CHOOSE_VERSION}", other.api_version()))
+                .caused_by(Cause::ApiOfOtherVersion)
         }
         Some(other) if other.kind == kind => {
             report(Severity::Error, "apiVersion", &format!("use {}", other.api_version()))
@@ -71,7 +73,7 @@ pub(crate) fn explain(
             report(Severity::Error, "kind", &format!("Kubernetes {} does not serve this kind", selected()))
         }
         Some(_) if catalogue.group(group).is_some() && !ignore_missing_schemas => {
-            report(Severity::Error, "kind", NOT_IN_GROUP)
+            report(Severity::Error, "kind", NOT_IN_GROUP).caused_by(Cause::MissingKind)
         }
         _ => report(Severity::Unchecked, "", "not checked"),
     }

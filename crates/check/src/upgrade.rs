@@ -1,11 +1,14 @@
-//! Pairs manifests with their previous versions.
+//! Previous versions on the server, and the updates that replace them.
 
-use crate::input::type_of;
-use crate::sandbox::Sandbox;
-use object::Value;
+use crate::finding::{Diagnostic, Severity};
+use crate::input::{origin, path, type_of};
+use crate::inventory::Identity;
+use crate::review::diff;
+use crate::sandbox::{Mode, Sandbox};
+use object::{Value, map};
 
-/// Group, kind, namespace and name.
-pub(crate) type Identity<'a> = [&'a str; 4];
+/// The number of changed fields that a message names.
+const NAMED_CHANGES: usize = 5;
 
 /// Returns what identifies an object across releases, unless each release creates it again.
 pub(crate) fn identity<'a>(sandbox: &'a Sandbox, object: &'a Value) -> Option<Identity<'a>> {
@@ -17,6 +20,46 @@ pub(crate) fn identity<'a>(sandbox: &'a Sandbox, object: &'a Value) -> Option<Id
     let catalogue = sandbox.catalogue();
     let resource = catalogue.group(group)?.versions.iter().flat_map(|v| &v.resources).find(|r| r.kind == kind)?;
     Some([group, kind, sandbox.namespace(resource, object), object.name()])
+}
+
+/// Marks a stored claim as bound, as a deployed one is, so that it can grow. One without a class has got the cluster's
+/// default, which is assumed to allow that.
+pub(crate) fn bind_claim(sandbox: &Sandbox, old: &Value, new: &Value) {
+    let Some(resource) = sandbox.resource(old).filter(|_| matches!(type_of(old), ("", _, "PersistentVolumeClaim")))
+    else {
+        return;
+    };
+    let metadata = map! { "name" => old.name(), "namespace" => sandbox.namespace(&resource, old) };
+    if old.at(&["spec", "storageClassName"]).is_none_or(Value::is_null) {
+        let class = new.str_at(&["spec", "storageClassName"]).unwrap_or("assumed-default");
+        sandbox.assume(&map! { "apiVersion" => "storage.k8s.io/v1", "kind" => "StorageClass", "metadata" => map! { "name" => class }, "provisioner" => "assumed", "allowVolumeExpansion" => true }.into());
+        // This is rejected if admission has already set a default class from the files.
+        sandbox.patch(
+            &resource,
+            &map! { "metadata" => metadata.clone(), "spec" => map! { "storageClassName" => class } }.into(),
+            Mode::Store,
+        );
+    }
+    let status = map! { "phase" => "Bound", "capacity" => old.at(&["spec", "resources", "requests"]).cloned() };
+    sandbox.patch_status(&resource, &map! { "metadata" => metadata, "status" => status }.into());
+}
+
+/// Names the changed fields in an error about an immutable map or list, in place of the server's dump of its value.
+pub(crate) fn name_changes(error: &mut Diagnostic, old: &Value, new: &Value) {
+    let steps = path::parse(&error.field, false);
+    let Some((before, after)) = origin::follow(old, &steps).zip(origin::follow(new, &steps)) else { return };
+    let changed: Vec<String> = diff::differences(&error.field, before, after).into_iter().map(|it| it.field).collect();
+    if error.severity != Severity::Error || steps.is_empty() || changed.iter().all(|field| *field == error.field) {
+        return;
+    }
+    let rule = match error.message.lines().next().unwrap_or_default() {
+        line if line.ends_with(": field is immutable") => format!("{}: field is immutable", error.field),
+        line if line.starts_with(&format!("{}: Forbidden: ", error.field)) => line.to_owned(),
+        _ => return,
+    };
+    let more = if changed.len() > NAMED_CHANGES { " and others" } else { "" };
+    error.message =
+        format!("{rule}; the change is to {}{more}", changed[..changed.len().min(NAMED_CHANGES)].join(", "));
 }
 
 /// Returns the merge patch that sets all of `new` and removes what only `old` specified. As with `kubectl apply`, fields

@@ -1,15 +1,25 @@
-//! Validates the manifests of an input, and locates the results in its files.
+//! Validates the entries of an inventory, and locates the results in its files.
 
-use crate::finding::{Diagnostic, Finding, Outcome, Severity};
-use crate::input::{Input, Manifest, is_crd};
+use crate::finding::{Cause, Diagnostic, Finding, Outcome, Severity};
+use crate::input::{Input, is_crd, is_namespaced, type_of};
+use crate::inventory::pairing::{Pairing, Revision};
+use crate::inventory::servers::{Planner, Server, defined_type};
+use crate::inventory::{self, Deployer, Entry, Extent, Inventory, Request, Site, Tool, Update};
 use crate::pipeline::{self, Job, Target};
+use crate::proof::{self, Facts, Judgement};
+use crate::review::{self, Effects, Review};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
-use crate::settings::{FieldValidation, Settings};
-use crate::{delivery, parallel, scopes};
+use crate::settings::Settings;
+use crate::versions::Report;
+use crate::{baseline, parallel, references};
 use object::Value;
 use object::internal::version::{self, Version};
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+/// The end of the note that an Application's preview has for a `helmchart` component.
+const CHART_OMISSION: &str = "is a Helm chart, which only the workflow renders";
 
 /// Settings of a check.
 #[derive(Clone, Debug)]
@@ -30,96 +40,354 @@ impl Default for Options {
 
 /// Validates each manifest as a create, or as an update if `previous` has the same object.
 pub fn validate(input: &Input, previous: Option<&Input>, options: &Options) -> Result<Outcome, StartError> {
-    run(input, previous, &Settings { options: options.clone(), ..Settings::default() })
+    let settings = Settings { options: options.clone(), ..Settings::default() };
+    let subject = |input| Subject { input, deployers: &[] };
+    let check = Check {
+        current: subject(input),
+        previous: previous.map(subject),
+        settings: &settings,
+        sources: Sources::default(),
+    };
+    Ok(check.run(version::selected(), &pipeline::diagnose)?.outcome)
 }
 
 /// Like [`validate`], with all settings. It validates for the Kubernetes version of this process.
-pub fn run(input: &Input, previous: Option<&Input>, settings: &Settings) -> Result<Outcome, StartError> {
-    let check = Check::new(input, previous, settings);
-    Ok(check.outcome(check.diagnose(version::selected(), pipeline::diagnose)?))
+pub fn run(current: &Inventory, previous: Option<&Inventory>, settings: &Settings) -> Result<Report, StartError> {
+    Check::new(current, previous, settings).run(version::selected(), &pipeline::diagnose)
+}
+
+/// Sends a job to a server, and returns the diagnostics of its objects and of its context.
+pub(crate) type Runner<'a, E> = dyn Fn(&Job) -> Result<Vec<Vec<Diagnostic>>, E> + Sync + 'a;
+
+/// The diagnostics of one entry, with their judgements.
+pub(crate) type Judged = Vec<(Diagnostic, Judgement)>;
+
+/// The objects and the deployers of one revision.
+#[derive(Clone, Copy)]
+struct Subject<'a> {
+    input: &'a Input,
+    deployers: &'a [Arc<Deployer>],
 }
 
 /// The files and the settings of a check.
 pub(crate) struct Check<'a> {
-    input: &'a Input,
-    previous: Option<&'a Input>,
+    current: Subject<'a>,
+    previous: Option<Subject<'a>>,
     settings: &'a Settings,
     sources: Sources,
 }
 
+/// The responses of all servers.
+struct Responses {
+    /// The diagnostics of each entry, and whether its CRD is borrowed.
+    entries: Vec<(Vec<Diagnostic>, bool)>,
+    /// The findings about the objects of the schema locations.
+    sources: Vec<Finding>,
+}
+
 impl<'a> Check<'a> {
     /// Reads the schema locations.
-    pub fn new(input: &'a Input, previous: Option<&'a Input>, settings: &'a Settings) -> Self {
-        Check { input, previous, settings, sources: Sources::read(&settings.schemas) }
+    pub fn new(current: &'a Inventory, previous: Option<&'a Inventory>, settings: &'a Settings) -> Self {
+        let subject = |inventory: &'a Inventory| Subject { input: &inventory.input, deployers: &inventory.deployers };
+        Check {
+            current: subject(current),
+            previous: previous.map(subject),
+            settings,
+            sources: Sources::read(&settings.schemas),
+        }
     }
 
-    /// Returns the diagnostics of each manifest on one version, followed by those of the schema locations' objects.
-    pub fn diagnose<E>(
-        &self,
-        version: Version,
-        run: impl Fn(&Job) -> Result<Vec<Vec<Diagnostic>>, E>,
-    ) -> Result<Vec<Vec<Diagnostic>>, E> {
-        let exists = |manifest: &&Manifest| manifest.exists_in(version);
-        let manifests: Vec<_> = self.input.manifests.iter().filter(exists).collect();
-        let old = self.previous.iter().flat_map(|previous| &previous.manifests).filter(exists);
-        let job = Job {
-            objects: manifests.iter().map(|manifest| &manifest.value).collect(),
-            context: self.sources.manifests.iter().map(|manifest| &manifest.value).collect(),
-            old: old.map(|manifest| &manifest.value).collect(),
-            templates: &self.sources.templates,
-            options: &self.settings.options,
-            network: &self.settings.network,
-            target: if self.settings.versions.is_empty() { Target::Assumed } else { Target::Requested },
+    /// Validates the objects that exist on one Kubernetes version.
+    pub fn run<E: Send>(&self, version: Version, runner: &Runner<E>) -> Result<Report, E> {
+        let Check { current: Subject { input, deployers }, settings, .. } = *self;
+        let entries = inventory::entries(input, version);
+        let old_entries = self.previous.map(|previous| inventory::entries(previous.input, version)).unwrap_or_default();
+        let new = Revision { entries: &entries, deployers };
+        let old =
+            Revision { entries: &old_entries, deployers: self.previous.map_or(&[], |previous| previous.deployers) };
+        let pairing = Pairing::new(old, new, &settings.options.namespace);
+        let mut responses = self.send(&entries, &old_entries, &pairing.previous, runner)?;
+
+        let is_recreated =
+            |position: &usize| responses.entries[*position].0.iter().any(|it| it.cause == Cause::Recreated);
+        let recreated = (0..entries.len()).filter(is_recreated).collect();
+        let review = Review { old, new, pairing: &pairing, recreated, settings };
+        let effects = if self.previous.is_some() { review.effects() } else { Effects::default() };
+        let mut findings =
+            [&input.findings[..], &self.sources.findings, &std::mem::take(&mut responses.sources)].concat();
+        let is_changed = |position: usize| {
+            let before = pairing.previous[position].map(|previous| &old_entries[previous].manifest.value);
+            self.previous.is_some() && before != Some(&entries[position].manifest.value)
         };
-        let mut found = scopes::diagnose(&job, &manifests, run)?.into_iter();
-        let all = self.input.manifests.iter().chain(&self.sources.manifests);
-        Ok(all.map(|manifest| exists(&manifest).then(|| found.next()).flatten().unwrap_or_default()).collect())
+        let mut judged = self.judge(new, responses, &effects.deleted, is_changed);
+
+        let mut old_unchecked = HashSet::new();
+        if let Some(previous) = self.previous {
+            if settings.reviews && judged.iter().any(|diagnostics| !diagnostics.is_empty()) {
+                let responses = self.send(&old_entries, &[], &vec![None; old_entries.len()], runner)?;
+                old_unchecked = baseline::excuse_objects(
+                    &mut judged,
+                    &self.judge(old, responses, &[], |_| true),
+                    new,
+                    old,
+                    &pairing,
+                );
+            }
+            baseline::merge_findings(&mut findings, &previous.input.findings, settings);
+        }
+        findings.extend(effects.findings);
+        let unused = settings.accepted.iter().filter(|accepted| {
+            !effects.changes.iter().any(|change| review::names(accepted, &change.object, &change.cluster))
+        });
+        findings.extend(
+            unused.map(|it| Finding::in_file(Severity::Warning, "--accept", 0, format!("no change is named {it}"))),
+        );
+
+        let failing = self.failing(&entries, &judged, &old_unchecked);
+        let old_keys = pairing.previous.iter().map(|position| {
+            position.is_some_and(|it| settings.reviews && old_entries[it].manifest.has_duplicate_keys())
+        });
+        let old_keys: HashSet<usize> =
+            entries.iter().zip(old_keys).filter(|(_, is_old)| *is_old).map(|(entry, _)| entry.index).collect();
+        findings.extend(locate(&entries, judged, &old_keys));
+        let definitions = input.manifests.iter().filter(|manifest| is_crd(&manifest.value)).count();
+        let outcome = Outcome {
+            files: input.files,
+            definitions,
+            objects: input.manifests.len() - definitions,
+            findings,
+            failing,
+        };
+        Ok(Report::new(outcome, settings.reviews.then_some(effects.changes)))
     }
 
-    /// Locates the diagnostics of the job, and adds the findings about files.
-    pub fn outcome(&self, mut diagnostics: Vec<Vec<Diagnostic>>) -> Outcome {
-        let Check { input, previous, settings: Settings { options, validation, require_coverage, .. }, sources } = self;
-        let objects: Vec<&Value> = input.manifests.iter().map(|manifest| &manifest.value).collect();
-        let mut findings = [&input.findings[..], &sources.findings].concat();
-        for (manifest, diagnostics) in sources.manifests.iter().zip(diagnostics.split_off(objects.len())) {
-            findings.extend(diagnostics.into_iter().map(|diagnostic| manifest.finding(diagnostic)));
+    /// Sends each entry to its server. `pairs` has the position in `old` of each entry's previous version.
+    fn send<E: Send>(
+        &self,
+        entries: &[Entry],
+        old: &[Entry],
+        pairs: &[Option<usize>],
+        runner: &Runner<E>,
+    ) -> Result<Responses, E> {
+        let settings = self.settings;
+        let namespace = &settings.options.namespace;
+        let requests: Vec<Request> = entries.iter().map(|entry| self.request(entry)).collect();
+        let previous =
+            pairs.iter().zip(&requests).map(|(pair, request)| pair.filter(|_| request.update != Update::Skip));
+        let previous: Vec<Option<&Value>> = previous.map(|pair| Some(&old[pair?].manifest.value)).collect();
+        let value = |position: &usize| &entries[*position].manifest.value;
+        let supplied: Vec<&Value> = self.sources.manifests.iter().map(|manifest| &manifest.value).collect();
+        let affects_others =
+            pipeline::affects_others(entries.iter().map(|it| &it.manifest.value).chain(supplied.iter().copied()));
+        let planner = Planner {
+            entries,
+            previous: &previous,
+            shared: (0..entries.len()).filter(|position| affects_others(value(position))).collect(),
+            supplied: supplied.iter().map(|object| inventory::identity(object, namespace)).collect(),
+            namespace,
+        };
+        // A previous custom resource cannot be stored without its CRD, even if that has been removed.
+        let defined: HashSet<_> = planner.shared.iter().filter_map(|position| defined_type(value(position))).collect();
+        let is_removed = |object: &&Value| defined_type(object).is_some_and(|kind| !defined.contains(&kind));
+        let removed_crds: Vec<&Value> = old.iter().map(|entry| &entry.manifest.value).filter(is_removed).collect();
+
+        let mut servers = planner.plan();
+        let repeats = take_repeats(&mut servers, entries, &requests, &previous);
+        let replies = parallel::map(&servers, |server| {
+            let stored = server.context.iter().filter(|it| server.members.binary_search(it).is_err());
+            let old = stored.chain(&server.members).filter_map(|position| previous[*position]);
+            runner(&Job {
+                objects: server.members.iter().map(|position| (value(position), requests[*position])).collect(),
+                context: server.context.iter().map(value).chain(supplied.iter().copied()).collect(),
+                old: removed_crds.iter().copied().chain(old).collect(),
+                templates: &self.sources.templates,
+                options: &settings.options,
+                network: &settings.network,
+                target: if settings.versions.is_empty() { Target::Assumed } else { Target::Requested },
+            })
+        });
+        let mut responses = Responses { entries: vec![Default::default(); entries.len()], sources: Vec::new() };
+        for (server, reply) in servers.iter().zip(replies) {
+            let mut reply = reply?.into_iter();
+            for (position, diagnostics) in server.members.iter().zip(&mut reply) {
+                let (group, _, kind) = type_of(value(position));
+                responses.entries[*position] = (diagnostics, server.borrowed.contains(&(group, kind)));
+            }
+            for (manifest, diagnostics) in self.sources.manifests.iter().zip(reply.skip(server.context.len())) {
+                let findings: Vec<_> = diagnostics.into_iter().map(|diagnostic| manifest.finding(diagnostic)).collect();
+                responses
+                    .sources
+                    .extend(findings.into_iter().filter(|it| !responses.sources.contains(it)).collect::<Vec<_>>());
+            }
         }
-        if let Some(previous) = previous {
-            findings.extend(previous.findings.iter().filter(|finding| finding.severity != Severity::Note).cloned());
-            findings.extend(removed_crds(previous, &objects));
+        for (repeat, first) in repeats {
+            responses.entries[repeat] = responses.entries[first].clone();
         }
-        delivery::adjust(&input.manifests, &sources.manifests, self.settings, &mut diagnostics);
-        let mut flagged: Vec<_> = input.manifests.iter().zip(diagnostics).enumerate().collect();
-        flagged.retain(|(_, (manifest, diagnostics))| !diagnostics.is_empty() || manifest.has_duplicate_keys());
-        let located =
-            parallel::map(&flagged, |(index, (manifest, diagnostics))| manifest.locate(*index, diagnostics.clone()));
-        findings.extend(located.into_iter().flatten().filter_map(|finding| validate_fields(finding, *validation)));
+        Ok(responses)
+    }
+
+    fn request(&self, Entry { manifest, deployer, .. }: &Entry) -> Request {
+        match deployer.request(manifest) {
+            Request { method, update: Update::Patch | Update::Force }
+                if review::is_accepted(self.settings, manifest, &deployer.site) =>
+            {
+                Request { method, update: Update::Accepted }
+            }
+            request => request,
+        }
+    }
+
+    /// Adds the diagnostics that do not come from a server, and judges all of them.
+    fn judge(
+        &self,
+        revision: Revision,
+        mut responses: Responses,
+        deleted: &[(&Site, Entry)],
+        is_changed: impl Fn(usize) -> bool,
+    ) -> Vec<Judged> {
+        let Revision { entries, deployers } = revision;
+        let has_unknown = |site: &Site, namespace: &str| {
+            deployers.iter().any(|deployer| deployer.site == *site && references::may_create_in(deployer, namespace))
+        };
+        for (position, diagnostic) in references::check(entries, deleted, has_unknown) {
+            responses.entries[position].0.push(diagnostic);
+        }
+        let objects = entries.iter().map(|entry| entry.manifest).chain(&self.sources.manifests).map(|it| &it.value);
+        let namespaced = objects.filter(|crd| is_crd(crd) && crd.str_at(&["spec", "scope"]) == Some("Namespaced"));
+        let namespaced: HashSet<_> = namespaced.filter_map(defined_type).collect();
+        let has_all_crds = deployers.iter().all(|it| it.extent == Extent::Whole && it.tool == Tool::User)
+            && !entries.iter().any(|entry| entry.manifest.is_of_release);
+        let mut judged = Vec::with_capacity(entries.len());
+        for (position, (mut diagnostics, has_borrowed_crd)) in responses.entries.into_iter().enumerate() {
+            let entry = entries[position];
+            diagnostics.extend(missing_namespace(&entry, &namespaced));
+            diagnostics.retain(|it| !(self.settings.reports_releases && it.message.ends_with(CHART_OMISSION)));
+            let facts = Facts {
+                entry,
+                settings: self.settings,
+                diagnostics: &diagnostics,
+                has_borrowed_crd,
+                has_all_crds,
+                is_changed: is_changed(position),
+            };
+            judged.push(diagnostics.iter().filter_map(|it| Some((it.clone(), proof::judge(it, &facts)?))).collect());
+        }
+        judged
+    }
+
+    /// Returns the severities that fail the check. `excused` are the entries that had no schema before the change either.
+    fn failing(&self, entries: &[Entry], judged: &[Judged], excused: &HashSet<usize>) -> Vec<Severity> {
+        let Settings { options, require_coverage, .. } = self.settings;
+        let is_unchecked =
+            |position: &usize| judged[*position].iter().any(|(_, it)| it.severity == Severity::Unchecked);
+        let mut unchecked = (0..entries.len()).filter(is_unchecked).peekable();
+        // `--strict` alone needs no schemas for what the charts of releases render.
+        let is_excused =
+            |position| excused.contains(&position) || !require_coverage && entries[position].manifest.is_of_release;
+        let are_excused = unchecked.peek().is_some() && unchecked.all(is_excused);
+        let needs_schemas = (*require_coverage || options.strict) && !options.ignore_missing_schemas && !are_excused;
         let mut failing = vec![Severity::Unreadable, Severity::Error];
         failing.extend(options.strict.then_some(Severity::Warning));
-        // `--strict` alone needs no schemas for what the charts of releases render.
-        let mut unchecked = findings.iter().filter(|it| it.severity == Severity::Unchecked).peekable();
-        let is_of_release =
-            |finding: &Finding| finding.manifest.is_some_and(|index| input.manifests[index].delivery.is_of_release);
-        let is_excused = unchecked.peek().is_some() && unchecked.all(is_of_release);
-        let needs_schemas = *require_coverage || options.strict && !is_excused;
-        failing.extend((needs_schemas && !options.ignore_missing_schemas).then_some(Severity::Unchecked));
-        let definitions = objects.iter().filter(|object| is_crd(object)).count();
-        Outcome { files: input.files, definitions, objects: objects.len() - definitions, findings, failing }
+        failing.extend(needs_schemas.then_some(Severity::Unchecked));
+        failing
     }
 }
 
-/// Applies `--validate` to a finding. A strict request would hide the object's other errors, so none is sent.
-fn validate_fields(finding: Finding, validation: FieldValidation) -> Option<Finding> {
-    match validation {
-        FieldValidation::Strict if finding.is_dropped_field() => Some(Finding { severity: Severity::Error, ..finding }),
-        FieldValidation::Ignore if finding.is_dropped_field() => None,
-        _ => Some(finding),
+/// Removes the members whose verdict an earlier member has, and returns both positions. The verdict on a CRD is the
+/// same on every server, and is the most expensive one.
+fn take_repeats(
+    servers: &mut [Server],
+    entries: &[Entry],
+    requests: &[Request],
+    previous: &[Option<&Value>],
+) -> Vec<(usize, usize)> {
+    let mut firsts = HashMap::new();
+    let mut repeats = Vec::new();
+    for (number, server) in servers.iter_mut().enumerate() {
+        server.members.retain(|&position| {
+            let Entry { index, manifest, .. } = entries[position];
+            if manifest.deployers.len() == 1 {
+                return true;
+            }
+            let scope = (!is_crd(&manifest.value)).then_some(number);
+            let old = previous[position].map(|old| std::ptr::from_ref(old).addr());
+            let first = *firsts.entry((index, requests[position], old, scope)).or_insert(position);
+            repeats.extend((first != position).then_some((position, first)));
+            first == position
+        });
     }
+    repeats
 }
 
-fn removed_crds(previous: &Input, objects: &[&Value]) -> Vec<Finding> {
-    let current: HashSet<&str> = objects.iter().filter(|object| is_crd(object)).map(|crd| crd.name()).collect();
-    let removed = previous.manifests.iter().filter(|old| is_crd(&old.value) && !current.contains(old.value.name()));
-    let message = "the CRD is no longer in the files; deleting it deletes its custom resources";
-    removed.map(|old| old.finding(Diagnostic::new(Severity::Warning, "", message))).collect()
+/// Returns the error of an object that Flux cannot apply for lack of a namespace. `namespaced` has the custom kinds.
+fn missing_namespace(
+    Entry { manifest, deployer, .. }: &Entry,
+    namespaced: &HashSet<(&str, &str)>,
+) -> Option<Diagnostic> {
+    let object = &manifest.value;
+    if !deployer.requires_namespace || !object.namespace().is_empty() || deployer.ignores(object) {
+        return None;
+    }
+    let (group, _, kind) = type_of(object);
+    let is_custom_namespaced = || group.ends_with(".toolkit.fluxcd.io") || namespaced.contains(&(group, kind));
+    let message = "namespace not specified: Flux needs metadata.namespace, or the Kustomization's targetNamespace";
+    is_namespaced(object)
+        .unwrap_or_else(is_custom_namespaced)
+        .then(|| Diagnostic::new(Severity::Error, "metadata", message))
+}
+
+/// Returns the findings of all objects. `old_keys` are the manifests whose duplicate keys precede the change.
+fn locate(entries: &[Entry], judged: Vec<Judged>, old_keys: &HashSet<usize>) -> Vec<Finding> {
+    let clusters: HashSet<&Site> =
+        entries.iter().map(|entry| &entry.deployer.site).filter(|site| site.is_cluster).collect();
+    let judged: Vec<(&Entry, Judged)> = entries.iter().zip(judged).collect();
+    let by_manifest = judged.chunk_by(|(a, _), (b, _)| a.index == b.index);
+    let is_flagged =
+        |all: &&[(&Entry, Judged)]| all.iter().any(|(it, found)| !found.is_empty() || it.manifest.has_duplicate_keys());
+    let flagged: Vec<_> = by_manifest.filter(is_flagged).collect();
+    let located = parallel::map(&flagged, |all| {
+        let Entry { index, manifest, .. } = *all[0].0;
+        let is_minor = manifest.is_of_release || old_keys.contains(&index);
+        manifest.locate(
+            index,
+            if is_minor { Severity::Note } else { Severity::Warning },
+            merge(all, clusters.len() > 1),
+        )
+    });
+    located.concat()
+}
+
+/// Merges the diagnostics of one object's entries. Each is reported once, with its highest severity and its sites.
+fn merge(entries: &[(&Entry, Judged)], names_clusters: bool) -> Vec<Diagnostic> {
+    let mut merged: Vec<(&Diagnostic, Judgement, Vec<&Site>)> = Vec::new();
+    for (entry, judged) in entries {
+        let site = &entry.deployer.site;
+        for (diagnostic, judgement) in judged {
+            match merged
+                .iter_mut()
+                .find(|(known, ..)| (&known.field, &known.message) == (&diagnostic.field, &diagnostic.message))
+            {
+                None => merged.push((diagnostic, *judgement, vec![site])),
+                Some((_, known, sites)) if known.severity == judgement.severity => {
+                    sites.extend((!sites.contains(&site)).then_some(site));
+                }
+                Some(known) if known.1.severity.at_most(judgement.severity) == known.1.severity => {
+                    *known = (diagnostic, *judgement, vec![site]);
+                }
+                Some(_) => {}
+            }
+        }
+    }
+    let describe = |(diagnostic, judgement, sites): (&Diagnostic, Judgement, Vec<&Site>)| {
+        let mut message = judgement.explain(&diagnostic.message);
+        let clusters: Vec<&str> = sites.iter().filter(|site| site.is_cluster).map(|site| site.name.as_str()).collect();
+        if judgement.severity != Severity::Unchecked && names_clusters && !clusters.is_empty() {
+            message += &format!(" (in {})", clusters.join(", "));
+        } else if judgement.severity != Severity::Unchecked && *sites[0] != entries[0].0.deployer.site {
+            // The label of the object names only the first build that has it.
+            message += &format!(" (when applied with {})", sites[0].name);
+        }
+        Diagnostic { severity: judgement.severity, message, ..diagnostic.clone() }
+    };
+    merged.into_iter().map(describe).collect()
 }

@@ -1,28 +1,42 @@
 //! Checks manifests against several Kubernetes versions, and reports each finding once.
 
 use crate::coverage::Coverage;
-use crate::input::Input;
+use crate::inventory::Inventory;
+use crate::review::Change;
 use crate::settings::Settings;
 use crate::validate::Check;
 use crate::worker::{self, WorkerError};
 use crate::{Finding, Outcome, report};
 use object::internal::version::Version;
+use object::map;
 use std::collections::HashMap;
 use std::process::Command;
 
-/// The findings of several versions.
+/// The result of a check.
 #[derive(Debug)]
-pub struct Comparison {
-    outcome: Outcome,
-    /// The versions that each finding applies to, by its index.
+pub struct Report {
+    pub(crate) outcome: Outcome,
+    /// The versions that each finding applies to, by its index; empty for a check of one version.
     versions: Vec<Vec<Version>>,
+    /// The changes, if the check is a review.
+    pub changes: Option<Vec<Change>>,
 }
 
-impl Comparison {
-    /// Returns the JSON report, in which each finding has `kubernetesVersions`.
+impl Report {
+    pub(crate) fn new(outcome: Outcome, changes: Option<Vec<Change>>) -> Self {
+        Report { outcome, versions: Vec::new(), changes }
+    }
+
+    /// Returns the JSON report. With several versions, each finding has `kubernetesVersions`.
     pub fn json(&self, coverage: &Coverage) -> String {
-        report::json_with(&self.outcome, Some(coverage), |index, finding| {
-            finding.insert("kubernetesVersions", names(&self.versions[index]));
+        let mut more = map! { "coverage" => coverage.fields(&self.outcome) };
+        if let Some(changes) = &self.changes {
+            more.insert("changes", changes.iter().map(Change::to_json).collect::<Vec<_>>());
+        }
+        report::json_with(&self.outcome, more, |index, finding| {
+            if let Some(versions) = self.versions.get(index) {
+                finding.insert("kubernetesVersions", names(versions));
+            }
         })
     }
 
@@ -44,14 +58,14 @@ fn names(versions: &[Version]) -> Vec<String> {
 /// Validates the input on each version of the settings. `worker` returns a command that selects a version and calls
 /// [`worker::serve`].
 pub fn compare(
-    input: &Input,
-    previous: Option<&Input>,
+    current: &Inventory,
+    previous: Option<&Inventory>,
     settings: &Settings,
     worker: impl Fn(Version) -> Command + Sync,
-) -> Result<Comparison, WorkerError> {
-    let (check, versions) = (Check::new(input, previous, settings), &settings.versions);
+) -> Result<Report, WorkerError> {
+    let (check, versions) = (Check::new(current, previous, settings), &settings.versions);
     let diagnose = &|version: Version| {
-        check.diagnose(version, |job| {
+        check.run(version, &|job| {
             worker::call(worker(version), &worker::request(job), job.objects.len() + job.context.len())
         })
     };
@@ -60,15 +74,17 @@ pub fn compare(
         calls.into_iter().map(|call| call.join().unwrap_or(Err(WorkerError::Malformed))).collect()
     });
     let (mut outcome, mut merged) = (Outcome::default(), Merged::default());
+    let mut changes = None;
     for (version, reply) in versions.iter().zip(replies) {
-        let failing = outcome.failing;
-        outcome = check.outcome(reply?);
+        let (failing, report) = (outcome.failing, reply?);
+        outcome = report.outcome;
         outcome.failing.extend(failing);
+        changes = changes.or(report.changes);
         merged.add(*version, std::mem::take(&mut outcome.findings));
     }
     merged.findings.sort_by_key(|(finding, _)| finding.manifest);
     let (findings, versions) = merged.findings.into_iter().unzip();
-    Ok(Comparison { outcome: Outcome { findings, ..outcome }, versions })
+    Ok(Report { outcome: Outcome { findings, ..outcome }, versions, changes })
 }
 
 #[derive(Default)]

@@ -3,17 +3,34 @@
 //! The parent reads the files, since a pipe can be read only once. Both directions carry one JSON value per line: the
 //! options, the objects, their context and their previous versions; and in reply, the diagnostics of each object.
 
-use crate::finding::{Diagnostic, Severity};
+use crate::finding::{Cause, Diagnostic, Severity};
+use crate::inventory::{Method, Request, Update};
 use crate::pipeline::{self, Job, Target};
 use crate::sandbox::StartError;
 use crate::settings::Network;
 use crate::validate::Options;
 use object::{Value, json, map};
+use std::fmt::Debug;
 use std::io::{self, Read, Write};
 use std::process::{Command, ExitStatus, Stdio};
 
 const SEVERITIES: [Severity; 5] =
     [Severity::Unreadable, Severity::Error, Severity::Warning, Severity::Unchecked, Severity::Note];
+const CAUSES: [Cause; 11] = [
+    Cause::Other,
+    Cause::UnknownField,
+    Cause::UndeclaredField,
+    Cause::FieldOfOtherVersion,
+    Cause::ApiOfOtherVersion,
+    Cause::MissingKind,
+    Cause::CatalogRule,
+    Cause::PodSecurity,
+    Cause::Reference,
+    Cause::Update,
+    Cause::Recreated,
+];
+const METHODS: [Method; 3] = [Method::Create, Method::ClientSide, Method::ServerSide];
+const UPDATES: [Update; 4] = [Update::Patch, Update::Force, Update::Accepted, Update::Skip];
 
 /// Why a worker process returned no result.
 #[derive(Debug, thiserror::Error)]
@@ -40,9 +57,10 @@ pub(crate) fn request(Job { objects, context, old, templates, options, network, 
         "clusterIPs" => network.service_cluster_ip_range.clone(),
         "nodePorts" => network.service_node_port_range.clone(),
         "templates" => templates.to_vec(),
-        "objects" => objects.len() as i64,
+        "requests" => objects.iter().map(|(_, it)| vec![name(it.method), name(it.update)]).collect::<Vec<_>>(),
         "context" => context.len() as i64,
     });
+    let objects = objects.iter().map(|(object, _)| object);
     [&header].iter().chain(objects).chain(context).chain(old).map(|value| json::to_string(value) + "\n").collect()
 }
 
@@ -68,9 +86,12 @@ pub fn serve(mut input: impl Read, mut output: impl Write) -> Result<(), WorkerE
     let values = lines(&request)?;
     let (header, values) = values.split_first().ok_or(WorkerError::Malformed)?;
     let count = |key| usize::try_from(header.get(key)?.as_int()?).ok();
-    let (objects, rest) = count("objects").and_then(|n| values.split_at_checked(n)).ok_or(WorkerError::Malformed)?;
+    let requests = header.get("requests").and_then(Value::as_array).unwrap_or_default().iter().map(decode_request);
+    let requests: Vec<Request> = requests.collect::<Option<_>>().ok_or(WorkerError::Malformed)?;
+    let (objects, rest) = values.split_at_checked(requests.len()).ok_or(WorkerError::Malformed)?;
+    let objects = objects.iter().zip(requests).collect();
     let (context, old) = count("context").and_then(|n| rest.split_at_checked(n)).ok_or(WorkerError::Malformed)?;
-    let [objects, context, old] = [objects, context, old].map(|values| values.iter().collect());
+    let [context, old] = [context, old].map(|values| values.iter().collect());
     let templates = header.get("templates").and_then(Value::as_array).ok_or(WorkerError::Malformed)?;
     let templates: Vec<String> = templates.iter().filter_map(Value::as_str).map(str::to_owned).collect();
     let options = Options {
@@ -95,12 +116,27 @@ fn lines(text: &[u8]) -> Result<Vec<Value>, WorkerError> {
     lines.map(|line| json::parse(line).map_err(|_| WorkerError::Malformed)).collect()
 }
 
-fn encode(Diagnostic { severity, field, message }: &Diagnostic) -> Value {
-    vec![format!("{severity:?}"), field.clone(), message.clone()].into()
+fn encode(Diagnostic { severity, field, message, cause }: &Diagnostic) -> Value {
+    vec![name(severity), field.clone(), message.clone(), name(cause)].into()
 }
 
 fn decode(value: &Value) -> Option<Diagnostic> {
-    let [severity, field, message] = value.as_array()? else { return None };
-    let severity = SEVERITIES.into_iter().find(|known| severity.as_str() == Some(&format!("{known:?}")))?;
-    Some(Diagnostic::new(severity, field.as_str()?, message.as_str()?))
+    let [severity, field, message, cause] = value.as_array()? else { return None };
+    Some(
+        Diagnostic::new(named(SEVERITIES, severity)?, field.as_str()?, message.as_str()?)
+            .caused_by(named(CAUSES, cause)?),
+    )
+}
+
+fn decode_request(value: &Value) -> Option<Request> {
+    let [method, update] = value.as_array()? else { return None };
+    Some(Request { method: named(METHODS, method)?, update: named(UPDATES, update)? })
+}
+
+fn name(variant: impl Debug) -> String {
+    format!("{variant:?}")
+}
+
+fn named<T: Debug>(variants: impl IntoIterator<Item = T>, wanted: &Value) -> Option<T> {
+    variants.into_iter().find(|variant| wanted.as_str() == Some(&name(variant)))
 }

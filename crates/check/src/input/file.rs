@@ -4,9 +4,11 @@ use super::files::File;
 use super::place::{Fragment, Place, Source};
 use super::{Manifest, foreign};
 use crate::finding::{Finding, Severity};
+use crate::inventory::Deployer;
 use object::yaml;
 use std::io::Read;
 use std::path::Path;
+use std::sync::Arc;
 
 /// The name of `-` in findings.
 pub(crate) const STANDARD_INPUT: &str = "(standard input)";
@@ -47,10 +49,12 @@ fn read(file: &File, may_be_malformed: bool) -> Result<Vec<Manifest>, Finding> {
         return Err(Finding::in_file(Severity::Warning, &name, 0, "no objects found"));
     }
     let values = documents.iter().map(|(document, _)| &document.value);
-    match file.is_optional.then(|| foreign::reason(&file.path, values)).flatten() {
-        Some(reason) => Err(skipped(&reason)),
-        None => Ok(expand(documents)),
+    if let Some(reason) = file.is_optional.then(|| foreign::reason(&file.path, values)).flatten() {
+        return Err(skipped(&reason));
     }
+    let (mut manifests, deployer) = (expand(documents), Arc::new(Deployer::of_directory(&name)));
+    manifests.iter_mut().for_each(|manifest| manifest.deployers.push(deployer.clone()));
+    Ok(manifests)
 }
 
 /// Returns the objects of a program's output.

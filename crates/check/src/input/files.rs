@@ -34,6 +34,11 @@ pub(crate) struct File {
 }
 
 impl File {
+    /// Returns the canonical path, or the given one of a pipe.
+    pub fn canonical(&self) -> PathBuf {
+        self.path.canonicalize().unwrap_or_else(|_| self.path.clone())
+    }
+
     /// Returns the note about a fragment whose kustomization was not built.
     pub fn unbuilt(&self) -> Finding {
         finding(Severity::Note, &self.path, "not checked: a kustomization uses this file, but no build included it")

@@ -10,6 +10,7 @@ pub(crate) mod place;
 pub use glob::Pattern;
 
 use crate::finding::{Diagnostic, Finding, Severity};
+use crate::inventory::Deployer;
 use crate::parallel;
 use crate::unknown::Unknowns;
 use object::Value;
@@ -17,6 +18,7 @@ use object::internal::version::Version;
 use origin::Origin;
 use place::{Fragment, Place, Source};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 /// The content of a set of files.
 #[derive(Debug, Default)]
@@ -37,51 +39,36 @@ pub struct Manifest {
     pub(crate) place: Place,
     pub(crate) origin: Origin,
     pub(crate) unknowns: Unknowns,
-    /// The overlays, Flux clusters and chart releases that contain it; empty for a plain file.
-    pub(crate) builds: Vec<String>,
+    /// The roots and the deployers that apply it.
+    pub(crate) deployers: Vec<Arc<Deployer>>,
     /// The Kubernetes versions for which a chart renders it; empty if it does not depend on the version.
     pub(crate) versions: Vec<Version>,
     /// Warnings about duplicate keys, each starting with its line.
     pub(crate) duplicates: Vec<String>,
-    pub(crate) delivery: Delivery,
-}
-
-/// How an object reaches the cluster.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Delivery {
     /// Whether it belongs to a Helm release that the repository declares.
-    pub is_of_release: bool,
-    /// Whether it was rendered without some of the values that deploy it.
-    pub lacks_values: bool,
-    /// Whether a Flux Kustomization certainly applies it.
-    pub is_applied: bool,
-    /// Whether the repository enables the feature gate that its `minReplicas` needs.
-    pub may_scale_to_zero: bool,
-    /// If Flux applies it without a namespace: the severity, should its kind be namespaced.
-    pub missing_namespace: Option<Severity>,
-}
-
-impl Delivery {
-    /// Keeps the stricter of two ways in which the same object is deployed.
-    pub fn merge(&mut self, other: Delivery) {
-        self.is_of_release &= other.is_of_release;
-        self.is_applied |= other.is_applied;
-        self.lacks_values &= other.lacks_values;
-        if self.missing_namespace != Some(Severity::Error) {
-            self.missing_namespace = other.missing_namespace.or(self.missing_namespace);
-        }
-    }
+    pub(crate) is_of_release: bool,
+    /// Whether it comes from the `crds` directory of a chart.
+    pub(crate) is_chart_crd: bool,
 }
 
 /// Reads files, directories and `-` (standard input), except the paths that match `exclude`. It runs no program, so
 /// kustomizations are not built and charts are not rendered. Any file with a syntax error is unreadable.
 pub fn read(paths: &[PathBuf], exclude: &[Pattern]) -> Input {
+    read_with(paths, exclude, file::well_formed_manifests)
+}
+
+/// Like [`read`], with the function that reads one file.
+pub(crate) fn read_with(
+    paths: &[PathBuf],
+    exclude: &[Pattern],
+    read_file: fn(&files::File) -> Result<Vec<Manifest>, Finding>,
+) -> Input {
     let selection = files::select(paths, exclude);
     let mut input = Input { findings: selection.findings, ..Input::default() };
     input.findings.extend(selection.charts.iter().filter_map(|chart| files::unrendered(chart)));
     let (fragments, files): (Vec<_>, Vec<_>) = selection.files.into_iter().partition(|file| file.is_fragment);
     input.findings.extend(fragments.iter().map(files::File::unbuilt));
-    parallel::map(&files, file::well_formed_manifests).into_iter().for_each(|result| input.add(result));
+    parallel::map(&files, read_file).into_iter().for_each(|result| input.add(result));
     input.warn_if_empty(paths);
     input
 }
@@ -118,16 +105,55 @@ pub fn is_crd(object: &Value) -> bool {
     matches!(type_of(object), ("apiextensions.k8s.io", _, "CustomResourceDefinition"))
 }
 
+/// Returns whether an object has a built-in kind that is namespaced, or `None` for a custom resource.
+pub(crate) fn is_namespaced(object: &Value) -> Option<bool> {
+    let (group, _, kind) = type_of(object);
+    let resource = kinds::resources().find(|resource| resource.kind == kind && resource.group == group);
+    resource.map(|resource| resource.namespaced).or(is_crd(object).then_some(false))
+}
+
+/// Returns `Kind/namespace/name`, or `Kind/name` for an object without a namespace.
+pub(crate) fn qualified_name(object: &Value) -> String {
+    let name = if object.name().is_empty() { object.meta_str("generateName") } else { object.name() };
+    match object.namespace() {
+        namespace if namespace.is_empty() || is_namespaced(object) == Some(false) => {
+            format!("{}/{name}", type_of(object).2)
+        }
+        namespace => format!("{}/{namespace}/{name}", type_of(object).2),
+    }
+}
+
 impl Manifest {
     pub(crate) fn new(Fragment { value, place }: Fragment) -> Self {
-        let (unknowns, builds, versions, duplicates, delivery) = Default::default();
-        Manifest { value, place, origin: Origin::File, unknowns, builds, versions, duplicates, delivery }
+        let (unknowns, deployers, versions, duplicates) = Default::default();
+        Manifest {
+            value,
+            place,
+            origin: Origin::File,
+            unknowns,
+            deployers,
+            versions,
+            duplicates,
+            is_of_release: false,
+            is_chart_crd: false,
+        }
     }
 
-    /// Returns the names of the sets of objects that it is applied with: its builds, or else its directory.
-    pub(crate) fn scopes(&self) -> impl Iterator<Item = &str> {
-        let directory = self.file().rsplit_once('/').map_or(".", |(directory, _)| directory);
-        self.builds.iter().map(String::as_str).chain(self.builds.is_empty().then_some(directory))
+    /// Returns the name of the cluster, overlay, chart or directory that it is applied with.
+    pub(crate) fn site(&self) -> &str {
+        self.deployers.first().map_or("", |deployer| &deployer.site.name)
+    }
+
+    pub(crate) fn qualified_name(&self) -> String {
+        self.unknowns.restore(&qualified_name(&self.value))
+    }
+
+    /// Sets the namespace, unless the object has one or cannot have one.
+    pub(crate) fn default_namespace(&mut self, namespace: &str) {
+        let lacks_one = !namespace.is_empty() && self.value.metadata().is_some() && self.value.namespace().is_empty();
+        if lacks_one && is_namespaced(&self.value) != Some(false) {
+            self.value.metadata_mut().insert("namespace", namespace);
+        }
     }
 
     pub(crate) fn exists_in(&self, version: Version) -> bool {
@@ -166,9 +192,9 @@ impl Manifest {
         origin::follow(&self.value, &path::parse(field, is_crd(&self.value)))
     }
 
-    /// Returns whether a field has its value from the `values.yaml` of its chart.
-    pub(crate) fn is_chart_default(&self, field: &str) -> bool {
-        matches!(&self.origin, Origin::Helm { layers } if layers.defaults.as_ref() == Some(&self.trace(field).0.name))
+    /// Returns whether a Helm value that is not in the repository can change a field.
+    pub(crate) fn may_lack_value(&self, field: &str) -> bool {
+        self.origin.may_lack_value(&self.value, &self.place, &path::parse(field, is_crd(&self.value)))
     }
 
     pub(crate) fn has_duplicate_keys(&self) -> bool {
@@ -180,15 +206,14 @@ impl Manifest {
         (self.place, self.origin) = (place, origin);
     }
 
-    /// Returns the findings of the manifest at `index`: its duplicate keys, then `diagnostics`.
-    pub(crate) fn locate(&self, index: usize, diagnostics: Vec<Diagnostic>) -> Vec<Finding> {
+    /// Returns the findings of the manifest at `index`: its duplicate keys with `severity`, then `diagnostics`.
+    pub(crate) fn locate(&self, index: usize, severity: Severity, diagnostics: Vec<Diagnostic>) -> Vec<Finding> {
         let duplicate = |text: &String| {
             let (line, message) = match self.origin {
                 Origin::File => (file::line_in(text), text.as_str()),
                 // The parser's line is that of the output.
                 _ => (self.line(""), text.split_once(": ").map_or(text.as_str(), |(_, message)| message)),
             };
-            let severity = if self.delivery.is_of_release { Severity::Note } else { Severity::Warning };
             self.finding_at((self.place.source(), line), Diagnostic::new(severity, "", message))
         };
         let findings = self.duplicates.iter().map(duplicate).chain(diagnostics.into_iter().map(|d| self.finding(d)));
@@ -200,7 +225,7 @@ impl Manifest {
     }
 
     fn finding_at(&self, (source, line): (&Source, usize), diagnostic: Diagnostic) -> Finding {
-        let Diagnostic { severity, field, mut message } = self.unknowns.explain(diagnostic);
+        let Diagnostic { severity, field, mut message, .. } = self.unknowns.explain(diagnostic);
         if let Some(label) = self.origin.label().filter(|_| severity != Severity::Unchecked) {
             message += &format!(" ({label})");
         }

@@ -28,8 +28,8 @@ pub(crate) struct Layers {
     pub patches: Vec<Patch>,
     /// Kustomizations or values files.
     pub settings: Vec<Fragment>,
-    /// The name of a local chart's `values.yaml`.
-    pub defaults: Option<String>,
+    /// If a release has values that are unknown: the number of settings that those cannot override.
+    pub known: Option<usize>,
 }
 
 /// A strategic merge patch, or a list of JSON patch operations.
@@ -48,6 +48,26 @@ impl Origin {
                 layers.label.as_deref()
             }
         }
+    }
+
+    /// Returns whether an unknown Helm value can reach the field at `path`. It cannot if the template reads no value, or
+    /// if a value of higher precedence has set the field.
+    pub fn may_lack_value(&self, object: &Value, place: &Place, path: &[String]) -> bool {
+        let (layers, template) = match self {
+            // The template of a packed dependency is not available.
+            Origin::Helm { layers } => (layers, Some(&**place.source()).filter(|it| !it.name.ends_with("Chart.yaml"))),
+            Origin::Packed { layers } => (layers, None),
+            Origin::File | Origin::Kustomize { .. } => return false,
+        };
+        let Some(known) = layers.known else { return false };
+        let reads_values = |template: &Source| {
+            [".Values", "include ", "template ", "tpl "].iter().any(|it| template.text.contains(it))
+        };
+        // A template turns an absent value into an empty string or a zero, which other settings can equal by chance.
+        let value =
+            follow(object, path).filter(|value| scalar_text(value).is_some_and(|text| !["", "0"].contains(&&*text)));
+        template.is_none_or(reads_values)
+            && value.and_then(|it| in_values(&layers.settings[..known], template, path, it)).is_none()
     }
 
     /// Returns the file and line of the field at `path`. `place` is that of the base or the template.
@@ -236,7 +256,7 @@ fn find(value: &Value, key: &str, is_wanted: &dyn Fn(&str, &Value) -> bool) -> O
     }
 }
 
-pub(super) fn follow<'v>(value: &'v Value, path: &[String]) -> Option<&'v Value> {
+pub(crate) fn follow<'v>(value: &'v Value, path: &[String]) -> Option<&'v Value> {
     path.iter().try_fold(value, |value, step| step_into(value, step))
 }
 

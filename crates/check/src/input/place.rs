@@ -56,6 +56,11 @@ impl Place {
         &self.source().name
     }
 
+    /// Returns whether both are the same value of one reading of a file.
+    pub fn is(&self, other: &Place) -> bool {
+        Arc::ptr_eq(&self.document, &other.document) && self.prefix == other.prefix
+    }
+
     /// Returns the first line of the document.
     pub fn start(&self) -> usize {
         self.document.lines.start

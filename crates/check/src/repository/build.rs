@@ -1,13 +1,17 @@
 //! The result of building kustomizations and rendering charts.
 
 use super::RemoteChart;
+use super::paths::Names;
 use super::source_paths::SourcePath;
 use crate::coverage::Gap;
-use crate::finding::Finding;
+use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
 use crate::input::files::File;
+use crate::input::place::Place;
+use crate::inventory::Extent;
+use crate::proof::Doubt;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The result of one or more builds. Paths are canonical.
 #[derive(Default)]
@@ -21,11 +25,15 @@ pub(super) struct Build {
     /// Whether each declared release was rendered.
     pub releases: BTreeMap<String, bool>,
     pub remote_charts: BTreeSet<RemoteChart>,
-    /// The local charts that were given the values that deploy them.
-    pub deployed_charts: HashSet<PathBuf>,
-    /// Other local charts whose defaults are known to be overridden.
+    /// The local charts whose defaults are known to be overridden.
     pub configured_charts: HashSet<PathBuf>,
     pub source_paths: Vec<SourcePath>,
+    /// The entries for files outside their kustomization's directory, which need a build option in Argo CD.
+    pub unrestricted: Vec<Place>,
+    /// Whether a Flux Kustomization or an Argo CD Application deploys a path of this repository, even an unknown one.
+    pub uses_repository: bool,
+    /// What reading a deployer's declaration has left unknown.
+    pub doubt: Option<Doubt>,
 }
 
 /// The file, the line, the object's name and the message.
@@ -42,6 +50,25 @@ impl Build {
         self.findings.push(finding);
     }
 
+    /// Adds the note about a file that is not validated.
+    pub fn skip(&mut self, names: &Names, file: &Path, reason: &str) {
+        self.findings.push(Finding::in_file(Severity::Note, &names.of(file), 0, format!("skipped: {reason}")));
+        self.covered.insert(file.to_owned());
+    }
+
+    /// Returns how many of the objects of one deployer it has. Those of an ApplicationSet are its children.
+    pub fn extent(&self, has_children: bool) -> Extent {
+        let has_gap = self.gaps.values().any(|gap| *gap != Gap::PartialValues);
+        let has_failed = self.findings.iter().any(|it| matches!(it.severity, Severity::Unreadable | Severity::Error))
+            || self.source_paths.iter().any(|path| path.missing.is_some())
+            || self.releases.values().any(|is_rendered| !is_rendered);
+        match has_gap {
+            _ if has_failed || has_gap && self.manifests.is_empty() && !has_children => Extent::Failed,
+            true => Extent::Partial,
+            false => Extent::Whole,
+        }
+    }
+
     pub fn append(&mut self, other: Build) {
         self.manifests.extend(other.manifests);
         self.findings.extend(other.findings);
@@ -51,13 +78,12 @@ impl Build {
             *self.releases.entry(release).or_default() |= is_rendered;
         }
         self.remote_charts.extend(other.remote_charts);
-        self.deployed_charts.extend(other.deployed_charts);
         self.configured_charts.extend(other.configured_charts);
         self.source_paths.extend(other.source_paths);
     }
 
     pub fn covers(&self, file: &File) -> bool {
-        !self.covered.is_empty() && file.path.canonicalize().is_ok_and(|path| self.covered.contains(&path))
+        !self.covered.is_empty() && self.covered.contains(&file.canonical())
     }
 
     /// Keeps one copy of the findings and the objects that several builds have in common.
@@ -66,14 +92,18 @@ impl Build {
         self.findings.retain(|finding| seen.insert(key(finding)));
         let mut positions = HashMap::new();
         for manifest in std::mem::take(&mut self.manifests) {
-            let key = (manifest.file().to_owned(), object::json::to_string(&manifest.value));
+            let key = (manifest.file().to_owned(), manifest.place.start(), object::json::to_string(&manifest.value));
             let position = *positions.entry(key).or_insert(self.manifests.len());
             match self.manifests.get_mut(position) {
                 Some(first) => {
-                    add_missing(&mut first.builds, manifest.builds);
+                    for deployer in manifest.deployers {
+                        let is_known =
+                            first.deployers.iter().any(|it| (&it.site, &it.name) == (&deployer.site, &deployer.name));
+                        first.deployers.extend((!is_known).then_some(deployer));
+                    }
                     add_missing(&mut first.versions, manifest.versions);
                     add_missing(&mut first.unknowns.unset, manifest.unknowns.unset);
-                    first.delivery.merge(manifest.delivery);
+                    first.is_of_release &= manifest.is_of_release;
                 }
                 None => self.manifests.push(manifest),
             }

@@ -1,6 +1,7 @@
 //! Finds objects that are defined twice, where one definition would overwrite the other.
 
 use crate::finding::{Diagnostic, Finding, Severity};
+use crate::input::origin::Origin;
 use crate::input::{Manifest, type_of};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,12 +24,14 @@ pub(super) fn in_release(manifests: &[Manifest]) -> Vec<Finding> {
 
 /// Checks plain files. Those of one directory may be alternatives, and different directories usually are.
 pub(super) fn in_files(manifests: &[Manifest]) -> Vec<Finding> {
-    let pairs =
-        repeated(manifests.iter(), |manifest| manifest.file().rsplit_once('/').map_or("", |(directory, _)| directory));
+    let plain = manifests.iter().filter(|manifest| matches!(manifest.origin, Origin::File));
+    let pairs = repeated(plain, |manifest| manifest.file().rsplit_once('/').map_or("", |(directory, _)| directory));
     let severity = |a: &Manifest, b: &Manifest| {
         if Arc::ptr_eq(a.place.source(), b.place.source()) { Severity::Warning } else { Severity::Note }
     };
-    pairs.map(|(first, next)| report(severity(first, next), first, next)).collect()
+    // One document yields two objects if two Applications give it their namespaces.
+    let is_distinct = |(a, b): &(&Manifest, &Manifest)| !a.place.is(&b.place);
+    pairs.filter(is_distinct).map(|(first, next)| report(severity(first, next), first, next)).collect()
 }
 
 /// Returns each repeated object after its closest earlier definition in the same scope.

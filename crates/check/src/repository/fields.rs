@@ -2,34 +2,34 @@
 
 use object::{Map, Value};
 
-pub(super) fn text<'v>(value: &'v Value, path: &[&str]) -> &'v str {
+pub(crate) fn text<'v>(value: &'v Value, path: &[&str]) -> &'v str {
     value.str_at(path).unwrap_or_default()
 }
 
 /// Returns a string unless it is empty.
-pub(super) fn given<'v>(value: &'v Value, path: &[&str]) -> Option<&'v str> {
+pub(crate) fn given<'v>(value: &'v Value, path: &[&str]) -> Option<&'v str> {
     value.str_at(path).filter(|text| !text.is_empty())
 }
 
 /// Returns a scalar as text, such as a version that YAML has read as a number.
-pub(super) fn scalar(value: &Value, path: &[&str]) -> String {
+pub(crate) fn scalar(value: &Value, path: &[&str]) -> String {
     value.at(path).and_then(crate::input::origin::scalar_text).unwrap_or_default()
 }
 
-pub(super) fn is_true(value: &Value, path: &[&str]) -> bool {
+pub(crate) fn is_true(value: &Value, path: &[&str]) -> bool {
     value.at(path) == Some(&Value::Bool(true))
 }
 
-pub(super) fn list<'v>(value: &'v Value, path: &[&str]) -> &'v [Value] {
+pub(crate) fn list<'v>(value: &'v Value, path: &[&str]) -> &'v [Value] {
     value.at(path).and_then(Value::as_array).unwrap_or_default()
 }
 
-pub(super) fn entries<'v>(value: &'v Value, path: &[&str]) -> impl Iterator<Item = (&'v str, &'v Value)> + use<'v> {
+pub(crate) fn entries<'v>(value: &'v Value, path: &[&str]) -> impl Iterator<Item = (&'v str, &'v Value)> + use<'v> {
     value.at(path).and_then(Value::as_object).into_iter().flat_map(Map::iter)
 }
 
 /// Merges maps recursively. Any other value of `overlay` replaces that of `base`.
-pub(super) fn merge(base: &mut Value, overlay: &Value) {
+pub(crate) fn merge(base: &mut Value, overlay: &Value) {
     match (base.as_object_mut(), overlay.as_object()) {
         (Some(fields), Some(added)) => {
             added.iter().for_each(|(key, it)| merge(fields.get_or_insert(key, Value::default), it))

@@ -51,11 +51,7 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
                 let Fragment { value: base, place } =
                     bases.take(&mut manifest).unwrap_or_else(|| Fragment { value: Value::Null, place: place.clone() });
                 manifest.relocate(place, Origin::Kustomize { base, layers: layers.clone() });
-                build.manifests.push(Manifest {
-                    builds: Vec::new(),
-                    versions: Vec::new(),
-                    ..rendered.restore(manifest)
-                });
+                build.manifests.push(Manifest { versions: Vec::new(), ..rendered.restore(manifest) });
             }
             build.manifests.retain(|manifest| !is_excluded(Path::new(manifest.file()), &context.sources.exclude));
         }

@@ -3,31 +3,32 @@
 mod argo;
 mod build;
 mod cache;
+mod clusters;
 mod deployments;
 mod duplicates;
 mod envsubst;
-mod fields;
+pub(crate) mod fields;
 mod flux;
-mod gates;
 mod helm;
 mod inflation;
 mod kustomize;
 mod other_tools;
-mod overlays;
 mod paths;
 mod plan;
 mod process;
 mod pull;
 mod references;
+mod roots;
 mod source_paths;
+mod sources;
 mod standalone;
-mod unused;
 mod variables;
 mod vela;
 mod wildcard;
 
 pub use helm::RemoteChart;
 pub use pull::{PullError, PullOptions, Pulled, pull};
+pub(crate) use references::{data, is_stub};
 pub use variables::is_variable_name;
 
 use crate::coverage::{Coverage, Gap};
@@ -35,12 +36,14 @@ use crate::finding::{Finding, Severity};
 use crate::input::files::{self, File, Selection};
 use crate::input::origin::Origin;
 use crate::input::{Input, Manifest, Pattern, file};
+use crate::inventory::{Deployer, Inventory};
 use crate::parallel;
 use build::Build;
-use deployments::Deployer;
 use object::internal::version::Version;
+use sources::{Written, tool_of};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The names of the configuration file, which is not an input.
@@ -100,6 +103,7 @@ struct Context<'a> {
     names: paths::Names,
     variables: envsubst::Variables,
     cache: cache::Cache,
+    kustomize: Option<PathBuf>,
     /// The API versions that the files define, and those that they use.
     custom_types: [BTreeSet<String>; 2],
 }
@@ -110,6 +114,15 @@ impl Context<'_> {
         !self.sources.exclude.is_empty() && files::is_excluded(Path::new(&self.names.of(path)), &self.sources.exclude)
     }
 
+    /// Returns the result of any kustomization if no program can build it.
+    fn lacks_kustomize(&self) -> Build {
+        let name = self.sources.paths.first().map(|path| path.display().to_string()).unwrap_or_default();
+        let message = "not checked: neither kustomize nor kubectl is on PATH, so no kustomization is built";
+        let mut build = Build::default();
+        build.gap(Gap::NotBuilt, Finding::in_file(Severity::Warning, &name, 0, message));
+        build
+    }
+
     /// Records that a chart is needed, and returns its archive if the cache has it.
     fn archive(&self, chart: &RemoteChart, build: &mut Build) -> Option<PathBuf> {
         build.remote_charts.insert(chart.is_known().then(|| chart.clone())?);
@@ -117,35 +130,43 @@ impl Context<'_> {
     }
 }
 
-/// Returns the objects that applying the repository would send to a cluster, and what remains unknown.
-pub fn read(sources: &Sources) -> (Input, Coverage) {
+/// Returns the objects that applying the repository would send to each cluster, and what remains unknown.
+pub fn read(sources: &Sources) -> Inventory {
     let builds = sources.cache.as_ref().filter(|_| sources.caches_builds).map(|cache| cache.join("builds"));
     let mut context = Context {
         sources,
         names: paths::Names::new(&sources.paths),
         variables: sources.variables.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect(),
         cache: cache::Cache::new(builds.clone(), sources.timeout),
+        kustomize: kustomize::program(),
         custom_types: Default::default(),
     };
     let selection = select(sources);
     let parsed = parallel::map(&selection.files, file::manifests);
-    let mut build = build(&mut context, &selection, &parsed);
+    let (mut build, deployers) = build(&mut context, &selection, &parsed);
     let mut input = Input { findings: selection.findings, ..Input::default() };
     for (file, mut parsed) in selection.files.iter().zip(parsed).filter(|(file, _)| !build.covers(file)) {
         parsed.iter_mut().for_each(|manifests| prepare_file(&context, manifests));
         input.add(if file.is_fragment { Err(file.unbuilt()) } else { parsed });
     }
-    input.findings.extend(duplicates::in_files(&input.manifests));
+    if !build.manifests.is_empty() {
+        // Plain files come first, in the order in which they were selected.
+        let names = selection.files.iter().map(|file| file.path.display().to_string());
+        let positions: HashMap<String, usize> = names.zip(0..).collect();
+        let position = |it: &Manifest| positions.get(it.file()).filter(|_| matches!(it.origin, Origin::File)).copied();
+        build.manifests.sort_by_cached_key(|manifest| position(manifest).unwrap_or(usize::MAX));
+    }
     input.files += build.manifests.iter().map(Manifest::file).collect::<HashSet<_>>().len();
     input.manifests.append(&mut build.manifests);
+    input.findings.extend(duplicates::in_files(&input.manifests));
     other_tools::report_generators(&input.manifests, &mut build);
-    let templates = input.findings.iter().filter(|finding| finding.message == file::TEMPLATE);
-    build.gaps.extend(templates.map(|finding| (build::key(finding), Gap::OtherTool)));
     // A named file has already been reported if it is unreadable.
     let reported: HashSet<_> = input.findings.iter().map(|f| (f.file.clone(), f.message.clone())).collect();
     input
         .findings
         .extend(build.findings.drain(..).filter(|f| !reported.contains(&(f.file.clone(), f.message.clone()))));
+    let templates = input.findings.iter().filter(|finding| finding.message == file::TEMPLATE);
+    build.gaps.extend(templates.map(|finding| (build::key(finding), Gap::OtherTool)));
     if let Some((directory, error)) = builds.zip(context.cache.failure.get()) {
         let message = format!("failed to write to the cache: {error}; see --cache-dir and --no-build-cache");
         input.findings.push(Finding::in_file(Severity::Note, &directory.display().to_string(), 0, message));
@@ -158,38 +179,29 @@ pub fn read(sources: &Sources) -> (Input, Coverage) {
     skip_kinds(&mut input, &sources.skip_kinds);
     let mut gaps = BTreeMap::new();
     build.gaps.into_values().for_each(|gap| *gaps.entry(gap).or_default() += 1);
-    (input, Coverage { releases: build.releases.into_values().collect(), gaps, charts: build.remote_charts })
+    let clusters =
+        deployers.iter().map(|deployer| &deployer.site).filter(|site| site.is_cluster).collect::<HashSet<_>>().len();
+    let is_unproven =
+        |it: &&Manifest| it.deployers.iter().all(|it| it.doubt.is_some()) && !crate::input::is_crd(&it.value);
+    let unproven = input.manifests.iter().filter(is_unproven).count();
+    let coverage = Coverage {
+        releases: build.releases.into_values().collect(),
+        gaps,
+        charts: build.remote_charts,
+        clusters,
+        unproven,
+    };
+    Inventory { input, coverage, deployers }
 }
 
-/// Like [`read`], for the deployed version of the repository at `paths`, whose faults must not fail the check.
-pub fn read_previous(current: &Sources, paths: &[PathBuf]) -> Input {
-    let mut sources = Sources { paths: paths.to_vec(), require_coverage: false, ..current.clone() };
+/// Like [`read`], for another copy of the repository at `paths`.
+pub fn read_previous(current: &Sources, paths: &[PathBuf]) -> Inventory {
+    let mut sources = Sources { paths: paths.to_vec(), ..current.clone() };
     if !current.charts.is_empty() {
         let found = files::select(paths, &current.exclude).charts;
         sources.charts = current.charts.iter().filter_map(|chart| chart.moved_to_one_of(&found)).collect();
     }
-    let (mut input, _) = read(&sources);
-    input.findings.retain(|finding| finding.kind.is_empty() && finding.severity != Severity::Note);
-    input.findings.iter_mut().filter(|f| f.severity == Severity::Error).for_each(|f| f.severity = Severity::Warning);
-    // Overlays for different clusters give one object different content, and only one of them can be stored.
-    let mut counts: HashMap<_, usize> = HashMap::new();
-    let built = |manifest: &Manifest| {
-        let identity = duplicates::identity(manifest).filter(|_| !matches!(manifest.origin, Origin::File))?;
-        Some((identity.join("/"), manifest.versions.clone()))
-    };
-    input.manifests.iter().filter_map(built).for_each(|identity| *counts.entry(identity).or_default() += 1);
-    let is_ambiguous = |manifest: &mut Manifest| built(manifest).is_some_and(|identity| counts[&identity] > 1);
-    let ambiguous: Vec<_> = input.manifests.extract_if(.., is_ambiguous).collect();
-    if let Some(first) = ambiguous.first() {
-        let message = format!(
-            "not checked as updates: {} objects that differ between builds; check each overlay alone",
-            ambiguous.len()
-        );
-        let is_optional = !current.require_coverage && ambiguous.iter().all(|it| it.delivery.is_of_release);
-        let severity = if is_optional { Severity::Note } else { Severity::Warning };
-        input.findings.push(Finding::in_file(severity, first.file(), 0, message));
-    }
-    input
+    read(&sources)
 }
 
 impl Chart {
@@ -222,7 +234,11 @@ fn select(sources: &Sources) -> Selection {
     selection
 }
 
-fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<Manifest>, Finding>]) -> Build {
+fn build(
+    context: &mut Context<'_>,
+    selection: &Selection,
+    parsed: &[Result<Vec<Manifest>, Finding>],
+) -> (Build, Vec<Arc<Deployer>>) {
     let (mut build, files) =
         (Build::default(), || selection.files.iter().zip(parsed).filter(|(file, _)| !file.is_fragment));
     let skipped = files().filter(|(file, parsed)| file.is_optional && parsed.is_err()).map(|(file, _)| &file.path);
@@ -236,36 +252,26 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
             .iter()
             .filter_map(|chart| files::unrendered(chart))
             .for_each(|it| build.gap(Gap::NotBuilt, it));
-        deployments::report_unbuilt(&written, &mut build);
-        return build;
+        for manifest in written.iter().filter(|it| tool_of(it).is_some_and(|tool| tool != crate::inventory::Tool::Flux))
+        {
+            helm::Owner::new(manifest, "").skip(Gap::NotBuilt, "", "--no-build is set", &mut build);
+        }
+        return (build, Vec::new());
     }
-    let may_deploy = |it: &&Manifest| flux::is_flux(it) || Deployer::of(it).is_some();
+    let may_deploy = |it: &&Manifest| flux::is_flux(it) || tool_of(it).is_some();
     if selection.charts.is_empty() && selection.kustomizations.is_empty() && !written.iter().any(may_deploy) {
-        return build;
-    }
-    // The Flux Kustomizations in a pipe or in a named file are validated, but their paths are not followed.
-    let [found, named] = [true, false].map(|is_optional| -> Vec<&Manifest> {
-        files().filter(|(file, _)| file.is_optional == is_optional).flat_map(|(_, all)| all.iter().flatten()).collect()
-    });
-    for flux in named.into_iter().filter_map(flux::Kustomization::of) {
-        helm::Owner::new(&flux.manifest, "spec").skip(
-            Gap::OutsidePaths,
-            "path",
-            "only the Kustomizations in a directory are followed",
-            &mut build,
-        );
+        return (build, Vec::new());
     }
     context.custom_types = helm::custom_types(&written);
-    let mut build = deployments::follow(context, selection, &written, &found, build);
-    build.deduplicate();
-    gates::mark_scale_to_zero(context, &mut build.manifests);
-    build
+    let files =
+        selection.files.iter().zip(parsed).map(|(file, content)| Written { file, path: file.canonical(), content });
+    roots::follow(context, selection, &files.collect::<Vec<_>>(), build)
 }
 
 /// Replaces the encrypted values and the variables of an object that Flux is not known to apply.
 fn prepare(context: &Context<'_>, manifest: &mut Manifest) {
     manifest.unknowns.hide_encrypted(&mut manifest.value);
-    if !manifest.delivery.is_of_release {
+    if !manifest.is_of_release {
         variables::substitute_cautiously(manifest, &context.variables);
     }
 }

@@ -35,6 +35,18 @@ impl Names {
         }
     }
 
+    /// Returns the canonical form of the user's paths.
+    pub fn checked(&self) -> &[PathBuf] {
+        &self.checked
+    }
+
+    /// Returns whether a file, as findings name it, is a pipe or one that the user has named.
+    pub fn is_named_file(&self, file: &str) -> bool {
+        let is_only_named =
+            |path: PathBuf| self.checked.contains(&path) && path.parent().is_none_or(|it| !self.is_checked(it));
+        Path::new(file).canonicalize().map_or(true, is_only_named)
+    }
+
     /// Returns whether the user's paths include a canonical path.
     pub fn is_checked(&self, path: &Path) -> bool {
         self.checked.iter().any(|named| path.starts_with(named))
@@ -50,6 +62,12 @@ impl Names {
         pairs
             .filter_map(|(root, path)| Some((root.to_owned(), path.canonicalize().ok()?)))
             .find(|(_, path)| is_wanted(path))
+    }
+
+    /// Returns whether a source's root is a guess: a subdirectory of a Git work tree that is checked as a whole.
+    pub fn is_guessed_root(&self, root: &Path) -> bool {
+        let top = root.ancestors().find(|directory| directory.join(".git").exists());
+        top.is_some_and(|top| top != root && self.is_checked(top))
     }
 
     /// Like [`Self::top_of`], for a file as findings name it.

@@ -36,6 +36,8 @@ pub(super) struct Plan {
     pub layers: Layers,
     /// The entries that were left out.
     pub omissions: Vec<(Gap, Finding)>,
+    /// Whether one of them could have changed the other objects.
+    pub lacks_transformer: bool,
     /// The charts to render first.
     pub charts: Vec<Inflation>,
     /// The entries for files outside their kustomization's directory.
@@ -109,8 +111,8 @@ impl<'a> Planner<'a> {
             return Map::new();
         };
         fields.retain(|key, value| {
-            let place = place.child(key);
-            match fold(key).as_str() {
+            let (place, omitted) = (place.child(key), self.plan.omissions.len());
+            let is_kept = match fold(key).as_str() {
                 "resources" | "bases" | "components" => {
                     retain(value, &place, |entry, at| self.resource(directory, entry, at))
                 }
@@ -130,7 +132,10 @@ impl<'a> Planner<'a> {
                     self.omit(Gap::OtherTool, at, format!("the chart {name} needs kustomize's Helm plugin"))
                 }),
                 _ => self.field(directory, key, value, &place),
-            }
+            };
+            let transforms = ["components", "transformers", "patch"].iter().any(|start| fold(key).starts_with(start));
+            self.plan.lacks_transformer |= transforms && self.plan.omissions.len() > omitted;
+            is_kept
         });
         fields
     }

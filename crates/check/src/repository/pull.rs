@@ -3,6 +3,7 @@
 use super::fields::{list, text};
 use super::process::{self, RunError};
 use super::{RemoteChart, Sources, cache};
+use crate::inventory::Inventory;
 use crate::{Finding, Severity, parallel};
 use application::egress::ProxyHint;
 use object::{Value, json};
@@ -58,7 +59,7 @@ pub fn pull(
     let repositories = listed.ok().and_then(|output| json::parse(&output).ok()).unwrap_or_default();
     let (puller, mut seen) = (Puller { sources, options, helm, repositories }, BTreeSet::new());
     loop {
-        let (mut input, coverage) = super::read(sources);
+        let Inventory { mut input, coverage, .. } = super::read(sources);
         let charts: Vec<_> = coverage.charts.into_iter().filter(|chart| seen.insert(chart.clone())).collect();
         let is_new = parallel::map(&charts, |chart| {
             let result = puller.pull(chart, &chart.archive(cache));

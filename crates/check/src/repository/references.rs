@@ -1,7 +1,7 @@
 //! An index of the objects that GitOps objects refer to: ConfigMaps, Secrets and Flux's sources.
 
 use super::fields::{entries, list, text};
-use super::helm::Release;
+use super::helm::{Release, Values};
 use super::{Build, paths};
 use crate::coverage::Gap;
 use crate::finding::Severity;
@@ -55,12 +55,13 @@ impl References {
     /// Returns the copies of an object that are closest to its user: those that the same cluster applies, and then
     /// those nearest to its file.
     pub fn closest(&self, [kind, namespace, name]: Reference<'_>, user: &Manifest) -> Vec<&Manifest> {
-        let (file, cluster) = (paths::canonical(user.file()), user.scopes().next());
+        let (file, cluster) = (paths::canonical(user.file()), user.site());
         let is_in_namespace =
             |copy: &Manifest| namespace.is_empty() || [namespace, ""].contains(&copy.value.namespace());
-        let ranked = self.get(kind, name).filter(|(copy, _)| is_in_namespace(copy)).map(|(copy, path)| {
-            (copy, (copy.builds.first().map(String::as_str) == cluster, paths::shared_depth(path, &file)))
-        });
+        let ranked = self
+            .get(kind, name)
+            .filter(|(copy, _)| is_in_namespace(copy))
+            .map(|(copy, path)| (copy, (copy.site() == cluster, paths::shared_depth(path, &file))));
         let ranked: Vec<_> = ranked.collect();
         let best = ranked.iter().map(|(_, rank)| *rank).max();
         ranked.into_iter().filter(|(_, rank)| Some(*rank) == best).map(|(copy, _)| copy).collect()
@@ -74,6 +75,14 @@ impl References {
             Some(similar) => (Severity::Warning, format!("; did you mean {similar}?")),
             None => (Severity::Note, String::new()),
         }
+    }
+
+    /// Returns the references to the sources of a generated artifact.
+    pub fn artifact_origins(&self, name: &str) -> Vec<&Value> {
+        let generates =
+            |it: &&Value| list(it, &["spec", "artifacts"]).iter().any(|artifact| text(artifact, &["name"]) == name);
+        let generators = self.get("ArtifactGenerator", "").map(|(manifest, _)| &manifest.value).filter(generates);
+        generators.flat_map(|generator| list(generator, &["spec", "sources"])).collect()
     }
 
     /// Translates a path in a generated artifact into the paths that may have been copied there.
@@ -107,7 +116,7 @@ impl References {
                 return Some((text.clone(), place));
             }
             Some((_, None)) if source.is_optional => return None,
-            Some((copy, None)) if !is_stub(&copy.value) && !release.lacks_values => {
+            Some((copy, None)) if !is_stub(&copy.value) => {
                 build.findings.push(owner.finding(
                     Severity::Error,
                     &source.field,
@@ -122,7 +131,7 @@ impl References {
                 build.gap(Gap::PartialValues, owner.finding(severity, &source.field, message + &hint));
             }
         }
-        release.lacks_values = true;
+        release.values.push(Values::Unknown);
         None
     }
 
@@ -132,13 +141,13 @@ impl References {
             let ([kind, _, name], key) = (source.object, source.key);
             let message = format!("the key {key} of {kind} {name} is not a valid YAML mapping");
             build.findings.extend(release.owner.as_ref().map(|it| it.finding(Severity::Error, &source.field, message)));
-            release.lacks_values = true;
+            release.values.push(Values::Unknown);
         }
     }
 }
 
 /// Returns whether a controller probably fills a ConfigMap or Secret, as replicators and generators do.
-pub(super) fn is_stub(object: &Value) -> bool {
+pub(crate) fn is_stub(object: &Value) -> bool {
     let mut annotations = entries(object, &["metadata", "annotations"]);
     let is_empty = data(object).next().is_none();
     annotations.any(|(key, _)| {
@@ -147,7 +156,7 @@ pub(super) fn is_stub(object: &Value) -> bool {
 }
 
 /// Returns the entries of a ConfigMap or Secret, without the values that are encrypted.
-pub(super) fn data(object: &Value) -> impl Iterator<Item = (&str, Option<String>)> {
+pub(crate) fn data(object: &Value) -> impl Iterator<Item = (&str, Option<String>)> {
     let section = move |key: &'static str| {
         let is_encoded = key == "data" && type_of(object).2 == "Secret";
         entries(object, &[key]).map(move |(name, value)| {

@@ -29,6 +29,7 @@ pub(super) struct GitSource {
 }
 
 /// A path that an object expects in a source.
+#[derive(Clone)]
 pub(super) struct SourcePath {
     source: GitSource,
     path: String,
@@ -75,7 +76,7 @@ impl GitSource {
 
     /// Returns the record of a path in a field of `owner` that was not found.
     pub fn missing(&self, path: &str, owner: &Owner, field: &str, severity: Severity) -> SourcePath {
-        let missing = Some(owner.finding(severity.at_most(owner.severity_of_missing(path)), field, ""));
+        let missing = Some(owner.finding(severity.at_most(super::helm::severity_of_missing(path)), field, ""));
         SourcePath { source: self.clone(), path: owner.manifest.unknowns.restore(path), missing }
     }
 }
@@ -86,17 +87,19 @@ pub(super) fn normalize(url: &str) -> String {
     address.trim_end_matches('/').trim_end_matches(".git").replace(':', "/").to_lowercase()
 }
 
-/// Adds a finding for each path of a build that was not found.
-pub(super) fn report(build: &mut Build, names: &Names) {
-    let all = std::mem::take(&mut build.source_paths);
-    for SourcePath { source, path, missing } in &all {
+/// Adds a finding for each path of a build that was not found. `all` are the paths of all builds.
+pub(super) fn report(build: &mut Build, all: &[SourcePath], names: &Names) {
+    for SourcePath { source, path, missing } in &std::mem::take(&mut build.source_paths) {
         let Some(finding) = missing else { continue };
         let [found, absent] = [false, true].map(|is_missing| {
             let same = all.iter().filter(|it| it.source == *source && it.missing.is_some() == is_missing);
             same.map(|it| &it.path).collect::<HashSet<_>>().len()
         });
-        let is_proven = source.is_remote || found > absent || found == absent && source.revision.is_empty();
         let (is_external, similar) = names.top(&finding.file).map_or((true, None), |top| inspect(&top, path));
+        let is_proven = source.is_remote
+            || source.is_own && similar.is_some()
+            || found > absent
+            || found == absent && source.revision.is_empty();
         let severity = match finding.severity {
             _ if is_external || source.mismatch.is_some() && !source.is_own => Severity::Note,
             limit if is_proven || limit == Severity::Note => limit,

@@ -1,6 +1,6 @@
 //! The charts that no object of the repository deploys.
 
-use super::helm::{self, Release};
+use super::helm::{self, Release, Values};
 use super::{Build, Chart, Context, paths};
 use crate::coverage::Gap;
 use crate::field;
@@ -17,18 +17,24 @@ pub(super) fn is_generator(chart: &Path) -> bool {
     templates(chart).any(|text| text.lines().any(declares))
 }
 
-/// Returns the release of a chart with its defaults and `--values`.
-pub(super) fn with_defaults(context: &Context<'_>, chart: &Path, build: &Build) -> Release {
+/// Returns the release of a chart with its defaults and `--values`. `is_configured` is whether something else is known to
+/// override the defaults.
+pub(super) fn with_defaults(context: &Context<'_>, chart: &Path, is_configured: bool) -> Release {
     let values = context.sources.values.clone();
-    let lacks_values = values.is_empty() && build.configured_charts.contains(chart);
-    Release { lacks_values, ..Release::standalone(&Chart { path: chart.to_owned(), values, ..Chart::default() }) }
+    let mut release = Release::standalone(&Chart { path: chart.to_owned(), values, ..Chart::default() });
+    if release.values.is_empty() && (is_configured || is_generator(chart) && !environments(chart).is_empty()) {
+        release.values.push(Values::Unknown);
+    }
+    release
 }
 
 /// Returns a release for each environment's values file in a chart. Whatever installs it may add other values.
 pub(super) fn for_environments(context: &Context<'_>, chart: &Path) -> Vec<Release> {
     let release = |file: PathBuf| {
         let chart = Chart { path: chart.to_owned(), values: vec![context.names.of(&file).into()], ..Chart::default() };
-        Release { lacks_values: true, is_inferred: true, ..Release::standalone(&chart) }
+        let mut release = Release { is_inferred: true, ..Release::standalone(&chart) };
+        release.values.insert(0, Values::Unknown);
+        release
     };
     environments(chart).into_iter().filter(|_| context.sources.values.is_empty()).map(release).collect()
 }

@@ -2,7 +2,7 @@
 
 use super::Build;
 use super::fields::{given, is_true, list, merge, scalar, text};
-use super::helm::{Location, Owner, Release, RemoteChart};
+use super::helm::{Location, Owner, Release, RemoteChart, Values};
 use super::references::{References, ValuesSource, reference};
 use super::wildcard;
 use crate::input::Manifest;
@@ -21,8 +21,9 @@ pub(super) fn releases(references: &References, manifest: &Manifest, build: &mut
             let (mut owner, mut properties) = (Owner::new(manifest, &field), base.clone());
             merge(&mut properties, patch);
             owner.title = format!("component {name} of {}", owner.title);
-            owner.manifest.delivery.lacks_values |= lacks_values;
-            releases.push(release(references, &owner, name, &properties, build));
+            let mut release = release(references, &owner, name, &properties, build);
+            release.values.splice(..0, lacks_values.then_some(Values::Unknown));
+            releases.push(release);
         }
     }
     releases

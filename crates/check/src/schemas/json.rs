@@ -1,7 +1,7 @@
 //! Validates custom resources against JSON schemas.
 
 use super::{keywords, layout, structural};
-use crate::finding::{Diagnostic, Severity};
+use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::type_of;
 use object::{Value, json, yaml};
 use runtime::json_schema;
@@ -98,7 +98,8 @@ fn validate_structural(version: &schema::Version, requires_status: bool, mut obj
     }
     let errors = version.validate(&object).errors.into_iter().map(|error| error.to_string()).map(|message| {
         let (field, detail) = message.split_once(": ").unwrap_or(("<nil>", &message));
-        Diagnostic::invalid(field, detail)
+        let is_about_format = detail.contains(" in body ") || field.starts_with("metadata");
+        Diagnostic::invalid(field, detail).caused_by(if is_about_format { Cause::Other } else { Cause::CatalogRule })
     });
     unknown.iter().map(|field| unknown_field(field)).chain(errors).collect()
 }
@@ -116,4 +117,5 @@ fn validate_general(schema: &Value, object: &Value) -> Vec<Diagnostic> {
 
 fn unknown_field(field: &str) -> Diagnostic {
     Diagnostic::new(Severity::Warning, field, format!("unknown field {}", object::go::quote(field)))
+        .caused_by(Cause::UnknownField)
 }

@@ -54,7 +54,8 @@ impl Sources {
 
     /// Returns the number of objects and errors that were added.
     fn add_manifests(&mut self, location: &Path, exclude: &[Pattern]) -> usize {
-        let mut input = input::read(&[location.to_owned()], exclude);
+        // A catalog is a repository, and has templates and other tools' files too.
+        let mut input = input::read_with(&[location.to_owned()], exclude, input::file::manifests);
         input.findings.retain(|finding| finding.severity == Severity::Unreadable);
         input.manifests.retain(|manifest| !manifest.kind().is_empty());
         let count = input.manifests.len() + input.findings.len();

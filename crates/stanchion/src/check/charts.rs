@@ -1,11 +1,14 @@
 //! `stanchion charts`: downloads the remote charts that `stanchion check` renders.
 
+use super::revision::Revision;
 use super::sources::SourceArgs;
 use crate::cluster::Failure;
 use crate::terminal::{escape, note, print_error, say};
 use ::check::Severity;
-use ::check::internal::{self, PullOptions, Pulled, Settings};
+use ::check::internal::{self, PullOptions, Pulled, RemoteChart, Settings};
+use std::collections::HashSet;
 use std::process::ExitCode;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Download the remote Helm charts of a repository for stanchion check.
@@ -29,6 +32,10 @@ struct PullArgs {
     /// Download the charts whose URL starts with FROM from TO instead; can be repeated
     #[arg(long, value_name = "FROM=TO", value_parser = mirror)]
     mirror: Vec<(String, String)>,
+
+    /// Also download the charts of the revision that stanchion check --base compares with
+    #[arg(long, value_name = "REVISION")]
+    base: Option<String>,
 
     /// Connect to OCI registries without TLS
     #[arg(long)]
@@ -62,8 +69,12 @@ pub fn run(Args { command: Command::Pull(args) }: Args) -> Result<ExitCode, Fail
     }
     let options = PullOptions { mirrors: args.mirror, plain_http: args.plain_http, dry_run: args.dry_run };
     let (charts, failures) = (AtomicUsize::new(0), AtomicUsize::new(0));
-    let errors = internal::pull(&sources, &options, |chart, result| {
+    let reported = Mutex::new(HashSet::new());
+    let report = |chart: &RemoteChart, result| {
         let chart = chart.to_string();
+        if !reported.lock().is_ok_and(|mut reported| reported.insert(chart.clone())) {
+            return;
+        }
         let chart = escape(&chart);
         charts.fetch_add(1, Ordering::Relaxed);
         match result {
@@ -75,7 +86,12 @@ pub fn run(Args { command: Command::Pull(args) }: Args) -> Result<ExitCode, Fail
                 note!("error: failed to pull {chart}: {}", escape(&cause));
             }
         }
-    })?;
+    };
+    let errors = internal::pull(&sources, &options, report)?;
+    if let Some(base) = &args.base {
+        Revision::check_out(&sources, base)?
+            .read(&sources, |previous| internal::pull(previous, &options, report))??;
+    }
     print_error(&super::text(&errors, false));
     let (charts, failures) = (charts.into_inner(), failures.into_inner());
     note!("remote charts: {charts}; failed: {failures}");

@@ -3,22 +3,26 @@
 pub mod charts;
 mod cost;
 mod gates;
+mod inventory;
+mod review;
+mod revision;
 mod schemas;
 mod sources;
 
 use crate::cluster::Failure;
 use crate::terminal::{Colour, Style, escape, note, print, print_error};
-use ::check::input::{self, Input};
-use ::check::internal::{Configuration, Coverage, Network, Settings};
+use ::check::input;
+use ::check::internal::{Configuration, Inventory, Network, Report, Settings, Sources};
 use ::check::{Finding, Options, Outcome, Severity, internal, report};
 use apiserver::settings::{PortRange, ServiceCidrs};
 use application::internal::Semantics as ApplicationSemantics;
 use clap::{Args as ClapArgs, ValueEnum};
 use object::internal::version::Version;
+use revision::Revision;
 use runtime::internal::Semantics;
 use std::collections::{BTreeSet, HashSet};
-use std::io::IsTerminal;
-use std::path::PathBuf;
+use std::io::{IsTerminal, Write};
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 /// Validate manifests offline, as the API server would.
@@ -39,7 +43,7 @@ pub struct Args {
     #[arg(long, value_name = "NAME=BOOL,...", value_delimiter = ',', value_parser = gates::parse)]
     feature_gates: Vec<gates::Switch>,
 
-    /// The manager's --semantics, 0.4 or 0.5 [default: 0.4]
+    /// The release whose rules apply, 0.4 or 0.5; use the manager's value [default: 0.4]
     #[arg(long, value_name = "RELEASE", env = "STANCHION_SEMANTICS")]
     semantics: Option<Semantics>,
 
@@ -78,12 +82,28 @@ pub struct Args {
     #[arg(long, value_name = "OLD")]
     previous: Vec<PathBuf>,
 
+    /// Review the changes since the merge base with this Git revision, and fail only on new findings
+    #[arg(long, value_name = "REVISION", conflicts_with = "previous")]
+    base: Option<String>,
+
+    /// Accept the change to an object, named as in the list of changes and optionally followed by @CLUSTER; can be repeated
+    #[arg(long, value_name = "KIND/NAMESPACE/NAME")]
+    accept: Vec<String>,
+
+    /// Print each cluster with its deployers and their objects, and validate nothing
+    #[arg(long, conflicts_with_all = ["previous", "base", "accept", "cost", "summary"])]
+    inventory: bool,
+
+    /// Also append the report in Markdown to this file
+    #[arg(long, value_name = "FILE")]
+    summary: Option<PathBuf>,
+
     /// Namespace of objects that specify none [default: default]
     #[arg(short, long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     namespace: Option<String>,
 
     /// Print the estimated cost of each CEL rule in the CRDs
-    #[arg(long, conflicts_with_all = ["strict", "previous"])]
+    #[arg(long, conflicts_with_all = ["strict", "previous", "base", "accept", "summary"])]
     cost: bool,
 
     /// Output format
@@ -103,6 +123,8 @@ enum Output {
     Sarif,
     /// GitHub Actions annotations
     Github,
+    /// Markdown, for a pull request
+    Markdown,
 }
 
 fn validated<T: std::str::FromStr>(text: &str) -> Result<String, T::Err> {
@@ -131,10 +153,15 @@ impl Args {
         Settings {
             options,
             schemas: [&file.schemas[..], &self.schemas.schemas].concat(),
-            validation: self.schemas.validate.or(file.validate).unwrap_or_default(),
+            validation: self.schemas.validate.or(file.validate),
             versions: versions.into_iter().collect(),
             require_coverage: !self.cost && (self.require_coverage || file.require_coverage),
             reports_releases: true,
+            semantics: self.semantics.unwrap_or_default(),
+            has_feature_gates: !self.feature_gates.is_empty() || !file.feature_gates.is_empty(),
+            reviews: self.base.is_some() || !self.previous.is_empty() && self.semantics >= Some(Semantics::V0_5),
+            accepted: self.accept.clone(),
+            path_prefixes: Vec::new(),
             network: Network {
                 service_cluster_ip_range: self
                     .service_cluster_ip_range
@@ -160,7 +187,7 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
         Ok(file) => file,
         Err(error) => return Ok(unusable(&error.to_string())),
     };
-    let settings = args.settings(&file);
+    let mut settings = args.settings(&file);
     let switches = [&file.feature_gates[..], &args.feature_gates].concat();
     let worker_flags = args.worker_flags(&switches);
     let mut sources = args.sources.merge(file, &settings);
@@ -172,29 +199,97 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     if let Err(message) = gates::select(&settings.versions, &switches, true) {
         return Ok(unusable(&message));
     }
+    if !args.accept.is_empty() && args.base.is_none() && args.previous.is_empty() {
+        return Ok(unusable("--accept needs --base or --previous"));
+    }
     if args.cost {
         sources.build = false;
-        return print_costs(internal::read_repository(&sources).0, &settings, args.output);
+        return print_costs(internal::read_repository(&sources), &settings, args.output);
     }
-    let (input, coverage) = internal::read_repository(&sources);
-    let previous = (!args.previous.is_empty()).then(|| internal::read_previous(&sources, &args.previous));
-    let for_json = (args.output == Output::Json).then_some(&coverage);
-    let (outcome, json) = validate(&input, previous.as_ref(), &settings, &worker_flags, for_json)?;
-    match args.output {
-        Output::Text => print(&text(&internal::summarize(&outcome.findings), std::io::stdout().is_terminal())),
-        Output::Json => print(&json.unwrap_or_else(|| coverage.json(&outcome))),
-        Output::Junit => print(&report::junit(&input, &outcome)),
+    if args.inventory {
+        return Ok(print_inventory(&internal::read_repository(&sources), args.output));
+    }
+    let previous = match read_previous(&sources, &args.previous, args.base.as_deref(), &mut settings) {
+        Ok(previous) => previous,
+        Err(error) => return Ok(unusable(&error.to_string())),
+    };
+    let current = internal::read_repository(&sources);
+    let report = validate(&current, previous.as_ref(), &settings, &worker_flags)?;
+    let exit_code = print_report(&current, report, args.output, args.summary.as_deref());
+    // The process is about to exit; freeing every object would only delay it.
+    std::mem::forget((current, previous));
+    Ok(exit_code)
+}
+
+/// Reads the files of `--previous` or the revision of `--base`, and records how their names differ from the current ones.
+fn read_previous(
+    sources: &Sources,
+    paths: &[PathBuf],
+    base: Option<&str>,
+    settings: &mut Settings,
+) -> Result<Option<Inventory>, revision::Error> {
+    let sources = Sources { require_coverage: sources.require_coverage && settings.reviews, ..sources.clone() };
+    let Some(base) = base else {
+        let prefixes = paths.iter().chain(&sources.paths).map(|path| path.join("").display().to_string());
+        settings.path_prefixes = prefixes.collect();
+        return Ok((!paths.is_empty()).then(|| internal::read_previous(&sources, paths)));
+    };
+    let revision = Revision::check_out(&sources, base)?;
+    settings.path_prefixes = revision.prefixes();
+    settings.path_prefixes.push("./".to_owned());
+    let mut previous = revision.read(&sources, internal::read_repository)?;
+    // A change must be able to repair a file that cannot be read.
+    previous.input.findings.retain(|finding| finding.severity != Severity::Unreadable);
+    note!("comparing with {}", revision.commit);
+    Ok(Some(previous))
+}
+
+/// Prints a report, and returns the exit code.
+fn print_report(current: &Inventory, mut report: Report, output: Output, summary_file: Option<&Path>) -> ExitCode {
+    if output == Output::Json {
+        print(&report.json(&current.coverage));
+    }
+    let changes = report.changes.take();
+    let outcome = report.into_outcome();
+    let mut lines = Vec::from_iter(internal::advice(&outcome));
+    lines.extend(current.coverage.lines(&outcome));
+    lines.extend(changes.as_deref().map(|changes| format!("changes: {}", review::counts(changes))));
+    lines.push(summary(&outcome));
+    let markdown = || review::markdown(&outcome, changes.as_deref(), &lines);
+    match output {
+        Output::Text => {
+            print(&text(&internal::summarize(&outcome.findings), std::io::stdout().is_terminal()));
+            print(&review::text(changes.as_deref().unwrap_or_default()));
+        }
+        Output::Json => {}
+        Output::Junit => print(&report::junit(&current.input, &outcome)),
         Output::Sarif => print(&report::sarif(&outcome)),
         Output::Github => print(&report::github(&outcome)),
+        Output::Markdown => print(&markdown()),
     }
-    if args.output != Output::Json {
-        internal::advice(&outcome).iter().for_each(|advice| note!("{advice}"));
-        coverage.lines(&outcome).iter().for_each(|line| note!("{line}"));
-        note!("{}", summary(&outcome));
+    if output != Output::Json {
+        lines.iter().for_each(|line| note!("{line}"));
     }
-    // The process is about to exit; freeing every object would only delay it.
-    std::mem::forget(input);
-    Ok(outcome.exit_code().into())
+    if let Some(path) = summary_file {
+        let file = std::fs::File::options().create(true).append(true).open(path);
+        if let Err(error) = file.and_then(|mut file| file.write_all(markdown().as_bytes())) {
+            return unusable(&format!("failed to write {}: {error}", path.display()));
+        }
+    }
+    outcome.exit_code().into()
+}
+
+/// Prints the inventory. The exit code reports the builds that have failed, because their objects are missing from it.
+fn print_inventory(current: &Inventory, output: Output) -> ExitCode {
+    match output {
+        Output::Text => print(&inventory::text(&current.listings())),
+        Output::Json => print(&inventory::json(&current.listings())),
+        _ => return unusable("--inventory supports only the text and json output formats"),
+    }
+    let mut findings = current.input.findings.clone();
+    findings.retain(|finding| finding.severity != Severity::Note);
+    print_error(&text(&findings, false));
+    Outcome { findings, failing: vec![Severity::Error], ..Outcome::default() }.exit_code().into()
 }
 
 /// Reports why the check cannot start, with the exit code of unreadable input.
@@ -203,16 +298,15 @@ fn unusable(message: &str) -> ExitCode {
     ExitCode::from(2)
 }
 
-/// Returns the outcome, and the JSON report if several versions need their own.
+/// Validates in this process, or in one process for each Kubernetes version.
 fn validate(
-    input: &Input,
-    previous: Option<&Input>,
+    current: &Inventory,
+    previous: Option<&Inventory>,
     settings: &Settings,
     worker_flags: &[String],
-    for_json: Option<&Coverage>,
-) -> Result<(Outcome, Option<String>), Failure> {
+) -> Result<Report, Failure> {
     if settings.versions.len() <= 1 {
-        return Ok((internal::run(input, previous, settings)?, None));
+        return Ok(internal::run(current, previous, settings)?);
     }
     let program = std::env::current_exe()?;
     let worker = |version: Version| {
@@ -221,24 +315,22 @@ fn validate(
         command.args(worker_flags);
         command
     };
-    let comparison = internal::compare(input, previous, settings, worker)?;
-    let json = for_json.map(|coverage| comparison.json(coverage));
-    Ok((comparison.into_outcome(), json))
+    Ok(internal::compare(current, previous, settings, worker)?)
 }
 
-fn print_costs(mut input: Input, settings: &Settings, output: Output) -> Result<ExitCode, Failure> {
+fn print_costs(mut current: Inventory, settings: &Settings, output: Output) -> Result<ExitCode, Failure> {
     if !matches!(output, Output::Text | Output::Json) {
         return Err("--cost supports only the text and json output formats".into());
     }
     if settings.versions.len() > 1 {
         return Err("--cost supports only one --kubernetes-version".into());
     }
-    input.manifests.retain(|manifest| input::is_crd(&manifest.value));
-    let mut outcome = internal::run(&input, None, settings)?;
+    current.input.manifests.retain(|manifest| input::is_crd(&manifest.value));
+    let mut outcome = internal::run(&current, None, settings)?.into_outcome();
     // An exceeded budget is the report's subject. Any other error leaves the estimates unreliable.
     outcome.findings.retain(|f| f.severity.name() == "error" && !cost::is_budget_error(&f.message));
     let is_invalid: HashSet<_> = outcome.findings.iter().map(|f| f.manifest).collect();
-    let valid = input.manifests.iter().enumerate().filter(|(index, _)| !is_invalid.contains(&Some(*index)));
+    let valid = current.input.manifests.iter().enumerate().filter(|(index, _)| !is_invalid.contains(&Some(*index)));
     cost::print(valid.map(|(_, manifest)| manifest), output == Output::Json);
     print_error(&text(&outcome.findings, false));
     Ok(outcome.exit_code().into())

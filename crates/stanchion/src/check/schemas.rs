@@ -10,7 +10,7 @@ pub struct SchemaArgs {
     #[arg(long, value_name = "LOCATION")]
     pub schemas: Vec<PathBuf>,
 
-    /// Report unknown fields as errors (strict), as warnings (warn), or not at all (ignore) [default: warn]
+    /// Report unknown fields as errors (strict), as warnings (warn), or not at all (ignore) [default: warn, or strict for server-side apply]
     #[arg(long, value_name = "MODE")]
     pub validate: Option<FieldValidation>,
 }

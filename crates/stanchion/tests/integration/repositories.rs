@@ -1,6 +1,8 @@
 //! `stanchion check` on repositories: builds, GitOps files, other tools' files and the configuration file.
 
 mod deployments;
+mod proofs;
+mod reviews;
 
 use crate::cli::PROGRAM;
 use std::os::unix::fs::PermissionsExt;
@@ -157,7 +159,10 @@ fn disabled_entries_and_unused_patches_are_skipped() {
         ("base/patches/a.yaml", partial),
         ("base/dispatcher.yaml", &config_map("A")),
     ]);
-    repository.expect(".", 1, &["no kustomization uses this patch", "is commented out", "dispatcher.yaml:3: error"]);
+    let skipped = "no kustomization uses this patch";
+    repository.expect(".", 0, &[skipped, skipped, "dispatcher.yaml:3: warning"]);
+    repository.write("base/plain/map.yaml", &config_map("B"));
+    repository.expect(".", 1, &[skipped, skipped, "dispatcher.yaml:3: warning", "map.yaml:3: error"]);
 }
 
 #[test]
@@ -172,7 +177,11 @@ fn unknown_values_in_custom_resources_cause_no_errors() {
     let repository = Repository::isolated(&[("crd.yaml", crd), ("gate.yaml", &format!("{gate}  size: ${{S}}"))]);
     repository.expect(".", 0, &["spec.address, spec.mode, spec.open, spec.size: not checked"]);
     repository.write("gate.yaml", &format!("{gate}  size: 1"));
-    repository.expect(".", 1, &["spec.size: Invalid value: 1", "rules were not checked", "not checked, because"]);
+    repository.expect(
+        ".",
+        1,
+        &["error: Gate a: spec.size", "note: Gate a: the CEL rules were not checked", "value is unknown"],
+    );
 }
 
 #[test]
@@ -189,7 +198,11 @@ fn remote_bases_and_plugins_are_left_out() {
         ("transformer.yaml", &transformer),
         ("plugin.yaml", "{apiVersion: example.com/v1, kind: Secrets, metadata: {name: a}}"),
     ]);
-    repository.expect(".", 1, &["--remote-bases", "Secrets is a plugin", "transformer.yaml:1: warning", "ConfigMap A"]);
+    let [base, plugin, transformer] = ["--remote-bases", "Secrets is a plugin", "transformer.yaml:1: warning"];
+    repository.expect(".", 0, &[base, plugin, transformer, "warning: ConfigMap A"]);
+    // Unlike a transformer, another resource cannot change the object.
+    repository.write("kustomization.yaml", &format!("resources: [a.yaml, '{url}']"));
+    repository.expect(". --exclude plugin.yaml --exclude transformer.yaml", 1, &[base, "error: ConfigMap A"]);
     server.set_nonblocking(true).unwrap();
     assert!(server.accept().is_err());
 }
@@ -216,7 +229,7 @@ fn flux_kustomizations_are_followed_from_the_top() {
     let (args, skipped) = ("--strict --skip-kinds Kustomization .", "all objects of kind Kustomization (2)");
     assert!(repository.expect(args, 0, &[skipped]).contains("3 objects"));
     repository.write("retired.yaml", &flux("retired", "./retired", ""));
-    repository.expect(args, 0, &["retired.yaml: note: skipped: no Flux Kustomization applies this file", skipped]);
+    repository.expect(args, 0, &["all objects of kind Kustomization (3)"]);
     repository.write("retired.yaml", &config_map("retired"));
     repository.write("cluster/settings.yaml", &settings("-2"));
     repository.expect(args, 1, &[skipped, "./apps/web/web.yaml:5: error: Deployment shop: spec.replicas"]);
@@ -384,10 +397,12 @@ fn previous_overlays_are_built_too() {
     }
     repository.expect("new --previous old", 1, &["field is immutable"]);
     repository.write("old/test/kustomization.yaml", "resources: [../base]");
-    repository.expect("new --previous old", 0, &["check each overlay alone"]);
+    repository.write("new/test/kustomization.yaml", "resources: [../base]");
+    repository.expect("new --previous old", 1, &["spec.selector.matchLabels.team (built from new/prod)"]);
 }
 
 #[test]
+#[ignore = "needs git"]
 fn the_action_passes_its_inputs() {
     let action = object::yaml::parse(include_bytes!("../../../../action.yml")).unwrap();
     let script = action.at(&["runs", "steps"]).unwrap().as_array().unwrap().last().unwrap().str_at(&["run"]).unwrap();
@@ -397,6 +412,12 @@ fn the_action_passes_its_inputs() {
     shell.args(["-eo", "pipefail", "-c", script]).env("PATH", path);
     shell.env("CHECK_PATHS", "my app\n").env("CHECK_ARGS", "--strict\n--exclude b.*");
     expect(&mut shell, 1, &["::error file=my app/a.yaml,line=3::"]);
+    repository.commit();
+    repository.write("my app/c.yaml", &config_map("c"));
+    let summary = repository.cache.path().join("summary");
+    shell.env("CHECK_BASE", "HEAD").env("GITHUB_STEP_SUMMARY", &summary);
+    expect(&mut shell, 0, &["::notice file=my app/a.yaml,line=3::"]);
+    assert!(std::fs::read_to_string(summary).unwrap().contains("- **add** `ConfigMap/a/c`"));
 }
 
 fn with_replicas(count: &str) -> String {
@@ -424,6 +445,11 @@ fn a_base_that_argo_cd_deploys_is_validated_alone() {
     deploy("Application", "{source: {path: base, kustomize: {replicas: [{name: web, count: '3'}]}}}");
     repository.expect(args, 0, &[skipped]);
     deploy("ApplicationSet", "{template: {spec: {sources: [{path: '{{path}}'}, {path: ./base}]}}}");
+    repository.expect(args, 0, &[skipped, "./base/web.yaml:5: warning"]);
+    deploy(
+        "ApplicationSet",
+        "{generators: [{list: {elements: [{}]}}], template: {metadata: {name: a}, spec: {source: {path: base}}}}",
+    );
     repository.expect(args, 1, &[skipped, "./base/web.yaml:5: error"]);
     std::fs::remove_file(repository.root.path().join(BASE[1].0)).unwrap();
     repository.write("prod/kustomization.yaml", &overlay("../base/web.yaml"));

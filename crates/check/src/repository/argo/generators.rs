@@ -43,6 +43,8 @@ pub(super) struct Generators<'a> {
     pub file: &'a str,
     /// Whether one cluster of unknown name stands for those that Argo CD has.
     pub assumes_cluster: bool,
+    /// Whether that cluster must have labels, so that there may be none.
+    pub selects_clusters: bool,
     /// Receives the parameter files that are not manifests.
     pub inputs: &'a mut HashSet<PathBuf>,
 }
@@ -59,7 +61,7 @@ impl Generators<'_> {
                 list(options, &["elements"]).iter().chain(list(&more, &[])).map(|it| self.shape(it.clone())).collect()
             }
             ("git", _) => self.git(options)?,
-            ("clusters", _) => vec![self.cluster()],
+            ("clusters", _) => vec![self.cluster(options)],
             ("matrix", [first, second]) => self.matrix(first, second)?,
             ("merge", [first, others @ ..]) => self.merge(first, others, list(options, &["mergeKeys"]))?,
             ("matrix" | "merge", _) => return Err(malformed(kind)),
@@ -82,7 +84,9 @@ impl Generators<'_> {
         if matches!(self.syntax, Syntax::Plain) { flatten(&parameters).into() } else { parameters }
     }
 
-    fn cluster(&mut self) -> Value {
+    fn cluster(&mut self, options: &Value) -> Value {
+        let selector = options.get("selector").and_then(|selector| Labels::from_object(selector).ok());
+        self.selects_clusters |= selector.is_some_and(|selector| !selector.is_empty());
         self.assumes_cluster = true;
         // A template must not proceed without the cluster's labels and annotations.
         if let Syntax::Go(missing_key) = &mut self.syntax {

@@ -4,15 +4,18 @@ mod generators;
 mod release;
 mod set;
 
+pub(super) use set::{cluster_name, generate};
+
 use super::fields::{entries, given, is_true, list, merge, scalar, text};
 use super::helm::{Location, Owner, Release, RemoteChart};
 use super::plan::kustomization_file;
 use super::source_paths::GitSource;
 use super::{Build, Context, paths, wildcard};
 use crate::coverage::Gap;
-use crate::finding::Severity;
+use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
-use crate::input::place::Fragment;
+use crate::input::place::{Fragment, Place};
+use crate::proof::Doubt;
 use object::{Map, Value, json};
 use std::path::{Path, PathBuf};
 
@@ -35,10 +38,12 @@ pub(super) struct Directory {
 }
 
 /// An Application, as it is written or generated.
-struct Application {
-    value: Value,
+pub(super) struct Application {
+    pub value: Value,
     /// Whether some parameters of its ApplicationSet are unknown.
     is_open: bool,
+    /// Why the ApplicationSet may not generate it in this form.
+    pub doubt: Option<Doubt>,
 }
 
 /// One source of an Application.
@@ -49,32 +54,53 @@ struct Source<'a> {
     owner: Owner,
 }
 
-/// Returns what an Application or an ApplicationSet deploys, and records the sources that cannot be followed.
-pub(super) fn targets(context: &Context<'_>, manifest: &Manifest, build: &mut Build) -> Vec<Target> {
+/// Returns what an Application deploys, and records the sources that cannot be followed. `manifest` is the Application,
+/// or the ApplicationSet that generates it.
+pub(super) fn targets(
+    context: &Context<'_>,
+    manifest: &Manifest,
+    application: &Application,
+    build: &mut Build,
+) -> Vec<Target> {
     let is_set = manifest.kind() == "ApplicationSet";
-    let (applications, spec) = match is_set {
-        true => (set::generate(context, manifest, build), "spec.template.spec"),
-        false => (vec![Application { value: manifest.value.clone(), is_open: false }], "spec"),
-    };
+    let spec = if is_set { "spec.template.spec" } else { "spec" };
     let mut targets = Vec::new();
-    for application in &applications {
-        for (field, value) in application.sources() {
-            let mut owner = Owner::new(manifest, &format!("{spec}.{field}"));
-            if is_set {
-                set::cluster_name(&mut owner.manifest.unknowns);
-                owner.title = format!(
-                    "Application {} of {}",
-                    owner.manifest.unknowns.restore(application.value.name()),
-                    owner.title
-                );
-            }
-            targets.extend(Source { context, application, value, owner }.target(build));
+    for (field, value) in application.sources() {
+        let mut owner = Owner::new(manifest, &format!("{spec}.{field}"));
+        if is_set {
+            cluster_name(&mut owner.manifest.unknowns);
+            let name = owner.manifest.unknowns.restore(application.value.name());
+            owner.title = format!("Application {name} of {}", owner.title);
         }
+        targets.extend(Source { context, application, value, owner }.target(build));
     }
     targets
 }
 
+/// Returns the severity of a file outside its kustomization's directory, or `None` if the repository allows those.
+pub(super) fn restriction<'a>(manifests: impl Iterator<Item = &'a Manifest>) -> Option<Severity> {
+    let mut severity = Severity::Note;
+    for manifest in manifests.filter(|manifest| !crate::input::is_crd(&manifest.value)) {
+        if json::to_string(&manifest.value).contains("LoadRestrictionsNone") {
+            return None;
+        }
+        if manifest.name() == "argocd-cm" {
+            severity = Severity::Warning;
+        }
+    }
+    Some(severity)
+}
+
+pub(super) fn report_restriction(entries: &[Place], severity: Severity) -> Vec<Finding> {
+    let message = "Argo CD reads a file outside the kustomization's directory only if kustomize.buildOptions has --load-restrictor LoadRestrictionsNone";
+    entries.iter().map(|place| place.finding(severity, message)).collect()
+}
+
 impl Application {
+    pub fn written(manifest: &Manifest) -> Self {
+        Application { value: manifest.value.clone(), is_open: false, doubt: None }
+    }
+
     /// Returns each source with its field in the spec.
     fn sources(&self) -> Vec<(String, &Value)> {
         let single = [&["spec", "source"][..], &["spec", "sourceHydrator", "drySource"]];
@@ -93,7 +119,9 @@ impl Source<'_> {
             self.skip(Gap::OtherTool, "plugin", &format!("the source {written:?} needs a plugin"), build);
         }
         if has_plugin || self.has_parameters() {
-            build.configured_charts.extend(self.possible_directories(written));
+            let directories = if written.is_empty() { Vec::new() } else { self.possible_directories(written) };
+            build.uses_repository |= !directories.is_empty();
+            build.configured_charts.extend(directories);
             return None;
         }
         if given(self.value, &["chart"]).is_some()
@@ -147,6 +175,8 @@ impl Source<'_> {
             build.configured_charts.insert(path);
             return None;
         }
+        build.uses_repository = true;
+        build.doubt = build.doubt.max(self.context.names.is_guessed_root(root).then_some(Doubt::GuessedSource));
         let has_kustomization = kustomization_file(&path).is_some() && self.value.get("helm").is_none();
         if path.join("Chart.yaml").is_file() && !has_kustomization {
             return self.release(Location::Local(path), root, build);
@@ -158,6 +188,7 @@ impl Source<'_> {
                 &format!("the path {written:?} is outside the checked directories"),
                 build,
             );
+            return None;
         }
         Some(Target::Directory(Box::new(Directory { path, owner: self.owner.clone(), source: self.value.clone() })))
     }

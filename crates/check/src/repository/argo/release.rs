@@ -87,7 +87,8 @@ impl Source<'_> {
                 match paths::expand(&top, path) {
                     files if is_optional || path.contains('*') && !files.is_empty() => {
                         // The source is probably another repository.
-                        release.lacks_values |= !top.join(path.split('/').next().unwrap_or_default()).exists();
+                        let is_foreign = !top.join(path.split('/').next().unwrap_or_default()).exists();
+                        release.values.extend(is_foreign.then_some(Values::Unknown));
                         files
                     }
                     _ => vec![self.find(source, path, field, Path::is_file, build)?.1],
@@ -101,7 +102,7 @@ impl Source<'_> {
         };
         if !is_known || files.is_empty() && !is_optional {
             self.owner.lacks_file(field, name, build);
-            release.lacks_values = true;
+            release.values.push(Values::Unknown);
             return (!is_known).then_some(());
         }
         files.into_iter().for_each(|file| release.add_file(file, field, build));

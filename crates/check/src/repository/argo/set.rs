@@ -5,6 +5,7 @@ use super::generators::{Generators, Unavailable};
 use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::Manifest;
+use crate::proof::Doubt;
 use crate::repository::fields::{given, is_true, list, merge, scalar};
 use crate::repository::helm::Owner;
 use crate::repository::{Build, Context};
@@ -21,12 +22,16 @@ pub(super) enum Syntax {
 }
 
 /// Returns the placeholder for the name of a cluster.
-pub(super) fn cluster_name(unknowns: &mut Unknowns) -> String {
+pub(in crate::repository) fn cluster_name(unknowns: &mut Unknowns) -> String {
     unknowns.placeholder("<cluster>")
 }
 
 /// Returns the Applications. A generator that needs more than the repository yields the template as it is written.
-pub(super) fn generate(context: &Context<'_>, manifest: &Manifest, build: &mut Build) -> Vec<Application> {
+pub(in crate::repository) fn generate(
+    context: &Context<'_>,
+    manifest: &Manifest,
+    build: &mut Build,
+) -> Vec<Application> {
     let (owner, spec) = (Owner::new(manifest, "spec"), manifest.value.get("spec").unwrap_or(&Value::Null));
     let is_strict = list(spec, &["goTemplateOptions"]).contains(&"missingkey=error".into());
     let syntax = match is_true(spec, &["goTemplate"]) {
@@ -44,11 +49,14 @@ pub(super) fn generate(context: &Context<'_>, manifest: &Manifest, build: &mut B
             names: &context.names,
             file: manifest.file(),
             assumes_cluster: false,
+            selects_clusters: false,
             inputs: &mut build.covered,
         };
         let parameters = generators.evaluate(generator);
         let (syntax, is_open) = (generators.syntax, generators.assumes_cluster);
-        let instantiate = |it: &Value| Ok(Application { value: instantiate(spec, &template, it, syntax)?, is_open });
+        let doubt = generators.selects_clusters.then_some(Doubt::ClusterSelector);
+        let instantiate =
+            |it: &Value| Ok(Application { value: instantiate(spec, &template, it, syntax)?, is_open, doubt });
         match parameters.and_then(|all| all.iter().map(instantiate).collect::<Result<Vec<_>, Unavailable>>()) {
             Ok(generated) => applications.extend(generated),
             Err(error) if !is_open && is_mistake(&error) => {
@@ -56,7 +64,11 @@ pub(super) fn generate(context: &Context<'_>, manifest: &Manifest, build: &mut B
             }
             Err(cause) => {
                 obstacle = Some(cause);
-                applications.push(Application { value: template.clone(), is_open: true });
+                applications.push(Application {
+                    value: template.clone(),
+                    is_open: true,
+                    doubt: Some(Doubt::UnknownParameters),
+                });
             }
         }
         if is_open {
@@ -70,6 +82,14 @@ pub(super) fn generate(context: &Context<'_>, manifest: &Manifest, build: &mut B
         );
     }
     check_names(&owner, &applications, build);
+    for Application { value, .. } in &mut applications {
+        value.set_at(&["kind"], "Application".into());
+        value.set_at(&["metadata", "namespace"], manifest.value.namespace().into());
+        // The controller adds the finalizer that deletes an Application's objects with it.
+        if !is_true(spec, &["syncPolicy", "preserveResourcesOnDeletion"]) {
+            value.set_at(&["metadata", "finalizers"], vec!["resources-finalizer.argocd.argoproj.io"].into());
+        }
+    }
     applications
 }
 

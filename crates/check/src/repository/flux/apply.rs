@@ -1,13 +1,18 @@
 //! Does what Flux does between building and applying, and fails where it fails.
 
-use super::Kustomization;
+use super::{Installation, Kustomization};
+use crate::coverage::Gap;
 use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::Manifest;
+use crate::inventory::has_flux_option;
 use crate::repository::Build;
 use crate::repository::envsubst::Variables;
-use crate::repository::references::References;
+use crate::repository::fields::{is_true, list};
+use crate::repository::helm::Owner;
+use crate::repository::references::{References, reference};
 use crate::repository::variables::{self, PostBuild, is_variable_name};
+use std::collections::HashSet;
 
 /// A variable that no source had set when an object was built.
 pub(in crate::repository) struct Unset {
@@ -44,10 +49,7 @@ pub(in crate::repository) fn finish(
         }
         manifest.unknowns.hide_encrypted(&mut manifest.value);
         flux.add_metadata(&mut manifest.value);
-        manifest.delivery.is_applied = severity == Severity::Error;
-        let is_skipped = has_option(manifest, "ssa", "ignore") || has_option(manifest, "reconcile", "disabled");
-        manifest.delivery.missing_namespace =
-            (manifest.value.namespace().is_empty() && !is_skipped).then_some(severity);
+        manifest.unknowns.inherit(&flux.manifest.unknowns);
         let Some(post_build) = &post_build else {
             variables::substitute_cautiously(manifest, own);
             return true;
@@ -74,11 +76,42 @@ pub(in crate::repository) fn finish(
     unset
 }
 
-fn is_encrypted_secret(manifest: &Manifest) -> bool {
-    manifest.kind() == "Secret" && manifest.value.get("sops").is_some() && !has_option(manifest, "decrypt", "disabled")
+/// Reports the variables that a Kustomization still does not set after all builds, and each required source of variables
+/// that is not among the files. `reported` has the sources that other Kustomizations lack too.
+pub(in crate::repository) fn report_variables(
+    flux: &Kustomization,
+    unset: Vec<Unset>,
+    references: &References,
+    installation: &Installation,
+    reported: &mut HashSet<[String; 2]>,
+    build: &mut Build,
+) {
+    let manifest = &flux.manifest;
+    for source in list(&manifest.value, &["spec", "postBuild", "substituteFrom"]) {
+        let wanted @ [kind, _, name] = reference(source, manifest.value.namespace());
+        let is_missing = !is_true(source, &["optional"]) && references.closest(wanted, manifest).is_empty();
+        if is_missing && reported.insert([kind, name].map(str::to_owned)) {
+            let (severity, hint) = references.suggest(wanted);
+            let message = format!("not checked: the variables of {kind} {name}, which is not among the files{hint}");
+            build.gap(
+                Gap::PartialValues,
+                Owner::new(manifest, "spec").finding(severity, "postBuild.substituteFrom", message),
+            );
+        }
+    }
+    if unset.is_empty() {
+        return;
+    }
+    let (severity, consequence) = installation.unset_variable();
+    let variables = flux.variables(references).map(|it| it.variables).unwrap_or_default();
+    for Unset { name, finding } in unset.into_iter().filter(|it| !variables.contains_key(&it.name)) {
+        let message = format!("variable not set: {name}; {consequence}{}", finding.message);
+        build.findings.push(Finding { severity: severity.at_most(finding.severity), message, ..finding });
+    }
 }
 
-fn has_option(manifest: &Manifest, name: &str, value: &str) -> bool {
-    let key = format!("kustomize.toolkit.fluxcd.io/{name}");
-    manifest.value.annotation(&key).or(manifest.value.label(&key)).is_some_and(|it| it.eq_ignore_ascii_case(value))
+fn is_encrypted_secret(Manifest { value, .. }: &Manifest) -> bool {
+    value.str_at(&["kind"]) == Some("Secret")
+        && value.get("sops").is_some()
+        && !has_flux_option(value, "decrypt", "disabled")
 }

@@ -1,100 +1,118 @@
 //! Finds the `dependsOn` entries and the source references that name nothing.
 
 use super::{Installation, OWN_SOURCE, is_flux};
-use crate::coverage::Gap;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::Manifest;
-use crate::repository::fields::list;
+use crate::inventory::{Deployer, Extent, Tool};
+use crate::proof::Judgement;
+use crate::repository::fields::{is_true, list};
 use crate::repository::references::{Reference, reference};
-use crate::repository::{Build, paths};
 use crate::unknown;
 use object::internal::spelling::distance;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
-/// Checks the references of the Flux objects that were built, and of those in the other files.
-pub(in crate::repository) fn check_references(written: &[&Manifest], installation: &Installation, build: &mut Build) {
-    let built: Vec<_> = build.manifests.iter().filter(|manifest| is_flux(manifest)).collect();
-    let built_files: HashSet<_> = built.iter().map(|manifest| paths::canonical(manifest.file())).collect();
-    let except = |files: &HashSet<_>| -> Vec<&Manifest> {
-        written.iter().copied().filter(|it| is_flux(it) && !files.contains(&paths::canonical(it.file()))).collect()
-    };
-    let users = [&built[..], &except(&build.covered)].concat();
-    let known = [built, except(&built_files), installation.outside.iter().collect()].concat();
-    // Other repositories that provide CRDs or an operator rarely have Flux objects.
-    let is_upstream =
-        |message: &str| ["crd", "config/", "deploy", "/releases/"].iter().any(|word| message.contains(word));
-    let has_unknown_part = build.gaps.iter().any(|((.., message), gap)| {
-        matches!(gap, Gap::OtherRepository | Gap::RemoteBase | Gap::NotBuilt)
-            && !is_upstream(message.split(" (").next().unwrap_or_default())
-    });
-    let is_complete = users.iter().any(|it| {
-        it.delivery.is_applied && it.kind() == "Kustomization"
-            || it.value.str_at(&["spec", "sourceRef", "name"]) == Some(OWN_SOURCE)
-    }) && installation.is_whole
-        && !has_unknown_part
-        && !written.iter().any(|manifest| manifest.kind() == "ResourceSet");
-    let findings = check(&users, &known, installation, is_complete);
-    build.findings.extend(findings);
-}
+/// Flux objects by kind and name.
+type Index<'a> = HashMap<[&'a str; 2], Vec<&'a Manifest>>;
 
-/// Checks the references of `users` against `known`, which has all Flux objects. `is_complete` is whether the repository
-/// describes whole clusters, so that no other one can define an object.
-fn check(users: &[&Manifest], known: &[&Manifest], installation: &Installation, is_complete: bool) -> Vec<Finding> {
-    let is_variable = |text: &str| unknown::has_placeholder(text) || text.contains("${");
+/// Checks the references of the Flux objects in their final form. A file that no build has yielded may define a target.
+pub(in crate::repository) fn check_references(
+    applied: &[Manifest],
+    written: &[&Manifest],
+    deployers: &[Arc<Deployer>],
+    installation: &Installation,
+) -> Vec<Finding> {
+    let users: Vec<&Manifest> = applied.iter().filter(|manifest| is_flux(manifest)).collect();
+    let built: HashSet<&str> = users.iter().map(|manifest| manifest.file()).collect();
+    let unbuilt = written.iter().copied().filter(|manifest| is_flux(manifest) && !built.contains(manifest.file()));
+    let mut known = Index::new();
+    for manifest in users.iter().copied().chain(unbuilt).chain(&installation.outside) {
+        known.entry([manifest.kind(), manifest.name()]).or_default().push(manifest);
+    }
+    // Another repository or a generator can define further objects.
+    let is_open = |deployer: &&Arc<Deployer>| deployer.tool != Tool::Helm && deployer.extent != Extent::Whole;
+    let open: HashSet<_> = deployers.iter().filter(is_open).map(|deployer| &deployer.site).collect();
+    let is_whole = installation.is_whole && !written.iter().any(|manifest| manifest.kind() == "ResourceSet");
+
     let mut findings = Vec::new();
-    for user in users {
-        if depends_on_itself(user, users) {
-            let message = "spec.dependsOn: the dependencies form a cycle, so Flux waits forever";
-            findings.push(user.finding(Diagnostic::new(installation.severity(user), "spec.dependsOn", message)));
-        }
-        for (field, [kind, namespace, name]) in references(user) {
-            let is_in_namespace = |it: &&&Manifest| {
-                let own = it.value.namespace();
-                own == namespace || [own, namespace].iter().any(|text| text.is_empty() || is_variable(text))
-            };
-            let of_kind = || known.iter().filter(|it| it.kind() == kind);
-            let is_defined = of_kind().filter(is_in_namespace).any(|it| it.name() == name);
-            if is_defined || name.is_empty() || name == OWN_SOURCE || kind == "ExternalArtifact" || is_variable(name) {
-                continue;
-            }
-            let others = of_kind().filter(|it| it.value != user.value).map(|it| (distance(it.name(), name), it));
-            let similar = others
-                .filter(|(edits, _)| *edits <= (name.len() / 4).clamp(1, 2))
-                .min_by_key(|(edits, it)| (*edits, !is_in_namespace(it)));
-            // The source of a cluster's first Kustomization is often created by hand.
-            let may_be_manual = field == "spec.sourceRef" || kind == "GitRepository";
-            let may_be_generated =
-                of_kind().filter(is_in_namespace).any(|it| it.delivery.is_applied && is_variable(it.name()));
-            let severity = match () {
-                () if is_complete && !may_be_manual && !may_be_generated => Severity::Error,
-                () if similar.is_some() => Severity::Warning,
-                () => Severity::Note,
-            };
-            let advice = similar.map_or("Flux waits until it exists".to_owned(), |(_, it)| {
-                format!("did you mean {}?", qualified(it.value.namespace(), it.name()))
-            });
-            let message = format!("{field}: {kind} {} is not in this repository; {advice}", qualified(namespace, name));
-            findings.push(user.finding(Diagnostic::new(
-                severity.at_most(installation.severity(user)),
-                &field,
-                message,
-            )));
+    for user in users.iter().filter(|user| !is_true(&user.value, &["spec", "suspend"])) {
+        let Some(deployer) = user.deployers.iter().min_by_key(|deployer| deployer.doubt) else { continue };
+        let is_described = deployer.tool == Tool::Flux || super::uses_own_source(user);
+        let is_complete = is_whole && is_described && !open.contains(&deployer.site);
+        let absent =
+            references(user).into_iter().filter_map(|(field, it)| absence(user, &field, it, &known, is_complete));
+        for diagnostic in cycle(user, &known).into_iter().chain(absent) {
+            let judgement = Judgement::of(diagnostic.severity, deployer.doubt);
+            let message = judgement.explain(&diagnostic.message);
+            findings.push(user.finding(Diagnostic::new(judgement.severity, &diagnostic.field, message)));
         }
     }
     findings
 }
 
-fn depends_on_itself(start: &Manifest, all: &[&Manifest]) -> bool {
-    fn identity(manifest: &Manifest) -> Reference<'_> {
-        [manifest.kind(), manifest.value.namespace(), manifest.name()]
+/// Reports a reference to an object that is not defined, or that nothing deploys. `is_complete` is whether the
+/// repository describes the whole cluster.
+fn absence(
+    user: &Manifest,
+    field: &str,
+    [kind, namespace, name]: Reference,
+    known: &Index,
+    is_complete: bool,
+) -> Option<Diagnostic> {
+    let is_variable = |text: &str| unknown::has_placeholder(text) || text.contains("${");
+    if name.is_empty() || name == OWN_SOURCE || kind == "ExternalArtifact" || is_variable(name) {
+        return None;
     }
-    let (mut pending, mut reached) = (vec![start], HashSet::new());
-    while let Some(user) = pending.pop() {
-        for (_, wanted) in references(user).into_iter().filter(|(_, it)| it[0] == start.kind() && reached.insert(*it)) {
-            pending.extend(all.iter().copied().find(|it| identity(it) == wanted && it.scopes().eq(start.scopes())));
+    let is_in_namespace = |it: &Manifest| {
+        let own = it.value.namespace();
+        own == namespace || [own, namespace].iter().any(|text| text.is_empty() || is_variable(text))
+    };
+    let target = qualified(namespace, name);
+    let is_unreached = |it: &Manifest| it.deployers.iter().all(|deployer| deployer.is_unreached());
+    let definitions: Vec<_> = known.get(&[kind, name]).into_iter().flatten().filter(|it| is_in_namespace(it)).collect();
+    if !definitions.is_empty() {
+        let message = format!("{field}: no root is known to deploy {kind} {target}; Flux waits until it exists");
+        let is_idle = is_complete && !is_unreached(user) && definitions.iter().all(|it| is_unreached(it));
+        return is_idle.then(|| Diagnostic::new(Severity::Warning, field, message));
+    }
+    let of_kind = || known.iter().filter(|([other, _], _)| *other == kind).filter_map(|(_, copies)| copies.first());
+    let others = of_kind().filter(|it| it.value != user.value).map(|it| (distance(it.name(), name), it));
+    let similar = others
+        .filter(|(edits, _)| *edits <= (name.len() / 4).clamp(1, 2))
+        .min_by_key(|(edits, it)| (*edits, !is_in_namespace(it), it.name()));
+    // The source of a cluster's first Kustomization is often created by hand.
+    let may_be_manual = field == "spec.sourceRef" || kind == "GitRepository";
+    let may_be_generated =
+        of_kind().any(|it| unknown::has_placeholder(it.name()) && is_in_namespace(it) && !is_unreached(it));
+    let severity = match similar {
+        _ if is_complete && !may_be_manual && !may_be_generated => Severity::Error,
+        Some(_) => Severity::Warning,
+        None => Severity::Note,
+    };
+    let advice = similar.map_or("Flux waits until it exists".to_owned(), |(_, it)| {
+        format!("did you mean {}?", qualified(it.value.namespace(), it.name()))
+    });
+    Some(Diagnostic::new(severity, field, format!("{field}: {kind} {target} is not in this repository; {advice}")))
+}
+
+/// Reports an object that depends on itself within one of its sites.
+fn cycle(start: &Manifest, known: &Index) -> Option<Diagnostic> {
+    let depends_on_itself = |deployer: &Arc<Deployer>| {
+        let is_in_site = |it: &Manifest| it.deployers.iter().any(|other| other.site == deployer.site);
+        let mut pending = vec![start];
+        let mut reached = HashSet::new();
+        while let Some(user) = pending.pop() {
+            for (_, wanted @ [kind, namespace, name]) in references(user) {
+                if kind == start.kind() && reached.insert(wanted) {
+                    let mut copies = known.get(&[kind, name]).into_iter().flatten().copied();
+                    pending.extend(copies.find(|it| it.value.namespace() == namespace && is_in_site(it)));
+                }
+            }
         }
-    }
-    reached.contains(&identity(start))
+        reached.contains(&[start.kind(), start.value.namespace(), start.name()])
+    };
+    let message = "spec.dependsOn: the dependencies form a cycle, so Flux waits forever";
+    start.deployers.iter().any(depends_on_itself).then(|| Diagnostic::new(Severity::Error, "spec.dependsOn", message))
 }
 
 fn qualified(namespace: &str, name: &str) -> String {

@@ -1,10 +1,10 @@
-//! What a repository reveals about its Flux installation, which decides how certain a failure is.
+//! What a repository reveals about its Flux installation.
 
 use super::{Kustomization, is_flux};
 use crate::finding::Severity;
 use crate::input::{Manifest, file, files};
 use crate::parallel;
-use crate::repository::fields::{is_true, text};
+use crate::repository::fields::text;
 use crate::repository::{Context, paths};
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -19,11 +19,8 @@ pub(in crate::repository) struct Installation {
     pub outside: Vec<Manifest>,
     /// Whether the objects of the whole repository are known.
     pub is_whole: bool,
-    has_kustomizations: bool,
-    /// Whether a Kustomization completes others with patches.
-    has_defaults: bool,
-    /// The directories of the Kustomizations that apply others.
-    parents: HashSet<PathBuf>,
+    /// The directories that the Kustomizations outside the checked paths apply.
+    applied: Vec<PathBuf>,
     /// Whether each installation that was found rejects variables that are not set.
     strictness: HashSet<bool>,
 }
@@ -40,45 +37,29 @@ impl Installation {
         others.retain(|file| !file.is_fragment && !is_checked(&file.path));
         let read = |file| file::manifests(file).into_iter().flatten().filter(is_flux).collect::<Vec<_>>();
         let outside: Vec<_> = parallel::map(&others, read).into_iter().flatten().collect();
-        let all: Vec<_> = manifests.iter().copied().chain(&outside).filter_map(Kustomization::of).collect();
-        let parents: HashSet<_> =
-            all.iter().filter(|it| it.patches_children()).map(|it| directory(&it.manifest)).collect();
+        let applied = outside.iter().filter_map(Kustomization::of).filter_map(|flux| {
+            let path = Some(paths::within(flux.path()))
+                .filter(|path| path != Path::new("") || super::uses_own_source(&flux.manifest))?;
+            Some(context.names.find(flux.manifest.file(), &[path], Path::is_dir)?.1)
+        });
+        let applied = applied.collect();
         let strictness = manifests.iter().copied().filter_map(is_strict).collect();
-        Installation {
-            outside,
-            is_whole,
-            has_kustomizations: !all.is_empty(),
-            has_defaults: !parents.is_empty(),
-            parents,
-            strictness,
-        }
+        Installation { outside, is_whole, applied, strictness }
     }
 
-    /// Records a Kustomization that applies others.
-    pub fn add_parent(&mut self, parent: &Kustomization) {
-        if !self.has_defaults || parent.manifest.name() == super::OWN_SOURCE {
-            self.parents.insert(directory(&parent.manifest));
-        }
+    /// Returns whether a Kustomization outside the checked paths applies a canonical file, and so may patch its objects.
+    pub fn is_applied_from_outside(&self, file: &Path) -> bool {
+        self.applied.iter().any(|directory| file.starts_with(directory))
     }
 
-    /// Takes the controller's feature gate from the JSON of an object. It overrides the default of the version.
-    pub fn read_gate(&mut self, text: &str) {
-        if let Some((_, value)) = text.split_once("StrictPostBuildSubstitutions=") {
-            self.strictness = [value.starts_with("true")].into();
-        }
-    }
-
-    /// Returns the severity of a reason for which Flux rejects an object. It is lower if nothing applies the object.
-    pub fn severity(&self, manifest: &Manifest) -> Severity {
-        let is_top = match manifest.kind() {
-            "Kustomization" => self.parents.is_empty() || self.parents.contains(&directory(manifest)),
-            _ => !self.has_kustomizations,
-        };
-        match () {
-            () if manifest.delivery.lacks_values || is_true(&manifest.value, &["spec", "suspend"]) => Severity::Note,
-            () if is_top || manifest.delivery.is_applied => Severity::Error,
-            () if self.has_defaults || !self.outside.is_empty() => Severity::Note,
-            () => Severity::Warning,
+    /// Takes the controller's feature gate from the objects. It overrides the default of the version.
+    pub fn read_gate<'a>(&mut self, manifests: impl Iterator<Item = &'a Manifest>) {
+        for manifest in manifests.filter(|manifest| !crate::input::is_crd(&manifest.value)) {
+            if let Some((_, value)) =
+                object::json::to_string(&manifest.value).split_once("StrictPostBuildSubstitutions=")
+            {
+                self.strictness = [value.starts_with("true")].into();
+            }
         }
     }
 
@@ -92,10 +73,6 @@ impl Installation {
             _ => (Severity::Warning, "Flux 2.9 and later fail, and earlier versions substitute an empty string"),
         }
     }
-}
-
-fn directory(manifest: &Manifest) -> PathBuf {
-    paths::canonical(manifest.file()).parent().map(Path::to_owned).unwrap_or_default()
 }
 
 /// Returns the default of the Flux version that an object installs.

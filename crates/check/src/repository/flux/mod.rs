@@ -7,7 +7,7 @@ mod installation;
 mod release;
 mod scan;
 
-pub(super) use apply::{Unset, finish};
+pub(super) use apply::{Unset, finish, report_variables};
 pub(super) use dependencies::check_references;
 pub(super) use ignore::Ignore;
 pub(super) use installation::Installation;
@@ -27,7 +27,7 @@ use object::{Map, Value};
 use std::path::{Path, PathBuf};
 
 /// The name of the source that Flux's bootstrap and its operator create for the cluster's own repository.
-const OWN_SOURCE: &str = "flux-system";
+pub(super) const OWN_SOURCE: &str = "flux-system";
 
 /// A Flux Kustomization.
 #[derive(Clone)]
@@ -38,6 +38,11 @@ pub(super) struct Kustomization {
 /// Returns whether an object belongs to one of Flux's controllers.
 pub(super) fn is_flux(manifest: &Manifest) -> bool {
     type_of(&manifest.value).0.ends_with(".toolkit.fluxcd.io")
+}
+
+/// Returns whether an object takes its files from the source that Flux's bootstrap creates.
+pub(super) fn uses_own_source(manifest: &Manifest) -> bool {
+    text(&manifest.value, &["spec", "sourceRef", "name"]) == OWN_SOURCE
 }
 
 /// Identifies the source that `user` refers to.
@@ -82,7 +87,30 @@ impl Kustomization {
     }
 
     pub fn source(&self, references: &References, names: &Names) -> GitSource {
-        git_source(self.source_ref(), &self.manifest, references, names)
+        git_source(self.origin(references), &self.manifest, references, names)
+    }
+
+    /// Returns the reference to its source, or to the only source of its generated artifact.
+    fn origin<'r>(&'r self, references: &'r References) -> &'r Value {
+        let is_generated = text(self.source_ref(), &["kind"]) == "ExternalArtifact";
+        let origins = references.artifact_origins(text(self.source_ref(), &["name"]));
+        let only = origins.first().filter(|first| is_generated && origins.iter().all(|other| other == *first));
+        only.copied().unwrap_or(self.source_ref())
+    }
+
+    /// Returns whether all files of its source come from one Git repository.
+    pub fn has_repository_files(&self, references: &References) -> bool {
+        text(self.origin(references), &["kind"]) == "GitRepository"
+            && self.source_spec(references).get("include").is_none()
+    }
+
+    /// Returns the paths in the repository that `spec.path` can stand for.
+    pub fn paths(&self, references: &References) -> Vec<PathBuf> {
+        let path = paths::within(self.path());
+        match text(self.source_ref(), &["kind"]) {
+            "ExternalArtifact" => references.artifact_sources(text(self.source_ref(), &["name"]), &path),
+            _ => vec![path],
+        }
     }
 
     /// Returns whether its source has exactly the files of a Git repository, unlike an artifact that was assembled.
@@ -101,27 +129,11 @@ impl Kustomization {
 
     /// Returns the canonical directory of `spec.path`, and the rules of its source.
     pub fn directory(&self, names: &Names, references: &References) -> Option<(PathBuf, Ignore)> {
-        let (path, source) = (paths::within(self.path()), self.source(references, names));
-        let candidates = match text(self.source_ref(), &["kind"]) {
-            "ExternalArtifact" => references.artifact_sources(&source.name, &path),
-            _ if !source.is_own && path.as_os_str().is_empty() => Vec::new(),
-            _ => vec![path],
-        };
+        let mut candidates = self.paths(references);
+        // Every repository has a root.
+        candidates.retain(|path| !path.as_os_str().is_empty() || self.source(references, names).is_own);
         let (root, directory) = names.find(self.manifest.file(), &candidates, Path::is_dir)?;
         Some((directory, Ignore { root, rules: text(self.source_spec(references), &["ignore"]).to_owned() }))
-    }
-
-    /// Returns whether it patches the Flux Kustomizations that it applies, as a way to give them defaults.
-    pub fn patches_children(&self) -> bool {
-        list(&self.manifest.value, &["spec", "patches"])
-            .iter()
-            .any(|patch| text(patch, &["target", "kind"]) == "Kustomization")
-    }
-
-    /// Returns whether it lacks a required field that a parent usually sets.
-    pub fn needs_parent(&self) -> bool {
-        !self.patches_children()
-            && ["interval", "prune"].iter().any(|key| self.manifest.value.at(&["spec", key]).is_none())
     }
 
     /// Returns the fields that Flux adds to the kustomization of `directory`.

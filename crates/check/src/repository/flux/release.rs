@@ -161,7 +161,7 @@ impl<'a> Reader<'a> {
         let Some(path) = given(entry, &["targetPath"]) else {
             return self.references.add_values(&source, release, self.build);
         };
-        let lacks_values = release.lacks_values;
+        let layers = release.values.len();
         let text = self.references.read_values(&source, release, self.build).map(|(text, _)| text);
         let is_quoted = |text: &str| ['\'', '"'].iter().any(|quote| text.starts_with(*quote) && text.ends_with(*quote));
         // Other users can read the arguments of a process, so the value of a Secret is treated as unknown.
@@ -172,6 +172,7 @@ impl<'a> Reader<'a> {
             None => format!("--set={path}={}", release.unknowns.placeholder(&format!("<{}>", source.key))),
         };
         release.flags.push(flag);
-        release.lacks_values = lacks_values;
+        // An unknown source can set only this one value.
+        release.values.truncate(layers);
     }
 }

@@ -1,12 +1,12 @@
 //! Points rendered objects at their templates and values.
 
-use super::{Release, Values, failure};
+use super::{Release, Values};
+use crate::Finding;
 use crate::input::files::is_excluded;
 use crate::input::origin::{Layers, Origin};
 use crate::input::place::{Fragment, Place, Source};
-use crate::input::{Manifest, file};
+use crate::input::{Manifest, file, is_crd};
 use crate::repository::{Build, Context, duplicates, paths};
-use crate::{Finding, delivery};
 use object::internal::version::Version;
 use std::collections::HashMap;
 use std::path::Path;
@@ -22,16 +22,19 @@ pub(super) fn add(
     mut manifests: Vec<Manifest>,
     build: &mut Build,
 ) {
-    let (layers, scope) = (Arc::new(layers(context, release)), scope(context, release));
-    let lacks_values = release.lacks_values || !failure::unknown_keys(release).is_empty();
+    let layers = Arc::new(layers(context, release));
     let mut templates = HashMap::new();
     manifests.retain_mut(|manifest| {
         // The first step is the chart's name. A packed chart has no file to point to.
         let name = source_comment(manifest).and_then(|source| Some(source.split_once('/')?.1)).unwrap_or_default();
         let template = release.directory().map(|root| root.join(name)).filter(|path| path.is_file());
-        // The files in `crds` are not templates, and are read like any others.
-        let is_plain = name.split('/').find(|step| ["crds", "templates"].contains(step)) == Some("crds")
-            && template.as_ref().is_some_and(|path| context.names.is_checked(path));
+        let is_in_crds = name.split('/').find(|step| ["crds", "templates"].contains(step)) == Some("crds");
+        // Helm names such a file only before its first document.
+        let is_chart_crd = is_in_crds || name.is_empty() && is_crd(&manifest.value);
+        // These files are not templates. Unless a release deploys them, they are read like any others.
+        let plain = template.clone().filter(|path| is_in_crds && context.names.is_checked(path));
+        let is_plain = plain.is_some() && release.owner.is_none();
+        build.covered.extend(plain.filter(|_| !is_plain).map(paths::canonical));
         let path = template.or_else(|| Some(release.directory()?.join("Chart.yaml")));
         let place = path.map(|path| {
             templates.entry(path).or_insert_with_key(|it| template_place(it, context.names.of(it))).clone()
@@ -41,14 +44,12 @@ pub(super) fn add(
             (None, Some(owner)) => manifest.relocate(owner.place(""), Origin::Packed { layers: layers.clone() }),
             (None, None) => {}
         }
-        (manifest.builds, manifest.versions) = (vec![scope.clone()], vec![version]);
+        manifest.versions = vec![version];
         manifest.unknowns = release.unknowns.clone();
-        manifest.delivery.is_applied = release.owner.as_ref().is_some_and(|owner| owner.manifest.delivery.is_applied);
-        manifest.delivery.lacks_values = lacks_values;
-        manifest.delivery.is_of_release = release.owner.is_some() || release.is_inferred;
-        let needs_namespace = manifest.value.metadata().is_some() && manifest.value.namespace().is_empty();
-        if needs_namespace && release.sets_namespace && delivery::is_namespaced(&manifest.value) != Some(false) {
-            manifest.value.metadata_mut().insert("namespace", release.namespace.as_str());
+        manifest.is_of_release = release.owner.is_some() || release.is_inferred;
+        manifest.is_chart_crd = is_chart_crd;
+        if release.sets_namespace {
+            manifest.default_namespace(&release.namespace);
         }
         !is_plain
     });
@@ -56,15 +57,6 @@ pub(super) fn add(
     let repeated = duplicates::in_release(&manifests).into_iter();
     build.findings.extend(repeated.map(|finding| Finding { severity: release.gap_severity(), ..finding }));
     build.manifests = manifests;
-}
-
-/// Names the objects that the release is applied with. A Flux cluster is one scope, but Argo CD deploys to many.
-fn scope(context: &Context<'_>, release: &Release) -> String {
-    let Some(owner) = &release.owner else {
-        return release.chart_name(context) + &release.label().map(|label| format!(" {label}")).unwrap_or_default();
-    };
-    let parent: String = owner.manifest.scopes().take(1).collect();
-    if owner.manifest.kind() == "HelmRelease" { parent } else { format!("{parent}/{}", owner.title) }
 }
 
 fn layers(context: &Context<'_>, release: &Release) -> Layers {
@@ -82,21 +74,19 @@ fn layers(context: &Context<'_>, release: &Release) -> Layers {
         }
         _ => {}
     }
+    let mut known = None;
     for layer in release.values.iter().rev() {
         match layer {
             Values::File(path) => settings.extend(read(path)),
             Values::Inline(fragment) => settings.push(fragment.clone()),
             Values::Packed { .. } => {}
+            Values::Unknown => known = known.or(Some(settings.len())),
         }
     }
     let defaults = release.directory().map(|root| root.join("values.yaml"));
     settings.extend(defaults.iter().flat_map(|file| read(file)));
-    Layers {
-        label: release.label(),
-        patches: Vec::new(),
-        settings,
-        defaults: defaults.map(|file| context.names.of(&file)),
-    }
+    let known = known.or(release.has_untyped_values().then_some(settings.len()));
+    Layers { label: release.label(), patches: Vec::new(), settings, known }
 }
 
 /// Returns the template that Helm names in the closest comment before an object.

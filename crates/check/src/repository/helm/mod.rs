@@ -11,7 +11,7 @@ pub(super) use capabilities::custom_types;
 pub(super) use locate::locate_piped;
 pub use remote::RemoteChart;
 pub(super) use remote::is_intact;
-pub(super) use render::{render, render_all};
+pub(super) use render::{render, render_for_each_version};
 pub(super) use stage::{has_dependencies, read};
 
 use super::{Build, Chart, Context, fields};
@@ -39,6 +39,8 @@ pub(super) enum Values {
         is_optional: bool,
     },
     Inline(Fragment),
+    /// Values that are encrypted, or not in the repository.
+    Unknown,
 }
 
 /// The object that declares a release.
@@ -69,8 +71,6 @@ pub(super) struct Release {
     pub post_renderers: Vec<Value>,
     /// `None` if no object deploys the chart.
     pub owner: Option<Owner>,
-    /// Whether the deployed release may have further values.
-    pub lacks_values: bool,
     /// Whether only the name of a values file suggests this release.
     pub is_inferred: bool,
     pub unknowns: Unknowns,
@@ -99,28 +99,12 @@ impl Owner {
     /// Distinguishes the release from all others.
     pub fn identity(&self) -> String {
         let object = super::cache::digest(&json::to_vec(&self.manifest.value));
-        format!("{} {} {:?} {object}", self.title, self.field, self.manifest.scopes().next())
+        format!("{} {} {} {object}", self.title, self.field, self.manifest.site())
     }
 
-    /// Reports a mistake in the declaration, unless that was generated without some of its values.
+    /// Reports a mistake in the declaration.
     pub fn fail(&self, below: &str, message: &str, build: &mut Build) {
-        match self.manifest.delivery.lacks_values {
-            true => self.skip(Gap::UnknownValues, below, message, build),
-            false => build.findings.push(self.finding(Severity::Error, below, message)),
-        }
-    }
-
-    /// Returns the severity of a missing path, which a variable or an absent value may explain.
-    pub fn severity_of_missing(&self, path: &str) -> Severity {
-        let has_hole = path.ends_with(['/', '-'])
-            || ["//", "-.", "_.", "/.y", "..y", "/-", "-/", "<"].iter().any(|it| path.contains(it))
-            || path.starts_with(".y");
-        match self.manifest.delivery.lacks_values {
-            _ if crate::unknown::has_placeholder(path) || path.contains('$') => Severity::Note,
-            true if has_hole || super::flux::is_flux(&self.manifest) => Severity::Note,
-            true => Severity::Warning,
-            false => Severity::Error,
-        }
+        build.findings.push(self.finding(Severity::Error, below, message));
     }
 
     /// Reports a values file that cannot be read.
@@ -129,7 +113,7 @@ impl Owner {
             let message = "not checked: a values file that is remote, or whose name is unknown";
             return build.gap(Gap::PartialValues, self.finding(Severity::Note, below, message));
         }
-        match self.finding(self.severity_of_missing(name), below, format!("the values file {name} does not exist")) {
+        match self.finding(severity_of_missing(name), below, format!("the values file {name} does not exist")) {
             finding if finding.severity == Severity::Error => build.findings.push(finding),
             finding => build.gap(Gap::UnknownValues, finding),
         }
@@ -139,6 +123,11 @@ impl Owner {
     pub fn skip(&self, gap: Gap, below: &str, reason: &str, build: &mut Build) {
         build.gap(gap, self.finding(Severity::Note, below, format!("not rendered: {reason}")));
     }
+}
+
+/// Returns the severity of a missing path, which a variable may explain.
+pub(super) fn severity_of_missing(path: &str) -> Severity {
+    if crate::unknown::has_placeholder(path) || path.contains('$') { Severity::Note } else { Severity::Error }
 }
 
 impl Release {
@@ -153,7 +142,6 @@ impl Release {
             flags: Vec::new(),
             post_renderers: Vec::new(),
             owner: None,
-            lacks_values: false,
             is_inferred: false,
             unknowns: Unknowns::default(),
         }
@@ -161,12 +149,11 @@ impl Release {
 
     /// Returns a release without values.
     pub fn declared(owner: &Owner, chart: Location, name: &str, namespace: &str) -> Self {
-        let (lacks_values, mut unknowns) = (owner.manifest.delivery.lacks_values, Unknowns::default());
+        let mut unknowns = Unknowns::default();
         unknowns.inherit(&owner.manifest.unknowns);
         Release {
             owner: Some(owner.clone()),
             sets_namespace: !namespace.is_empty(),
-            lacks_values,
             unknowns,
             ..Release::new(chart, name, namespace)
         }
@@ -206,7 +193,32 @@ impl Release {
         build.gap(Gap::PartialValues, owner.finding(Severity::Note, field, "not checked: an encrypted values file"));
         build.covered.insert(file);
         let place = owner.place(field);
-        self.lacks_values |= is_opaque || !self.add_text(&text, &place);
+        if is_opaque || !self.add_text(&text, &place) {
+            self.values.push(Values::Unknown);
+        }
+    }
+
+    /// Returns whether the deployed release may have further values.
+    pub fn lacks_values(&self) -> bool {
+        self.values.iter().any(|layer| matches!(layer, Values::Unknown))
+    }
+
+    /// Returns whether a value is wholly unknown, so that even its type is.
+    fn has_untyped_values(&self) -> bool {
+        let inline =
+            self.values.iter().filter_map(|layer| if let Values::Inline(it) = layer { Some(&it.value) } else { None });
+        let written =
+            inline.flat_map(|values| crate::field::leaves("", values)).filter_map(|(_, value)| value.as_str());
+        let assigned = self.flags.iter().filter_map(|flag| flag.rsplit('=').next());
+        written.chain(assigned).any(crate::unknown::is_placeholder)
+    }
+
+    /// Names a release that no object declares.
+    pub fn title(&self, context: &Context<'_>) -> String {
+        let name = (self.name != "release" || !self.namespace.is_empty())
+            .then(|| format!("as {} {}", self.name, self.namespace));
+        let parts = [Some(self.chart_name(context)), name, self.label()];
+        parts.iter().flatten().map(|part| part.trim_end()).collect::<Vec<_>>().join(" ")
     }
 
     pub fn add_flag_if(&mut self, condition: bool, flag: &str) {
@@ -268,6 +280,6 @@ impl Release {
 
     /// Returns the severity of missing coverage. `--strict` requires it only for a chart that is checked alone.
     fn gap_severity(&self) -> Severity {
-        if self.owner.is_some() || self.lacks_values { Severity::Note } else { Severity::Warning }
+        if self.owner.is_some() || self.lacks_values() { Severity::Note } else { Severity::Warning }
     }
 }

@@ -5,7 +5,6 @@ use super::{Location, Release, Values, capabilities, failure, locate, remote};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, file, files};
-use crate::parallel;
 use crate::repository::process::{self, RunError};
 use crate::repository::{Build, Context, kustomize};
 use application::internal::helm::loses_last_line;
@@ -14,18 +13,16 @@ use object::yaml;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Renders each release for every Kubernetes version of the check, in parallel.
-pub(in crate::repository) fn render_all(context: &Context<'_>, releases: &[Release]) -> Vec<Build> {
+/// Renders a release for each Kubernetes version of the check.
+pub(in crate::repository) fn render_for_each_version(context: &Context<'_>, release: &Release) -> Build {
     let versions = match &context.sources.versions[..] {
         [] => vec![version::selected()],
         named => named.to_vec(),
     };
-    parallel::map(releases, |release| {
-        let mut all = Build::default();
-        let wanted = |version: &&Version| release.owner.as_ref().is_none_or(|it| it.manifest.exists_in(**version));
-        versions.iter().filter(wanted).for_each(|version| all.append(render(context, release, *version)));
-        all
-    })
+    let mut all = Build::default();
+    let wanted = |version: &&Version| release.owner.as_ref().is_none_or(|it| it.manifest.exists_in(**version));
+    versions.iter().filter(wanted).for_each(|version| all.append(render(context, release, *version)));
+    all
 }
 
 /// Renders a release for one Kubernetes version.
@@ -36,19 +33,16 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
     build.covered.extend(release.files().filter_map(|file| file.canonicalize().ok()));
     if let Some(owner) = &release.owner {
         build.releases.insert(owner.identity(), manifests.is_some() && missing.is_empty());
-        let charts = if manifests.is_some() || build.gaps.is_empty() {
-            &mut build.deployed_charts
+        if manifests.is_some() || build.gaps.is_empty() {
+            build.covered.extend(release.directory().map(|chart| chart.join("Chart.yaml")));
         } else {
-            &mut build.configured_charts
-        };
-        charts.extend(release.directory().cloned());
-    } else if release.lacks_values && !release.is_inferred {
+            build.configured_charts.extend(release.directory().cloned());
+        }
+    } else if release.lacks_values() && !release.is_inferred {
         // The defaults only stand in for releases that are counted elsewhere.
         build.gaps.clear();
     } else if !release.directory().is_some_and(|chart| is_library(chart)) {
-        let identity =
-            format!("{} {} {} {:?}", release.chart_name(context), release.name, release.namespace, release.label());
-        build.releases.insert(identity, manifests.is_some() && missing.is_empty());
+        build.releases.insert(release.title(context), manifests.is_some() && missing.is_empty());
     }
     if let Some(manifests) = manifests {
         locate::add(context, release, version, manifests, &mut build);
@@ -92,7 +86,7 @@ impl Rendering<'_> {
                     &format!("not checked: helm failed without the dependencies: {cause}"),
                 );
             }
-            Err(RunError::Failed(cause)) => match failure::excuse(self.context, self.release, &chart, &cause) {
+            Err(RunError::Failed(cause)) => match failure::unknown_input(self.context, self.release, &chart, &cause) {
                 Some((gap, reason)) => self.gap(gap, &format!("{reason}: {cause}")),
                 None => self.report(Severity::Error, &format!("helm failed: {cause}")),
             },
@@ -172,6 +166,7 @@ impl Rendering<'_> {
         Ok(match layer {
             Values::File(path) => (files::name(path).to_owned(), self.read_values(path)?),
             Values::Inline(fragment) => ("the values".to_owned(), yaml::to_string_unfolded(&fragment.value).into()),
+            Values::Unknown => Default::default(),
             Values::Packed { name, is_optional } => match remote::packed_file(chart, name) {
                 None if !is_optional => return Err(RunError::Failed(format!("the chart has no values file {name}"))),
                 text => (name.clone(), [&text.unwrap_or_default()[..], b"\n"].concat()),
@@ -198,7 +193,7 @@ impl Rendering<'_> {
                 self.gap(Gap::NotBuilt, "the post-renderer needs kustomize or kubectl on PATH");
                 return None;
             };
-            let is_partial = self.release.lacks_values || !self.missing.is_empty();
+            let is_partial = self.release.lacks_values() || !self.missing.is_empty();
             let report = |error| match format!("the post-renderer failed: {error}") {
                 message if is_partial => self.gap(Gap::UnknownValues, &message),
                 message => self.report(Severity::Error, &message),

@@ -12,7 +12,7 @@ const LOCAL: &str = "chart: {spec: {chart: ./shop, sourceRef: {kind: GitReposito
 impl Repository {
     /// Asserts that each error or warning of a strict check contains the corresponding text. Returns all output.
     #[track_caller]
-    fn reports(&self, args: &str, expected: &[&str]) -> String {
+    pub(super) fn reports(&self, args: &str, expected: &[&str]) -> String {
         let mut command = self.command(PROGRAM);
         let output =
             command.args(["check", "--strict", "--ignore-missing-schemas"]).args(args.split(' ')).output().unwrap();
@@ -47,19 +47,19 @@ impl Repository {
     }
 }
 
-fn object(version: &str, kind: &str, name: &str, rest: &str) -> String {
+pub(super) fn object(version: &str, kind: &str, name: &str, rest: &str) -> String {
     format!("---\napiVersion: {version}\nkind: {kind}\nmetadata: {{name: {name}, namespace: a}}\n{rest}\n")
 }
 
-fn argo(name: &str, spec: &str) -> String {
+pub(super) fn argo(name: &str, spec: &str) -> String {
     object("argoproj.io/v1alpha1", "Application", name, &format!("spec: {{{spec}}}"))
 }
 
-fn release(spec: &str) -> String {
+pub(super) fn release(spec: &str) -> String {
     object("helm.toolkit.fluxcd.io/v2", "HelmRelease", "web", &format!("spec: {{{spec}}}"))
 }
 
-fn settings(data: &str) -> String {
+pub(super) fn settings(data: &str) -> String {
     object("v1", "ConfigMap", "settings", &format!("data: {{{data}}}"))
 }
 
@@ -112,7 +112,9 @@ fn generated_applications_are_followed() {
     repository.write("top/templates/app.yaml", &argo("web", &source("{{ .Values.name }}")));
     repository.write("top/values.yaml", "name: good");
     repository.write("top/values-production.yaml", "name: BAD");
-    repository.reports(".", &["./top/values-production.yaml:1: error: ConfigMap BAD"]);
+    repository.reports(".", &["./top/values-production.yaml:1: warning: ConfigMap BAD"]);
+    repository.write(".stanchion-check.yaml", "charts: [{path: top, values: top/values-production.yaml}]");
+    repository.reports(".", &["top/values-production.yaml:1: error: ConfigMap BAD"]);
 }
 
 #[test]
@@ -338,7 +340,7 @@ fn helmfiles_and_unused_parts_of_overlays_are_no_errors() {
 
 #[test]
 #[ignore = "needs kubectl"]
-fn a_flux_cluster_can_be_newer_and_enable_scaling_to_zero() {
+fn a_flux_cluster_can_have_another_version_and_other_gates() {
     let spec =
         "spec: {minReplicas: 0, maxReplicas: 1, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: a},
   metrics: [{type: External, external: {metric: {name: a}, target: {type: Value, value: 1}}}]}";
@@ -347,9 +349,9 @@ fn a_flux_cluster_can_be_newer_and_enable_scaling_to_zero() {
         ("apps/a.yaml", &object("autoscaling/v2", "HorizontalPodAutoscaler", "a", spec)),
         ("apps/b.yaml", &object("admissionregistration.k8s.io/v1beta1", "MutatingAdmissionPolicy", "a", "")),
     ]);
-    repository.reports(".", &["spec.minReplicas"]);
-    repository.write("talos/machine.j2", "feature-gates: HPAScaleToZero=true");
-    repository.reports("--kubernetes-version 1.33 .", &["no matches for kind"]);
+    repository.reports(".", &["warning: HorizontalPodAutoscaler a: spec.minReplicas"]);
+    repository.reports("--feature-gates HPAScaleToZero=false .", &["error: HorizontalPodAutoscaler a"]);
+    repository.reports("--feature-gates HPAScaleToZero=true --kubernetes-version 1.33 .", &["no matches for kind"]);
 }
 
 #[test]

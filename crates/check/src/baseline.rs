@@ -1,0 +1,66 @@
+//! Separates the findings that a change introduces from those that the previous revision has too.
+
+use crate::finding::{Cause, Finding, Severity};
+use crate::inventory::pairing::{Pairing, Revision};
+use crate::proof::Judgement;
+use crate::settings::Settings;
+use crate::validate::Judged;
+use std::collections::HashSet;
+
+const REASON: &str = "the previous revision has this too";
+
+/// Turns the errors and warnings that an object had before into notes. Returns the entries that had no schema before.
+pub(crate) fn excuse_objects(
+    judged: &mut [Judged],
+    before: &[Judged],
+    new: Revision,
+    old: Revision,
+    pairing: &Pairing,
+) -> HashSet<usize> {
+    let mut unchecked = HashSet::new();
+    for (position, diagnostics) in judged.iter_mut().enumerate() {
+        let Some(previous) = pairing.previous[position] else { continue };
+        if new.entries[position].manifest.value == old.entries[previous].manifest.value {
+            diagnostics.retain(|(diagnostic, _)| diagnostic.cause != Cause::Update);
+        }
+        for (diagnostic, judgement) in diagnostics {
+            let is_old = before[previous].iter().any(|(it, known)| {
+                it == diagnostic && judgement.severity.at_most(known.severity) == judgement.severity
+            });
+            match judgement.severity {
+                Severity::Error | Severity::Warning if is_old => {
+                    *judgement = Judgement { severity: Severity::Note, reason: Some(REASON) };
+                }
+                Severity::Unchecked if is_old => drop(unchecked.insert(position)),
+                _ => {}
+            }
+        }
+    }
+    unchecked
+}
+
+/// Combines the findings of building both revisions. In a review, those that both have become notes. Otherwise, the
+/// faults of the previous files are warnings. Unreadable input always remains, because nothing is known about it.
+pub(crate) fn merge_findings(findings: &mut Vec<Finding>, before: &[Finding], settings: &Settings) {
+    if !settings.reviews {
+        let faults =
+            before.iter().filter(|finding| finding.kind.is_empty() && finding.severity != Severity::Note).cloned();
+        let lower = |severity| if severity == Severity::Error { Severity::Warning } else { severity };
+        return findings.extend(faults.map(|finding| Finding { severity: lower(finding.severity), ..finding }));
+    }
+    // Lines shift, and the two revisions can be in different directories.
+    let key = |finding: &Finding| {
+        let text =
+            format!("{:?} {} {} {} {}", finding.severity, finding.file, finding.kind, finding.name, finding.message);
+        settings.path_prefixes.iter().fold(text, |text, prefix| text.replace(prefix, ""))
+    };
+    let known: HashSet<String> = before.iter().map(key).collect();
+    for finding in findings.iter_mut().filter(|finding| matches!(finding.severity, Severity::Error | Severity::Warning))
+    {
+        if known.contains(&key(finding)) {
+            finding.severity = Severity::Note;
+            finding.message += &format!("; {REASON}");
+        }
+    }
+    findings.extend(before.iter().filter(|finding| finding.severity == Severity::Unreadable).cloned());
+}

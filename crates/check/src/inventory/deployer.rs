@@ -1,0 +1,269 @@
+//! Deployers: the request that each one sends, and the objects that it deletes.
+
+use super::Listing;
+use crate::input::place::Place;
+use crate::input::{Manifest, is_crd, type_of};
+use crate::proof::Doubt;
+use crate::repository::fields::{is_true, list, text};
+use object::Value;
+use std::sync::Arc;
+
+/// The program that applies objects.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) enum Tool {
+    /// The user applies a root: files, a kustomization or a chart.
+    #[default]
+    User,
+    /// A Flux Kustomization.
+    Flux,
+    /// An Argo CD Application.
+    Argo,
+    /// An ApplicationSet, whose Applications are its children.
+    ArgoSet,
+    /// A HelmRelease, or an Application with `helmchart` components.
+    Helm,
+}
+
+impl Tool {
+    /// Returns Flux or Argo CD if a root with such a deployer describes a cluster. A Helm release can be anywhere.
+    pub fn of_cluster(self) -> Option<Tool> {
+        match self {
+            Tool::Flux => Some(Tool::Flux),
+            Tool::Argo | Tool::ArgoSet => Some(Tool::Argo),
+            Tool::User | Tool::Helm => None,
+        }
+    }
+}
+
+/// Where objects are applied together: a cluster, or else a directory, an overlay or a chart.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct Site {
+    pub name: String,
+    pub is_cluster: bool,
+}
+
+/// How many of a deployer's objects are known.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Extent {
+    #[default]
+    Whole,
+    /// The build succeeded without some part, such as a remote base.
+    Partial,
+    /// A build failed or did not run, so the absence of an object means nothing.
+    Failed,
+}
+
+/// How an object is sent to the server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Request {
+    pub method: Method,
+    pub update: Update,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) enum Method {
+    /// A create, or a merge patch of an existing object.
+    #[default]
+    Create,
+    /// The same, with a copy of the object in an annotation.
+    ClientSide,
+    ServerSide,
+}
+
+/// What happens to an object that exists.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) enum Update {
+    #[default]
+    Patch,
+    /// It is recreated if the update is invalid.
+    Force,
+    /// The user has accepted the change, and will recreate it if necessary.
+    Accepted,
+    /// It is left as it is.
+    Skip,
+}
+
+/// Why a deployer would delete an object.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Removal {
+    /// The object has left the source.
+    Prune,
+    /// The deployer itself is deleted.
+    Cascade,
+}
+
+/// A root, or an object that applies other objects.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Deployer {
+    pub tool: Tool,
+    /// The qualified name of the deploying object, or the path of a root.
+    pub name: String,
+    pub site: Site,
+    /// The deploying object; null for a root.
+    pub object: Arc<Value>,
+    pub place: Option<Place>,
+    /// The deployer that applies `object`.
+    pub parent: Option<Arc<Deployer>>,
+    pub doubt: Option<Doubt>,
+    pub extent: Extent,
+    /// Whether it fails on a namespaced object without a namespace.
+    pub requires_namespace: bool,
+}
+
+/// Returns whether an annotation or a label of Flux's kustomize-controller has a value.
+pub(crate) fn has_flux_option(object: &Value, name: &str, value: &str) -> bool {
+    let key = format!("kustomize.toolkit.fluxcd.io/{name}");
+    object.annotation(&key).or(object.label(&key)).is_some_and(|found| found.eq_ignore_ascii_case(value))
+}
+
+fn has_argo_option(object: &Value, option: &str) -> bool {
+    let options = object.annotation("argocd.argoproj.io/sync-options").unwrap_or_default();
+    options.split(',').any(|found| found.trim() == option)
+}
+
+impl Deployer {
+    /// Returns the deployer of a root that belongs to no cluster.
+    pub fn root(name: &str) -> Self {
+        let site = Site { name: name.to_owned(), is_cluster: false };
+        Deployer { name: name.to_owned(), site, ..Deployer::default() }
+    }
+
+    /// Returns the deployer of the plain files in the directory of `file`.
+    pub fn of_directory(file: &str) -> Self {
+        Deployer::root(file.rsplit_once('/').map_or(".", |(directory, _)| directory))
+    }
+
+    pub fn is_unreached(&self) -> bool {
+        self.doubt == Some(Doubt::Unreached)
+    }
+
+    /// Returns the root from which it was reached.
+    pub fn top(&self) -> &Deployer {
+        self.parent.as_deref().map_or(self, Deployer::top)
+    }
+
+    /// Returns whether an object is marked so that it is never applied.
+    pub fn ignores(&self, object: &Value) -> bool {
+        match self.tool {
+            Tool::Flux => has_flux_option(object, "ssa", "ignore") || has_flux_option(object, "reconcile", "disabled"),
+            Tool::Argo => object.annotation("argocd.argoproj.io/hook") == Some("Skip"),
+            Tool::User | Tool::ArgoSet | Tool::Helm => false,
+        }
+    }
+
+    /// Returns whether an object is marked in the way that the tool documents for a patch of an existing object.
+    pub fn may_patch(&self, object: &Value) -> bool {
+        let skips_validation = self.has_sync_option("Validate=false") || has_argo_option(object, "Validate=false");
+        match self.tool {
+            Tool::Flux => has_flux_option(object, "ssa", "merge"),
+            Tool::Argo => skips_validation && self.request_for(object).method == Method::ServerSide,
+            Tool::User | Tool::ArgoSet | Tool::Helm => false,
+        }
+    }
+
+    /// Returns the request that it sends for one of its objects.
+    pub fn request(&self, manifest: &Manifest) -> Request {
+        if self.ignores(&manifest.value) || manifest.is_chart_crd && !self.updates_chart_crds() {
+            return Request { method: Method::Create, update: Update::Skip };
+        }
+        self.request_for(&manifest.value)
+    }
+
+    fn request_for(&self, object: &Value) -> Request {
+        let has_option = |option| self.has_sync_option(option) || has_argo_option(object, option);
+        let method = match self.tool {
+            Tool::Flux => Method::ServerSide,
+            Tool::Argo if has_option("Replace=true") => Method::Create,
+            Tool::Argo if has_argo_option(object, "ServerSideApply=false") => Method::ClientSide,
+            Tool::Argo if has_option("ServerSideApply=true") => Method::ServerSide,
+            Tool::Argo => Method::ClientSide,
+            Tool::Helm if self.is_set(&["spec", "install", "serverSideApply"]) => Method::ServerSide,
+            Tool::User | Tool::ArgoSet | Tool::Helm => Method::Create,
+        };
+        let update = match self.tool {
+            Tool::Flux if has_flux_option(object, "ssa", "IfNotPresent") => Update::Skip,
+            Tool::Flux if self.is_set(&["spec", "force"]) || has_flux_option(object, "force", "enabled") => {
+                Update::Force
+            }
+            Tool::Argo if has_option("Force=true") && method != Method::ServerSide => Update::Force,
+            _ => Update::Patch,
+        };
+        Request { method, update }
+    }
+
+    /// Returns whether it drops the unknown fields of an object before it sends it. Flux converts the kinds of
+    /// client-go, except roles, to their Go types (`ssa/normalize` in fluxcd/pkg).
+    pub fn drops_unknown_fields(&self, object: &Value) -> bool {
+        let (group, _, kind) = type_of(object);
+        let is_built_in = kinds::resources().any(|resource| resource.group == group && resource.kind == kind);
+        self.tool == Tool::Flux
+            && is_built_in
+            && !is_crd(object)
+            && !["Role", "ClusterRole", "APIService"].contains(&kind)
+    }
+
+    /// Returns whether it deletes one of its objects for a reason.
+    pub fn deletes(&self, object: &Value, removal: Removal) -> bool {
+        let is_kept_by_helm = object.annotation("helm.sh/resource-policy") == Some("keep");
+        let is_prevented = |option| self.has_sync_option(option) || has_argo_option(object, option);
+        match (self.tool, removal) {
+            (Tool::User, _) | (Tool::ArgoSet, Removal::Cascade) => true,
+            (Tool::Flux, _) if self.ignores(object) || has_flux_option(object, "prune", "disabled") => false,
+            (Tool::Flux, Removal::Prune) => self.is_set(&["spec", "prune"]),
+            (Tool::Flux, Removal::Cascade) if self.is_set(&["spec", "suspend"]) => false,
+            (Tool::Flux, Removal::Cascade) => match text(&self.object, &["spec", "deletionPolicy"]) {
+                "" | "MirrorPrune" => self.is_set(&["spec", "prune"]),
+                policy => policy != "Orphan",
+            },
+            (Tool::Argo, Removal::Prune) => {
+                self.is_set(&["spec", "syncPolicy", "automated", "prune"]) && !is_prevented("Prune=false")
+            }
+            (Tool::Argo, Removal::Cascade) => {
+                let finalizers = self.object.meta_list("finalizers");
+                let cascades = finalizers.iter().any(|name| name.starts_with("resources-finalizer.argocd.argoproj.io"));
+                cascades && !is_prevented("Delete=false") && !is_kept_by_helm && !is_crd(object)
+            }
+            (Tool::ArgoSet, Removal::Prune) => !["create-only", "create-update"]
+                .contains(&text(&self.object, &["spec", "syncPolicy", "applicationsSync"])),
+            (Tool::Helm, _) => !is_kept_by_helm,
+        }
+    }
+
+    /// Returns whether it treats the files in a chart's `crds` directory like other objects.
+    fn updates_chart_crds(&self) -> bool {
+        let single = self.object.at(&["spec", "source"]);
+        let mut sources = list(&self.object, &["spec", "sources"]).iter().chain(single);
+        match self.tool {
+            Tool::Argo => !sources.any(|source| is_true(source, &["helm", "skipCrds"])),
+            Tool::Helm => text(&self.object, &["spec", "upgrade", "crds"]) == "CreateReplace",
+            Tool::User | Tool::Flux | Tool::ArgoSet => true,
+        }
+    }
+
+    fn is_set(&self, path: &[&str]) -> bool {
+        is_true(&self.object, path)
+    }
+
+    fn has_sync_option(&self, option: &str) -> bool {
+        list(&self.object, &["spec", "syncPolicy", "syncOptions"]).iter().any(|found| found.as_str() == Some(option))
+    }
+
+    pub(super) fn listing(&self) -> Listing<'_> {
+        let request = self.request_for(&Value::Null);
+        Listing {
+            cluster: self.site.is_cluster.then_some(&self.site.name),
+            deployer: &self.name,
+            parent: self.parent.as_ref().map(|parent| parent.name.as_str()),
+            method: match request.method {
+                Method::Create => "create",
+                Method::ClientSide => "client-side apply",
+                Method::ServerSide => "server-side apply",
+            },
+            force: request.update == Update::Force,
+            prune: self.tool != Tool::User && self.deletes(&Value::Null, Removal::Prune),
+            is_incomplete: self.extent != Extent::Whole,
+            doubt: self.doubt.map(Doubt::reason),
+            objects: Vec::new(),
+        }
+    }
+}

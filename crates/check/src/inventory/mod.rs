@@ -1,0 +1,94 @@
+//! The inventory: which deployer applies which object to which cluster.
+
+mod deployer;
+pub(crate) mod pairing;
+pub(crate) mod servers;
+
+pub(crate) use deployer::{Deployer, Extent, Method, Removal, Request, Site, Tool, Update, has_flux_option};
+
+use crate::coverage::Coverage;
+use crate::input::{Input, Manifest, is_namespaced, type_of};
+use object::Value;
+use object::internal::version::Version;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The objects of a repository, with their deployers.
+#[derive(Debug, Default)]
+pub struct Inventory {
+    /// The objects, and the findings of reading and building them.
+    pub input: Input,
+    /// What could not be built.
+    pub coverage: Coverage,
+    /// The deployers that were followed, including those without objects. Directories of plain files are not listed.
+    pub(crate) deployers: Vec<Arc<Deployer>>,
+}
+
+/// The objects of one deployer, for display.
+#[derive(Debug)]
+pub struct Listing<'a> {
+    /// The cluster, if a Flux or Argo CD object names one.
+    pub cluster: Option<&'a str>,
+    /// The deploying object, or the path of a root.
+    pub deployer: &'a str,
+    /// The deployer that applies this one. A root has none.
+    pub parent: Option<&'a str>,
+    /// The kind of request, such as `server-side apply`.
+    pub method: &'static str,
+    /// Whether an object is recreated if its update is rejected.
+    pub force: bool,
+    /// Whether an object is deleted when it leaves the source.
+    pub prune: bool,
+    /// Whether some objects could not be built.
+    pub is_incomplete: bool,
+    /// Why a rejection of these objects is not an error.
+    pub doubt: Option<&'static str>,
+    /// The objects, as `Kind/namespace/name` or `Kind/name`.
+    pub objects: Vec<String>,
+}
+
+impl Inventory {
+    /// Returns the deployers by cluster and name, followed by those without a cluster.
+    pub fn listings(&self) -> Vec<Listing<'_>> {
+        fn key(deployer: &Deployer) -> (bool, &str, &str, bool) {
+            (!deployer.site.is_cluster, &deployer.site.name, &deployer.name, deployer.doubt.is_some())
+        }
+        let mut listings: BTreeMap<_, _> = self.deployers.iter().map(|it| (key(it), it.listing())).collect();
+        for manifest in &self.input.manifests {
+            for deployer in &manifest.deployers {
+                let listing = listings.entry(key(deployer)).or_insert_with(|| deployer.listing());
+                listing.objects.push(manifest.qualified_name());
+            }
+        }
+        listings.into_values().collect()
+    }
+}
+
+/// One object as one deployer applies it. An object that several clusters share has an entry for each.
+#[derive(Clone, Copy)]
+pub(crate) struct Entry<'a> {
+    /// The position in [`Input::manifests`].
+    pub index: usize,
+    pub manifest: &'a Manifest,
+    pub deployer: &'a Deployer,
+}
+
+/// Returns the entries of the objects that exist on a Kubernetes version, in input order.
+pub(crate) fn entries(input: &Input, version: Version) -> Vec<Entry<'_>> {
+    let mut entries = Vec::with_capacity(input.manifests.len());
+    for (index, manifest) in input.manifests.iter().enumerate().filter(|(_, manifest)| manifest.exists_in(version)) {
+        entries.extend(manifest.deployers.iter().map(|deployer| Entry { index, manifest, deployer }));
+    }
+    entries
+}
+
+/// Group, kind, namespace and name.
+pub(crate) type Identity<'a> = [&'a str; 4];
+
+/// Returns what identifies an object within a cluster. The default namespace is empty, like that of a cluster-scoped kind.
+pub(crate) fn identity<'a>(object: &'a Value, default_namespace: &str) -> Identity<'a> {
+    let (group, _, kind) = type_of(object);
+    let namespace = object.namespace();
+    let is_implied = namespace.is_empty() || namespace == default_namespace || is_namespaced(object) == Some(false);
+    [group, kind, if is_implied { "" } else { namespace }, object.name()]
+}

@@ -1,0 +1,107 @@
+//! Pairs the entries of two revisions of a repository.
+
+use super::{Deployer, Entry, Identity, Site, identity};
+use std::cmp::Reverse;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+/// The entries and the deployers of one revision.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Revision<'a> {
+    pub entries: &'a [Entry<'a>],
+    pub deployers: &'a [Arc<Deployer>],
+}
+
+impl<'a> Revision<'a> {
+    fn sites(&self) -> HashSet<&'a Site> {
+        let deployers = self.entries.iter().map(|entry| entry.deployer).chain(self.deployers.iter().map(Arc::as_ref));
+        deployers.map(|deployer| &deployer.site).collect()
+    }
+}
+
+/// The previous version of each entry.
+#[derive(Default)]
+pub(crate) struct Pairing<'a> {
+    /// For each current entry, the position of its previous one.
+    pub previous: Vec<Option<usize>>,
+    /// The current name of each previous site that has another one now.
+    renamed: HashMap<&'a Site, &'a Site>,
+}
+
+impl<'a> Pairing<'a> {
+    /// Pairs the objects of one identity in one site. Outside of clusters, an object may also have moved.
+    pub fn new(old: Revision<'a>, new: Revision<'a>, namespace: &str) -> Self {
+        let mut pairing = Pairing { previous: vec![None; new.entries.len()], renamed: HashMap::new() };
+        if old.entries.is_empty() {
+            return pairing;
+        }
+        // A file that has left its kustomization is no successor of the object that it used to define.
+        let key = |entry: &Entry<'a>| (identity(&entry.manifest.value, namespace), entry.deployer.is_unreached());
+        let mut by_identity: HashMap<(Identity, bool), Vec<usize>> = HashMap::new();
+        for (position, entry) in old.entries.iter().enumerate().filter(|(_, it)| !it.manifest.value.name().is_empty()) {
+            by_identity.entry(key(entry)).or_default().push(position);
+        }
+        let namesakes: Vec<&[usize]> =
+            new.entries.iter().map(|entry| by_identity.get(&key(entry)).map_or(&[][..], Vec::as_slice)).collect();
+        pairing.renamed = renamed_sites(old, new, &namesakes);
+
+        for (position, entry) in new.entries.iter().enumerate() {
+            let candidates = namesakes[position].iter().copied();
+            let in_site = candidates.filter(|it| *pairing.site(old.entries[*it].deployer) == entry.deployer.site);
+            let likeness = |candidate: &usize| {
+                let before = &old.entries[*candidate];
+                let shared_path = shared_suffix(before.manifest.file(), entry.manifest.file());
+                (
+                    before.deployer.name == entry.deployer.name,
+                    before.manifest.value == entry.manifest.value,
+                    shared_path,
+                )
+            };
+            pairing.previous[position] = in_site.max_by_key(likeness);
+        }
+        let paired: HashSet<usize> = pairing.previous.iter().flatten().copied().collect();
+        let may_have_moved = |it: &&usize| !paired.contains(it) && !old.entries[**it].deployer.site.is_cluster;
+        for (previous, candidates) in pairing.previous.iter_mut().zip(namesakes).filter(|(it, _)| it.is_none()) {
+            if let [only] = candidates.iter().filter(may_have_moved).collect::<Vec<_>>()[..] {
+                *previous = Some(*only);
+            }
+        }
+        pairing
+    }
+
+    /// Returns the current site of a previous deployer.
+    pub fn site(&self, old: &'a Deployer) -> &'a Site {
+        self.renamed.get(&old.site).copied().unwrap_or(&old.site)
+    }
+}
+
+/// Matches the sites that only one revision has, by the end of their names and then by their common objects. Sites are
+/// named after directories, which can move, and which differ anyway between two copies of a repository.
+fn renamed_sites<'a>(old: Revision<'a>, new: Revision<'a>, namesakes: &[&[usize]]) -> HashMap<&'a Site, &'a Site> {
+    let (old_sites, new_sites) = (old.sites(), new.sites());
+    let mut overlaps: HashMap<(&Site, &Site), usize> = HashMap::new();
+    for (entry, candidates) in new.entries.iter().zip(namesakes) {
+        let after = &entry.deployer.site;
+        for before in candidates.iter().map(|position| &old.entries[*position].deployer.site) {
+            if before.is_cluster == after.is_cluster && !new_sites.contains(before) && !old_sites.contains(after) {
+                *overlaps.entry((before, after)).or_default() += 1;
+            }
+        }
+    }
+    let mut ranked: Vec<_> = overlaps.into_iter().collect();
+    ranked.sort_by_key(|&((before, after), count)| {
+        (Reverse(shared_suffix(&before.name, &after.name)), Reverse(count), before, after)
+    });
+    let mut renamed = HashMap::new();
+    let mut taken = HashSet::new();
+    for ((before, after), _) in ranked {
+        if !renamed.contains_key(before) && taken.insert(after) {
+            renamed.insert(before, after);
+        }
+    }
+    renamed
+}
+
+fn shared_suffix(a: &str, b: &str) -> usize {
+    a.rsplit('/').zip(b.rsplit('/')).take_while(|(a, b)| a == b).count()
+}

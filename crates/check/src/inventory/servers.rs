@@ -1,0 +1,178 @@
+//! Assigns the entries to servers.
+//!
+//! Each cluster has its own server. The roots without a cluster share one. A server stores only one object of a name, so
+//! deployers that disagree about a Namespace, a CRD or a previous version get further servers.
+
+use super::{Entry, Identity, Site, identity};
+use crate::input::{is_crd, type_of};
+use crate::platform;
+use object::Value;
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+/// The work of one server. The numbers are positions of entries.
+#[derive(Default)]
+pub(crate) struct Server<'a> {
+    /// The entries to validate, in input order.
+    pub members: Vec<usize>,
+    /// One copy of each object that affects them.
+    pub context: Vec<usize>,
+    /// The groups and kinds whose CRDs the cluster is not known to have.
+    pub borrowed: HashSet<(&'a str, &'a str)>,
+}
+
+/// The facts from which servers are planned.
+pub(crate) struct Planner<'a> {
+    pub entries: &'a [Entry<'a>],
+    /// The previous version of each entry.
+    pub previous: &'a [Option<&'a Value>],
+    /// The entries that can change the verdicts on others.
+    pub shared: Vec<usize>,
+    /// The objects of the schema locations.
+    pub supplied: HashSet<Identity<'a>>,
+    pub namespace: &'a str,
+}
+
+/// The entries of each deployer, by the names of its site and of itself.
+type Members<'a> = BTreeMap<(&'a str, &'a str), Vec<usize>>;
+
+/// What a set of deployers needs a server to store.
+#[derive(Default)]
+struct Needs<'a> {
+    members: Vec<usize>,
+    /// Their copies of the objects of which different ones exist.
+    copies: HashMap<Identity<'a>, usize>,
+    previous: HashMap<Identity<'a>, Option<&'a Value>>,
+}
+
+impl<'a> Planner<'a> {
+    pub fn plan(&self) -> Vec<Server<'a>> {
+        let mut clusters: BTreeMap<Option<&Site>, Members> = BTreeMap::new();
+        for (position, Entry { deployer, .. }) in self.entries.iter().enumerate() {
+            let deployers = clusters.entry(deployer.site.is_cluster.then_some(&deployer.site)).or_default();
+            deployers.entry((&deployer.site.name, &deployer.name)).or_default().push(position);
+        }
+        // Even without objects, the schema locations are validated.
+        if clusters.is_empty() {
+            return vec![Server::default()];
+        }
+        clusters
+            .into_iter()
+            .flat_map(|(cluster, deployers)| self.plan_cluster(cluster, deployers.into_values()))
+            .collect()
+    }
+
+    fn plan_cluster(&self, cluster: Option<&Site>, deployers: impl Iterator<Item = Vec<usize>>) -> Vec<Server<'a>> {
+        let available = self.available(cluster);
+        let differs = |pair: &[usize]| !has_same_effect(self.value(pair[0]), self.value(pair[1]));
+        let disputed: Vec<_> = available.iter().filter(|(_, copies)| copies.windows(2).any(differs)).collect();
+        let has_previous = self.previous.iter().any(Option::is_some);
+        let mut groups: Vec<Needs> = Vec::new();
+        for members in deployers {
+            let mut needs = Needs::default();
+            needs.copies.extend(disputed.iter().map(|(identity, copies)| (**identity, self.closest(&members, copies))));
+            if has_previous {
+                needs.previous.extend(members.iter().map(|member| (self.identity(*member), self.previous[*member])));
+            }
+            match groups.iter_mut().find(|group| self.agree(group, &needs)) {
+                Some(group) => {
+                    group.members.extend(members);
+                    group.previous.extend(needs.previous);
+                }
+                None => groups.push(Needs { members, ..needs }),
+            }
+        }
+        let server = |Needs { mut members, copies, .. }: Needs| {
+            members.sort_unstable();
+            let chosen = available.iter().map(|(identity, all)| copies.get(identity).copied().unwrap_or(all[0]));
+            let mut context: Vec<usize> = chosen.collect();
+            context.sort_unstable();
+            let foreign = context.iter().filter(|it| self.rank(**it, cluster) == Some(Rank::Borrowed));
+            let borrowed = foreign.filter_map(|position| defined_type(self.value(*position))).collect();
+            Server { members, context, borrowed }
+        };
+        groups.into_iter().map(server).collect()
+    }
+
+    /// Returns the copies of each object that applies in a cluster. Only those of the best rank count.
+    fn available(&self, cluster: Option<&Site>) -> HashMap<Identity<'a>, Vec<usize>> {
+        let mut ranked: Vec<_> = self.shared.iter().filter_map(|it| Some((self.rank(*it, cluster)?, *it))).collect();
+        ranked.sort_unstable();
+        let mut available: HashMap<Identity, Vec<usize>> = HashMap::new();
+        for (rank, position) in ranked {
+            let copies = available.entry(self.identity(position)).or_default();
+            if copies.first().is_none_or(|first| self.rank(*first, cluster) == Some(rank)) {
+                copies.push(position);
+            }
+        }
+        available
+    }
+
+    fn rank(&self, position: usize, cluster: Option<&Site>) -> Option<Rank> {
+        let (deployer, object) = (self.entries[position].deployer, self.value(position));
+        if cluster.is_none_or(|cluster| deployer.site == *cluster) {
+            Some(Rank::Own)
+        } else if !deployer.site.is_cluster && deployer.doubt.is_none() {
+            Some(Rank::Named)
+        } else {
+            let is_schema = is_crd(object) || platform::is_definition(object);
+            (is_schema && !self.supplied.contains(&self.identity(position))).then_some(Rank::Borrowed)
+        }
+    }
+
+    /// Returns a deployer's own copy, or else the one with the most similar path.
+    fn closest(&self, members: &[usize], copies: &[usize]) -> usize {
+        let location = |position: usize| match self.entries[position] {
+            Entry { deployer, manifest, .. } if deployer.site.is_cluster => manifest.file(),
+            Entry { deployer, .. } => deployer.site.name.as_str(),
+        };
+        let own = location(members[0]);
+        let closeness = |copy: &usize| {
+            let shared = location(*copy).split('/').zip(own.split('/')).take_while(|(a, b)| a == b).count();
+            (members.binary_search(copy).is_ok(), shared, self.entries[*copy].deployer.doubt.is_none())
+        };
+        copies.iter().copied().max_by_key(closeness).unwrap_or(copies[0])
+    }
+
+    fn agree(&self, group: &Needs<'a>, needs: &Needs<'a>) -> bool {
+        let has_copy = |(identity, copy): (&Identity<'a>, &usize)| {
+            group
+                .copies
+                .get(identity)
+                .is_none_or(|own| own == copy || has_same_effect(self.value(*own), self.value(*copy)))
+        };
+        let has_previous = |(identity, previous)| group.previous.get(identity).is_none_or(|own| own == previous);
+        needs.copies.iter().all(has_copy) && needs.previous.iter().all(has_previous)
+    }
+
+    fn value(&self, position: usize) -> &'a Value {
+        &self.entries[position].manifest.value
+    }
+
+    fn identity(&self, position: usize) -> Identity<'a> {
+        identity(self.value(position), self.namespace)
+    }
+}
+
+/// Why an object applies in a cluster, in order of precedence.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Own,
+    /// The user has named it as a root of its own.
+    Named,
+    /// It is the only source of a schema.
+    Borrowed,
+}
+
+/// Returns the group and the kind that a CRD defines.
+pub(crate) fn defined_type(crd: &Value) -> Option<(&str, &str)> {
+    crd.str_at(&["spec", "group"]).zip(crd.str_at(&["spec", "names", "kind"])).filter(|_| is_crd(crd))
+}
+
+fn has_same_effect(a: &Value, b: &Value) -> bool {
+    let is_equal_at = |path: &[&str]| a.at(path) == b.at(path);
+    match type_of(a) {
+        ("", _, "Namespace") => is_equal_at(&["metadata", "labels"]),
+        _ if is_crd(a) => is_equal_at(&["spec"]),
+        _ => a == b,
+    }
+}

@@ -1,0 +1,157 @@
+//! Decides the severity of a diagnostic.
+//!
+//! An error needs a proof: a root that deploys the object, known inputs, and the rejection by that cluster's server.
+
+use crate::finding::{Cause, Diagnostic, Severity};
+use crate::inventory::Entry;
+use crate::settings::{FieldValidation, Settings};
+use object::Value;
+use runtime::internal::Semantics;
+
+/// The part of a proof that is missing. A deployer inherits the greatest doubt of its parents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Doubt {
+    UnknownValues,
+    KubernetesVersion,
+    FeatureGate,
+    NodePortRange,
+    CatalogVersion,
+    BorrowedCrd,
+    LiveObject,
+    ClusterSelector,
+    IncompleteBuild,
+    GuessedValues,
+    UnknownParameters,
+    Suspended,
+    GuessedSource,
+    OtherRepository,
+    Unreached,
+}
+
+impl Doubt {
+    pub fn reason(self) -> &'static str {
+        match self {
+            Doubt::UnknownValues => "the cause may be a value that is not in the repository",
+            Doubt::KubernetesVersion => "the cluster's version is unknown, so pass --kubernetes-version",
+            Doubt::FeatureGate => "the cluster may enable HPAScaleToZero, so pass --feature-gates",
+            Doubt::NodePortRange => "the cluster's range is unknown, so pass --service-node-port-range",
+            Doubt::CatalogVersion => {
+                "the cluster may have another version of the schema; --validate=strict trusts this one"
+            }
+            Doubt::BorrowedCrd => "the cluster is not known to have this version of the CRD",
+            Doubt::LiveObject => "it may be a patch of an object that the cluster has",
+            Doubt::ClusterSelector => "no cluster is known to match its ApplicationSet",
+            Doubt::IncompleteBuild => "the build lacks a component, a patch or a transformer",
+            Doubt::GuessedValues => "the values that deploy the chart are unknown",
+            Doubt::UnknownParameters => "the parameters of its ApplicationSet are unknown",
+            Doubt::Suspended => "its deployer is suspended",
+            Doubt::GuessedSource => "its path exists only in a subdirectory of the repository",
+            Doubt::OtherRepository => "its source is another repository",
+            Doubt::Unreached => "no root is known to deploy it",
+        }
+    }
+}
+
+/// The severity of a diagnostic, and the reason why it is not an error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Judgement {
+    pub severity: Severity,
+    pub reason: Option<&'static str>,
+}
+
+impl Judgement {
+    /// Lowers an error to a warning if there is a doubt.
+    pub fn of(severity: Severity, doubt: Option<Doubt>) -> Self {
+        match doubt.filter(|_| matches!(severity, Severity::Error | Severity::Unreadable)) {
+            Some(doubt) => Judgement { severity: Severity::Warning, reason: Some(doubt.reason()) },
+            None => Judgement { severity, reason: None },
+        }
+    }
+
+    /// Returns a message with the reason.
+    pub fn explain(self, message: &str) -> String {
+        self.reason.map_or_else(|| message.to_owned(), |reason| format!("{message}; {reason}"))
+    }
+}
+
+/// What is known about an object and its server.
+pub(crate) struct Facts<'a> {
+    pub entry: Entry<'a>,
+    pub settings: &'a Settings,
+    /// All diagnostics of the object.
+    pub diagnostics: &'a [Diagnostic],
+    /// Whether its CRD is from another cluster, or from files that no root deploys.
+    pub has_borrowed_crd: bool,
+    /// Whether everything was built and no release is involved, so that no CRD can be missing from the input.
+    pub has_all_crds: bool,
+    /// Whether it is new or differs from the previous revision.
+    pub is_changed: bool,
+}
+
+/// Returns the judgement of a diagnostic, or `None` if the user has hidden it. The first rule that applies decides.
+pub(crate) fn judge(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
+    let Facts { entry: Entry { manifest, deployer, .. }, settings, .. } = *facts;
+    let is_current = settings.semantics >= Semantics::V0_5;
+    let with = |severity, reason| Some(Judgement { severity, reason });
+    let severity = match (diagnostic.cause, settings.validation) {
+        (cause, Some(FieldValidation::Ignore)) if cause.is_unknown_field() => return None,
+        (cause, Some(FieldValidation::Strict)) if cause.is_unknown_field() => Severity::Error,
+        (Cause::UndeclaredField, None) if deployer.drops_unknown_fields(&manifest.value) && !is_current => {
+            return with(Severity::Warning, Some("Flux drops the field, so it has no effect"));
+        }
+        (Cause::UndeclaredField, None) => Severity::Error,
+        _ => diagnostic.severity,
+    };
+    match (severity, diagnostic.cause) {
+        (Severity::Error, Cause::MissingKind) if deployer.site.is_cluster || !facts.has_all_crds => {
+            with(Severity::Unchecked, None)
+        }
+        (Severity::Error, Cause::ApiOfOtherVersion) if facts.may_have_other_version() => {
+            with(Severity::Unchecked, None)
+        }
+        (Severity::Error, _) => match facts.doubt(diagnostic) {
+            Some(doubt @ Doubt::UnknownValues) if !is_current => with(Severity::Note, Some(doubt.reason())),
+            doubt => Some(Judgement::of(severity, doubt)),
+        },
+        // The user cannot fix the deprecated fields of another project's chart.
+        (Severity::Warning, Cause::Other) if manifest.is_of_release && !settings.require_coverage => {
+            with(Severity::Note, None)
+        }
+        (Severity::Warning, Cause::Reference) if !deployer.site.is_cluster && !is_current => with(Severity::Note, None),
+        _ => with(severity, None),
+    }
+}
+
+impl Facts<'_> {
+    /// Returns whether the object is deployed to a real cluster whose version the user has not named.
+    fn may_have_other_version(&self) -> bool {
+        self.settings.versions.is_empty() && (self.entry.deployer.site.is_cluster || self.entry.manifest.is_of_release)
+    }
+
+    /// Returns the missing part of the proof that the cluster rejects the object.
+    fn doubt(&self, error: &Diagnostic) -> Option<Doubt> {
+        let Entry { manifest, deployer, .. } = self.entry;
+        let has_later_field = self.diagnostics.iter().any(|other| other.cause == Cause::FieldOfOtherVersion);
+        let is_gated = manifest.kind() == "HorizontalPodAutoscaler"
+            && error.field == "spec.minReplicas"
+            && manifest.field(&error.field) == Some(&Value::Int(0));
+        // A cluster that runs an unchanged object can refute a default. Nothing speaks for a value that is new.
+        let may_refute = deployer.site.is_cluster && !self.is_changed;
+        let is_out_of_range = error.message.contains("provided port is not in the valid range")
+            && self.settings.network.service_node_port_range.is_none();
+        let is_catalog_rule =
+            error.cause == Cause::CatalogRule && self.settings.validation != Some(FieldValidation::Strict);
+        let doubts = [
+            (manifest.may_lack_value(&error.field), Doubt::UnknownValues),
+            (has_later_field && self.may_have_other_version(), Doubt::KubernetesVersion),
+            (is_gated && deployer.site.is_cluster && !self.settings.has_feature_gates, Doubt::FeatureGate),
+            (may_refute && is_out_of_range, Doubt::NodePortRange),
+            (may_refute && is_catalog_rule, Doubt::CatalogVersion),
+            (self.has_borrowed_crd, Doubt::BorrowedCrd),
+            (deployer.may_patch(&manifest.value) && manifest.field(&error.field).is_none(), Doubt::LiveObject),
+            (deployer.ignores(&manifest.value), Doubt::Unreached),
+        ];
+        let own = doubts.into_iter().find(|(applies, _)| *applies).map(|(_, doubt)| doubt);
+        own.or(deployer.doubt.filter(|doubt| *doubt != Doubt::ClusterSelector || !self.is_changed))
+    }
+}

@@ -1,0 +1,228 @@
+//! Decides which roots are deployed and to which cluster, and assembles the result.
+
+use super::deployments::{Deployments, Node, site_below};
+use super::plan::kustomization_file;
+use super::roots::Root;
+use super::sources::Written;
+use super::{Build, Context, argo, flux, source_paths};
+use crate::finding::Finding;
+use crate::input::Manifest;
+use crate::input::files::{self, KUSTOMIZATIONS};
+use crate::inventory::{Deployer, Site, Tool};
+use crate::proof::{Doubt, Judgement};
+use std::collections::{HashMap, HashSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// Argo CD's name for the cluster that it runs in.
+const IN_CLUSTER: &str = "in-cluster";
+
+/// Returns the roots that no other root turned out to deploy, as through a path with a variable.
+pub(super) fn independent(mut roots: Vec<Root>, nodes: &[Node]) -> Vec<Root> {
+    let mut readers: HashMap<&PathBuf, Vec<usize>> = HashMap::new();
+    for node in nodes {
+        node.build.covered.iter().for_each(|file| readers.entry(file).or_default().push(node.root));
+    }
+    let mut dropped = HashSet::new();
+    for root in roots.iter().rev().filter(|root| !root.is_named) {
+        let mut others = readers.get(&root.file).into_iter().flatten().filter(|other| nodes[**other].file != root.file);
+        if others.any(|other| !dropped.contains(other)) {
+            dropped.insert(root.node);
+        }
+    }
+    roots.retain(|root| !dropped.contains(&root.node));
+    roots
+}
+
+/// Returns the files that the trees of some roots have read.
+pub(super) fn covered(roots: &[Root], nodes: &[Node]) -> Vec<PathBuf> {
+    let roots: HashSet<usize> = roots.iter().map(|root| root.node).collect();
+    nodes.iter().filter(|node| roots.contains(&node.root)).flat_map(|node| &node.build.covered).cloned().collect()
+}
+
+/// Returns the name of a cluster after the directory of its root. Flux's bootstrap adds a subdirectory.
+pub(super) fn directory_name(context: &Context<'_>, file: &Path) -> String {
+    let mut directories = file.ancestors().skip(1).skip_while(|directory| files::name(directory) == flux::OWN_SOURCE);
+    let name = directories.next().map(|directory| context.names.of(directory)).unwrap_or_default();
+    name.strip_prefix("./").unwrap_or(&name).to_owned()
+}
+
+/// Combines the builds of the roots' trees, gives each object its deployers, and lowers the errors that lack a proof.
+pub(super) fn assemble(
+    context: &Context<'_>,
+    files: &[Written],
+    roots: &[Root],
+    deployments: Deployments,
+    mut all: Build,
+) -> (Build, Vec<Arc<Deployer>>) {
+    let Deployments { nodes, declared, mut installation, .. } = deployments;
+    let placements = Trees::new(context, roots, &nodes).placements(files);
+    let is_live = |node: &Node| placements.contains_key(&node.root) && !node.is_superseded;
+    let live = || nodes.iter().filter(|node| is_live(node));
+    let paths: Vec<_> = live().flat_map(|node| &node.build.source_paths).cloned().collect();
+    let objects = || files.iter().flat_map(Written::manifests).chain(live().flat_map(|node| &node.build.manifests));
+    if live().any(|node| node.unset.as_ref().is_some_and(|(_, names)| !names.is_empty())) {
+        installation.read_gate(objects());
+    }
+    let restriction =
+        live().any(|node| !node.build.unrestricted.is_empty()).then(|| argo::restriction(objects())).flatten();
+
+    let mut deployers: HashMap<usize, Arc<Deployer>> = HashMap::new();
+    let parents: HashSet<usize> = nodes.iter().filter_map(|node| node.parent).collect();
+    let mut listed = Vec::new();
+    let mut findings: Vec<(Finding, Option<Doubt>)> = Vec::new();
+    let mut missing_sources = HashSet::new();
+    for (position, mut node) in nodes.into_iter().enumerate().filter(|(_, node)| is_live(node)) {
+        let mut deployer =
+            Deployer { extent: node.build.extent(parents.contains(&position)), ..Deployer::clone(&node.deployer) };
+        deployer.parent = node.parent.and_then(|parent| deployers.get(&parent)).cloned();
+        let (site, doubt) = match &deployer.parent {
+            Some(parent) => (site_below(&parent.site, deployer.tool, node.destination.as_deref()), parent.doubt),
+            None => placements[&node.root].clone(),
+        };
+        deployer.site = site;
+        deployer.doubt = deployer.doubt.max(doubt);
+        let deployer = Arc::new(deployer);
+
+        source_paths::report(&mut node.build, &paths, &context.names);
+        node.build
+            .findings
+            .extend(restriction.iter().flat_map(|it| argo::report_restriction(&node.build.unrestricted, *it)));
+        if let Some((flux, unset)) = node.unset {
+            flux::report_variables(&flux, unset, &declared, &installation, &mut missing_sources, &mut node.build);
+        }
+        findings.extend(node.build.findings.drain(..).map(|finding| (finding, deployer.doubt)));
+        node.build.manifests.iter_mut().for_each(|manifest| manifest.deployers = vec![deployer.clone()]);
+        all.append(node.build);
+        listed.push(deployer.clone());
+        deployers.insert(position, deployer);
+    }
+    let is_proven: HashSet<_> =
+        findings.iter().filter(|(_, doubt)| doubt.is_none()).map(|(it, _)| super::build::key(it)).collect();
+    for (finding, doubt) in findings {
+        let judgement =
+            Judgement::of(finding.severity, doubt.filter(|_| !is_proven.contains(&super::build::key(&finding))));
+        all.findings.push(Finding {
+            severity: judgement.severity,
+            message: judgement.explain(&finding.message),
+            ..finding
+        });
+    }
+    all.deduplicate();
+    let written: Vec<&Manifest> = files.iter().flat_map(Written::manifests).collect();
+    all.findings.extend(flux::check_references(&all.manifests, &written, &listed, &installation));
+    (all, listed)
+}
+
+/// The roots with their descendants.
+struct Trees<'a> {
+    context: &'a Context<'a>,
+    roots: &'a [Root],
+    nodes: &'a [Node],
+    /// The descendants of each root's node.
+    below: HashMap<usize, Vec<&'a Node>>,
+}
+
+impl<'a> Trees<'a> {
+    fn new(context: &'a Context<'a>, roots: &'a [Root], nodes: &'a [Node]) -> Self {
+        let mut below: HashMap<usize, Vec<&Node>> = roots.iter().map(|root| (root.node, Vec::new())).collect();
+        for node in nodes.iter().filter(|node| node.parent.is_some() && !node.is_superseded) {
+            below.get_mut(&node.root).into_iter().for_each(|descendants| descendants.push(node));
+        }
+        Trees { context, roots, nodes, below }
+    }
+
+    /// Returns the site and the doubt of each root, by its node. The first rule that applies decides.
+    fn placements(&self, files: &[Written]) -> HashMap<usize, (Site, Option<Doubt>)> {
+        let entry_points = self.entry_points();
+        let clusters = self.cluster_names(&entry_points);
+        let managed = self.managed_paths();
+        let cluster = |root: &Root| Site { name: clusters[&root.node].clone(), is_cluster: true };
+        // Flux's bootstrap applies the whole directory of the Kustomizations that use its source.
+        let uses_bootstrap = |root: &&&Root| {
+            files.iter().any(|it| it.path == root.file && it.manifests().iter().any(flux::uses_own_source))
+        };
+        let bootstrapped: HashMap<_, _> =
+            entry_points.iter().filter(uses_bootstrap).map(|root| (root.file.parent(), *root)).collect();
+        let place = |root: &Root| {
+            let own = &self.nodes[root.node].deployer;
+            let is_file = !KUSTOMIZATIONS.contains(&files::name(&root.file)) && files::name(&root.file) != "Chart.yaml";
+            let unreached = (Site { name: own.name.clone(), is_cluster: false }, Some(Doubt::Unreached));
+            match bootstrapped.get(&root.file.parent()) {
+                _ if clusters.contains_key(&root.node) => (cluster(root), None),
+                _ if root.is_named => (own.site.clone(), None),
+                _ if root.tool.is_some() || is_file && self.is_left_out(root) => unreached,
+                Some(entry_point) if is_file => (cluster(entry_point), None),
+                _ if managed.iter().any(|path| root.file.starts_with(path)) => unreached,
+                _ => (own.site.clone(), None),
+            }
+        };
+        self.roots.iter().map(|root| (root.node, place(root))).collect()
+    }
+
+    /// Returns the roots that start clusters. Where deployers apply deployers, one that nothing applies is a leftover or
+    /// an example, unless it is such a parent or lies beside one.
+    fn entry_points(&self) -> Vec<&'a Root> {
+        let applied_tools = |root: &Root| -> Vec<Tool> {
+            let is_applied = |node: &&&Node| {
+                node.parent.is_some_and(|it| ![Tool::User, Tool::ArgoSet].contains(&self.nodes[it].deployer.tool))
+            };
+            let tools = self.below[&root.node].iter().filter(is_applied).map(|node| node.deployer.tool);
+            tools.filter_map(Tool::of_cluster).collect()
+        };
+        let nested: HashSet<Tool> = self.roots.iter().flat_map(applied_tools).collect();
+        let parents = self.roots.iter().filter(|root| root.is_parent || !applied_tools(root).is_empty());
+        let directories: HashSet<_> = parents.map(|root| root.file.parent()).collect();
+        let is_entry_point = |root: &&Root| {
+            let Some(tool) = root.tool else { return false };
+            let lacks_parent = nested.contains(&tool) && !self.nodes[root.node].has_outside_parent;
+            root.is_named || directories.contains(&root.file.parent()) || !lacks_parent && !self.is_left_out(root)
+        };
+        self.roots.iter().filter(is_entry_point).collect()
+    }
+
+    /// Returns whether a root lies beside a kustomization that neither lists it nor is deployed by it.
+    fn is_left_out(&self, root: &Root) -> bool {
+        let beside = root.file.parent().and_then(kustomization_file).filter(|_| self.context.kustomize.is_some());
+        let is_own = |file: PathBuf| {
+            file == root.file || self.below[&root.node].iter().any(|node| node.build.covered.contains(&file))
+        };
+        beside.is_some_and(|file| !is_own(super::paths::canonical(file)))
+    }
+
+    /// Gives each entry point the most general name under which no other one has a deployer of the same name.
+    fn cluster_names(&self, entry_points: &[&Root]) -> HashMap<usize, String> {
+        let choices = |root: &Root| {
+            let (directory, name) = (directory_name(self.context, &root.file), &self.nodes[root.node].deployer.name);
+            let general = if root.tool == Some(Tool::Argo) { IN_CLUSTER } else { &directory };
+            [general, &directory, name.trim_start_matches("./")].map(str::to_owned)
+        };
+        let deployers = |root: &Root| -> HashSet<&str> {
+            let known =
+                self.below[&root.node].iter().filter(|node| node.deployer.doubt != Some(Doubt::UnknownParameters));
+            known.map(|node| node.deployer.name.as_str()).collect()
+        };
+        let mut counts: HashMap<(usize, String, &str), usize> = HashMap::new();
+        for root in entry_points {
+            for (level, name) in choices(root).into_iter().enumerate() {
+                deployers(root).into_iter().for_each(|it| *counts.entry((level, name.clone(), it)).or_default() += 1);
+            }
+        }
+        let name = |root: &Root| {
+            let choices = choices(root);
+            let is_unique = |level: &usize| {
+                deployers(root).into_iter().all(|it| counts[&(*level, choices[*level].clone(), it)] == 1)
+            };
+            choices[(0..2).find(is_unique).unwrap_or(2)].clone()
+        };
+        entry_points.iter().map(|root| (root.node, name(root))).collect()
+    }
+
+    /// Returns the user's paths in which Flux or Argo CD decides what is deployed. Any other path is a root.
+    fn managed_paths(&self) -> Vec<&'a PathBuf> {
+        let deployers = self.below.values().flatten().filter(|node| node.build.uses_repository);
+        let files: Vec<&PathBuf> =
+            deployers.flat_map(|node| node.build.covered.iter().chain([&self.nodes[node.root].file])).collect();
+        self.context.names.checked().iter().filter(|path| files.iter().any(|file| file.starts_with(path))).collect()
+    }
+}

@@ -1,0 +1,310 @@
+//! Finds the roots of a repository: the files, kustomizations and charts that nothing else includes or deploys.
+//!
+//! The ones that declare Flux Kustomizations or Argo CD Applications come first, because they decide what is deployed.
+
+use super::deployments::Deployments;
+use super::helm::{self, Release};
+use super::paths::canonical;
+use super::sources::{Overlay, Source, Written, tool_of};
+use super::{Build, Context, clusters, standalone};
+use crate::finding::Severity;
+use crate::input::files::Selection;
+use crate::inventory::{Deployer, Site, Tool};
+use crate::parallel;
+use crate::proof::Doubt;
+use std::collections::{HashMap, HashSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// A file, a kustomization or a chart from which objects are followed.
+pub(super) struct Root {
+    /// The position of its node.
+    pub node: usize,
+    /// The canonical path of the file, the kustomization file or `Chart.yaml`.
+    pub file: PathBuf,
+    /// The tool whose deployers it declares. Such a root starts a cluster.
+    pub tool: Option<Tool>,
+    /// Whether the user has named the file, or the values of the chart.
+    pub is_named: bool,
+    /// Whether its deployers are written to apply files with deployers.
+    pub is_parent: bool,
+}
+
+struct Candidate<'a> {
+    root: Root,
+    deployer: Deployer,
+    source: Source<'a>,
+}
+
+/// Builds and renders everything. Returns the result and the deployers.
+pub(super) fn follow<'a>(
+    context: &'a Context<'a>,
+    selection: &Selection,
+    files: &'a [Written<'a>],
+    known: Build,
+) -> (Build, Vec<Arc<Deployer>>) {
+    let mut search =
+        Search { context, files, deployments: Deployments::new(context, files), roots: Vec::new(), rest: known };
+    let mut overlays = Vec::new();
+    if context.kustomize.is_some() {
+        overlays.extend(
+            parallel::map(&selection.kustomizations, |file| Overlay::of_file(context, file)).into_iter().flatten(),
+        );
+    } else if !selection.kustomizations.is_empty() {
+        search.rest.append(context.lacks_kustomize());
+    }
+    let included: HashSet<PathBuf> = overlays.iter().flat_map(|overlay| &overlay.plan.inputs).cloned().collect();
+    let patches = unused_patches(files, &overlays, &included);
+    let (components, overlays): (Vec<_>, Vec<_>) = overlays.into_iter().partition(Overlay::is_component);
+    let is_loose =
+        |file: &&Written| !file.file.is_fragment && !included.contains(&file.path) && !patches.contains(&file.path);
+    let loose: Vec<&Written> = files.iter().filter(is_loose).collect();
+    let charts = selection.charts.iter().filter_map(|file| Path::new(".").join(file).parent()?.canonicalize().ok());
+    let charts: Vec<PathBuf> = charts.collect();
+
+    let (candidates, other_charts) = search.candidates(&loose, overlays, &charts);
+    let (entry_points, others) = candidates.into_iter().partition(|candidate| candidate.root.tool.is_some());
+    search.follow(entry_points);
+    search.follow(others);
+    let covered = search.deployments.covered();
+    let unbuilt = loose.iter().filter(|file| !covered.contains(&file.path));
+    search.deployments.applied.add(unbuilt.flat_map(|file| file.manifests()));
+    search.deployments.settle_releases();
+    search.render_with_defaults(other_charts);
+
+    let mut roots = clusters::independent(std::mem::take(&mut search.roots), &search.deployments.nodes);
+    // A build can also yield deployers from a chart, or from files outside the checked paths.
+    let nodes = &search.deployments.nodes;
+    let tools: HashMap<usize, Tool> =
+        nodes.iter().rev().filter_map(|it| Some((it.root, it.deployer.tool.of_cluster()?))).collect();
+    roots.iter_mut().for_each(|root| root.tool = root.tool.or(tools.get(&root.node).copied()));
+    search.rest.covered.extend(clusters::covered(&roots, &search.deployments.nodes));
+    search.skip_unused(&components, &patches, &charts);
+    roots.extend(search.read_remaining(&loose, &roots));
+    clusters::assemble(context, files, &roots, search.deployments, search.rest)
+}
+
+struct Search<'a> {
+    context: &'a Context<'a>,
+    files: &'a [Written<'a>],
+    deployments: Deployments<'a>,
+    roots: Vec<Root>,
+    /// The findings that belong to no root.
+    rest: Build,
+}
+
+impl<'a> Search<'a> {
+    /// Returns the possible roots, and the charts that must wait until all releases are known.
+    fn candidates(
+        &self,
+        loose: &[&'a Written<'a>],
+        overlays: Vec<Overlay>,
+        charts: &[PathBuf],
+    ) -> (Vec<Candidate<'a>>, Vec<PathBuf>) {
+        let context = self.context;
+        let declaring: Vec<(&PathBuf, Tool)> =
+            self.files.iter().filter_map(|file| Some((&file.path, declared_tool(file)?))).collect();
+        let mut candidates = Vec::new();
+        for file in loose.iter().filter(|file| file.manifests().iter().any(|it| tool_of(it).is_some())) {
+            candidates.push(self.file_candidate(file, declared_tool(file)));
+        }
+        for overlay in overlays {
+            let Some(file) = super::plan::kustomization_file(&overlay.directory).map(canonical) else { continue };
+            let tools = declaring.iter().filter(|(path, _)| overlay.plan.inputs.contains(*path)).map(|(_, tool)| *tool);
+            let root = Root {
+                node: 0,
+                file,
+                tool: tools.min_by_key(|tool| *tool != Tool::Flux),
+                is_named: false,
+                is_parent: false,
+            };
+            let deployer = Deployer::root(&context.names.of(&overlay.directory));
+            candidates.push(Candidate { root, deployer, source: Source::Overlay(Box::new(overlay)) });
+        }
+        let configured: Vec<_> =
+            context.sources.charts.iter().filter(|chart| charts.contains(&canonical(&chart.path))).collect();
+        candidates.extend(configured.iter().map(|chart| self.chart_candidate(Release::standalone(chart), true)));
+        let is_subchart = |chart: &Path| charts.iter().any(|parent| chart.starts_with(parent.join("charts")));
+        let is_configured = |chart: &Path| configured.iter().any(|it| canonical(&it.path) == chart);
+        let remaining = charts.iter().filter(|chart| !is_subchart(chart) && !is_configured(chart)).cloned();
+        let (generators, others): (Vec<_>, Vec<_>) = remaining.partition(|chart| standalone::is_generator(chart));
+        let has_values = !context.sources.values.is_empty();
+        for chart in &generators {
+            let is_guessed = !has_values && standalone::is_incomplete(chart);
+            let defaults = standalone::with_defaults(context, chart, false);
+            for release in standalone::for_environments(context, chart).into_iter().chain([defaults]) {
+                let mut candidate = self.chart_candidate(release, has_values);
+                candidate.deployer.doubt = is_guessed.then_some(Doubt::GuessedValues);
+                candidates.push(candidate);
+            }
+        }
+        (candidates, others)
+    }
+
+    fn file_candidate(&self, file: &'a Written<'a>, tool: Option<Tool>) -> Candidate<'a> {
+        let name =
+            file.manifests().first().map_or_else(|| file.file.path.display().to_string(), |it| it.file().to_owned());
+        let root = Root { node: 0, file: file.path.clone(), tool, is_named: !file.file.is_optional, is_parent: false };
+        let deployer = Deployer::of_directory(&name);
+        let deployer = if tool.is_some() { Deployer { name, ..deployer } } else { deployer };
+        Candidate { root, deployer, source: Source::Files(vec![file], String::new()) }
+    }
+
+    fn chart_candidate(&self, release: Release, is_named: bool) -> Candidate<'a> {
+        let chart = release.directory().cloned().unwrap_or_default();
+        let tool = standalone::is_generator(&chart).then_some(Tool::Argo);
+        let root = Root { node: 0, file: chart.join("Chart.yaml"), tool, is_named, is_parent: false };
+        Candidate {
+            root,
+            deployer: Deployer::root(&release.title(self.context)),
+            source: Source::Release(Box::new(release)),
+        }
+    }
+
+    /// Follows the candidates that no other one includes or deploys, and then those that still have not been read.
+    fn follow(&mut self, candidates: Vec<Candidate<'a>>) {
+        let declaring: HashMap<&PathBuf, &Written> =
+            self.files.iter().filter(|it| declared_tool(it).is_some()).map(|it| (&it.path, it)).collect();
+        let reach = parallel::map(&candidates, |candidate| {
+            let included: HashSet<PathBuf> = candidate.source.inputs().into_iter().collect();
+            let manifests = included.iter().filter_map(|path| declaring.get(path)).flat_map(|file| file.manifests());
+            let deployers = manifests.filter_map(|it| Some((it, tool_of(it).filter(|tool| *tool != Tool::Helm)?)));
+            let deployed =
+                deployers.flat_map(|(manifest, tool)| self.deployments.read(manifest, tool).inputs()).collect();
+            Reach { included, deployed }
+        });
+        let mut pending: Vec<_> = candidates.into_iter().zip(reach).collect();
+        loop {
+            let covered = self.deployments.covered();
+            pending.retain(|(Candidate { root, .. }, _)| root.is_named || !covered.contains(&root.file));
+            if pending.is_empty() {
+                return;
+            }
+            for (mut candidate, reach) in take_outermost(&mut pending) {
+                candidate.root.is_parent = reach.deployed.iter().any(|path| declaring.contains_key(path));
+                self.start(candidate);
+            }
+            self.deployments.settle();
+        }
+    }
+
+    fn start(&mut self, Candidate { mut root, mut deployer, source }: Candidate<'a>) {
+        if root.tool.is_some() {
+            deployer.site = Site { name: clusters::directory_name(self.context, &root.file), is_cluster: true };
+        }
+        root.node = self.deployments.add_root(deployer, root.file.clone(), source);
+        self.roots.push(root);
+    }
+
+    /// Renders the charts that nothing deploys. Those with dependencies come first, because they configure others.
+    fn render_with_defaults(&mut self, charts: Vec<PathBuf>) {
+        let has_values = !self.context.sources.values.is_empty();
+        let (dependents, others): (Vec<_>, Vec<_>) =
+            charts.into_iter().partition(|chart| helm::has_dependencies(chart));
+        for charts in [dependents, others] {
+            let covered = self.deployments.covered();
+            for chart in charts.iter().filter(|chart| has_values || !covered.contains(&chart.join("Chart.yaml"))) {
+                let configures = |build: &Build| build.configured_charts.contains(chart);
+                let is_configured =
+                    configures(&self.rest) || self.deployments.nodes.iter().any(|node| configures(&node.build));
+                self.start(
+                    self.chart_candidate(standalone::with_defaults(self.context, chart, is_configured), has_values),
+                );
+            }
+            self.deployments.settle_releases();
+        }
+    }
+
+    /// Reports the components, patches and values files that nothing uses. They are not complete objects.
+    fn skip_unused(&mut self, components: &[Overlay], patches: &[PathBuf], charts: &[PathBuf]) {
+        let (names, rest) = (&self.context.names, &mut self.rest);
+        let file_of = |component: &Overlay| super::plan::kustomization_file(&component.directory).map(canonical);
+        let unused: Vec<_> = components
+            .iter()
+            .filter_map(|it| Some((it, file_of(it).filter(|file| !rest.covered.contains(file))?)))
+            .collect();
+        for (component, file) in unused {
+            rest.skip(names, &file, "no kustomization uses this component");
+            rest.covered.extend(component.plan.inputs.iter().cloned());
+        }
+        for patch in patches {
+            if !rest.covered.contains(patch) {
+                rest.skip(names, patch, "no kustomization uses this patch");
+            }
+        }
+        charts.iter().for_each(|chart| standalone::report_unused_values(self.context, chart, rest));
+    }
+
+    /// Adds a root for each remaining file with objects or a syntax error.
+    fn read_remaining(&mut self, loose: &[&'a Written<'a>], roots: &[Root]) -> Vec<Root> {
+        let started: HashSet<&PathBuf> = roots.iter().map(|root| &root.file).collect();
+        let is_relevant = |file: &Written| {
+            file.content.as_ref().map_or_else(|it| it.severity == Severity::Unreadable, |all| !all.is_empty())
+        };
+        for file in loose.iter().filter(|file| is_relevant(file) && !started.contains(&file.path)) {
+            if !self.rest.covered.contains(&file.path) {
+                self.start(self.file_candidate(file, None));
+            }
+        }
+        self.deployments.settle_releases();
+        std::mem::take(&mut self.roots)
+    }
+}
+
+/// The files that a candidate includes, and those that its deployers are written to apply.
+struct Reach {
+    included: HashSet<PathBuf>,
+    deployed: HashSet<PathBuf>,
+}
+
+/// Removes and returns the candidates that no other one includes or deploys. Of two that reach each other, the including
+/// or else the earlier one is taken.
+fn take_outermost<'a>(pending: &mut Vec<(Candidate<'a>, Reach)>) -> Vec<(Candidate<'a>, Reach)> {
+    let mut reached_by: HashMap<&PathBuf, Vec<usize>> =
+        pending.iter().map(|(it, _)| (&it.root.file, Vec::new())).collect();
+    for (position, (candidate, reach)) in pending.iter().enumerate() {
+        for file in reach.included.union(&reach.deployed).filter(|file| **file != candidate.root.file) {
+            reached_by.get_mut(file).into_iter().for_each(|others| others.push(position));
+        }
+    }
+    let is_outermost = |position: usize| {
+        let (candidate, own) = &pending[position];
+        reached_by[&candidate.root.file].iter().all(|&other| {
+            let (Candidate { root, .. }, reach) = &pending[other];
+            own.included.contains(&root.file)
+                || !reach.included.contains(&candidate.root.file)
+                    && own.deployed.contains(&root.file)
+                    && position < other
+        })
+    };
+    let mut outermost: Vec<bool> = (0..pending.len()).map(is_outermost).collect();
+    // In a cycle, any member will do. The build reports a cycle of kustomizations.
+    outermost[0] |= !outermost.contains(&true);
+    let mut flags = outermost.into_iter();
+    pending.extract_if(.., |_| flags.next() == Some(true)).collect()
+}
+
+/// Returns Flux or Argo CD if a file has one of its deployers, other than a HelmRelease.
+fn declared_tool(file: &Written) -> Option<Tool> {
+    let mut tools = file.manifests().iter().filter_map(tool_of).filter(|_| !file.file.is_fragment);
+    tools.find_map(Tool::of_cluster)
+}
+
+/// Returns the files that no kustomization includes, but that name an object of the closest one above them.
+fn unused_patches(files: &[Written], overlays: &[Overlay], included: &HashSet<PathBuf>) -> Vec<PathBuf> {
+    let by_directory: HashMap<&Path, &Overlay> =
+        overlays.iter().map(|overlay| (overlay.directory.as_path(), overlay)).collect();
+    let mut definitions: HashMap<(&str, &str), Vec<&PathBuf>> = HashMap::new();
+    for file in files.iter().filter(|file| included.contains(&file.path)) {
+        file.manifests().iter().for_each(|it| definitions.entry((it.kind(), it.name())).or_default().push(&file.path));
+    }
+    let is_patch = |file: &&Written| {
+        let Some(overlay) = file.path.ancestors().find_map(|directory| by_directory.get(directory)) else {
+            return false;
+        };
+        let mut namesakes = file.manifests().iter().filter_map(|it| definitions.get(&(it.kind(), it.name()))).flatten();
+        namesakes.any(|path| overlay.plan.inputs.contains(*path))
+    };
+    let unused = files.iter().filter(|it| it.file.is_optional && !it.file.is_fragment && !included.contains(&it.path));
+    unused.filter(is_patch).map(|file| file.path.clone()).collect()
+}

@@ -1,0 +1,331 @@
+//! The sources of objects, and the ones that each deploying object names.
+
+use super::argo::{self, Target};
+use super::fields::{given, is_true, list, text};
+use super::flux::{self, Kustomization, Scan};
+use super::helm::{self, Owner, Release};
+use super::plan::{Plan, Planner, kustomization_file};
+use super::references::References;
+use super::{Build, Context, kustomize, paths, vela};
+use crate::coverage::Gap;
+use crate::finding::{Finding, Severity};
+use crate::input::files::File;
+use crate::input::place::{self, Fragment, Place};
+use crate::input::{Manifest, type_of};
+use crate::inventory::{Deployer, Tool};
+use crate::proof::Doubt;
+use object::{Value, map};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// A selected file, as it is written.
+pub(super) struct Written<'a> {
+    pub file: &'a File,
+    /// The canonical path, or the given one of a pipe.
+    pub path: PathBuf,
+    pub content: &'a Result<Vec<Manifest>, Finding>,
+}
+
+impl<'a> Written<'a> {
+    pub fn manifests(&self) -> &'a [Manifest] {
+        self.content.as_deref().unwrap_or_default()
+    }
+}
+
+/// Something that yields objects.
+pub(super) enum Source<'a> {
+    /// Plain files, and the namespace of their objects that have none.
+    Files(Vec<&'a Written<'a>>, String),
+    Overlay(Box<Overlay>),
+    Release(Box<Release>),
+}
+
+/// A directory that kustomize builds.
+pub(super) struct Overlay {
+    pub directory: PathBuf,
+    pub plan: Plan,
+    /// The place of findings about the whole build.
+    place: Place,
+    /// The namespace of the objects that have none.
+    namespace: String,
+    pub flux: Option<Kustomization>,
+    /// The reasons why Flux would fail although kustomize does not.
+    pub faults: Vec<Finding>,
+}
+
+/// A deployer that an object declares. Its site and its parent are not known yet.
+pub(super) struct Declared<'a> {
+    pub deployer: Deployer,
+    /// The cluster that it names, unless that is its own.
+    pub destination: Option<String>,
+    pub sources: Vec<Source<'a>>,
+    /// The findings of reading the declaration.
+    pub build: Build,
+    /// The Applications of an ApplicationSet.
+    pub generated: Vec<Declared<'a>>,
+}
+
+/// Returns the controller that deploys what an object declares.
+pub(super) fn tool_of(manifest: &Manifest) -> Option<Tool> {
+    let is_chart = |component| text(component, &["type"]) == "helmchart";
+    match type_of(&manifest.value) {
+        ("kustomize.toolkit.fluxcd.io", _, "Kustomization") => Some(Tool::Flux),
+        ("argoproj.io", _, "Application") => Some(Tool::Argo),
+        ("argoproj.io", _, "ApplicationSet") => Some(Tool::ArgoSet),
+        ("helm.toolkit.fluxcd.io", _, "HelmRelease") => Some(Tool::Helm),
+        ("core.oam.dev", _, "Application") if list(&manifest.value, &["spec", "components"]).iter().any(is_chart) => {
+            Some(Tool::Helm)
+        }
+        _ => None,
+    }
+}
+
+impl Source<'_> {
+    /// Returns the canonical paths of the files that it reads. `Chart.yaml` stands for a chart.
+    pub fn inputs(&self) -> Vec<PathBuf> {
+        match self {
+            Source::Files(files, _) => files.iter().map(|file| file.path.clone()).collect(),
+            Source::Overlay(overlay) => overlay.plan.inputs.iter().cloned().collect(),
+            Source::Release(release) => release.directory().map(|chart| chart.join("Chart.yaml")).into_iter().collect(),
+        }
+    }
+
+    /// Reads, builds or renders it. The variables of an overlay are not substituted yet.
+    pub fn build(&self, context: &Context<'_>) -> Build {
+        let (mut build, namespace) = match self {
+            Source::Release(release) => return helm::render_for_each_version(context, release),
+            Source::Files(files, namespace) => (read(context, files), namespace),
+            Source::Overlay(overlay) => (overlay.build(context), &overlay.namespace),
+        };
+        build.manifests.iter_mut().for_each(|manifest| manifest.default_namespace(namespace));
+        build
+    }
+}
+
+fn read(context: &Context<'_>, files: &[&Written]) -> Build {
+    let mut build = Build::default();
+    for Written { path, content, .. } in files {
+        match content {
+            Ok(manifests) => {
+                let start = build.manifests.len();
+                build.manifests.extend_from_slice(manifests);
+                super::prepare_file(context, &mut build.manifests[start..]);
+            }
+            Err(finding) => build.findings.push(finding.clone()),
+        }
+        build.covered.insert(path.clone());
+    }
+    build
+}
+
+impl Overlay {
+    /// Plans the build of a kustomization file that nothing is known to deploy.
+    pub fn of_file(context: &Context<'_>, file: &Path) -> Option<Self> {
+        let directory = Path::new(".").join(file).parent()?.canonicalize().ok()?;
+        let mut overlay = Overlay::new(context, directory, Vec::new());
+        if overlay.plan.kustomizations.len() > 1 {
+            overlay.plan.layers.label = Some(format!("built from {}", context.names.of(&overlay.directory)));
+        }
+        Some(overlay)
+    }
+
+    fn new(context: &Context<'_>, directory: PathBuf, additions: Vec<Fragment>) -> Self {
+        let plan = Planner::new(&context.names, context.sources.remote_bases).plan(&directory, additions);
+        let file = context.names.of(&kustomization_file(&directory).unwrap_or_default());
+        let place = Place::document(&place::Source::new(file, String::new()), 1..1);
+        Overlay { directory, plan, place, namespace: String::new(), flux: None, faults: Vec::new() }
+    }
+
+    pub fn is_component(&self) -> bool {
+        self.plan.kustomizations.get(&self.directory).is_some_and(|root| type_of(root).2 == "Component")
+    }
+
+    fn build(&self, context: &Context<'_>) -> Build {
+        match &context.kustomize {
+            Some(program) => kustomize::build(context, program, &self.directory, &self.plan, &self.place),
+            None => context.lacks_kustomize(),
+        }
+    }
+}
+
+impl<'a> Declared<'a> {
+    /// Reads a deploying object. `references` has the sources and the values that it can refer to.
+    pub fn of(
+        context: &Context<'_>,
+        files: &'a [Written<'a>],
+        references: &References,
+        manifest: &Manifest,
+        tool: Tool,
+    ) -> Self {
+        let mut declared = Declared::new(tool, manifest, manifest.value.clone());
+        match tool {
+            Tool::Flux => {
+                declared.read_kustomization(context, references, Kustomization { manifest: manifest.clone() })
+            }
+            Tool::Argo => declared.read_application(context, files, manifest, &argo::Application::written(manifest)),
+            Tool::ArgoSet => {
+                for application in argo::generate(context, manifest, &mut declared.build) {
+                    let mut generated = Declared::new(Tool::Argo, manifest, application.value.clone());
+                    generated.read_application(context, files, manifest, &application);
+                    declared.generated.push(generated);
+                }
+            }
+            Tool::Helm | Tool::User if flux::is_flux(manifest) => {
+                let release = flux::release(context, references, manifest, &mut declared.build);
+                declared.add_releases(context, release);
+            }
+            Tool::Helm | Tool::User => {
+                let releases = vela::releases(references, manifest, &mut declared.build);
+                declared.add_releases(context, releases);
+            }
+        }
+        declared
+    }
+
+    /// `object` is that of the manifest, or an Application that it generates.
+    fn new(tool: Tool, manifest: &Manifest, object: Value) -> Self {
+        let mut unknowns = manifest.unknowns.clone();
+        argo::cluster_name(&mut unknowns);
+        let named =
+            given(&object, &["spec", "destination", "name"]).or(given(&object, &["spec", "destination", "server"]));
+        let is_remote = |name: &&str| *name != "in-cluster" && !name.contains("://kubernetes.default");
+        let secret = given(&object, &["spec", "kubeConfig", "secretRef", "name"]);
+        let secret = secret.map(|name| format!("{}/{name}", object.namespace()));
+        let destination = named.filter(is_remote).or(secret.as_deref()).map(|name| unknowns.restore(name));
+        let doubts = [
+            is_true(&object, &["spec", "suspend"]).then_some(Doubt::Suspended),
+            manifest.may_lack_value("").then_some(Doubt::GuessedValues),
+        ];
+        let deployer = Deployer {
+            tool,
+            name: unknowns.restore(&crate::input::qualified_name(&object)),
+            object: Arc::new(object),
+            place: Some(manifest.place.clone()),
+            doubt: doubts.into_iter().flatten().max(),
+            ..Deployer::default()
+        };
+        Declared { deployer, destination, sources: Vec::new(), build: Build::default(), generated: Vec::new() }
+    }
+
+    /// Returns the files that it reads.
+    pub fn inputs(&self) -> Vec<PathBuf> {
+        self.sources.iter().flat_map(Source::inputs).chain(self.generated.iter().flat_map(Declared::inputs)).collect()
+    }
+
+    fn add_releases(&mut self, context: &Context<'_>, releases: impl IntoIterator<Item = Release>) {
+        for release in releases {
+            let is_excluded = release.directory().is_some_and(|chart| context.excludes(&chart.join("templates")));
+            match release.owner.as_ref().filter(|_| is_excluded) {
+                Some(owner) => {
+                    self.build.releases.remove(&owner.identity());
+                    self.build.findings.push(owner.finding(Severity::Note, "", "skipped: its chart is excluded"));
+                }
+                None => self.sources.push(Source::Release(Box::new(release))),
+            }
+        }
+    }
+
+    fn read_application(
+        &mut self,
+        context: &Context<'_>,
+        files: &'a [Written<'a>],
+        manifest: &Manifest,
+        application: &argo::Application,
+    ) {
+        let namespace =
+            given(&application.value, &["spec", "destination", "namespace"]).filter(|it| !it.contains("{{"));
+        let namespace = namespace.unwrap_or_default();
+        let targets = argo::targets(context, manifest, application, &mut self.build);
+        self.deployer.doubt = self.deployer.doubt.max(application.doubt).max(self.build.doubt);
+        for target in targets {
+            match target {
+                Target::Release(release) => self.add_releases(context, [*release]),
+                Target::Directory(source) if kustomization_file(&source.path).is_none() => {
+                    let applied = files.iter().filter(|file| source.applies(&file.path)).collect();
+                    self.sources.push(Source::Files(applied, namespace.to_owned()));
+                }
+                Target::Directory(source) if context.excludes(&source.path) => {}
+                Target::Directory(source) => {
+                    let mut overlay = Overlay::new(context, source.path.clone(), Vec::from_iter(source.additions()));
+                    overlay.plan.layers.label =
+                        Some(format!("built for {} in {}", source.owner.title, manifest.file()));
+                    overlay.namespace = namespace.to_owned();
+                    self.build.unrestricted.extend(overlay.plan.unrestricted.first().cloned());
+                    self.sources.push(Source::Overlay(Box::new(overlay)));
+                }
+            }
+        }
+    }
+
+    fn read_kustomization(&mut self, context: &Context<'_>, references: &References, flux: Kustomization) {
+        let owner = Owner::new(&flux.manifest, "spec");
+        if context.names.is_named_file(flux.manifest.file()) {
+            let reason = "only the Kustomizations in a directory are followed";
+            return owner.skip(Gap::OutsidePaths, "path", reason, &mut self.build);
+        }
+        if flux.is_foreign(references) {
+            self.deployer.doubt = Some(Doubt::OtherRepository);
+        }
+        let source = flux.source(references, &context.names);
+        let Some((directory, ignore)) = flux.directory(&context.names, references) else {
+            self.build.uses_repository = source.is_own || crate::unknown::has_placeholder(flux.path());
+            let severity = match self.deployer.doubt {
+                Some(Doubt::OtherRepository) => Severity::Note,
+                _ if flux.has_repository_files(references) => Severity::Error,
+                _ => Severity::Warning,
+            };
+            let path = flux.paths(references).pop().filter(|path| *path != paths::within(flux.path()));
+            let path = path.map_or(flux.path().to_owned(), |path| path.display().to_string());
+            return self.build.source_paths.push(source.missing(&path, &owner, "path", severity));
+        };
+        self.build.source_paths.push(source.found(flux.path()));
+        if self.deployer.doubt == Some(Doubt::OtherRepository) {
+            let message =
+                "not checked: the source is another repository; the local directory of this name was built instead";
+            self.build.gap(Gap::OtherRepository, owner.finding(Severity::Note, "path", message));
+        }
+        self.build.uses_repository = true;
+        if flux.mirrors_repository(references) && context.names.is_guessed_root(&ignore.root) {
+            self.deployer.doubt = self.deployer.doubt.max(Some(Doubt::GuessedSource));
+        }
+        if !context.excludes(&directory) {
+            let overlay = self.plan_kustomization(context, references, flux, directory, &ignore);
+            self.sources.push(Source::Overlay(Box::new(overlay)));
+        }
+    }
+
+    fn plan_kustomization(
+        &mut self,
+        context: &Context<'_>,
+        references: &References,
+        flux: Kustomization,
+        directory: PathBuf,
+        ignore: &flux::Ignore,
+    ) -> Overlay {
+        let place = flux.manifest.place.child("spec").child("path");
+        let mut additions = vec![flux.additions(&directory)];
+        let mut scan = Scan::default();
+        if kustomization_file(&directory).is_none() {
+            scan.visit(context, &directory, ignore);
+            let resources: Vec<_> = scan.resources.iter().map(|path| path.display().to_string()).collect();
+            additions.push(Fragment { value: map! { "resources" => resources }.into(), place: place.clone() });
+        }
+        for file in &scan.ignored {
+            self.build.skip(&context.names, file, "Flux leaves this file out of its source");
+        }
+        let mut overlay = Overlay::new(context, directory, additions);
+        let label = format!("built for Kustomization {} in {}", flux.manifest.name(), flux.manifest.file());
+        let undecodable =
+            "failed to decode Kubernetes YAML: Flux reads every YAML file in its path; list this one in .sourceignore";
+        let left_out = "the build needs this file, but .sourceignore or spec.ignore leaves it out of the source";
+        let ignored = overlay.plan.files.iter().find(|file| ignore.excludes(file));
+        let faults =
+            scan.undecodable.iter().map(|file| (file, undecodable)).chain(ignored.map(|file| (file, left_out)));
+        let fault = |(file, text): (&PathBuf, _)| {
+            Finding::in_file(Severity::Error, &context.names.of(file), 0, format!("{text} ({label})"))
+        };
+        let faults = faults.filter(|_| flux.mirrors_repository(references)).map(fault).collect();
+        overlay.plan.layers.label = Some(flux.manifest.unknowns.restore(&label));
+        Overlay { place, flux: Some(flux), faults, ..overlay }
+    }
+}

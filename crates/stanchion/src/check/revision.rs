@@ -1,0 +1,108 @@
+//! Reads a repository as it was at a Git revision.
+
+use ::check::internal::Sources;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// Why a revision cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("--base needs files or directories, not standard input")]
+    StandardInput,
+    #[error("failed to run git: {0}")]
+    NoGit(std::io::Error),
+    #[error("--base needs a Git work tree: {0}")]
+    NoWorkTree(String),
+    #[error("--base: {0} is not a commit of this repository; in a shallow clone, fetch it first")]
+    UnknownRevision(String),
+    #[error("failed to check out the base revision: {0}")]
+    Git(String),
+    #[error("failed to check out the base revision: {0}")]
+    Io(#[from] std::io::Error),
+}
+
+/// A temporary copy of the files of one commit.
+pub struct Revision {
+    /// The commit, abbreviated.
+    pub commit: String,
+    /// The canonical top of the user's work tree.
+    top: PathBuf,
+    /// The top of the copy.
+    copy: PathBuf,
+    _directory: tempfile::TempDir,
+}
+
+impl Revision {
+    /// Checks out the commit at which the work tree has diverged from `revision`. A merge changes only what came after it.
+    /// A shallow clone may lack that commit, and then `revision` itself is used. The user's index is not touched.
+    pub fn check_out(sources: &Sources, revision: &str) -> Result<Self, Error> {
+        if sources.paths.iter().any(|path| path == Path::new("-")) {
+            return Err(Error::StandardInput);
+        }
+        let first = Path::new(".").join(sources.paths.first().map_or(Path::new(""), PathBuf::as_path));
+        let inside = first.ancestors().find(|path| path.is_dir()).unwrap_or(Path::new("."));
+        let top = git(inside, &["rev-parse", "--show-toplevel"], None)?.map_err(Error::NoWorkTree)?;
+        let top = Path::new(&top).canonicalize()?;
+        let named = git(&top, &["rev-parse", "--verify", "--end-of-options", &format!("{revision}^{{commit}}")], None)?;
+        let named = named.map_err(|_| Error::UnknownRevision(revision.to_owned()))?;
+        let commit = git(&top, &["merge-base", &named, "HEAD"], None)?.unwrap_or(named);
+
+        let directory = tempfile::Builder::new().prefix("stanchion-").tempdir()?;
+        let (copy, index) = (directory.path().canonicalize()?.join("base"), directory.path().join("index"));
+        std::fs::create_dir_all(copy.join(".git"))?;
+        git(&top, &["read-tree", "--no-sparse-checkout", &commit], Some(&index))?.map_err(Error::Git)?;
+        git(&top, &["checkout-index", "--all", &format!("--prefix={}/", copy.display())], Some(&index))?
+            .map_err(Error::Git)?;
+        // The remotes decide which sources are this repository.
+        if top.join(".git/config").is_file() {
+            std::fs::copy(top.join(".git/config"), copy.join(".git/config"))?;
+        }
+        Ok(Revision { commit: commit.chars().take(12).collect(), top, copy, _directory: directory })
+    }
+
+    /// Returns the starts of absolute file names in the copy and in the work tree.
+    pub fn prefixes(&self) -> Vec<String> {
+        [&self.copy, &self.top].map(|top| format!("{}/", top.display())).into()
+    }
+
+    /// Calls `read` with the same sources in the copy. The working directory is changed meanwhile, so that relative paths,
+    /// and with them the names of files and clusters, are the same in both revisions.
+    pub fn read<T>(&self, current: &Sources, read: impl FnOnce(&Sources) -> T) -> Result<T, Error> {
+        let working_directory = std::env::current_dir()?;
+        let counterpart = |path: &Path| Some(self.copy.join(path.strip_prefix(&self.top).ok()?));
+        let inner = counterpart(&working_directory);
+        // A path that the revision lacks is new, and is left out.
+        let moved = |path: &PathBuf| {
+            let canonical = path.canonicalize().ok()?;
+            let Some(copy) = counterpart(&canonical) else { return Some(canonical) };
+            let is_same =
+                inner.as_ref().is_some_and(|inner| inner.join(path).canonicalize().is_ok_and(|it| it == copy));
+            if is_same { Some(path.clone()) } else { Some(copy).filter(|copy| copy.exists()) }
+        };
+        inner.iter().try_for_each(std::fs::create_dir_all)?;
+        let all = |paths: &[PathBuf]| paths.iter().filter_map(moved).collect::<Vec<_>>();
+        let mut sources = Sources {
+            paths: all(&current.paths),
+            reserved: all(&current.reserved),
+            values: all(&current.values),
+            ..current.clone()
+        };
+        sources.charts.retain_mut(|chart| {
+            chart.values = all(&chart.values);
+            moved(&chart.path).map(|path| chart.path = path).is_some()
+        });
+        inner.iter().try_for_each(std::env::set_current_dir)?;
+        let result = read(&sources);
+        std::env::set_current_dir(working_directory)?;
+        Ok(result)
+    }
+}
+
+/// Returns what Git prints, or its error message.
+fn git(directory: &Path, arguments: &[&str], index: Option<&Path>) -> Result<Result<String, String>, Error> {
+    let mut command = Command::new("git");
+    command.current_dir(directory).args(arguments).envs(index.map(|index| ("GIT_INDEX_FILE", index)));
+    let output = command.output().map_err(Error::NoGit)?;
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim_end().to_owned();
+    Ok(if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) })
+}

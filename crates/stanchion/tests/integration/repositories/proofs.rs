@@ -1,0 +1,217 @@
+//! The inventory of `stanchion check`, each deployer's request, and the proof that an error needs.
+
+use super::deployments::{argo, object, release, settings};
+use super::{CHART, DEPLOYMENT, Repository, config_map, flux};
+
+/// The Deployment `web`, with further fields in its last container.
+pub(super) fn web(fields: &str) -> String {
+    format!("---\n{}{fields}\n", DEPLOYMENT.replace("{name: web}", "{name: web, namespace: a}"))
+}
+
+const REPEATED: &str = "        env:\n        - {name: MODE, value: a}\n        - {name: MODE, value: b}";
+
+fn application(options: &str) -> String {
+    argo("shop", &format!("source: {{path: apps}}, syncPolicy: {{syncOptions: [{options}]}}"))
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn each_deployer_sends_its_own_request() {
+    let repository = Repository::new(&[]);
+    let large = settings(&format!("a: {}", "x".repeat(300_000)));
+    let (kustomization, server_side) = (flux("shop", "apps", ""), application("ServerSideApply=true"));
+    let unknown = web("        resource: {}");
+    let role = object("rbac.authorization.k8s.io/v1", "Role", "a", "rule: []");
+    let partial = object("v1", "Service", "web", "spec: {sessionAffinity: None}");
+    let repeated = "objects.yaml:17: error: Deployment web: server-side apply fails";
+    for (deployer, objects, flags, expected) in [
+        (&kustomization, &web(REPEATED), "", &[repeated][..]),
+        (&server_side, &web(REPEATED), "", &[repeated]),
+        (&application(""), &web(REPEATED), "", &["warning: Deployment web: spec.template.spec.containers[1].env[1]"]),
+        (&kustomization, &unknown, "", &["warning: Deployment web: unknown field"]),
+        (&kustomization, &unknown, " --semantics 0.5", &["objects.yaml:15: error: Deployment web: unknown field"]),
+        (&kustomization, &role, "", &["error: Role a: unknown field \"rule\""]),
+        (&server_side, &unknown, "", &["error: Deployment web: unknown field"]),
+        (&server_side, &unknown, " --validate=warn", &["warning: Deployment web: unknown field"]),
+        (&server_side, &(unknown.clone() + REPEATED), " --validate=ignore", &["duplicate entries"]),
+        (&server_side, &web(REPEATED), " --kubernetes-version 1.33,1.34", &["duplicate entries"]),
+        (&application(""), &unknown, "", &["warning: Deployment web: unknown field"]),
+        (&application(""), &large, "", &["error: ConfigMap settings: metadata.annotations: Too long"]),
+        (&application("Replace=true"), &large, "", &[]),
+        (&server_side, &large, "", &[]),
+        (&server_side, &partial, "", &["error: Service web: spec.ports: Required value"]),
+        (&application("ServerSideApply=true, Validate=false"), &partial, "", &["warning: Service web: spec.ports"]),
+    ] {
+        repository.write("cluster/shop.yaml", deployer);
+        repository.write("apps/objects.yaml", objects);
+        repository.reports(&format!(".{flags}"), expected);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn what_no_root_deploys_is_at_most_a_warning() {
+    let repository = Repository::new(&[
+        ("cluster/shop.yaml", &flux("shop", "apps", "")),
+        ("apps/web.yaml", &flux("web", "web", "")),
+        ("web/web.yaml", &web("")),
+    ]);
+    for (file, content) in [
+        ("skeleton/a.yaml", config_map("A")),
+        ("skeleton/a.yaml", "apiVersion: v1\nkind: [\n".to_owned()),
+        ("skeleton/a.yaml", flux("retired", "wbe", "")),
+        ("skeleton/kustomization.yaml", "resources: [generated.yaml]".to_owned()),
+    ] {
+        repository.write(file, &content);
+        let output = repository.reports(".", &[": warning: "]);
+        assert!(output.contains("no root is known to deploy it"), "{output}");
+        std::fs::remove_file(repository.root.path().join(file)).unwrap();
+    }
+    repository.write("extra/a.yaml", &config_map("A"));
+    repository.reports("cluster apps web extra", &["extra/a.yaml:3: error"]);
+    repository.reports("extra/a.yaml", &["extra/a.yaml:3: error"]);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_path_with_a_variable_is_followed_for_each_cluster() {
+    let patch =
+        "  patches: [{target: {kind: ConfigMap}, patch: '- {op: replace, path: /metadata/name, value: ${NAME}}'}]";
+    let repository = Repository::new(&[("shared/apps.yaml", &flux("apps", "apps/${STAGE}", patch))]);
+    for (stage, name) in [("staging", "good"), ("production", "BAD")] {
+        let variables = format!("  postBuild: {{substitute: {{STAGE: {stage}, NAME: {name}}}}}");
+        repository.write(&format!("{stage}/sync.yaml"), &flux("flux-system", stage, &variables));
+        repository.write(&format!("{stage}/kustomization.yaml"), "resources: [sync.yaml, ../shared/apps.yaml]");
+        repository.write(&format!("apps/{stage}/kustomization.yaml"), "resources: [map.yaml]");
+        repository.write(&format!("apps/{stage}/map.yaml"), &config_map("_"));
+    }
+    let output = repository.reports(".", &["error: ConfigMap BAD: metadata.name"]);
+    assert!(output.contains("(in production)") && output.contains("to 2 clusters"), "{output}");
+    let listed = [
+        "cluster production",
+        "  ./production (root, create)",
+        "  Kustomization/a/apps (from Kustomization/a/flux-system, server-side apply)",
+        "    ConfigMap/a/BAD",
+        "  Kustomization/a/flux-system (from ./production, server-side apply)",
+        "    Kustomization/a/apps",
+        "    Kustomization/a/flux-system",
+    ];
+    let staging = listed.map(|line| line.replace("production", "staging").replace("BAD", "good"));
+    repository.expect("--inventory .", 0, &[listed, staging.each_ref().map(String::as_str)].concat());
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_application_beside_the_kustomization_that_it_deploys_is_a_root() {
+    let repository = Repository::new(&[
+        ("apps/application.yaml", &application("")),
+        ("apps/kustomization.yaml", "resources: [a.yaml]"),
+        ("apps/a.yaml", &config_map("A")),
+    ]);
+    repository.reports(".", &["a.yaml:3: error: ConfigMap A"]);
+}
+
+#[test]
+fn a_scaffold_and_a_selector_of_clusters_prove_nothing() {
+    let repository = Repository::isolated(&[
+        (".git/HEAD", ""),
+        ("scaffold/shop.yaml", &application("")),
+        ("scaffold/apps/a.yaml", &config_map("A")),
+    ]);
+    assert!(repository.reports(".", &["warning: ConfigMap A"]).contains("only in a subdirectory"));
+    repository.reports("scaffold", &["error: ConfigMap A"]);
+    for (clusters, expected) in
+        [("", "error: ConfigMap A"), ("selector: {matchLabels: {a: b}}", "warning: ConfigMap A")]
+    {
+        let template = "{metadata: {name: '{{name}}'}, spec: {source: {path: scaffold/apps}}}";
+        let spec = format!("spec: {{generators: [{{clusters: {{{clusters}}}}}], template: {template}}}");
+        repository.write("scaffold/shop.yaml", &object("argoproj.io/v1alpha1", "ApplicationSet", "all", &spec));
+        repository.reports(".", &[expected]);
+    }
+}
+
+#[test]
+fn each_cluster_has_its_own_server() {
+    let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: gs.x.io},
+  spec: {group: x.io, scope: Namespaced, names: {plural: gs, kind: G}, versions: [{name: v1, served: true,
+  storage: true, schema: {openAPIV3Schema: {type: object, properties: {size: {type: integer, maximum: 3}}}}}]}}";
+    let guarded = "{apiVersion: v1, kind: Namespace, metadata: {name: a, labels: {pod-security.kubernetes.io/enforce: restricted}}}";
+    let to = |name, cluster, path| argo(name, &format!("source: {{path: {path}}}, destination: {{name: {cluster}}}"));
+    let repository = Repository::isolated(&[
+        ("hub.yaml", &[to("a", "east", "apps"), to("b", "west", "apps"), to("c", "west", "policy")].concat()),
+        ("apps/pod.yaml", &object("v1", "Pod", "web", "spec: {containers: [{name: a, image: a}]}")),
+        ("apps/widget.yaml", &object("x.io/v1", "G", "g", "size: 4")),
+        ("policy/namespace.yaml", guarded),
+        ("policy/crd.yaml", crd),
+    ]);
+    repository.reports(".", &["RuntimeDefault\" or \"Localhost\") (in west)", "less than or equal to 3 (in west)"]);
+    repository.write("hub.yaml", &to("a", "east", "apps"));
+    let output = repository.reports(".", &["warning: G g: size"]);
+    assert!(output.contains("the cluster is not known to have this version of the CRD"), "{output}");
+    repository.reports("--schemas policy/crd.yaml .", &["error: G g: size"]);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_unknown_value_excuses_only_the_templates_that_read_values() {
+    let local = "chart: {spec: {chart: shop, sourceRef: {kind: GitRepository, name: flux-system}}}";
+    let repository = Repository::new(&[
+        CHART,
+        (
+            "web.yaml",
+            &release(&format!("{local}, valuesFrom: [{{kind: Secret, name: external}}], values: {{size: 5}}")),
+        ),
+        ("shop/templates/a.yaml", &config_map("{{ .Values.name }}")),
+    ]);
+    repository.reports(".", &[]);
+    repository.reports("--semantics 0.5 .", &["the cause may be a value that is not in the repository"]);
+    repository.write("shop/templates/a.yaml", &config_map(""));
+    repository.reports(".", &["error: ConfigMap: metadata.name: Required value"]);
+    repository.write("shop/values.schema.json", r#"{"required": ["name"]}"#);
+    repository.reports(".", &[]);
+    repository.write("shop/values.schema.json", r#"{"properties": {"size": {"maximum": 3}}}"#);
+    repository.reports(".", &["error: HelmRelease web: helm failed"]);
+}
+
+#[test]
+fn references_within_a_cluster_are_checked() {
+    let repository = Repository::isolated(&[("shop.yaml", &application(""))]);
+    let secret = object("v1", "Secret", "database", "stringData: {password: a}");
+    let sealed = object("bitnami.com/v1alpha1", "SealedSecret", "database", "spec: {encryptedData: {password: a}}");
+    let uses =
+        |reference: &str| web(&format!("        env: [{{name: A, valueFrom: {{secretKeyRef: {{{reference}}}}}}}]"));
+    let service = |name, spec: &str| object("v1", "Service", name, &format!("spec: {{{spec}}}"));
+    let backend = "spec: {defaultBackend: {service: {name: web, port: {number: 8080}}}}";
+    let ingress = object("networking.k8s.io/v1", "Ingress", "web", backend);
+    let mounts = web("      volumes: [{name: a, persistentVolumeClaim: {claimName: data}}]");
+    let node_port = "type: NodePort, ports: [{port: 80, nodePort: 30001}]";
+    for (objects, expected) in [
+        (
+            secret.clone() + &uses("name: database, key: passwd"),
+            &["Secret database has no key passwd; did you mean password?"][..],
+        ),
+        (sealed + &uses("name: database, key: user"), &["has no key user; it has password"]),
+        (secret.clone() + &uses("name: database, key: user, optional: true"), &[]),
+        (secret.clone() + &uses("name: databse, key: password"), &["no Secret databse; did you mean database?"]),
+        (secret + &uses("name: generated, key: password"), &[]),
+        (service("web", "ports: [{port: 80}]") + &ingress, &["Service web has no port 8080; it has 80"]),
+        (service("web", "ports: [{port: 8080}]") + &ingress, &[]),
+        (service("web", "selector: {app: wbe}, ports: [{port: 80}]") + &web(""), &["it matches no workload"]),
+        (
+            service("web", "selector: {app: web}, ports: [{port: 80, targetPort: http}]") + &web(""),
+            &["no port named http"],
+        ),
+        (mounts, &["no PersistentVolumeClaim data"]),
+        (service("a", node_port) + &service("b", node_port), &["error: Service b: spec.ports[0].nodePort"]),
+    ] {
+        repository.write("apps/objects.yaml", &objects);
+        repository.reports(".", expected);
+    }
+}
+
+#[test]
+fn a_template_in_a_catalog_is_no_schema() {
+    let template = "apiVersion: plugins.example/v1\nkind: Plugin\nspec:\n  platforms:\n  - os: linux\n    {{link .Tag}}\n    bin: b\n";
+    let repository = Repository::isolated(&[("a.yaml", &config_map("a")), ("catalog/.plugin.yaml", template)]);
+    repository.expect("--strict --schemas catalog a.yaml", 0, &[]);
+}
