@@ -90,7 +90,9 @@ pub(crate) const PRODUCER: &str = "app.oam.dev/owner";
 pub(crate) const HELM_PRODUCER: &str = "helm-provider";
 /// Annotation of a revision: the digest of the spec that the policies produced, without the definitions.
 pub(crate) const SPEC_HASH: &str = "app.stanchion.dev/spec-hash";
-/// Key in the `workflowContext` of a revision: when its workflow last ended, in nanosecond precision.
+/// Annotation of a revision that another has replaced: when it last succeeded.
+pub(crate) const SUCCEEDED_AT: &str = "app.stanchion.dev/succeeded-at";
+/// Key in the `workflowContext` of a revision: when it last succeeded, or else when its workflow ended, in nanosecond precision.
 pub const COMPLETED_AT: &str = "stanchion.dev/completed-at";
 
 /// Finalizer of a Job with a TTL: its outcome is not recorded yet.

@@ -1,6 +1,7 @@
 //! ApplicationRevisions: what an application declared, and by which definitions.
 
 use client::{Client, Error, ListParams};
+use jiff::Timestamp;
 use object::{Map, Value, map};
 
 use super::compression::{self, Compression};
@@ -33,9 +34,24 @@ impl Revision {
             number,
             hash: object.label(names::REVISION_HASH).unwrap_or_default().to_owned(),
             publish_version: object.annotation(names::PUBLISH_VERSION).unwrap_or_default().to_owned(),
-            succeeded: object.at(&["status", "succeeded"]).and_then(Value::as_bool).unwrap_or_default(),
+            succeeded: object.at(&["status", "succeeded"]).and_then(Value::as_bool).unwrap_or_default()
+                || object.annotation(names::SUCCEEDED_AT).is_some(),
             object,
         })
+    }
+
+    /// Returns when a revision that another has replaced last succeeded. Its metadata is enough for that.
+    pub(crate) fn succeeded_at(&self) -> Option<Timestamp> {
+        self.object.annotation(names::SUCCEEDED_AT)?.parse().ok()
+    }
+
+    /// Returns when the version last succeeded, or else when its workflow ended.
+    pub(crate) fn completed_at(&self) -> Option<Timestamp> {
+        let time = |path: &[&str]| self.object.str_at(path)?.parse().ok();
+        let has_failed_since = self.succeeded
+            && matches!(self.object.str_at(&["status", "workflow", "status"]), Some("failed" | "terminated"));
+        let ended = time(&["status", "workflow", "endTime"]).filter(|_| !has_failed_since);
+        time(&["status", "workflowContext", names::COMPLETED_AT]).max(ended).max(self.succeeded_at())
     }
 
     /// Reads a complete revision, and decompresses it if KubeVela compressed it.

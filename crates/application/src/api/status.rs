@@ -158,6 +158,22 @@ pub fn condition<'a>(application: &'a Value, kind: &str) -> Option<&'a Value> {
     list(application, &["status", "conditions"]).iter().find(|condition| condition.str_at(&["type"]) == Some(kind))
 }
 
+/// The condition of an Application whose publish version keeps an edit from being deployed.
+pub(crate) const EDIT_PINNED: &str = "EditPinned";
+
+/// Returns why the objects of an Application may differ from its version, if the manager has failed to correct their drift.
+#[doc(hidden)]
+pub fn uncorrected_drift(application: &Value) -> Option<String> {
+    condition(application, "StateKeep").filter(|it| text(it, "status") == "False").map(|it| text(it, "message"))
+}
+
+/// Returns a message if the reconciliation of an Application is paused.
+#[doc(hidden)]
+pub fn pause(application: &Value) -> Option<String> {
+    let label = super::names::PAUSE;
+    (application.label(label) == Some("true")).then(|| format!("paused by the label {label}"))
+}
+
 /// Returns the error of an Application whose spec is rejected, or whose workflow failed or was terminated.
 pub fn failure(application: &Value) -> Option<String> {
     let ready = condition(application, "Ready").filter(|ready| text(ready, "reason") == "ReconcileError");

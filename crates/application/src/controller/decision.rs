@@ -45,6 +45,8 @@ pub(super) struct Decision {
     pub selected: Option<Vec<String>>,
     /// The clusters that have left the selection. Their objects stay until the next version.
     pub deselected: Vec<String>,
+    /// The clusters that have left the selection since the objects of this version were collected. It must not return there.
+    pub retired: Vec<String>,
     /// Whether finished steps have missed a newly selected cluster, so that the workflow runs again after it has ended.
     pub runs_again: bool,
     /// Whether the status has a run of this version that only the trackers show to be outdated. It must be removed before
@@ -53,12 +55,17 @@ pub(super) struct Decision {
 }
 
 pub(super) fn decide(observed: Observed<'_>) -> Decision {
-    let (mut rollout, mut run) = resume(&observed);
-    let Observed { reported, revision, trackers, is_restart_due, mut selected, now } = observed;
-    let discards_run = reported.is_run_of(revision) && matches!(rollout, Rollout::Start | Rollout::Restore);
     // KubeVela's CRD prunes the selection from the status.
-    let recorded = || cluster_names(&trackers.current.as_ref()?.json_annotation(names::SELECTED_CLUSTERS)?);
-    let last_selected = reported.selected.clone().or_else(recorded);
+    let current = observed.trackers.current.as_ref();
+    let recorded = current.and_then(|current| cluster_names(&current.json_annotation(names::SELECTED_CLUSTERS)?));
+    let (mut rollout, mut run) = resume(&observed, recorded == observed.selected);
+    let retired = match (&recorded, &observed.selected) {
+        (Some(then), Some(now)) if current.is_some_and(Tracker::is_archived) => difference(then, now),
+        _ => Vec::new(),
+    };
+    let Observed { reported, revision, is_restart_due, mut selected, now, .. } = observed;
+    let discards_run = reported.is_run_of(revision) && matches!(rollout, Rollout::Start | Rollout::Restore);
+    let last_selected = reported.selected.clone().or(recorded);
     let (added, mut deselected) = match (&selected, &last_selected) {
         (Some(now), Some(last)) => (difference(now, last), difference(last, now)),
         _ => (Vec::new(), Vec::new()),
@@ -75,11 +82,12 @@ pub(super) fn decide(observed: Observed<'_>) -> Decision {
     if runs_again {
         (selected, deselected) = (last_selected, Vec::new());
     }
-    Decision { rollout, run, selected, deselected, runs_again, discards_run }
+    Decision { rollout, run, selected, deselected, retired, runs_again, discards_run }
 }
 
-/// Returns how the version proceeds if neither a restart nor a new cluster intervenes.
-fn resume(&Observed { reported, revision, trackers, now, .. }: &Observed<'_>) -> (Rollout, Run) {
+/// Returns how the version proceeds if neither a restart nor a new cluster intervenes. `is_in_place` tells whether its
+/// tracker was made for the clusters that are selected today.
+fn resume(&Observed { reported, revision, trackers, now, .. }: &Observed<'_>, is_in_place: bool) -> (Rollout, Run) {
     let (key, Reported { run, has_applied, .. }) = (run_key(revision), reported);
     // A version that has applied nothing may have no tracker yet.
     let is_lost = trackers.current.is_none()
@@ -94,8 +102,13 @@ fn resume(&Observed { reported, revision, trackers, now, .. }: &Observed<'_>) ->
             && tracker.policies().is_ok_and(|policies| policies.is_none_or(|policies| !policies.uses_root()))
             && trackers.root.as_ref().is_none_or(|root| root.entries.len() == root.holds().len())
     };
-    if revision.succeeded && !revision.publish_version.is_empty() && trackers.current.as_ref().is_some_and(is_whole) {
-        let recorded = revision.object.at(&["status", "workflow"]).map(Run::read).unwrap_or_default();
+    let recorded = revision.object.at(&["status", "workflow"]).map(Run::read).unwrap_or_default();
+    let is_complete = revision.succeeded && !matches!(recorded.phase, RunPhase::Failed | RunPhase::Terminated);
+    if is_complete
+        && is_in_place
+        && !revision.publish_version.is_empty()
+        && trackers.current.as_ref().is_some_and(is_whole)
+    {
         return (Rollout::Restore, Run { key: key.to_owned(), phase: RunPhase::Succeeded, ..recorded });
     }
     (Rollout::Start, Run::new(key, now))

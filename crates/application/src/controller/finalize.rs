@@ -30,7 +30,11 @@ impl Controller {
     pub(super) async fn collect_revisions(&self, pass: &mut Pass<'_>, current: &Revision, dispatcher: &Dispatcher<'_>) {
         let policy = &dispatcher.writer.policies.collect;
         let limit = policy.revision_limit.unwrap_or(self.options.revision_limit);
-        let revisions = self.revisions(pass.application);
+        let mut revisions = self.revisions(pass.application);
+        // The default target of a rollback goes last, however many attempts have failed since.
+        let last_success =
+            revisions.iter().filter(|it| it.name != current.name).filter_map(Revision::succeeded_at).max();
+        revisions.sort_by_key(|revision| last_success.is_some() && revision.succeeded_at() == last_success);
         let names: Vec<String> = revisions.iter().map(|revision| revision.name.clone()).collect();
         // The deletion guard needs the revisions of the trackers that are still being collected.
         let pending = dispatcher.trackers.history.iter().filter(|it| !it.is_archived() && !policy.keep_legacy);

@@ -10,6 +10,7 @@ mod garbage;
 mod health;
 mod heirs;
 mod metadata;
+mod outcome;
 mod outputs;
 mod pass;
 mod pipeline;
@@ -330,7 +331,7 @@ impl runner::Reconciler for Controller {
 
 /// Returns whether an Application is paused, or meant for another version of the controller.
 fn is_ignored(application: &Value) -> bool {
-    application.label(names::PAUSE) == Some("true")
+    crate::api::status::pause(application).is_some()
         || application.annotation(names::VERSION_REQUIRED).is_some_and(|wanted| !["", VERSION].contains(&wanted))
 }
 

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use client::events::EventType;
-use client::{Patch, PatchParams};
 use jiff::Timestamp;
 use object::{Value, map};
 use runtime::internal::resync_after;
@@ -17,18 +16,18 @@ use super::releases::{Pods, VALUES_CHANGED};
 use super::resolve::Declared;
 use super::restart::{Restart, SCHEDULED};
 use crate::api::error::Error;
-use crate::api::kinds::REVISIONS;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::semantics::{self, Semantics};
-use crate::api::status::{AppPhase, Status};
+use crate::api::status::{AppPhase, EDIT_PINNED, Status};
+use crate::dispatch::record::Slot;
 use crate::dispatch::{Dispatcher, try_dispatch};
 use crate::gc::Occasion;
 use crate::gc::sweep::SOON;
 use crate::health::observe::Service;
 use crate::helm;
-use crate::tracker::{Owner, Tracker};
-use crate::version::Stopped;
+use crate::tracker::{Entry, Owner, Tracker};
+use crate::version::{Stopped, has_spec_of};
 use crate::workflow::{self, Plan, Run, RunPhase};
 
 impl Controller {
@@ -54,7 +53,11 @@ impl Controller {
             selected: self.selection(&declared.version.application),
             now,
         });
+        if let Some(former) = pass.reported.revision.as_ref().filter(|it| it.name != declared.revision.name) {
+            Box::pin(self.preserve_success(pass.application, &former.name)).await.map_err(Stopped::at("Workflow"))?;
+        }
         announce(&declared, &mut pass.status);
+        self.report_hidden_edit(pass, &declared.revision);
         if decision.discards_run {
             pass.status.fields.remove("workflow");
             pass.status.drop_conditions(&["Workflow", "Ready"]);
@@ -75,11 +78,14 @@ impl Controller {
         &self,
         pass: &mut Pass<'_>,
         declared: &Declared,
-        Decision { rollout, mut run, selected, deselected, runs_again, .. }: Decision,
+        Decision { rollout, mut run, selected, deselected, retired, runs_again, .. }: Decision,
         (restart, now): (Restart, Timestamp),
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<(), Error> {
         let application = pass.application;
+        let entries = dispatcher.trackers.current.iter().flat_map(|current| &current.entries);
+        let is_retired = |entry: &&Entry| retired.iter().any(|name| self.fleet.name_now(name) == entry.cluster);
+        dispatcher.forget(Slot::Current, &entries.filter(is_retired).map(Entry::key).collect()).await?;
         self.open_trackers(application, &declared.revision, dispatcher).await?;
         dispatcher.is_complete = rollout == Rollout::Finished && run.phase == RunPhase::Succeeded;
         if dispatcher.is_hindered() {
@@ -244,6 +250,22 @@ impl Controller {
         }
     }
 
+    /// Reports that a publish version keeps the spec from being deployed.
+    fn report_hidden_edit(&self, Pass { application, status, .. }: &mut Pass<'_>, revision: &Revision) {
+        let is_decoded = !revision.application().is_null();
+        if revision.publish_version.is_empty() || !is_decoded || has_spec_of(application, revision) {
+            return status.drop_conditions(&[EDIT_PINNED]);
+        }
+        let message = format!(
+            "the spec is pinned to {} by publish version {:?}, so its changes are not deployed",
+            revision.name, revision.publish_version
+        );
+        if !status.has_condition(EDIT_PINNED) {
+            self.record_event(application, EventType::Warning, EDIT_PINNED, &message);
+        }
+        status.condition(EDIT_PINNED, true, "PublishVersion", &message);
+    }
+
     fn report_run(&self, application: &Value, plan: &Plan, run: &Run, has_ended: bool, status: &mut Status) {
         let (kind, reason, message) = match run.phase {
             RunPhase::Succeeded => {
@@ -259,27 +281,6 @@ impl Controller {
         };
         if has_ended {
             self.record_event(application, kind, reason, &message);
-        }
-    }
-
-    /// Records the result of a workflow in its revision.
-    async fn close_revision(
-        &self,
-        application: &Value,
-        revision: &Revision,
-        run: &Run,
-        status: &Status,
-    ) -> Result<(), Error> {
-        let status = map! {
-            "succeeded" => run.phase == RunPhase::Succeeded,
-            "workflow" => status.fields.get("workflow").cloned().unwrap_or_default(),
-            "workflowContext" => map! { names::COMPLETED_AT => self.now().to_string() },
-        };
-        let patch = Patch::Merge(map! { "status" => status }.into());
-        let api = self.client.api(&REVISIONS);
-        match api.patch(application.namespace(), &revision.name, &patch, &PatchParams::status()).await {
-            Err(error) if !error.is_not_found() => Err(error.into()),
-            _ => Ok(()),
         }
     }
 }

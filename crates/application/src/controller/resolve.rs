@@ -2,6 +2,7 @@
 
 use client::events::EventType;
 use object::{Value, map};
+use runtime::internal::controller;
 
 use super::pass::Pass;
 use super::{Controller, is_edited};
@@ -127,7 +128,7 @@ impl Controller {
     }
 
     /// Removes the rollback annotation when the spec has been edited, or when the rollback is complete and the spec
-    /// selects the same revision without it.
+    /// selects the same revision without it. An edit also removes a publish version that the rollback has added.
     async fn expire_rollback(
         &self,
         pass: &Pass<'_>,
@@ -135,7 +136,15 @@ impl Controller {
         revisions: &[Revision],
     ) -> Result<(), Error> {
         let Some(target) = pass.application.annotation(names::ROLLBACK_TO) else { return Ok(()) };
-        if let Some(pinned) = pinned.filter(|pinned| pinned.name == target) {
+        let mut annotations = map! { names::ROLLBACK_TO => Value::Null };
+        let pinned = pinned.filter(|pinned| pinned.name == target);
+        let published = pinned.filter(|pinned| !pinned.publish_version.is_empty());
+        if let Some(published) = published {
+            if version::has_spec_of(pass.application, published) {
+                return Ok(());
+            }
+            annotations.insert(names::PUBLISH_VERSION, Value::Null);
+        } else if let Some(pinned) = pinned {
             if !pass.reported.run.is_over() || !pass.reported.is_run_of(pinned) {
                 return Ok(());
             }
@@ -144,9 +153,11 @@ impl Controller {
                 return Ok(());
             }
         }
-        let patch = map! { "metadata" => map! { "annotations" => map! { names::ROLLBACK_TO => Value::Null } } };
+        let patch = map! { "metadata" => map! { "annotations" => annotations } };
         // An edit in the meantime may be another rollback.
-        Ok(pass.object.patch(|latest| (!is_edited(pass.application, latest)).then(|| patch.clone().into())).await?)
+        pass.object.patch(|latest| (!is_edited(pass.application, latest)).then(|| patch.clone().into())).await?;
+        // The status must not report the pinned version for the edited spec.
+        published.map_or(Ok(()), |_| Err(controller::Error::Stale(pass.object.describe()).into()))
     }
 
     /// Returns the revisions of an Application, including those it names that the cache does not have yet.

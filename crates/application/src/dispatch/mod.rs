@@ -1,10 +1,10 @@
 //! Records rendered objects in trackers, applies them, and corrects their drift.
 
-pub(crate) mod autoscaling;
 mod confinement;
 mod copies;
 pub(crate) mod drift;
 mod first;
+pub(crate) mod lasting;
 pub(crate) mod record;
 mod removal;
 pub(crate) mod run_once;
@@ -19,6 +19,7 @@ use client::{Api, Client};
 use compact_str::CompactString;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, stream};
+use keeper::internal::removal::is_container;
 use object::{Value, map};
 use tokio::sync::Mutex;
 
@@ -242,8 +243,13 @@ impl Dispatcher<'_> {
     pub(crate) async fn restore(&mut self) -> Result<(), Error> {
         self.claim();
         let entries = self.trackers.current.iter().flat_map(|tracker| &tracker.entries);
-        let entries = entries.filter(|entry| self.writer.fleet.trouble(&entry.cluster).is_none()).collect();
-        apply_all(self.writer, entries, &|_| Attempt::Real { is_new: false }).await.map(drop)
+        let entries = entries.filter(|entry| self.writer.fleet.trouble(&entry.cluster).is_none());
+        // The API server drops the fields that a CRD lacks, and rejects an object whose namespace is missing.
+        let (containers, others): (Vec<_>, Vec<_>) = entries.partition(|entry| is_container(&entry.identity.object()));
+        for entries in [containers, others] {
+            apply_all(self.writer, entries, &|_| Attempt::Real { is_new: false }).await?;
+        }
+        Ok(())
     }
 
     /// Corrects drift from the record alone, and drops the entries of completed deletions.

@@ -262,10 +262,8 @@ impl Writer<'_> {
                 if stage == Stage::Keep && !is_applied && (live.is_none() || id.kind.kind == "Secret") {
                     self.check_restorable(id).await?;
                 }
-                if stage == Stage::Keep {
-                    let kept = super::autoscaling::keep_replicas(self.fleet, entry, live.as_ref(), &mut wanted).await;
-                    kept.map_err(|error| Error::request(id, error))?;
-                }
+                let kept = super::lasting::keep_live_values(self.fleet, entry, stage, live.as_ref(), &mut wanted).await;
+                kept.map_err(|error| Error::request(id, error))?;
                 placeholders::fill(&mut wanted, live.as_ref());
                 let mut declared = Cow::Borrowed(desired);
                 if let Some(sharers) = sharers {

@@ -72,13 +72,21 @@ const DISABLED: &str = "app.oam.dev/disable-health-check";
 /// The health of a live object by the rules of its kind: those of the built-in workloads, and for any other kind what
 /// `observedGeneration` and conditions such as `Ready` say. What says nothing is healthy.
 pub fn of(live: &Value) -> Health {
+    of_declared(live, live)
+}
+
+/// Like [`of`], but a pause is intended only if the `manifest` has it. `kubectl rollout pause` would otherwise pass for a
+/// finished rollout.
+pub(crate) fn of_declared(manifest: &Value, live: &Value) -> Health {
     if live.annotation(DISABLED) == Some("true") {
         return Health::good();
     }
     if is_deleted(live) {
         return Health::when(false, "is being deleted");
     }
-    if let Some(state) = resting_state(live) {
+    if let Some(state) =
+        resting_state(live).filter(|state| *state != "paused" || resting_state(manifest) == Some("paused"))
+    {
         return Health::when(true, state);
     }
     let api_version = live.str_at(&["apiVersion"]).unwrap_or_default();
@@ -198,9 +206,11 @@ const GOOD: [&str; 5] = ["Ready", "Available", "Healthy", "Established", "Succee
 /// Conditions that say that something is wrong.
 const BAD: [&str; 4] = ["Stalled", "Failed", "Degraded", "ReconcileError"];
 
+const UNOBSERVED: &str = "the latest generation has not been observed yet";
+
 fn by_conditions(live: &Value) -> Health {
     if !is_observed(live) {
-        return Health::when(false, "the latest generation has not been observed yet");
+        return Health::when(false, UNOBSERVED);
     }
     let text = |condition: &Value, key: &str| condition.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
     for name in BAD {
@@ -208,7 +218,14 @@ fn by_conditions(live: &Value) -> Health {
             return Health::when(false, text(bad, "message"));
         }
     }
-    match GOOD.iter().find_map(|name| condition(live, name)) {
+    let generation = number(live, "metadata", "generation");
+    let is_outdated = |it: &Value| {
+        it.get("observedGeneration").and_then(Value::as_int).zip(generation).is_some_and(|(seen, latest)| seen < latest)
+    };
+    // An aborted rollout can be available with its previous version.
+    let unhealthy = condition(live, "Healthy").filter(|it| text(it, "status") == "False");
+    match unhealthy.or_else(|| GOOD.iter().find_map(|name| condition(live, name))) {
+        Some(good) if is_outdated(good) => Health::when(false, UNOBSERVED),
         Some(good) => Health::when(text(good, "status") == "True", text(good, "message")),
         None => Health::good(),
     }
@@ -218,6 +235,12 @@ fn by_conditions(live: &Value) -> Health {
 mod tests {
     use super::*;
     use object::json;
+
+    #[test]
+    fn only_a_declared_pause_is_a_resting_state() {
+        let paused = json::parse(br#"{"apiVersion":"apps/v1","kind":"Deployment","spec":{"paused":true}}"#).unwrap();
+        assert_eq!([&paused, &Value::Null].map(|manifest| of_declared(manifest, &paused).healthy), [true, false]);
+    }
 
     #[test]
     fn health_follows_the_rules_of_the_kind() {
@@ -255,6 +278,14 @@ mod tests {
                 false,
             ),
             (r#"{"apiVersion":"x.io/v1","kind":"Foo"}"#, true),
+            (
+                r#"{"metadata":{"generation":2},"status":{"conditions":[{"type":"Ready","status":"True","observedGeneration":1}]}}"#,
+                false,
+            ),
+            (
+                r#"{"status":{"conditions":[{"type":"Available","status":"True"},{"type":"Healthy","status":"False"}]}}"#,
+                false,
+            ),
             (
                 r#"{"apiVersion":"x.io/v1","kind":"Foo","metadata":{"generation":2},"status":{"observedGeneration":1}}"#,
                 false,

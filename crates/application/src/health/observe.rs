@@ -285,8 +285,12 @@ impl Look<'_> {
                 };
             }
             let mut health = Health::good();
-            for found in own() {
-                let found = found.as_ref().map_or_else(|missing| Health::bad(missing), health::of);
+            for ((_, found), object) in seen.iter().zip(objects).filter(|((part, _), _)| is_meant(part)) {
+                let found = match found {
+                    Some(Ok(live)) => health::of_declared(object, live),
+                    Some(Err(missing)) => Health::bad(missing),
+                    None => continue,
+                };
                 if health.healthy && (!found.healthy || health.message.is_empty()) {
                     health = found;
                 }
@@ -311,7 +315,7 @@ impl Look<'_> {
             let own =
                 seen.iter().zip(objects).enumerate().filter(|(_, ((part, _), _))| !matches!(part, Part::Trait(..)));
             let mut awaited = own.filter_map(|(index, ((_, live), object))| match live.as_ref()? {
-                Ok(live) => self.is_awaited(index, object).then(|| health::of(live)),
+                Ok(live) => self.is_awaited(index, object).then(|| health::of_declared(object, live)),
                 Err(missing) => Some(Health::bad(missing)),
             });
             let first = awaited.find(|health| !health.healthy).unwrap_or_else(Health::good);

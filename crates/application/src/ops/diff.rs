@@ -302,10 +302,8 @@ async fn simulate(writer: Writer<'_>, entry: &Entry, live: Option<Value>, stage:
         return Ok(None);
     };
     let Some(mut wanted) = policies.once(desired, live.as_ref(), stage)? else { return Ok(None) };
-    if stage == Stage::Keep {
-        let kept = crate::dispatch::autoscaling::keep_replicas(writer.fleet, entry, live.as_ref(), &mut wanted).await;
-        kept.map_err(|error| error.to_string())?;
-    }
+    let kept = crate::dispatch::lasting::keep_live_values(writer.fleet, entry, stage, live.as_ref(), &mut wanted).await;
+    kept.map_err(|error| error.to_string())?;
     let (cluster, wanted) = (writer.site(&entry.cluster)?.cluster, normalize::manifest(wanted.into_owned()));
     let Some(live) = live else { return Ok(Some((Action::Create, None, Some(wanted)))) };
     // A server-side dry run adds the defaults of custom resources and the changes of webhooks.

@@ -1,6 +1,5 @@
 //! The revisions of an Application, and the record of its rollbacks.
 
-use jiff::Timestamp;
 use object::{Value, json, map};
 
 use super::seen::Seen;
@@ -69,7 +68,7 @@ pub(super) fn declared<'a>(application: &Value, revisions: &'a [Revision]) -> Op
     revisions.iter().filter(holds).max_by_key(|it| {
         let (is_pinned, is_reported) =
             (application.annotation(names::ROLLBACK_TO) == Some(&it.name), it.name == current(application));
-        (is_pinned, is_reported && is_running, completed_at(it), is_reported)
+        (is_pinned, is_reported && is_running, it.completed_at(), is_reported)
     })
 }
 
@@ -98,12 +97,6 @@ pub(super) fn find<'a>(application: &Value, revisions: &'a [Revision], wanted: &
     })
 }
 
-/// Returns when the workflow of a revision last ended.
-pub(super) fn completed_at(revision: &Revision) -> Option<Timestamp> {
-    let paths = [["status", "workflowContext", names::COMPLETED_AT], ["status", "workflow", "endTime"]];
-    paths.iter().filter_map(|path| revision.object.str_at(path)?.parse().ok()).max()
-}
-
 /// Returns the history as a result. `revisions` are ordered oldest first.
 pub(super) fn describe(application: &Value, revisions: &[Revision]) -> Value {
     let row = |revision: &Revision| {
@@ -118,7 +111,7 @@ pub(super) fn describe(application: &Value, revisions: &[Revision]) -> Value {
             "publishVersion" => revision.publish_version.as_str(),
             "hash" => revision.hash.as_str(),
             "created" => revision.object.meta_str("creationTimestamp"),
-            "completed" => completed_at(revision).map(|time| format!("{time:.0}")).unwrap_or_default(),
+            "completed" => revision.completed_at().map(|time| format!("{time:.0}")).unwrap_or_default(),
             "succeeded" => revision.succeeded,
             "workflow" => run.str_at(&["status", "workflow", "status"]).unwrap_or_default(),
             "current" => is_current,
@@ -138,6 +131,12 @@ pub(super) fn describe(application: &Value, revisions: &[Revision]) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_restored_revision_remembers_its_success() {
+        let revision = Revision::read(json::parse(include_bytes!("succeeded.fixture.json")).unwrap()).unwrap();
+        assert_eq!((revision.succeeded, revision.completed_at()), (true, "2026-12-30T06:30:00.5Z".parse().ok()));
+    }
 
     #[test]
     fn stored_rollbacks_are_read_and_limited() {

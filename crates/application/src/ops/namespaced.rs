@@ -59,7 +59,7 @@ async fn earlier(client: &Client, application: &Value, current: &Tracker) -> Res
         listed => listed?,
     };
     revisions.retain(|revision| revision.name != history::current(application));
-    let complete = revisions.iter().filter(|it| it.succeeded).max_by_key(|it| (history::completed_at(it), it.number));
+    let complete = revisions.iter().filter(|it| it.succeeded).max_by_key(|it| (it.completed_at(), it.number));
     let complete = complete.map_or(0, |revision| revision.number);
     revisions.retain(|it| it.number == complete || it.number > complete && !it.succeeded);
     let (owner, mut trackers) = (client::cache::key(application), Vec::new());

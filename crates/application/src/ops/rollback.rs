@@ -4,7 +4,7 @@ use client::{Client, Patch, PatchParams, Resource, WriteParams};
 use object::{Value, map};
 use runtime::status::is_deleted;
 
-use super::history::{self, ROLLBACKS, Record, completed_at};
+use super::history::{self, ROLLBACKS, Record};
 use super::seen::{Aspect, Intent, Seen};
 use super::{Error, FIELD_MANAGER, OperationError, update};
 use crate::api::kinds::APPLICATIONS;
@@ -142,7 +142,7 @@ fn previous<'a>(application: &Value, revisions: &'a [Revision]) -> Result<&'a Re
     let name = application.name();
     let declared = history::declared(application, revisions).map(|revision| &revision.name);
     let candidates = revisions.iter().filter(|revision| revision.succeeded && Some(&revision.name) != declared);
-    candidates.max_by_key(|revision| (completed_at(revision), revision.number)).ok_or_else(|| {
+    candidates.max_by_key(|revision| (revision.completed_at(), revision.number)).ok_or_else(|| {
         format!("application {name:?} has no earlier revision that succeeded; see `stanchion app history {name}`")
     })
 }
@@ -150,12 +150,16 @@ fn previous<'a>(application: &Value, revisions: &'a [Revision]) -> Result<&'a Re
 /// Returns an Application with the spec of a revision, and the annotation that pins it to that revision.
 pub(super) fn pinned_to(mut application: Value, target: &Revision) -> Value {
     const PINS: [&str; 2] = [names::PUBLISH_VERSION, names::ROLLBACK_TO];
+    // The next edit ends a pin that the user has not set, because nothing in their files would.
+    let is_unpublished =
+        publish_version(&application).is_empty() || application.annotation(names::ROLLBACK_TO).is_some();
     application.set_at(&["spec"], target.spec());
     let annotations = application.object_entry("metadata").object_entry("annotations");
     annotations.retain(|key, _| !PINS.contains(&key));
-    if target.publish_version.is_empty() {
+    if target.publish_version.is_empty() || is_unpublished {
         annotations.insert(names::ROLLBACK_TO, target.name.as_str());
-    } else {
+    }
+    if !target.publish_version.is_empty() {
         annotations.remove(names::AUTO_UPDATE);
         annotations.insert(names::PUBLISH_VERSION, target.publish_version.as_str());
     }

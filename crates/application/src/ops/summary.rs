@@ -106,11 +106,17 @@ fn components<'a>(application: &'a Value, phase: &str) -> BTreeMap<&'a str, Opti
 
 /// Returns the health and the message that follow from the status. `worst` is the state of the worst component.
 fn reported(application: &Value, phase: &str, worst: Option<State>) -> (State, String) {
+    if let Some(pause) = status::pause(application) {
+        return (State::Unknown, pause);
+    }
     let state = match phase {
         "deleting" => State::Progressing,
         _ if is_unprocessed(application) => return (State::Progressing, UNPROCESSED.to_owned()),
         "" => State::Unknown,
         _ if status::condition(application, OBJECT_FAILED).is_some() => State::Unhealthy,
+        "running" if status::uncorrected_drift(application).is_some() => {
+            worst.unwrap_or(State::Healthy).max(State::Progressing)
+        }
         "running" => worst.unwrap_or(State::Healthy),
         "unhealthy" => worst.filter(|worst| *worst != State::Healthy).unwrap_or(State::Unhealthy),
         _ if status::failure(application).is_some() => State::Unhealthy,
@@ -146,7 +152,8 @@ fn message(application: &Value, phase: &str) -> Option<String> {
     };
     let failure = status::failure(application).or_else(object).or_else(|| service(State::Unhealthy));
     let wait = || service(State::Unknown).or_else(suspension).or_else(|| service(State::Progressing));
-    failure.or_else(wait).or_else(step).or_else(ready)
+    let pin = || status::condition(application, status::EDIT_PINNED).map(|it| text(it, "message"));
+    failure.or_else(wait).or_else(step).or_else(ready).or_else(|| status::uncorrected_drift(application)).or_else(pin)
 }
 
 fn shortened(message: &str) -> String {

@@ -200,7 +200,10 @@ impl Tracker {
         compression: Compression,
     ) -> Self {
         let version = if publish_version.is_empty() { format!("v{generation}") } else { publish_version.to_owned() };
-        let name = format!("{}-{version}-{}", owner.name, owner.namespace);
+        let named = |version: &str| format!("{}-{version}-{}", owner.name, owner.namespace);
+        // A publish version can be any text, such as `1.4.0+build.7`.
+        let is_valid = object::names::dns1123_subdomain(&named(&version)).is_empty();
+        let name = if is_valid { named(&version) } else { named(&crate::api::digest::hex(&version.into())) };
         let mut tracker = Tracker::new(TrackerKind::Versioned, &name, generation, owner, compression);
         tracker.metadata.object_entry("labels").insert(names::APP_REVISION, revision);
         if !publish_version.is_empty() {

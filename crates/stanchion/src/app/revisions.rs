@@ -86,11 +86,20 @@ impl Session {
                 "warning: the rollback removes component {component}, and with it any release that it installed or adopted"
             );
         }
+        let to = text(&result, &["to"]).to_owned();
         match document {
             Some(document) => print(&document.one(result)),
-            None => say!("{name} rolling back to {}", text(&result, &["to"])),
+            None => say!("{name} rolling back to {to}"),
         }
-        if wait.wait { self.until_running(&after?, wait).await } else { Ok(()) }
+        if !wait.wait {
+            return Ok(());
+        }
+        self.until_running(&after?, wait).await?;
+        // Another client may have applied its spec again before the Application was read.
+        match text(&self.application(name).await?, &["status", "latestRevision", "name"]) {
+            running if running == to => Ok(()),
+            running => Err(format!("application {name:?} runs {running}, which has superseded the rollback").into()),
+        }
     }
 }
 

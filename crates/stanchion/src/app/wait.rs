@@ -18,8 +18,6 @@ use crate::terminal::{LOOK, Progress, Wait, note, printable};
 
 /// The time for which a rendering error must persist. The manager retries within it, for example with a new definition.
 const FINAL_AFTER: Duration = Duration::from_secs(3);
-/// The time after which a workload without Pods is no longer awaited, because the cluster may run no workloads.
-const POD_CREATION: Duration = Duration::from_secs(2);
 
 fn number(object: &Value, path: &[&str]) -> i64 {
     object.at(path).and_then(Value::as_int).unwrap_or_default()
@@ -62,29 +60,33 @@ impl Session {
             .into_iter()
             .find(|key| applied.annotation(key).is_some_and(|it| !it.is_empty()));
         let (mut progress, mut failing_since) = (Progress::new(name), None);
-        let mut last_activity = None;
         loop {
             let application = ops::get(&self.client, applied.namespace(), name).await?;
+            if is_superseded(applied, &application) {
+                return Err(
+                    format!("application {name:?} was superseded by another version before it was running").into()
+                );
+            }
+            if let Some(pause) = status::pause(&application) {
+                return Err(format!("application {name:?} is {pause}; remove it to continue").into());
+            }
             let is_observed =
                 number(&application, &["status", "observedGeneration"]) >= number(applied, &["metadata", "generation"]);
             let run = application.str_at(&["status", "workflow", "appRevision"]);
             let is_current =
                 is_observed && pin.and_then(|key| application.annotation(key)).is_none_or(|pin| run == Some(pin));
-            let unready = unready_release(&application).filter(|_| is_current);
+            let unready = unready_release(&application)
+                .or_else(|| status::uncorrected_drift(&application))
+                .filter(|_| is_current);
             if let Some(message) = &unready {
                 progress.say(&format!("waiting: {message}"));
-                let is_due = last_activity.is_some_and(|it: Instant| it.elapsed() > POD_CREATION / 2);
-                if last_activity.is_none() || is_due && !self.unready_pods(&application).await.is_empty() {
-                    last_activity = Some(Instant::now());
-                }
             } else if is_current {
                 progress.say(&view::progress(&application));
             }
             let failure = status::failure(&application).or_else(|| failed_attempt(&application).filter(|_| is_suspect));
             let failure = failure.filter(|_| is_observed);
             match (application.str_at(&["status", "status"]), failure) {
-                (Some("running"), _)
-                    if unready.is_some() && last_activity.is_some_and(|it| it.elapsed() < POD_CREATION) => {}
+                (Some("running"), _) if unready.is_some() => {}
                 (Some("running"), _) if is_current => {
                     let summary = printable(&summary(&application));
                     if view::text(&summary, &["health"]) != "healthy" {
@@ -142,6 +144,19 @@ impl Session {
     }
 }
 
+/// Returns whether an Application no longer declares the version that was `applied`.
+fn is_superseded(applied: &Value, application: &Value) -> bool {
+    fn version(application: &Value) -> Option<&str> {
+        application.annotation(names::PUBLISH_VERSION).filter(|it| !it.is_empty())
+    }
+    let is_edited = applied.get("spec") != application.get("spec");
+    // The manager removes the publish version of a rollback when it sees an edit, which may be the applied one.
+    let is_unpinned = applied.annotation(names::ROLLBACK_TO).is_some() && version(application).is_none();
+    applied.meta_str("uid") != application.meta_str("uid")
+        || version(applied) != version(application) && !is_unpinned
+        || version(application).is_none() && is_edited
+}
+
 /// Returns why a running Application with a Helm release is not healthy. Its workflow has not waited for the Pods.
 fn unready_release(application: &Value) -> Option<String> {
     let has_release =
@@ -165,4 +180,33 @@ fn resumes_by_itself(application: &Value) -> bool {
     plan.all().any(|step| {
         Some(step.name.as_str()) == view::suspended(application) && step.properties.get("duration").is_some()
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_spec_publish_version_or_application_supersedes_a_version() {
+        let application = |text: &str| {
+            let [uid, annotations, spec] = <[&str; 3]>::try_from(Vec::from_iter(text.split('|'))).unwrap();
+            let annotations = annotations.replace('P', names::PUBLISH_VERSION).replace('@', names::ROLLBACK_TO);
+            let text = format!("{{metadata: {{uid: {uid}, annotations: {{{annotations}}}}}, spec: {spec}}}");
+            object::yaml::parse(text.as_bytes()).unwrap()
+        };
+        for (applied, live, expected) in [
+            ("u||a", "u||a", false),
+            ("u||a", "u||b", true),
+            ("u||a", "w||a", true),
+            ("u||a", "u|P: v1|a", true),
+            ("u|P: v1|a", "u|P: v1|b", false),
+            ("u|P: v1|a", "u|P: v2|a", true),
+            ("u|P: v1|a", "u||a", true),
+            ("u|@: app-v1|a", "u||a", false),
+            ("u|P: v1, @: app-v1|a", "u||a", false),
+            ("u|P: v1, @: app-v1|a", "u||b", true),
+        ] {
+            assert_eq!(is_superseded(&application(applied), &application(live)), expected, "{applied} and {live}");
+        }
+    }
 }

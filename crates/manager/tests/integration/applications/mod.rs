@@ -19,6 +19,7 @@ mod referring;
 mod rendering;
 mod replacement;
 mod reported;
+mod rollbacks;
 mod running;
 mod safety;
 mod scenarios;

@@ -1,31 +1,53 @@
-//! The replicas of a workload are not drift while a HorizontalPodAutoscaler targets it.
+//! The live values that neither healing nor a rollback takes back: an autoscaler's replicas, and the size of a claim.
 
 use std::borrow::Cow;
 
 use client::{Error, ListParams};
+use kinds::quantity::Quantity;
 use object::Value;
 
+use crate::api::names;
 use crate::multicluster::Fleet;
+use crate::policy::Stage;
 use crate::tracker::Entry;
 
 const REPLICAS: [&str; 2] = ["spec", "replicas"];
+const STORAGE: [&str; 4] = ["spec", "resources", "requests", "storage"];
 
-/// Copies the live replicas to `wanted` if an autoscaler controls them. Sends a request only if they differ.
+/// Copies those values to `wanted`, unless a new version sets them. Sends a request only if the replicas differ.
 ///
 /// # Errors
 ///
 /// If the autoscalers cannot be listed for a reason that may pass. The workload must not be scaled down then.
-pub(crate) async fn keep_replicas(
+pub(crate) async fn keep_live_values(
     fleet: &Fleet,
     entry: &Entry,
+    stage: Stage,
     live: Option<&Value>,
     wanted: &mut Cow<'_, Value>,
 ) -> Result<(), Error> {
-    let Some(replicas) = live.and_then(|live| live.at(&REPLICAS)) else { return Ok(()) };
+    let Some(live) = live.filter(|live| stage == Stage::Keep || is_older(wanted, live)) else { return Ok(()) };
+    if let Some(size) = live.at(&STORAGE).filter(|_| has_grown(live, wanted)) {
+        wanted.to_mut().set_at(&STORAGE, size.clone());
+    }
+    let Some(replicas) = live.at(&REPLICAS) else { return Ok(()) };
     if wanted.at(&REPLICAS).is_some_and(|declared| declared != replicas) && is_autoscaled(fleet, entry).await? {
         wanted.to_mut().set_at(&REPLICAS, replicas.clone());
     }
     Ok(())
+}
+
+/// Returns whether a manifest is of an earlier revision than the live object.
+fn is_older(wanted: &Value, live: &Value) -> bool {
+    let number = |object: &Value| object.label(names::APP_REVISION)?.rsplit_once("-v")?.1.parse::<i64>().ok();
+    number(wanted).zip(number(live)).is_some_and(|(wanted, live)| wanted < live)
+}
+
+/// Returns whether a live object is a claim that is larger than its manifest. The API server lets no claim shrink.
+fn has_grown(live: &Value, wanted: &Value) -> bool {
+    let size = |object: &Value| Quantity::parse(object.str_at(&STORAGE)?).ok();
+    live.str_at(&["kind"]) == Some("PersistentVolumeClaim")
+        && size(live).zip(size(wanted)).is_some_and(|(live, wanted)| live > wanted)
 }
 
 async fn is_autoscaled(fleet: &Fleet, entry: &Entry) -> Result<bool, Error> {

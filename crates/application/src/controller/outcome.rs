@@ -1,0 +1,64 @@
+//! Records in its revision how the rollout of a version has ended.
+
+use client::{Patch, PatchParams};
+use object::{Value, map};
+
+use super::Controller;
+use crate::api::error::Error;
+use crate::api::kinds::REVISIONS;
+use crate::api::names;
+use crate::api::revision::Revision;
+use crate::api::status::Status;
+use crate::workflow::{Run, RunPhase};
+
+impl Controller {
+    /// Records the result of a run. A failure does not erase an earlier success of the version, or change its time.
+    pub(super) async fn close_revision(
+        &self,
+        application: &Value,
+        revision: &Revision,
+        run: &Run,
+        status: &Status,
+    ) -> Result<(), Error> {
+        let has_succeeded = run.phase == RunPhase::Succeeded;
+        let earlier = if has_succeeded { None } else { self.success(application, &revision.name).await? };
+        let completed = earlier.as_ref().and_then(Revision::completed_at).unwrap_or_else(|| self.now());
+        let status = map! {
+            "succeeded" => has_succeeded || earlier.is_some(),
+            "workflow" => status.fields.get("workflow").cloned().unwrap_or_default(),
+            "workflowContext" => map! { names::COMPLETED_AT => completed.to_string() },
+        };
+        self.patch_revision(application, &revision.name, map! { "status" => status }.into(), PatchParams::status())
+            .await
+    }
+
+    /// Copies the success of a version that is being replaced to an annotation, which backups and the cache keep.
+    pub(super) async fn preserve_success(&self, application: &Value, name: &str) -> Result<(), Error> {
+        let Some(revision) = self.success(application, name).await? else { return Ok(()) };
+        let time = revision.completed_at().unwrap_or_else(|| self.now());
+        if revision.succeeded_at() == Some(time) {
+            return Ok(());
+        }
+        let patch = map! { "metadata" => map! { "annotations" => map! { names::SUCCEEDED_AT => time.to_string() } } };
+        self.patch_revision(application, name, patch.into(), PatchParams::default()).await
+    }
+
+    /// Reads a revision, and returns it if it has succeeded.
+    async fn success(&self, application: &Value, name: &str) -> Result<Option<Revision>, Error> {
+        let found = self.client.api(&REVISIONS).find(application.namespace(), name).await?;
+        Ok(found.and_then(Revision::read).filter(|revision| revision.succeeded))
+    }
+
+    async fn patch_revision(
+        &self,
+        application: &Value,
+        name: &str,
+        patch: Value,
+        params: PatchParams,
+    ) -> Result<(), Error> {
+        match self.client.api(&REVISIONS).patch(application.namespace(), name, &Patch::Merge(patch), &params).await {
+            Err(error) if !error.is_not_found() => Err(error.into()),
+            _ => Ok(()),
+        }
+    }
+}
