@@ -36,6 +36,8 @@ pub struct State {
     pub prior_usage: BTreeMap<String, Amounts>,
     /// What the objects that remain in each terminating namespace use.
     pub remaining_usage: BTreeMap<String, Amounts>,
+    /// Whether usage beyond a namespace's limit takes capacity. Its claim may be missing because a restore has not reached it yet.
+    pub counts_uncovered: bool,
 }
 
 /// The result for one claim.
@@ -103,6 +105,9 @@ pub fn allocate(pool: &Pool, state: &State) -> Allocation {
     for entry in &mut entries {
         if allocator.covers_prior_usage(entry) { allocator.serve(entry, &mut free) } else { others.push(entry) }
     }
+    for namespace in state.namespaces.iter().filter(|_| state.counts_uncovered) {
+        free = excess(&free, &allocator.uncovered(namespace));
+    }
     others.into_iter().for_each(|entry| allocator.serve(entry, &mut free));
     for entry in entries.iter_mut().rev() {
         let target = entry.request.filter(|_| entry.is_served).cloned().unwrap_or_default();
@@ -159,11 +164,15 @@ impl Allocator<'_> {
 
     /// Returns whether a claim is for a resource of which its namespace used more than it is allowed so far.
     fn covers_prior_usage(&self, entry: &Entry<'_>) -> bool {
-        let namespace = &entry.grant.id.namespace;
-        match (entry.request, self.state.prior_usage.get(namespace), self.result.limits.get(namespace)) {
-            (Some(request), Some(used), Some(limit)) => overlaps(&excess(used, limit), request),
-            _ => false,
-        }
+        entry.request.is_some_and(|request| overlaps(&self.uncovered(&entry.grant.id.namespace), request))
+    }
+
+    /// Returns what a namespace uses beyond what it is allowed so far.
+    fn uncovered(&self, namespace: &str) -> Amounts {
+        let reported =
+            self.state.quotas.get(namespace).filter(|_| self.state.counts_uncovered).map(|quota| &quota.used);
+        let used = self.state.prior_usage.get(namespace).or(reported);
+        used.zip(self.result.limits.get(namespace)).map(|(used, limit)| excess(used, limit)).unwrap_or_default()
     }
 
     /// Grants what a claim lacks, or queues it.
@@ -322,6 +331,18 @@ mod tests {
         ];
         for (name, rows, expected) in cases {
             assert_eq!(result(&pool(), &state(rows)), *expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn uncovered_usage_can_reserve_capacity_for_its_own_claim() {
+        for (counts_uncovered, rows, expected) in [
+            (false, [[6, 0, 0, 0], [0, 0, 0, 6]], [[6, 6], [0, 0]]),
+            (true, [[6, 0, 0, 0], [0, 0, 0, 6]], [[0, 0], [0, 0]]),
+            (true, [[4, 0, 0, 0], [0, 0, 0, 6]], [[4, 4], [0, 0]]),
+            (true, [[6, 0, 0, 0], [6, 0, 0, 6]], [[0, 0], [6, 6]]),
+        ] {
+            assert_eq!(result(&pool(), &State { counts_uncovered, ..state(&rows) }), expected, "{rows:?}");
         }
     }
 

@@ -237,7 +237,7 @@ impl Pools {
         }
     }
 
-    /// Returns the usage of the namespaces with claims, if a plan grants some claims and not others. The ResourceQuotas of
+    /// Returns the usage of the namespaces, if it decides which of its first grants a plan may make. The ResourceQuotas of
     /// a new pool cannot report it yet.
     async fn measure_competitors(
         &self,
@@ -245,10 +245,14 @@ impl Pools {
         pool: &Pool,
         plan: &Plan,
     ) -> Result<BTreeMap<String, Amounts>, Error> {
-        if plan.allocation.grants.is_empty() || plan.allocation.exhaustions.is_empty() {
+        let is_contested = plan.state.counts_uncovered || !plan.allocation.exhaustions.is_empty();
+        if plan.allocation.grants.is_empty() || !is_contested {
             return Ok(BTreeMap::new());
         }
-        let namespaces: BTreeSet<_> = plan.state.claims.iter().map(|claim| claim.id.namespace.clone()).collect();
+        let namespaces = match plan.state.counts_uncovered {
+            true => plan.state.namespaces.clone(),
+            false => plan.state.claims.iter().map(|claim| claim.id.namespace.clone()).collect(),
+        };
         let budget = Budget::detached(pool.spec.quota.clone());
         let usage = budget.list(&self.shared, &Vec::from_iter(namespaces)).await?;
         for unmeasured in &usage.unmeasured {
@@ -260,7 +264,8 @@ impl Pools {
     /// Returns what the objects in a terminating namespace use. If some cannot be counted, that is the whole pool.
     async fn measure_remainder(&self, pool: &Pool, namespace: &str) -> Result<Amounts, Error> {
         let budget = Budget::detached(pool.spec.quota.clone());
-        let usage = budget.list(&self.shared, &[namespace.to_owned()]).await?;
+        // A finalizer can keep a Pod beyond its grace period, and nothing shows that it has stopped.
+        let usage = budget.list_at(&self.shared, &[namespace.to_owned()], jiff::Timestamp::UNIX_EPOCH).await?;
         Ok(if usage.unmeasured.is_empty() { usage.total } else { budget.hard })
     }
 
@@ -277,6 +282,7 @@ impl Pools {
             quotas: quotas.map(|quota| (quota.namespace().to_owned(), quota)).collect(),
             prior_usage: BTreeMap::new(),
             remaining_usage: BTreeMap::new(),
+            counts_uncovered: self.shared.semantics >= runtime::internal::Semantics::V0_5,
         }
     }
 

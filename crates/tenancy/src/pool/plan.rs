@@ -19,6 +19,8 @@ pub struct Snapshot {
     pub prior_usage: BTreeMap<String, Amounts>,
     /// By terminating namespace. Measured only if it is about to lose a grant.
     pub remaining_usage: BTreeMap<String, Amounts>,
+    /// See [`State::counts_uncovered`].
+    pub counts_uncovered: bool,
 }
 
 /// An allocation with its input.
@@ -46,7 +48,15 @@ impl Snapshot {
         let quotas = self.quotas.iter().map(|(namespace, quota)| (namespace.clone(), status::quota(quota))).collect();
         let (namespaces, prior_usage) = (self.namespaces.clone(), self.prior_usage.clone());
         let (grants, remaining_usage) = (grants.to_vec(), self.remaining_usage.clone());
-        let mut state = State { namespaces, claims: Vec::new(), grants, quotas, prior_usage, remaining_usage };
+        let mut state = State {
+            namespaces,
+            claims: Vec::new(),
+            grants,
+            quotas,
+            prior_usage,
+            remaining_usage,
+            counts_uncovered: self.counts_uncovered,
+        };
         let mut rejected = BTreeMap::new();
         for claim in &self.claims {
             let is_selected = self.namespaces.contains(claim.namespace());

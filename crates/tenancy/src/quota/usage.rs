@@ -87,10 +87,15 @@ impl Budget {
 
     /// Lists the objects in `namespaces` with consistent reads and adds up their usage.
     pub async fn list(&self, shared: &Shared, namespaces: &[String]) -> Result<Usage, Error> {
+        self.list_at(shared, namespaces, shared.now()).await
+    }
+
+    /// Like [`Budget::list`]. A deleted Pod counts if its grace period has not ended at `now`.
+    pub async fn list_at(&self, shared: &Shared, namespaces: &[String], now: Timestamp) -> Result<Usage, Error> {
         let Sources { readable, unmeasured } = self.list_objects(shared, namespaces).await?;
         let mut usage = Usage { unmeasured, ..self.unused(namespaces) };
         for (resource, objects) in &readable {
-            self.count_all(&mut usage, resource, objects.iter(), shared.now());
+            self.count_all(&mut usage, resource, objects.iter(), now);
         }
         Ok(self.finish(usage))
     }
