@@ -152,6 +152,9 @@ impl Scheduler {
                 let name = key.split_once('/').map_or(key.as_str(), |(_, name)| name);
                 return Claims::Missing(format!("persistentvolumeclaim {} not found", go::quote(name)));
             };
+            if pods::is_deleting(&claim) {
+                return Claims::Missing(format!("persistentvolumeclaim {} is being deleted", go::quote(claim.name())));
+            }
             if claim.annotation(BIND_COMPLETED).is_some() && pods::phase(&claim) == "Bound" {
                 continue;
             }
