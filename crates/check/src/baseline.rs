@@ -23,7 +23,7 @@ pub(crate) fn excuse_objects(
         if new.entries[position].manifest.value == old.entries[previous].manifest.value {
             diagnostics.retain(|(diagnostic, _)| diagnostic.cause != Cause::Update);
         }
-        for (diagnostic, judgement) in diagnostics {
+        for (diagnostic, judgement) in diagnostics.iter_mut().filter(|(it, _)| it.cause != Cause::Update) {
             let is_old = before[previous].iter().any(|(it, known)| {
                 it == diagnostic && judgement.severity.at_most(known.severity) == judgement.severity
             });

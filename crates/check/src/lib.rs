@@ -1,7 +1,10 @@
 //! Offline validation of manifests.
 //!
 //! [`input::read`] turns files into manifests, [`validate`] sends each one to an API server in this process, and
-//! [`report`] formats the findings. The crate has no validation rules for objects of its own, and opens no socket.
+//! [`report`] formats the findings. The crate has no validation rules for single objects of its own, and opens no socket.
+//!
+//! The command line starts from a repository instead: `repository` follows its roots to an `inventory` of clusters,
+//! deployers and objects, `proof` decides which rejections are errors, and `review` compares two inventories.
 
 mod applications;
 mod apply;

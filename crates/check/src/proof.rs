@@ -24,7 +24,6 @@ pub(crate) enum Doubt {
     UnknownParameters,
     Suspended,
     GuessedSource,
-    OtherRepository,
     Unreached,
 }
 
@@ -46,7 +45,6 @@ impl Doubt {
             Doubt::UnknownParameters => "the parameters of its ApplicationSet are unknown",
             Doubt::Suspended => "its deployer is suspended",
             Doubt::GuessedSource => "its path exists only in a subdirectory of the repository",
-            Doubt::OtherRepository => "its source is another repository",
             Doubt::Unreached => "no root is known to deploy it",
         }
     }

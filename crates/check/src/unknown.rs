@@ -58,8 +58,8 @@ impl Unknowns {
         self.originals.iter().fold(text.to_owned(), |text, (placeholder, shown)| text.replace(placeholder, shown))
     }
 
-    /// Words a diagnostic in terms of the file. A variable that may never get a value deserves a warning.
-    pub fn explain(&self, mut diagnostic: Diagnostic) -> Diagnostic {
+    /// Turns the note about unknown values into a warning if a variable may never get one.
+    pub fn explain(&self, diagnostic: &mut Diagnostic) {
         if self.is_unexpected && diagnostic.message.contains(NOTE) {
             diagnostic.severity = Severity::Warning;
             diagnostic.message += "; no postBuild of a Flux Kustomization applies, so set it with --variable";
@@ -68,7 +68,6 @@ impl Unknowns {
             diagnostic.severity = Severity::Warning;
             diagnostic.message += &format!("; postBuild does not set {names}");
         }
-        Diagnostic { message: self.restore(&diagnostic.message), ..diagnostic }
     }
 }
 

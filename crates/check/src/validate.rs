@@ -124,7 +124,9 @@ impl<'a> Check<'a> {
         let mut old_unchecked = HashSet::new();
         if let Some(previous) = self.previous {
             if settings.reviews && judged.iter().any(|diagnostics| !diagnostics.is_empty()) {
-                let responses = self.send(&old_entries, &[], &vec![None; old_entries.len()], runner)?;
+                // The deployers keep applying the previous revision to itself.
+                let unchanged: Vec<_> = (0..old_entries.len()).map(Some).collect();
+                let responses = self.send(&old_entries, &old_entries, &unchanged, runner)?;
                 old_unchecked = baseline::excuse_objects(
                     &mut judged,
                     &self.judge(old, responses, &[], |_| true),
@@ -260,6 +262,7 @@ impl<'a> Check<'a> {
         let mut judged = Vec::with_capacity(entries.len());
         for (position, (mut diagnostics, has_borrowed_crd)) in responses.entries.into_iter().enumerate() {
             let entry = entries[position];
+            diagnostics.iter_mut().for_each(|diagnostic| entry.manifest.unknowns.explain(diagnostic));
             diagnostics.extend(missing_namespace(&entry, &namespaced));
             diagnostics.retain(|it| !(self.settings.reports_releases && it.message.ends_with(CHART_OMISSION)));
             let facts = Facts {

@@ -225,7 +225,8 @@ impl Manifest {
     }
 
     fn finding_at(&self, (source, line): (&Source, usize), diagnostic: Diagnostic) -> Finding {
-        let Diagnostic { severity, field, mut message, .. } = self.unknowns.explain(diagnostic);
+        let Diagnostic { severity, field, message, .. } = diagnostic;
+        let mut message = self.unknowns.restore(&message);
         if let Some(label) = self.origin.label().filter(|_| severity != Severity::Unchecked) {
             message += &format!(" ({label})");
         }

@@ -1,6 +1,7 @@
 //! Pairs the entries of two revisions of a repository.
 
-use super::{Deployer, Entry, Identity, Site, identity};
+use super::{Deployer, Entry, Site, Tool, identity};
+use object::json;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -35,10 +36,15 @@ impl<'a> Pairing<'a> {
         if old.entries.is_empty() {
             return pairing;
         }
-        // A file that has left its kustomization is no successor of the object that it used to define.
-        let key = |entry: &Entry<'a>| (identity(&entry.manifest.value, namespace), entry.deployer.is_unreached());
-        let mut by_identity: HashMap<(Identity, bool), Vec<usize>> = HashMap::new();
-        for (position, entry) in old.entries.iter().enumerate().filter(|(_, it)| !it.manifest.value.name().is_empty()) {
+        // A file that has left its kustomization is no successor of the object that it used to define. An object
+        // without a name is recognized by its content.
+        let key = |Entry { manifest, deployer, .. }: &Entry<'a>| {
+            let content = manifest.name().is_empty().then(|| json::to_string(&manifest.value));
+            let [group, kind, namespace, _] = identity(&manifest.value, namespace);
+            ([group, kind, namespace, manifest.name()], content, deployer.is_unreached())
+        };
+        let mut by_identity: HashMap<_, Vec<usize>> = HashMap::new();
+        for (position, entry) in old.entries.iter().enumerate() {
             by_identity.entry(key(entry)).or_default().push(position);
         }
         let namesakes: Vec<&[usize]> =
@@ -79,11 +85,18 @@ impl<'a> Pairing<'a> {
 /// named after directories, which can move, and which differ anyway between two copies of a repository.
 fn renamed_sites<'a>(old: Revision<'a>, new: Revision<'a>, namesakes: &[&[usize]]) -> HashMap<&'a Site, &'a Site> {
     let (old_sites, new_sites) = (old.sites(), new.sites());
+    // The name of an Application's destination is no path, so another name is another cluster.
+    let is_remote =
+        |it: &&Arc<Deployer>| it.tool == Tool::Argo && it.parent.as_ref().is_some_and(|parent| parent.site != it.site);
+    let fixed: HashSet<&Site> =
+        old.deployers.iter().chain(new.deployers).filter(is_remote).map(|it| &it.site).collect();
     let mut overlaps: HashMap<(&Site, &Site), usize> = HashMap::new();
     for (entry, candidates) in new.entries.iter().zip(namesakes) {
         let after = &entry.deployer.site;
         for before in candidates.iter().map(|position| &old.entries[*position].deployer.site) {
-            if before.is_cluster == after.is_cluster && !new_sites.contains(before) && !old_sites.contains(after) {
+            let may_be_renamed =
+                before.is_cluster == after.is_cluster && !fixed.contains(before) && !fixed.contains(after);
+            if may_be_renamed && !new_sites.contains(before) && !old_sites.contains(after) {
                 *overlaps.entry((before, after)).or_default() += 1;
             }
         }

@@ -156,9 +156,10 @@ impl<'a> Deployments<'a> {
         let Some(flux) = &overlay.flux else {
             return build.manifests.iter_mut().for_each(|manifest| super::prepare(self.context, manifest));
         };
-        let is_idle = matches!(node.deployer.doubt, Some(Doubt::Suspended | Doubt::OtherRepository));
+        let is_idle = node.deployer.doubt == Some(Doubt::Suspended);
         let severity = if node.has_outside_parent || is_idle { Severity::Note } else { Severity::Error };
-        Arc::make_mut(&mut node.deployer).requires_namespace = severity == Severity::Error;
+        Arc::make_mut(&mut node.deployer).requires_namespace =
+            severity == Severity::Error && !self.installation.uses_kubectl;
         build.findings.extend(overlay.faults.iter().map(|fault| Finding { severity, ..fault.clone() }));
         let unset = flux::finish(flux, &self.declared, &self.context.variables, severity, build);
         node.unset = Some((flux.clone(), unset));

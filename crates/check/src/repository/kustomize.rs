@@ -53,6 +53,11 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
                 manifest.relocate(place, Origin::Kustomize { base, layers: layers.clone() });
                 build.manifests.push(Manifest { versions: Vec::new(), ..rendered.restore(manifest) });
             }
+            for encrypted in build.manifests.extract_if(.., |manifest| crate::unknown::is_encrypted(manifest.kind())) {
+                build
+                    .findings
+                    .push(encrypted.place.finding(Severity::Note, "skipped: SOPS has encrypted the whole file"));
+            }
             build.manifests.retain(|manifest| !is_excluded(Path::new(manifest.file()), &context.sources.exclude));
         }
         Ok(Err(finding)) => build.findings.push(failure(Severity::Unreadable, &finding.message)),

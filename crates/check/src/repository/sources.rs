@@ -179,6 +179,14 @@ impl<'a> Declared<'a> {
                 declared.add_releases(context, releases);
             }
         }
+        // A guess must not take the place of the roots beside it.
+        if declared.deployer.doubt == Some(Doubt::GuessedSource)
+            && declared.inputs().contains(&paths::canonical(manifest.file()))
+        {
+            let message = format!("not checked: {}", Doubt::GuessedSource.reason());
+            declared.build.gap(Gap::OtherRepository, Owner::new(manifest, "spec").finding(Severity::Note, "", message));
+            declared.sources.clear();
+        }
         declared
     }
 
@@ -264,26 +272,18 @@ impl<'a> Declared<'a> {
             return owner.skip(Gap::OutsidePaths, "path", reason, &mut self.build);
         }
         if flux.is_foreign(references) {
-            self.deployer.doubt = Some(Doubt::OtherRepository);
+            let message = "not checked: the source is another repository";
+            return self.build.gap(Gap::OtherRepository, owner.finding(Severity::Note, "path", message));
         }
         let source = flux.source(references, &context.names);
         let Some((directory, ignore)) = flux.directory(&context.names, references) else {
             self.build.uses_repository = source.is_own || crate::unknown::has_placeholder(flux.path());
-            let severity = match self.deployer.doubt {
-                Some(Doubt::OtherRepository) => Severity::Note,
-                _ if flux.has_repository_files(references) => Severity::Error,
-                _ => Severity::Warning,
-            };
+            let severity = if flux.has_repository_files(references) { Severity::Error } else { Severity::Warning };
             let path = flux.paths(references).pop().filter(|path| *path != paths::within(flux.path()));
             let path = path.map_or(flux.path().to_owned(), |path| path.display().to_string());
             return self.build.source_paths.push(source.missing(&path, &owner, "path", severity));
         };
         self.build.source_paths.push(source.found(flux.path()));
-        if self.deployer.doubt == Some(Doubt::OtherRepository) {
-            let message =
-                "not checked: the source is another repository; the local directory of this name was built instead";
-            self.build.gap(Gap::OtherRepository, owner.finding(Severity::Note, "path", message));
-        }
         self.build.uses_repository = true;
         if flux.mirrors_repository(references) && context.names.is_guessed_root(&ignore.root) {
             self.deployer.doubt = self.deployer.doubt.max(Some(Doubt::GuessedSource));

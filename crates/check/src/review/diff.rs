@@ -90,7 +90,7 @@ impl Secrets {
                 let leaves = field::leaves("", &nested);
                 values.extend(leaves.into_iter().filter_map(|(_, leaf)| crate::input::origin::scalar_text(leaf)));
                 values.insert(text.replace('\n', ""));
-                values.insert(text);
+                values.extend(text.lines().map(|line| line.trim().to_owned()));
             }
         }
         values.retain(|value| value.len() >= MIN_SECRET_LENGTH);

@@ -19,7 +19,7 @@ pub(super) enum Fate {
 /// The current deployers, by site and name.
 pub(super) struct Successors<'a> {
     pairing: &'a Pairing<'a>,
-    by_name: HashMap<(&'a Site, &'a str), &'a Deployer>,
+    by_name: HashMap<(&'a Site, &'a str), Vec<&'a Deployer>>,
 }
 
 /// Returns the name by which a deployer is recognized in another revision. The roots of a site count as one, because
@@ -34,18 +34,20 @@ pub(super) fn is_same(old: &Deployer, new: &Deployer) -> bool {
 
 impl<'a> Successors<'a> {
     pub fn new(pairing: &'a Pairing<'a>, new: Revision<'a>) -> Self {
-        let mut by_name = HashMap::new();
+        let mut by_name: HashMap<_, Vec<&Deployer>> = HashMap::new();
         for deployer in new.deployers {
-            let known = by_name.entry((&deployer.site, name(deployer))).or_insert(&**deployer);
-            if deployer.extent == Extent::Failed {
-                *known = deployer;
-            }
+            by_name.entry((&deployer.site, name(deployer))).or_default().push(deployer);
         }
         Successors { pairing, by_name }
     }
 
+    /// Returns the current version of a deployer. Two parents can each apply one of the same name.
     pub fn of(&self, old: &'a Deployer) -> Option<&'a Deployer> {
-        self.by_name.get(&(self.pairing.site(old), name(old))).copied()
+        let likeness = |new: &&Deployer| {
+            let has_same_parent = old.parent.as_deref().map(name) == new.parent.as_deref().map(name);
+            (old.name == new.name, has_same_parent, old.object == new.object, new.extent == Extent::Failed)
+        };
+        self.by_name.get(&(self.pairing.site(old), name(old)))?.iter().copied().max_by_key(likeness)
     }
 
     /// Returns the fate of an object of a previous deployer. `is_retained` is whether that deployer still has it.

@@ -256,6 +256,8 @@ impl<'a> Review<'a> {
             known.insert((&new.site, &new.name));
             unbuilt.extend(has_failed.then_some((&new.site, &new.name)));
             let (severity, message) = match (has_failed, new.extent == Extent::Failed) {
+                // Another root of the site has failed.
+                (false, true) if old.name != new.name => continue,
                 (false, true) => (Severity::Warning, UNBUILT),
                 (true, false) => (Severity::Note, "its previous objects could not be built"),
                 (true, true) if old.object != new.object => {

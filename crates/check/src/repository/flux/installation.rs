@@ -11,6 +11,8 @@ use std::path::{Path, PathBuf};
 
 /// The first version in which a variable that is not set fails the build.
 const STRICT_SINCE: (u32, u32) = (2, 9);
+/// The first version that uses server-side apply.
+const SERVER_SIDE_SINCE: (u32, u32) = (0, 18);
 
 /// The Flux installation of a repository.
 #[derive(Default)]
@@ -19,6 +21,8 @@ pub(in crate::repository) struct Installation {
     pub outside: Vec<Manifest>,
     /// Whether the objects of the whole repository are known.
     pub is_whole: bool,
+    /// Whether it is so old that kubectl applies its objects, and gives them a default namespace.
+    pub uses_kubectl: bool,
     /// The directories that the Kustomizations outside the checked paths apply.
     applied: Vec<PathBuf>,
     /// Whether each installation that was found rejects variables that are not set.
@@ -43,8 +47,10 @@ impl Installation {
             Some(context.names.find(flux.manifest.file(), &[path], Path::is_dir)?.1)
         });
         let applied = applied.collect();
-        let strictness = manifests.iter().copied().filter_map(is_strict).collect();
-        Installation { outside, is_whole, applied, strictness }
+        let versions: Vec<_> = manifests.iter().copied().filter_map(installed_version).collect();
+        let strictness = versions.iter().map(|version| *version >= STRICT_SINCE).collect();
+        let uses_kubectl = versions.iter().any(|version| *version < SERVER_SIDE_SINCE);
+        Installation { outside, is_whole, uses_kubectl, applied, strictness }
     }
 
     /// Returns whether a Kustomization outside the checked paths applies a canonical file, and so may patch its objects.
@@ -75,8 +81,8 @@ impl Installation {
     }
 }
 
-/// Returns the default of the Flux version that an object installs.
-fn is_strict(manifest: &Manifest) -> Option<bool> {
+/// Returns the major and the minor version of the Flux that an object installs.
+fn installed_version(manifest: &Manifest) -> Option<(u32, u32)> {
     let version = match (manifest.kind(), manifest.name()) {
         ("Deployment", "kustomize-controller") => manifest.value.label("app.kubernetes.io/version")?,
         ("FluxInstance", _) => text(&manifest.value, &["spec", "distribution", "version"]),
@@ -84,5 +90,5 @@ fn is_strict(manifest: &Manifest) -> Option<bool> {
         _ => return None,
     };
     let mut numbers = version.trim_start_matches('v').split('.').map(|number| number.parse::<u32>().ok());
-    Some((numbers.next()??, numbers.next()??) >= STRICT_SINCE)
+    Some((numbers.next()??, numbers.next()??))
 }

@@ -1,7 +1,7 @@
 //! The inventory of `stanchion check`, each deployer's request, and the proof that an error needs.
 
 use super::deployments::{argo, object, release, settings};
-use super::{CHART, DEPLOYMENT, Repository, config_map, flux};
+use super::{CHART, DEPLOYMENT, ENCRYPTED, Repository, config_map, flux};
 
 /// The Deployment `web`, with further fields in its last container.
 pub(super) fn web(fields: &str) -> String {
@@ -128,6 +128,28 @@ fn a_scaffold_and_a_selector_of_clusters_prove_nothing() {
         repository.write("scaffold/shop.yaml", &object("argoproj.io/v1alpha1", "ApplicationSet", "all", &spec));
         repository.reports(".", &[expected]);
     }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_path_of_another_source_does_not_replace_a_root() {
+    let source =
+        |name, url| object("source.toolkit.fluxcd.io/v1", "GitRepository", name, &format!("spec: {{url: '{url}'}}"));
+    let other = flux("other", "home", "").replace("flux-system", "other");
+    let encrypted =
+        format!("{{apiVersion: '{ENCRYPTED}', kind: '{ENCRYPTED}', metadata: {{name: a}}, sops: {{mac: a}}}}");
+    let repository = Repository::new(&[
+        (".git/HEAD", ""),
+        ("clusters/home/other.yaml", &other),
+        ("clusters/home/shop.yaml", &flux("shop", "apps", "")),
+        ("apps/kustomization.yaml", "resources: [a.yaml, encrypted.yaml]"),
+        ("apps/a.yaml", &config_map("A")),
+        ("apps/encrypted.yaml", &encrypted),
+    ]);
+    repository.reports(".", &["error: ConfigMap A"]);
+    let sources = source("flux-system", "https://git.example/fleet") + &source("other", "https://git.example/other");
+    repository.write("clusters/home/sources.yaml", &sources);
+    assert!(repository.reports(".", &["error: ConfigMap A"]).contains("the source is another repository"));
 }
 
 #[test]

@@ -84,10 +84,12 @@ fn only_new_findings_fail_and_a_change_can_be_accepted() {
         ("shop.yaml", &(application("shop", "") + &gone)),
         ("apps/old.yaml", &config_map("OLD")),
         ("apps/job.yaml", &job("a")),
+        ("apps/nameless.yaml", &config_map("")),
+        ("apps/variable.yaml", &super::with_replicas("${COUNT}")),
     ]);
     repository.commit();
     let output = repository.review("--strict", 0, &[]);
-    assert_eq!(output.matches("the previous revision has this too").count(), 2, "{output}");
+    assert_eq!(output.matches("the previous revision has this too").count(), 4, "{output}");
     repository.write("apps/job.yaml", &job("b"));
     let field = "  spec.template.spec.containers[name=main].image: \"a\" -> \"b\"";
     let output = repository.review("", 1, &["change Job/a/migrate", field]);
@@ -131,6 +133,29 @@ fn a_guess_about_the_cluster_proves_an_error_only_in_a_changed_object() {
         "--schemas catalog --base HEAD .",
         &["error: G g: mode", "error: Service web", "not checked as an update"],
     );
+}
+
+#[test]
+#[ignore = "needs git"]
+fn an_application_set_deletes_what_it_no_longer_generates() {
+    let set = |cluster: &str| {
+        let template =
+            "{metadata: {name: 'shop-{{name}}'}, spec: {source: {path: apps}, destination: {name: '{{name}}'}}}";
+        let spec =
+            format!("spec: {{generators: [{{list: {{elements: [{{name: {cluster}}}]}}}}], template: {template}}}");
+        object("argoproj.io/v1alpha1", "ApplicationSet", "all", &spec)
+    };
+    let repository = Repository::new(&[("set.yaml", &set("east")), ("apps/claim.yaml", &claim("1Gi"))]);
+    repository.commit();
+    repository.write("set.yaml", &set("west"));
+    let expected = [
+        "delete PersistentVolumeClaim/a/data (data loss)",
+        "change ApplicationSet/a/all",
+        "  spec.generators[0].list.elements[name=east].name: \"east\" -> (none)",
+        "  spec.generators[0].list.elements[name=west].name: (none) -> \"west\"",
+        "add PersistentVolumeClaim/a/data",
+    ];
+    assert!(repository.review("", 0, &expected).contains("data loss in the cluster east"));
 }
 
 #[test]
