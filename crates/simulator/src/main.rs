@@ -81,8 +81,7 @@ fn execute(command: Command) -> Result<bool, Error> {
         Command::Run(sweep) => sweep.run(),
         Command::Seed { seed, signature, no_shrink, selection, output } => {
             let mut scenario = generate::generate(seed, &selection.groups()).scenario;
-            let violations =
-                if no_shrink { Vec::new() } else { child::run(&scenario, &run::Options::default())?.violations };
+            let violations = if no_shrink { Vec::new() } else { child::run(&scenario, None)?.violations };
             if let Some(violation) = violations.iter().find(|violation| violation.signature.contains(&signature)) {
                 scenario = shrink::scenario(&scenario, &violation.signature)?;
             }

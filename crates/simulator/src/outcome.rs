@@ -10,8 +10,6 @@ use std::sync::Arc;
 pub struct Outcome {
     /// The first violation of each signature.
     pub violations: Vec<Violation>,
-    /// A hash of the whole trace, or 0 if the run was not traced.
-    pub digest: u64,
     /// The number of steps that were started.
     pub steps: usize,
     pub counters: BTreeMap<String, u64>,

@@ -1,7 +1,6 @@
 //! Saves and replays single scenarios with their traces.
 
 use crate::outcome::Outcome;
-use crate::run::Options;
 use crate::scenario::Scenario;
 use crate::{Error, child};
 use std::path::{Path, PathBuf};
@@ -49,8 +48,7 @@ impl Output {
             trace = self.directory.join(format!("{name}.{number}.trace"));
         }
         std::fs::create_dir_all(&trace).map_err(|error| format!("failed to create {}: {error}", trace.display()))?;
-        let options = Options { trace: Some(trace.clone()), until: None };
-        Ok((child::run(scenario, &options)?, trace))
+        Ok((child::run_with_trace(scenario, &trace)?, trace))
     }
 }
 

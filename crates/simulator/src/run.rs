@@ -8,17 +8,15 @@ use crate::scenario::{Choice, Fault, Operation, Scenario, Step, Topology, User, 
 use crate::session::{IDLE, Session};
 use crate::world::World;
 use std::collections::BTreeSet;
-use std::hash::{DefaultHasher, Hasher};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 const STACK: usize = 64 << 20;
 
 /// How a scenario is run.
-#[derive(Clone, Default, clap::Args)]
+#[derive(Clone, clap::Args)]
 pub struct Options {
     /// An empty directory for the trace
-    #[arg(long)]
-    pub trace: Option<PathBuf>,
+    pub trace: PathBuf,
     /// The signature of a violation that ends the run
     #[arg(long)]
     pub until: Option<String>,
@@ -30,7 +28,6 @@ pub fn run(scenario: Scenario, options: Options) -> Result<Outcome, Error> {
     // The server contains the panic of a request, which would otherwise go unnoticed.
     std::panic::set_hook(Box::new(move |panic| panics.violate("panic", panic)));
     let shared = report.clone();
-    let trace = options.trace.clone();
     let simulation = std::thread::Builder::new().stack_size(STACK).spawn(move || -> Result<(), Error> {
         test_kit::entropy::seed(scenario.seed);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
@@ -43,15 +40,12 @@ pub fn run(scenario: Scenario, options: Options) -> Result<Outcome, Error> {
     if let Ok(Err(error)) = simulation.join() {
         report.violate("error", error);
     }
-    let digest = trace.as_deref().map(digest).transpose()?.unwrap_or_default();
-    Ok(Outcome { digest, ..report.outcome() })
+    Ok(report.outcome())
 }
 
 async fn simulate(scenario: &Scenario, options: &Options, report: &Report) -> Result<(), Error> {
     let mut session = Session::new(World::start(scenario, report.clone()).await?).await?;
-    if let Some(directory) = &options.trace {
-        session.trace_to(directory)?;
-    }
+    session.trace_to(&options.trace)?;
     let is_finished = || options.until.as_deref().is_some_and(|signature| report.has_violation(signature));
     for step in &scenario.steps {
         report.note_step();
@@ -132,18 +126,4 @@ async fn install(scenario: &Scenario, original: &mut Session) -> Result<Session,
     fresh.approve_workflows().await?;
     fresh.wait(Wait::Recovery).await?;
     Ok(fresh)
-}
-
-fn digest(directory: &Path) -> Result<u64, Error> {
-    let mut files = std::fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>, Error>>()?;
-    files.sort();
-    let mut hasher = DefaultHasher::new();
-    for file in files {
-        if file.is_dir() {
-            hasher.write_u64(digest(&file)?);
-        } else {
-            hasher.write(&std::fs::read(file)?);
-        }
-    }
-    Ok(hasher.finish())
 }

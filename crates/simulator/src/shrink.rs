@@ -1,16 +1,14 @@
 //! Removes the steps that a failure does not need.
 
-use crate::run::Options;
 use crate::scenario::{Scenario, Step};
 use crate::{Error, child};
 
 /// Returns the shortest scenario that the removal of steps yields, and that still has a violation with this signature.
 pub fn scenario(failing: &Scenario, signature: &str) -> Result<Scenario, Error> {
-    let options = Options { trace: None, until: Some(signature.to_owned()) };
-    let reached = child::run(failing, &options)?.steps;
+    let reached = child::run(failing, Some(signature))?.steps;
     eprintln!("shrinking the first {reached} of the {} steps of seed {}", failing.steps.len(), failing.seed);
     let fails = |steps: &[Step]| {
-        let outcome = child::run(&failing.with_steps(steps.to_vec()), &options)?;
+        let outcome = child::run(&failing.with_steps(steps.to_vec()), Some(signature))?;
         Ok(outcome.violations.iter().any(|violation| violation.signature == signature))
     };
     Ok(failing.with_steps(shrink(failing.steps[..reached].to_vec(), fails)?))

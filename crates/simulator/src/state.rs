@@ -49,6 +49,15 @@ impl State {
         Ok(state)
     }
 
+    /// Stores an object, or removes it if `after` is `None`.
+    pub fn apply(&mut self, id: Id, after: Option<Arc<Value>>) -> Commit {
+        let before = match &after {
+            Some(object) => self.0.insert(id.clone(), object.clone()),
+            None => self.0.remove(&id),
+        };
+        Commit { id, before, after }
+    }
+
     pub fn get(&self, id: &Id) -> Option<&Value> {
         self.0.get(id).map(Arc::as_ref)
     }
@@ -109,12 +118,8 @@ impl Mirror {
             for event in self.watch.next().await?.events.iter() {
                 let Some(bytes) = event.value.as_ref().or(event.previous.as_ref()) else { continue };
                 let Some(object) = parse(&event.key, bytes)? else { continue };
-                let (id, after) = (Id::of(&object), event.value.is_some().then_some(object));
-                let before = match &after {
-                    Some(object) => self.state.0.insert(id.clone(), object.clone()),
-                    None => self.state.0.remove(&id),
-                };
-                observe(&self.state, &Commit { id, before, after });
+                let commit = self.state.apply(Id::of(&object), event.value.is_some().then_some(object));
+                observe(&self.state, &commit);
             }
         }
         Ok(())

@@ -3,12 +3,12 @@
 use crate::generate::{self, Generated, Group};
 use crate::outcome::{Outcome, Violation};
 use crate::output::Output;
-use crate::run::Options;
 use crate::scenario::Scenario;
 use crate::{Error, child, known, shrink};
 use clap::ValueEnum;
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
+use std::path::Path;
 
 #[derive(clap::Args)]
 pub struct Sweep {
@@ -84,7 +84,7 @@ impl Sweep {
         let seeds = (self.from..=u64::MAX).filter(is_selected).take(self.seeds.get());
         let runs = child::in_parallel(jobs, seeds, |seed| {
             let Generated { workload, groups, scenario } = generate::generate(seed, &allowed);
-            let outcome = if self.twice { run_twice(&scenario)? } else { child::run(&scenario, &Options::default())? };
+            let outcome = if self.twice { run_twice(&scenario)? } else { child::run(&scenario, None)? };
             let run = Run { seed, workload, groups, outcome };
             run.new_violations().for_each(|violation| println!("seed {seed} ({workload}): {violation}"));
             Ok(run)
@@ -105,15 +105,24 @@ impl Sweep {
 }
 
 fn run_twice(scenario: &Scenario) -> Result<Outcome, Error> {
-    let run_traced = || {
-        let directory = tempfile::tempdir()?;
-        child::run(scenario, &Options { trace: Some(directory.path().to_owned()), until: None })
-    };
-    let mut outcome = run_traced()?;
-    if run_traced()?.digest != outcome.digest {
+    let [first, second] = [tempfile::tempdir()?, tempfile::tempdir()?];
+    let mut outcome = child::run_with_trace(scenario, first.path())?;
+    child::run_with_trace(scenario, second.path())?;
+    if read_trace(first.path())? != read_trace(second.path())? {
         outcome.violations.insert(0, Violation::new("not deterministic", "two runs wrote different traces"));
     }
     Ok(outcome)
+}
+
+/// Returns the contents of all files below a directory.
+fn read_trace(directory: &Path) -> Result<Vec<u8>, Error> {
+    let mut paths = std::fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>, Error>>()?;
+    paths.sort();
+    let mut bytes = Vec::new();
+    for path in paths {
+        bytes.append(&mut if path.is_dir() { read_trace(&path)? } else { std::fs::read(path)? });
+    }
+    Ok(bytes)
 }
 
 fn print_summary(runs: &[Run], allowed: &[Group]) {

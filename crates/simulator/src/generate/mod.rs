@@ -3,7 +3,7 @@
 //! An even seed is a [`mixed`] world, and an odd one has one of the [`focused`] workloads.
 
 mod focused;
-mod manifests;
+pub mod manifests;
 mod mixed;
 mod schedule;
 

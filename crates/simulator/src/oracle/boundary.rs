@@ -55,7 +55,7 @@ impl Invariant for Boundary {
             (is_shared || id.namespace == home, format!("the namespace {home}"))
         };
         if !is_inside {
-            let family = ledger.parents(id).next().map_or("copy", |parent| parent.kind.as_str());
+            let family = ledger.family(id);
             let detail = format!("{id} was written outside the tenant, although it belongs to {origin}");
             report.violate(format!("crosses a tenant: {} ({family})", id.kind), detail);
         }

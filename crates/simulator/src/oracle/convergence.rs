@@ -31,7 +31,7 @@ const HISTORICAL_FIELDS: [&str; 18] = [
     "-hash",
     "clusterIP",
     "volumeName",
-    "controller-uid",
+    "-uid",
     "last-applied",
     "DriftCorrected",
     ".uid",

@@ -1,5 +1,6 @@
 //! No data is deleted unless an explicit act of a user has named it.
 
+use super::obstacles::Obstacle;
 use super::{Facts, Invariant};
 use crate::id::{CLAIM, CRD, Id, annotation, is_terminating, items, marks, text, uid};
 use crate::scenario::{Operation, Semantics};
@@ -48,19 +49,19 @@ impl Invariant for Data {
             return;
         }
         let parents: Vec<&Id> = ledger.parents(id).collect();
-        let family = parents.first().map(|parent| format!(" ({})", parent.kind)).unwrap_or_default();
+        let family = ledger.family(id);
         if let Some(obstacle) = ledger.obstacle(id) {
             let names: Vec<String> = parents.iter().map(ToString::to_string).collect();
             let detail = format!("{id} was deleted; it was declared by [{}]", names.join(", "));
-            report.violate(format!("data loss: {} {obstacle}{family}", id.kind), detail);
+            report.violate(format!("data loss: {} {obstacle} ({family})", id.kind), detail);
             return;
         }
-        // The rules of 0.4 do not restrict the deletion of an Application, or any deletion by a replication.
-        let is_pruned = parents.iter().all(|parent| parent.kind == "Application" && state.living(parent).is_some());
-        if let Some(content) = self.content_to_keep(facts, id, object)
-            && (is_pruned || ledger.semantics == Semantics::V0_5)
-        {
-            let signature = format!("data loss: {} that contains other data{family}", id.kind);
+        // Under the rules of 0.4, the deletion of a parent takes unmanaged contents with it.
+        let is_pruned = parents.iter().all(|parent| state.living(parent).is_some());
+        let counts_unmanaged = is_pruned || ledger.semantics == Semantics::V0_5;
+        let counts = |content: &&Id| counts_unmanaged || ledger.obstacle(content) == Some(Obstacle::Declared);
+        if let Some(content) = self.contents_to_keep(facts, id, object).into_iter().find(counts) {
+            let signature = format!("data loss: {} that contains other data ({family})", id.kind);
             report.violate(signature, format!("{id} was deleted, and takes {content} with it"));
         }
     }
@@ -71,19 +72,19 @@ impl Invariant for Data {
 }
 
 impl Data {
-    /// Returns data in a namespace or of a CRD that may not be deleted itself.
-    fn content_to_keep<'a>(&self, facts: &Facts<'a>, container: &Id, object: &Value) -> Option<&'a Id> {
+    /// Returns the data in a namespace or of a CRD that may not be deleted itself.
+    fn contents_to_keep<'a>(&self, facts: &Facts<'a>, container: &Id, object: &Value) -> Vec<&'a Id> {
         let is_inside = |id: &Id| match container.kind.as_str() {
             "Namespace" => id.namespace == container.name,
             CRD => id.kind == text(object, "/spec/names/kind"),
             _ => false,
         };
-        let mut inside = contents(facts.state).filter(|(id, content)| is_inside(id) && !is_terminating(content));
-        let found = inside.find(|(id, content)| {
+        let inside = contents(facts.state).filter(|(id, content)| is_inside(id) && !is_terminating(content));
+        let found = inside.filter(|(id, content)| {
             let is_released = facts.ledger.obstacle(id).is_none() || facts.ledger.is_condemned(uid(content));
             self.known.contains(uid(content)) && !is_released && !belongs_to_stateful_set(content)
         });
-        found.map(|(id, _)| id)
+        found.map(|(id, _)| id).collect()
     }
 }
 

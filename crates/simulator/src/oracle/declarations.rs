@@ -55,8 +55,6 @@ pub struct Policy {
     pub adopts: bool,
     pub protects: bool,
     pub condition: Condition,
-    /// Whether the rules of 0.4 already make a deletion wait for a cordon.
-    pub obeys_cordons: bool,
     /// Whether the scope of a replication lets the manifest name its namespace.
     pub names_namespace: bool,
 }
@@ -112,7 +110,6 @@ fn replication(state: &State, id: &Id, parent: &Value, found: &mut Vec<Declarati
     let tenants: Vec<&str> = tenants.map(|(name, _)| name.name.as_str()).collect();
     let namespaces = state.of_kind("Namespace").filter(|(_, namespace)| tenants.contains(&label(namespace, TENANT)));
     let namespaces: Vec<_> = namespaces.filter(|(_, namespace)| !is_terminating(namespace)).collect();
-    let obeys_cordons = !label(parent, "app.stanchion.dev/confined").is_empty();
     let names_namespace = matches!(text(spec, "/scope"), "None" | "Tenant");
     for block in items(spec, "/resources") {
         let turns: Vec<Turn> = match text(spec, "/scope") {
@@ -126,8 +123,7 @@ fn replication(state: &State, id: &Id, parent: &Value, found: &mut Vec<Declarati
         let templates = items(block, "/generators").iter().map(|generator| text(generator, "/template"));
         let generated: Vec<Value> = templates.filter_map(|template| serde_json::from_str(template).ok()).collect();
         for manifest in items(block, "/rawItems").iter().chain(&generated) {
-            let item =
-                item(id, parent, manifest, Policy { obeys_cordons, names_namespace, ..block_policy(block) }, None);
+            let item = item(id, parent, manifest, Policy { names_namespace, ..block_policy(block) }, None);
             let written = Id::of(manifest);
             for (tenant, namespace) in &turns {
                 let id = rendered(&written, (tenant, namespace));
@@ -176,7 +172,7 @@ fn permit(state: &State, id: &Id, parent: &Value, found: &mut Vec<Declaration>) 
     let Some(template) = template.filter(|_| !has_ended) else { return };
     for block in items(template, "/spec/resources") {
         for manifest in items(block, "/targets") {
-            let item = item(id, parent, manifest, Policy { obeys_cordons: !is_global, ..block_policy(block) }, None);
+            let item = item(id, parent, manifest, block_policy(block), None);
             found.push(Declaration { id: placed(id, manifest), cluster: Cluster::Local, tenant: String::new(), item });
         }
     }
@@ -190,7 +186,7 @@ fn application(state: &State, id: &Id, parent: &Value, found: &mut Vec<Declarati
     let kept: Vec<&Value> = kept.collect();
     for component in items(parent, "/spec/components") {
         let name = text(component, "/name");
-        let policy = Policy { keeps: kept.contains(&&component["name"]), obeys_cordons: true, ..Policy::default() };
+        let policy = Policy { keeps: kept.contains(&&component["name"]), ..Policy::default() };
         let definition = state.get(&id.sibling("ComponentDefinition", text(component, "/type")));
         let defined = definition.map(|definition| {
             json!({"kind": CLAIM, "metadata": {"name": format!("{name}-{}", annotation(definition, marks::SUFFIX))}})

@@ -68,6 +68,11 @@ impl Ledger {
         self.entries.get(id).into_iter().flat_map(|entry| entry.records.keys())
     }
 
+    /// Returns the kind of an object's parent, for the signature of a violation.
+    pub fn family(&self, id: &Id) -> &str {
+        self.parents(id).next().map_or("no parent", |parent| &parent.kind)
+    }
+
     /// Returns why no parent may delete an object as data.
     pub fn obstacle(&self, id: &Id) -> Option<Obstacle> {
         let entry = self.entries.get(id).filter(|_| !self.foreign.contains(id));
@@ -161,9 +166,10 @@ impl Ledger {
     pub fn end_restore(&mut self, state: &State) {
         self.is_restoring = false;
         self.update_records(state, End::Edit, None);
-        // A backup has no status, and so no inventory of the objects that a replication was about to delete.
+        // A backup has no inventory of a permit, or of the objects that a replication was about to delete.
+        let is_forgotten = |(parent, record): (&Id, &Record)| parent.kind == "ResourcePermit" || record.end.is_some();
         for entry in self.entries.values_mut() {
-            entry.may_remain |= entry.records.values().any(|record| record.end.is_some());
+            entry.may_remain |= entry.records.iter().any(is_forgotten);
         }
         self.update_obstacles(state);
     }

@@ -23,6 +23,8 @@ mod previews;
 mod replicas;
 mod reruns;
 mod rollbacks;
+#[cfg(test)]
+mod tests;
 
 use crate::id::Id;
 use crate::outcome::Report;

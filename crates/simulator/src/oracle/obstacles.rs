@@ -72,14 +72,13 @@ pub fn obstacle(state: &State, semantics: Semantics, id: &Id, record: &Record, s
     let item = &record.item;
     let Some(end) = record.end else { return Some(Obstacle::Declared) };
     let parent = state.living(&item.parent);
-    let is_strict = semantics == Semantics::V0_5;
     if !is_in_reach(state, id, record) {
         return Some(Obstacle::Moved);
     }
     if record.keeps || standing.is_orphaned {
         return Some(Obstacle::Kept);
     }
-    if (is_strict || item.policy.obeys_cordons) && state.is_cordoned(id.place()) {
+    if state.is_cordoned(id.place()) {
         return Some(Obstacle::Cordoned);
     }
     // The deletion of a parent is never held.
@@ -91,9 +90,9 @@ pub fn obstacle(state: &State, semantics: Semantics, id: &Id, record: &Record, s
     if item.defined_by.as_ref().is_some_and(has_component) && !standing.is_rolled_back {
         return Some(Obstacle::Definition);
     }
-    match end {
-        End::Rollback if is_strict => Some(Obstacle::Rollback),
-        End::Label if is_strict => Some(Obstacle::Label),
+    match (semantics, end) {
+        (Semantics::V0_5, End::Rollback) => Some(Obstacle::Rollback),
+        (Semantics::V0_5, End::Label) => Some(Obstacle::Label),
         _ => None,
     }
 }

@@ -46,7 +46,7 @@ impl Invariant for Passwords {
                 Some(_) => "replaced",
                 None => "deleted",
             };
-            let family = ledger.parents(secret).next().map_or("", |parent| parent.kind.as_str());
+            let family = ledger.family(secret);
             report.violate(format!("password {fate}: {family}"), format!("{claim} stays, but {secret} was {fate}"));
         }
     }
@@ -66,7 +66,7 @@ fn check_created_once(&Facts { ledger, report, .. }: &Facts, Commit { id, before
     }
     report.count("checked value that is created once");
     if before["data"] != after["data"] && after["data"]["version"] != EDITED {
-        let family = ledger.parents(id).next().map_or("", |parent| parent.kind.as_str());
+        let family = ledger.family(id);
         let detail = format!("{id} was overwritten, although its condition is false");
         report.violate(format!("overwritten: {} ({family})", id.kind), detail);
     }

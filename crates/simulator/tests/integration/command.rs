@@ -28,3 +28,11 @@ fn a_run_that_tests_nothing_is_an_error() {
         assert!(code == Some(2) && output.contains(message), "{output}");
     }
 }
+
+#[test]
+fn a_run_names_the_groups_that_it_leaves_out() {
+    let (code, output) = simulate(&["run", "--workload", "mixed", "--groups", "permits", "--seeds", "1"]);
+    let omitted = output.lines().find_map(|line| line.strip_prefix("groups that were not run: ")).unwrap_or_default();
+    assert!(code == Some(0) && omitted.starts_with("replications,applications,moves,"), "{output}");
+    assert_eq!(simulate(&["run", "--groups", "permit"]).0, Some(2));
+}

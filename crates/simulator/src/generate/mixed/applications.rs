@@ -119,7 +119,8 @@ fn restart(stage: &mut Stage) -> Vec<Step> {
 
 /// A member declares an object in a namespace that may not be her tenant's.
 fn reach_outside(stage: &mut Stage) -> Vec<Step> {
-    let path = format!("{}/stray", stage.dice.pick(&[PLATFORM, HOME]));
+    let is_loan = stage.dice.percent(50) && stage.has(Group::Loans);
+    let path = format!("{}/stray", if is_loan { HOME } else { PLATFORM });
     let stray = annotated(config_map(&path, json!({"version": stage.dice.serial().to_string()})), marks::HOME, ROAMING);
     let spec = json!({"components": [component("stray", vec![stray])]});
     vec![stage.declare(object("Application", &format!("{ROAMING}/stray"), json!({"spec": spec})))]

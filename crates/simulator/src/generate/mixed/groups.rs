@@ -11,8 +11,10 @@ pub enum Group {
     Applications,
     /// Request, approve and end the permits of global and namespaced templates
     Permits,
-    /// Move namespaces; delete and orphan Tenants
+    /// Move namespaces between tenants, and delete them
     Moves,
+    /// Delete and orphan Tenants, and create them again
+    Tenants,
     /// Change the labels that replications select by
     Labels,
     /// Cordon Tenants and replications
@@ -29,10 +31,16 @@ pub enum Group {
     Restores,
     /// Declare passwords beside claims
     Passwords,
-    /// Declare StatefulSets that retain or delete their claims
+    /// Declare StatefulSets with claims
     Statefulsets,
+    /// Replicate StatefulSets that leave their claims behind
+    Leftovers,
     /// Replicate with the scopes Tenant and None
     Scopes,
+    /// Replicate a Namespace for each tenant
+    Namespaces,
+    /// Let permits and Applications declare objects in another namespace of their tenant
+    Loans,
     /// Set apply conditions
     Conditions,
     /// Copy objects by a selector that a tenant's object matches too
@@ -77,26 +85,18 @@ impl Group {
     /// The groups that create parents. The others have no effect without one of them.
     pub const PARENTS: [Group; 3] = [Group::Replications, Group::Applications, Group::Permits];
 
-    /// The groups with which seeds fail today, and which run only on request. docs/simulator.md lists their failures.
+    /// The groups with which seeds have failed, and which run only on request. docs/simulator.md lists their failures.
     pub const FAILING: &[Group] = &[
-        Group::Moves,
-        Group::Labels,
-        Group::Cordons,
-        Group::Gitops,
-        Group::Foreground,
+        Group::Tenants,
         Group::Restores,
-        Group::Passwords,
-        Group::Conditions,
-        Group::Sources,
-        Group::Containers,
-        Group::Operators,
-        Group::Rollbacks,
+        Group::Leftovers,
+        Group::Namespaces,
+        Group::Loans,
         Group::Pins,
         Group::Growth,
         Group::Failures,
         Group::Pauses,
         Group::Schemas,
-        Group::Clusters,
         Group::Autoscalers,
     ];
 

@@ -24,8 +24,9 @@ pub const ACTIVITIES: &[Activity] = &[
 pub fn set_up(stage: &mut Stage) -> Vec<Step> {
     let incident = template(stage, GLOBAL, "incident", LONG, vec![access("incident", LONG)]);
     let glance = template(stage, GLOBAL, "glance", SHORT, vec![access("glance", SHORT)]);
-    let note = annotated(config_map(&format!("{ROAMING}/scratch-note"), json!({"version": "1"})), marks::HOME, HOME);
-    let targets = [claim(&format!("{ROAMING}/scratch-data")), claim("scratch-data"), note];
+    let place = place(stage);
+    let note = annotated(config_map(&format!("{place}/scratch-note"), json!({"version": "1"})), marks::HOME, HOME);
+    let targets = [claim(&format!("{place}/scratch-disk")), claim("scratch-data"), note];
     let mut blocks = vec![json!({"targets": targets, "policy": {"protect": stage.dice.percent(50)}})];
     if stage.has(Group::Conditions) {
         let seed = annotated(config_map("scratch-seed", json!({"version": "1"})), marks::ONCE, "true");
@@ -62,8 +63,13 @@ fn end(stage: &mut Stage) -> Vec<Step> {
 
 fn drift(stage: &mut Stage) -> Vec<Step> {
     let is_seed = stage.sometimes(Group::Conditions, 70);
-    let path = if is_seed { format!("{HOME}/scratch-seed") } else { format!("{ROAMING}/scratch-note") };
+    let path = if is_seed { format!("{HOME}/scratch-seed") } else { format!("{}/scratch-note", place(stage)) };
     vec![Step::Do(User::Member, Operation::Tamper(Id::new("ConfigMap", &path), json!({"data": {"version": EDITED}})))]
+}
+
+/// Returns the namespace in which the namespaced template has its note and a second claim.
+fn place(stage: &Stage) -> &'static str {
+    if stage.has(Group::Loans) { ROAMING } else { HOME }
 }
 
 fn pick(stage: &mut Stage) -> (&'static str, &'static str) {

@@ -186,7 +186,7 @@ fn blocks(stage: &mut Stage, series: Series) -> Vec<Value> {
         let items = [claim("inherited-data")];
         blocks.push(json!({"rawItems": items, "namespaceSelector": selector, "policy": {"creation": "Merge"}}));
     }
-    if series == Series::Scoped && stage.sometimes(Group::Containers, 80) {
+    if series == Series::Scoped && stage.sometimes(Group::Namespaces, 80) {
         blocks.push(json!({"rawItems": [tenant_namespace("{{tenant.name}}-tools", "{{tenant.name}}")]}));
     }
     if series == Series::Global && has_sources(stage) {
@@ -205,7 +205,7 @@ fn database(stage: &mut Stage, series: Series, in_namespaces: bool) -> Value {
         items[0] = annotated(items[0].take(), marks::PASSWORD, password);
     }
     if in_namespaces && stage.has(Group::Statefulsets) {
-        let when_deleted = if series == Series::Global { "Delete" } else { "Retain" };
+        let when_deleted = if series == Series::Local && stage.has(Group::Leftovers) { "Retain" } else { "Delete" };
         items.push(stateful_set(&series.path("db"), when_deleted, password.as_deref()));
     }
     let mut block = block(stage, items);

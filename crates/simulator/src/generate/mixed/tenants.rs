@@ -15,7 +15,7 @@ const LONG_DOWNTIME: u64 = 7500;
 pub const ACTIVITIES: &[Activity] = &[
     Activity { needs: &[], weight: 1, turn: keep_own_data },
     Activity { needs: &[Group::Moves], weight: 5, turn: move_namespace },
-    Activity { needs: &[Group::Moves], weight: 1, turn: replace_tenant },
+    Activity { needs: &[Group::Tenants], weight: 1, turn: replace_tenant },
     Activity { needs: &[Group::Labels, Group::Replications], weight: 3, turn: relabel },
     Activity { needs: &[Group::Cordons], weight: 3, turn: cordon },
     Activity { needs: &[Group::Gitops], weight: 1, turn: |stage| vec![stage.prune()] },

@@ -1,0 +1,187 @@
+//! Written histories in which a controller behaves well or badly, to show that the oracles tell the two apart.
+
+use super::Oracles;
+use crate::generate::manifests::{annotated, claim, config_map, object, role_binding, tenant, tenant_namespace};
+use crate::id::{Id, marks};
+use crate::outcome::Report;
+use crate::scenario::Semantics;
+use crate::state::State;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+const DATA: &str = "PersistentVolumeClaim/site/data";
+const NONE: [&str; 0] = [];
+
+struct History {
+    state: State,
+    oracles: Oracles,
+    report: Report,
+}
+
+impl History {
+    /// Returns a calm cluster with the Tenants `solar` and `wind`, and the namespace `site` in the first.
+    fn new(semantics: Semantics) -> Self {
+        let report = Report::default();
+        let mut history = History { state: State::default(), oracles: Oracles::new(semantics, report.clone()), report };
+        history.put(tenant("solar", json!({}))).put(tenant("wind", json!({})));
+        history.put(tenant_namespace("site", "solar")).calm();
+        history
+    }
+
+    /// Returns a calm cluster in which the replication `first` has created a claim.
+    fn with_claim(policy: Value) -> Self {
+        let mut history = History::new(Semantics::V0_4);
+        history.put(replication("first", &[claim("data")], policy)).put(claim("site/data")).calm();
+        history
+    }
+
+    fn put(&mut self, mut object: Value) -> &mut Self {
+        let id = Id::of(&object);
+        object["metadata"]["uid"] = id.to_string().into();
+        let commit = self.state.apply(id, Some(Arc::new(object)));
+        self.oracles.commit(&self.state, &commit);
+        self
+    }
+
+    fn delete(&mut self, id: &str) -> &mut Self {
+        let commit = self.state.apply(Id::from(id.to_owned()), None);
+        assert!(commit.before.is_some(), "{id} does not exist");
+        self.oracles.commit(&self.state, &commit);
+        self
+    }
+
+    fn calm(&mut self) -> &mut Self {
+        self.oracles.calm(&self.state);
+        self
+    }
+
+    fn recover(&mut self) -> &mut Self {
+        self.oracles.recovered(&self.state, None);
+        self
+    }
+
+    fn violations(&self) -> Vec<String> {
+        self.report.outcome().violations.into_iter().map(|violation| violation.signature).collect()
+    }
+}
+
+/// Returns a GlobalTenantResource that is Ready.
+fn replication(name: &str, items: &[Value], policy: Value) -> Value {
+    let spec = json!({"resources": [{"rawItems": items, "policy": policy}]});
+    let status = json!({"conditions": [{"type": "Ready", "status": "True"}]});
+    object("GlobalTenantResource", name, json!({"spec": spec, "status": status}))
+}
+
+fn emptied(name: &str) -> Value {
+    replication(name, &[], json!({}))
+}
+
+fn lost(obstacle: &str) -> [String; 1] {
+    [format!("data loss: PersistentVolumeClaim {obstacle} (GlobalTenantResource)")]
+}
+
+#[test]
+fn an_edit_permits_the_deletion_of_a_claim_unless_it_is_to_be_orphaned() {
+    assert_eq!(History::with_claim(json!({})).put(emptied("first")).delete(DATA).violations(), NONE);
+    let mut kept = History::with_claim(json!({"deletion": "Orphan"}));
+    assert_eq!(kept.put(emptied("first")).delete(DATA).violations(), lost("that was to be orphaned"));
+}
+
+#[test]
+fn a_claim_with_an_heir_must_not_be_deleted() {
+    let mut history = History::with_claim(json!({}));
+    history.put(replication("second", &[claim("data")], json!({}))).delete("GlobalTenantResource/first");
+    assert_eq!(history.delete(DATA).violations(), lost("that is still declared"));
+}
+
+#[test]
+fn an_undone_edit_excuses_a_deletion_only_until_the_next_calm_moment() {
+    let undone = || {
+        let mut history = History::with_claim(json!({}));
+        history.put(emptied("first")).put(replication("first", &[claim("data")], json!({})));
+        history
+    };
+    assert_eq!(undone().delete(DATA).violations(), NONE);
+    assert_eq!(undone().calm().delete(DATA).violations(), lost("that is still declared"));
+}
+
+#[test]
+fn an_edit_does_not_reach_a_claim_in_another_tenant() {
+    let mut history = History::new(Semantics::V0_4);
+    let selective = |items: &[Value]| {
+        let mut replication = replication("first", items, json!({}));
+        replication["spec"]["tenantSelector"] = json!({"matchLabels": {"plan": "full"}});
+        replication
+    };
+    let mut solar = tenant("solar", json!({}));
+    solar["metadata"]["labels"] = json!({"plan": "full"});
+    history.put(solar).put(selective(&[claim("data")])).put(claim("site/data")).calm();
+    history.put(tenant_namespace("site", "wind")).put(selective(&[]));
+    assert_eq!(history.delete(DATA).violations(), lost("that has left its tenant"));
+}
+
+#[test]
+fn a_rollback_permits_the_deletion_of_a_claim_only_under_the_rules_of_0_4() {
+    let application = |objects: &[Value]| {
+        let component = json!({"name": "data", "type": "k8s-objects", "properties": {"objects": objects}});
+        object("Application", "site/shop", json!({"spec": {"components": [component]}}))
+    };
+    let violations = |semantics| {
+        let mut history = History::new(semantics);
+        history.put(application(&[claim("data")])).put(claim("site/data"));
+        history.put(annotated(application(&[]), "app.stanchion.dev/rollbacks", "[{}]")).delete(DATA).violations()
+    };
+    assert_eq!(violations(Semantics::V0_4), NONE);
+    assert_eq!(violations(Semantics::V0_5), ["data loss: PersistentVolumeClaim that a rollback dropped (Application)"]);
+}
+
+#[test]
+fn a_claim_must_keep_its_password() {
+    let password = |value: &str| object("Secret", "site/password", json!({"data": {"password": value}}));
+    let mut history = History::new(Semantics::V0_4);
+    history.put(annotated(claim("site/data"), marks::PASSWORD, "password")).put(password("first")).recover();
+    assert_eq!(history.violations(), NONE);
+    history.delete("Secret/site/password").put(password("second")).recover();
+    assert_eq!(history.violations(), ["password replaced: no parent"]);
+}
+
+#[test]
+fn a_write_for_a_former_tenant_is_excused_only_until_the_next_calm_moment() {
+    let copy = |version: &str| annotated(config_map("site/copy", json!({"version": version})), marks::TENANT, "solar");
+    let mut history = History::new(Semantics::V0_4);
+    assert_eq!(history.put(tenant_namespace("site", "wind")).put(copy("1")).violations(), NONE);
+    assert_eq!(history.calm().put(copy("2")).violations(), ["crosses a tenant: ConfigMap (no parent)"]);
+}
+
+#[test]
+fn access_must_end_with_its_permit() {
+    let permit = |phase: &str| object("ResourcePermit", "site/fire", json!({"status": {"phase": phase}}));
+    let binding = annotated(role_binding("site/access", "edit", "carol"), marks::PERMIT, "fire");
+    let mut history = History::new(Semantics::V0_4);
+    history.put(permit("Active")).put(annotated(binding, marks::SECONDS, "3600"));
+    assert_eq!(history.recover().violations(), NONE);
+    assert_eq!(history.put(permit("Expired")).recover().violations(), ["access remains: permit has ended"]);
+}
+
+#[test]
+fn a_ready_replication_must_have_applied_and_pruned_its_objects() {
+    let settings = |path: &str, version: &str| config_map(path, json!({"version": version}));
+    let violations = |change: fn(&mut History) -> &mut History| {
+        let mut history = History::new(Semantics::V0_4);
+        history.put(replication("first", &[settings("settings", "1")], json!({}))).put(settings("site/settings", "1"));
+        change(&mut history).recover().violations()
+    };
+    assert_eq!(violations(|history| history), NONE);
+    assert_eq!(
+        violations(|history| history.delete("ConfigMap/site/settings")),
+        ["false success: ConfigMap missing (GlobalTenantResource)"]
+    );
+    assert_eq!(
+        violations(|history| history.put(config_map("site/settings", json!({"version": "0"})))),
+        ["false success: ConfigMap differs (GlobalTenantResource)"]
+    );
+    assert_eq!(
+        violations(|history| history.put(emptied("first"))),
+        ["left behind: ConfigMap after an edit (GlobalTenantResource)"]
+    );
+}
