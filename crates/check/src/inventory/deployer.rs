@@ -47,8 +47,8 @@ pub(crate) struct Site {
 pub(crate) enum Extent {
     #[default]
     Whole,
-    /// The build succeeded without some part, such as a remote base.
-    Partial,
+    /// The build succeeded without this many parts, such as remote bases.
+    Partial(usize),
     /// A build failed or did not run, so the absence of an object means nothing.
     Failed,
 }
@@ -189,6 +189,35 @@ impl Deployer {
             _ => Update::Patch,
         };
         Request { method, update }
+    }
+
+    /// Returns why it deletes an object and creates it again when that changes from `old` to `new`, even if the update is valid.
+    pub fn recreation(&self, old: &Value, new: &Value) -> Option<&'static str> {
+        let has_option = |option| self.has_sync_option(option) || has_argo_option(new, option);
+        let is_hook = |object: &Value| {
+            let is_of_argo = object.annotation("argocd.argoproj.io/hook").is_some_and(|hook| hook != "Skip");
+            let is_of_helm = object.annotation("helm.sh/hook").is_some();
+            !is_crd(object)
+                && (self.tool == Tool::Argo && is_of_argo || matches!(self.tool, Tool::Argo | Tool::Helm) && is_of_helm)
+        };
+        if is_hook(new) && !is_hook(old) {
+            return Some("it becomes a hook, so it is deleted and created again");
+        }
+        (self.tool == Tool::Argo && has_option("Replace=true") && has_option("Force=true") && old != new)
+            .then_some("Replace=true with Force=true deletes it and creates it again")
+    }
+
+    /// Returns the name, the namespace and the storage namespace of a HelmRelease's release. Flux uninstalls the release
+    /// when one of them changes.
+    pub fn release(&self) -> Option<[String; 3]> {
+        let field = |key| self.object.str_at(&["spec", key]).filter(|text| !text.is_empty());
+        let (name, namespace) = (self.object.name(), self.object.namespace());
+        let default_name =
+            field("targetNamespace").map_or_else(|| name.to_owned(), |target| format!("{target}-{name}"));
+        let [target, storage] =
+            ["targetNamespace", "storageNamespace"].map(|key| field(key).unwrap_or(namespace).to_owned());
+        (type_of(&self.object).2 == "HelmRelease")
+            .then(|| [field("releaseName").map_or(default_name, str::to_owned), target, storage])
     }
 
     /// Returns whether it drops the unknown fields of an object before it sends it. Flux converts the kinds of

@@ -58,14 +58,14 @@ impl Build {
 
     /// Returns how many of the objects of one deployer it has. Those of an ApplicationSet are its children.
     pub fn extent(&self, has_children: bool) -> Extent {
-        let has_gap = self.gaps.values().any(|gap| *gap != Gap::PartialValues);
+        let gaps = self.gaps.values().filter(|gap| **gap != Gap::PartialValues).count();
         let has_failed = self.findings.iter().any(|it| matches!(it.severity, Severity::Unreadable | Severity::Error))
             || self.source_paths.iter().any(|path| path.missing.is_some())
             || self.releases.values().any(|is_rendered| !is_rendered);
-        match has_gap {
-            _ if has_failed || has_gap && self.manifests.is_empty() && !has_children => Extent::Failed,
-            true => Extent::Partial,
-            false => Extent::Whole,
+        match gaps {
+            _ if has_failed || gaps > 0 && self.manifests.is_empty() && !has_children => Extent::Failed,
+            0 => Extent::Whole,
+            _ => Extent::Partial(gaps),
         }
     }
 

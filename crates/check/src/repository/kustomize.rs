@@ -27,6 +27,16 @@ pub(super) fn program() -> Option<PathBuf> {
     process::find("kustomize").or_else(|| process::find("kubectl"))
 }
 
+/// Removes the literals of a generator from an error, because they may be those of a Secret.
+fn without_literals(error: RunError) -> RunError {
+    match error {
+        RunError::Failed(cause) if cause.contains("literal source") => {
+            RunError::Failed("a literal of a generator is not of the form key=value".to_owned())
+        }
+        error => error,
+    }
+}
+
 /// Builds `directory`. `place` is the kustomization or the Flux object that findings about the whole build point to.
 pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, plan: &Plan, place: &Place) -> Build {
     let mut build = Build { covered: plan.inputs.clone(), ..Build::default() };
@@ -41,7 +51,7 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
             None => is_partial = true,
         }
     }
-    let output = run(context, program, directory, plan, &rendered);
+    let output = run(context, program, directory, plan, &rendered).map_err(without_literals);
     let failure = |severity, cause: &str| place.finding(severity, format!("{} failed: {cause}", files::name(program)));
     match output.map(|output| file::output("the output", &output)) {
         Ok(Ok(manifests)) => {

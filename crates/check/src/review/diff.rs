@@ -3,6 +3,8 @@
 use crate::field;
 use crate::input::{Manifest, type_of};
 use crate::repository::data;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use object::{Value, json, yaml};
 use std::collections::HashSet;
 
@@ -79,7 +81,7 @@ fn children<'a>(path: &str, sides: Sides<'a>) -> Vec<(String, Sides<'a>)> {
 }
 
 /// The plain values of a repository's Secrets. Variables and Helm values can copy them to other objects.
-pub(super) struct Secrets(HashSet<String>);
+pub(crate) struct Secrets(HashSet<String>);
 
 impl Secrets {
     pub fn of<'a>(manifests: impl Iterator<Item = &'a Manifest>) -> Self {
@@ -94,7 +96,18 @@ impl Secrets {
             }
         }
         values.retain(|value| value.len() >= MIN_SECRET_LENGTH);
+        let encoded = Vec::from_iter(values.iter().map(|value| STANDARD.encode(value)));
+        values.extend(encoded);
         Secrets(values)
+    }
+
+    /// Masks the values in a message.
+    pub fn redact(&self, message: &mut String) {
+        let mut found = Vec::from_iter(self.0.iter().filter(|secret| message.contains(secret.as_str())));
+        found.sort_by_key(|secret| std::cmp::Reverse((secret.len(), *secret)));
+        for secret in found {
+            *message = message.replace(secret.as_str(), MASK);
+        }
     }
 
     /// Returns the changed fields of an object, without the content of any Secret.

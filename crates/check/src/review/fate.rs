@@ -65,6 +65,9 @@ impl<'a> Successors<'a> {
 
     /// Returns the fate of the deploying object itself. If it moves to another parent, the previous one may prune it.
     pub fn fate_of_deployer(&self, old: &'a Deployer) -> Fate {
+        if self.of(old).is_some_and(|new| new.release() != old.release()) {
+            return Fate::Deleted;
+        }
         let Some(parent) = old.parent.as_deref() else { return Fate::Kept };
         let new_parent = self.of(old).and_then(|new| new.parent.as_deref());
         self.fate(parent, &old.object, new_parent.is_some_and(|new_parent| is_same(parent, new_parent)))

@@ -8,7 +8,7 @@ pub use diff::FieldChange;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::{Manifest, is_crd, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
-use crate::inventory::{Deployer, Entry, Extent, Identity, Site, Tool, Update, identity};
+use crate::inventory::{Deployer, Entry, Extent, Identity, Removal, Site, Tool, Update, identity};
 use crate::repository::fields::{list, text};
 use crate::settings::Settings;
 use diff::Secrets;
@@ -137,7 +137,13 @@ impl<'a> Review<'a> {
                 let cause = if is_retained { "a parent is renamed or replaced, which deletes it" } else { &cause };
                 self.record(entry, site, Action::Recreate, fields, cause, &mut effects);
             } else if !fields.is_empty() && entry.deployer.request(entry.manifest).update != Update::Skip {
-                self.record(entry, site, Action::Change, fields, "", &mut effects);
+                let (old, new) = (&before.manifest.value, &entry.manifest.value);
+                let (action, cause) = match entry.deployer.recreation(old, new) {
+                    Some(cause) => (Action::Recreate, cause),
+                    None if scales_claims_away(old, new) => (Action::Change, "it is scaled down, which deletes Pods"),
+                    None => (Action::Change, ""),
+                };
+                self.record(entry, site, action, fields, cause, &mut effects);
             }
         }
         let paired: HashSet<usize> = self.pairing.previous.iter().flatten().copied().collect();
@@ -196,7 +202,7 @@ impl<'a> Review<'a> {
         }
     }
 
-    /// Lists a change, and warns if it destroys data. `cause` says why the object is deleted.
+    /// Lists a change, and warns if it destroys data. `cause` says why the object, or a part of it, is deleted.
     fn record(
         &self,
         entry: &Entry,
@@ -208,7 +214,10 @@ impl<'a> Review<'a> {
     ) {
         let Entry { manifest, deployer, .. } = *entry;
         let is_accepted = is_accepted(self.settings, manifest, site);
-        let loss = data_in(&manifest.value).filter(|_| action <= Action::Recreate);
+        let loss = match action {
+            Action::Delete | Action::Recreate => data_in(&manifest.value),
+            _ => (!cause.is_empty()).then_some("their claims"),
+        };
         // Without a review, only a deployer is known to prune, but a removed CRD is always reported.
         let is_reported =
             deployer.tool != Tool::User || is_crd(&manifest.value) || self.settings.reviews && !deployer.is_unreached();
@@ -255,10 +264,23 @@ impl<'a> Review<'a> {
             let Some(new) = successor else { continue };
             known.insert((&new.site, &new.name));
             unbuilt.extend(has_failed.then_some((&new.site, &new.name)));
+            let prunes = new.tool != Tool::User && new.deletes(&Value::Null, Removal::Prune);
+            let has_lost_part = match (old.extent, new.extent) {
+                (Extent::Partial(before), Extent::Partial(after)) => after < before,
+                (Extent::Partial(_), Extent::Whole) => true,
+                _ => false,
+            };
             let (severity, message) = match (has_failed, new.extent == Extent::Failed) {
                 // Another root of the site has failed.
                 (false, true) if old.name != new.name => continue,
                 (false, true) => (Severity::Warning, UNBUILT),
+                (false, false) if has_lost_part && prunes => {
+                    (Severity::Warning, "a part that could not be built is gone, and its objects may hold data")
+                }
+                (true, false) if prunes => (
+                    Severity::Warning,
+                    "its previous objects could not be built, and those that are gone may hold data",
+                ),
                 (true, false) => (Severity::Note, "its previous objects could not be built"),
                 (true, true) if old.object != new.object => {
                     (Severity::Note, "its objects are unknown in both revisions")
@@ -304,6 +326,14 @@ impl<'a> Review<'a> {
             is_accepted,
         });
     }
+}
+
+/// Returns whether an update of a StatefulSet deletes claims.
+fn scales_claims_away(old: &Value, new: &Value) -> bool {
+    let replicas = |object: &Value| object.at(&["spec", "replicas"]).and_then(Value::as_int);
+    text(new, &["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"]) == "Delete"
+        && !list(new, &["spec", "volumeClaimTemplates"]).is_empty()
+        && replicas(old).zip(replicas(new)).is_some_and(|(before, after)| after < before)
 }
 
 /// Returns the data that is lost when an object is deleted.

@@ -16,6 +16,16 @@ impl Repository {
         }
     }
 
+    /// Returns the findings of a review that fails.
+    #[track_caller]
+    fn failed_review(&self, flags: &str) -> String {
+        let output =
+            self.command(PROGRAM).args(["check", "--base", "HEAD", "."]).args(flags.split(' ')).output().unwrap();
+        let text = String::from_utf8(output.stdout).unwrap();
+        assert_eq!(output.status.code(), Some(1), "{text}");
+        text
+    }
+
     /// Reviews the uncommitted changes. Asserts the exit code and the listed changes, and returns all output.
     #[track_caller]
     fn review(&self, flags: &str, code: i32, expected: &[&str]) -> String {
@@ -242,4 +252,76 @@ fn updates_are_checked_in_each_cluster() {
         &["error", "previous version is invalid", "error", "previous version is invalid"],
     );
     repository.reports("new --previous old --semantics 0.5", &[]);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_valid_change_can_still_lose_data() {
+    let annotated = |annotation: &str| {
+        claim("1Gi").replace("namespace: a}", &format!("namespace: a, annotations: {{{annotation}}}}}"))
+    };
+    let database = |replicas: u32| {
+        let pod = "{metadata: {labels: {a: b}}, spec: {containers: [{name: a, image: a}]}}";
+        let claims =
+            "[{metadata: {name: d}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]";
+        let spec = format!(
+            "spec: {{replicas: {replicas}, selector: {{matchLabels: {{a: b}}}}, template: {pod}, volumeClaimTemplates: {claims}, persistentVolumeClaimRetentionPolicy: {{whenScaled: Delete}}}}"
+        );
+        object("apps/v1", "StatefulSet", "db", &spec)
+    };
+    for (policy, before, after, expected) in [
+        ("syncOptions: [Replace=true, Force=true]", claim("1Gi"), annotated("a: b"), "Replace=true with Force=true"),
+        ("", claim("1Gi"), annotated("argocd.argoproj.io/hook: PreSync"), "it becomes a hook"),
+        ("", database(3), database(1), "it is scaled down"),
+    ] {
+        let repository = Repository::new(&[("shop.yaml", &application("shop", policy)), ("apps/a.yaml", &before)]);
+        repository.commit();
+        repository.write("apps/a.yaml", &after);
+        let output = repository.failed_review("--strict --ignore-missing-schemas");
+        assert!(output.contains("data loss") && output.contains(expected), "{output}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_change_of_what_could_not_be_built_is_a_warning() {
+    let release = |rest: &str| {
+        let chart = "chart: {spec: {chart: db, version: 1.0.0, sourceRef: {kind: HelmRepository, name: charts}}}";
+        object("helm.toolkit.fluxcd.io/v2", "HelmRelease", "db", &format!("spec: {{interval: 1h, {chart}, {rest}}}"))
+    };
+    let remote = "resources: [a.yaml, 'https://git.example/db//deploy?ref=v1']";
+    for (file, before, after) in [
+        ("apps/kustomization.yaml", remote.to_owned(), "resources: [a.yaml]".to_owned()),
+        ("apps/a.yaml", release("releaseName: one"), release("releaseName: two")),
+    ] {
+        let repository = Repository::new(&[
+            ("cluster/shop.yaml", &flux("shop", "apps", PRUNE)),
+            ("apps/kustomization.yaml", "resources: [a.yaml]"),
+            ("apps/a.yaml", &settings("a: b")),
+        ]);
+        repository.write(file, &before);
+        repository.commit();
+        repository.write(file, &after);
+        let output = repository.failed_review("--strict --ignore-missing-schemas");
+        assert!(output.contains("warning: ") && output.contains("may hold data"), "{output}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn findings_and_changes_mask_every_form_of_a_secret() {
+    let secret = object("v1", "Secret", "s", "stringData: {password: 'first password'}");
+    let repository = Repository::new(&[
+        ("shop.yaml", &application("shop", "")),
+        ("apps/a.yaml", &(secret.clone() + &settings("a: b"))),
+    ]);
+    repository.commit();
+    let copy =
+        settings("a: Zmlyc3QgcGFzc3dvcmQ=").replace("namespace: a}", "namespace: a, labels: {b: first password}}");
+    repository.write("apps/a.yaml", &(secret + &copy));
+    let output = repository.failed_review("-o json");
+    assert!(
+        output.contains("Invalid value") && !output.contains("first password") && !output.contains("Zmlyc3Q"),
+        "{output}"
+    );
 }
