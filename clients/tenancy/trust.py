@@ -262,6 +262,7 @@ def test_only_the_api_server_reports_an_administrators_write(shared: Cluster) ->
     with separate(shared) as c:
         tenant(c, "claim")
         values = c.create(new("ConfigMap", "claim-1/values", data={"values.yaml": "a: b"}), "claim").body
+        del values["metadata"]["annotations"]["app.stanchion.dev/untrusted-keys"]
         request = {
             "uid": "1", "operation": "CREATE", "namespace": "claim-1", "name": "values", "object": values,
             "kind": {"group": "", "version": "v1", "kind": "ConfigMap"}, "resource": {"group": "", "version": "v1", "resource": "configmaps"},
@@ -378,6 +379,17 @@ def test_clean_up_waits_for_a_cordon(c: Cluster) -> None:
     label(c, "wait-2", {CORDONED: None})
     eventually(lambda: c.get("ConfigMap", "wait-2/applied") or c.get("ConfigMap", "wait-2/replicated") or c.get("TenantResource", "wait-1/r"), {})
     eventually(lambda: is_live(c, "PersistentVolumeClaim", "wait-2/data"), False)
+
+
+def test_an_application_leaves_its_data_in_a_namespace_that_has_left(c: Cluster) -> None:
+    with_parents(c, "exit", 2)
+    deploy(c, application("exit-1/a", objects(volume("exit-2/data"), new("ConfigMap", "exit-2/notes"))), "exit")
+    deploy(c, application("default/exit", objects(volume("exit-2/more"))))
+    label(c, "exit-2", {"capsule.clastix.io/tenant": None})
+    assert c.delete("Application", "exit-1/a", "exit").ok
+    assert c.delete("Application", "default/exit").ok
+    eventually(lambda: c.get("Application", "exit-1/a") or c.get("Application", "default/exit") or c.get("ConfigMap", "exit-2/notes"), {})
+    assert is_live(c, "PersistentVolumeClaim", "exit-2/data") and is_live(c, "PersistentVolumeClaim", "exit-2/more")
 
 
 def test_clean_up_does_not_override_an_admission_policy(c: Cluster) -> None:

@@ -5,6 +5,7 @@
 
 use object::{Map, Value, json, map};
 
+use crate::managed;
 use crate::names::permit_uid;
 use crate::tracking::{Operations, guarded, operation};
 
@@ -25,18 +26,19 @@ struct Displaced {
 pub(crate) fn record(object: &mut Value, live: &Value, result: &Value, manager: &str) {
     let Some(key) = annotation(manager).filter(|_| live.str_at(&["kind"]) != Some("Secret")) else { return };
     let mut all = read(live.annotation(&key));
-    let annotations = live.at(&["metadata", "annotations"]).and_then(Value::as_object).into_iter().flat_map(Map::iter);
-    let others = annotations.filter(|(name, _)| name.starts_with(PREFIX) && *name != key);
-    let others: Vec<Displaced> = others.flat_map(|(_, text)| read(text.as_str())).collect();
-    let mut changes = Vec::new();
-    compare(&mut Vec::new(), live, result, &mut changes);
-    for mut change in changes {
+    // What healing replaces may have been derived from the permit's own values.
+    if all.is_empty() && managed::applied(live, manager).is_none() {
+        let fields = managed::applied(result, manager).and_then(|entry| entry.get("fieldsV1"));
+        compare(&mut Vec::new(), [live, result], fields, &mut all);
+        let annotations =
+            live.at(&["metadata", "annotations"]).and_then(Value::as_object).into_iter().flat_map(Map::iter);
+        let others = annotations.filter(|(name, _)| name.starts_with(PREFIX)).flat_map(|(_, text)| read(text.as_str()));
         // The value of another permit is temporary too.
-        if let Some(earlier) = others.iter().find(|it| it.path == change.path && it.after == change.before) {
-            change.before = earlier.before.clone();
+        for earlier in others {
+            if let Some(change) = all.iter_mut().find(|it| it.path == earlier.path && it.before == earlier.after) {
+                change.before = earlier.before;
+            }
         }
-        all.retain(|known| known.path != change.path);
-        all.push(change);
     }
     if !all.is_empty() {
         let write = |it: Displaced| map! { "path" => it.path, "before" => it.before, "after" => it.after };
@@ -80,24 +82,36 @@ fn is_content(path: &[String]) -> bool {
     }
 }
 
-/// Collects the values that both states have, and that differ. A list that changes its length is one value.
-fn compare(path: &mut Vec<String>, before: &Value, after: &Value, changes: &mut Vec<Displaced>) {
-    let children: Vec<(String, &Value, &Value)> = match (before, after) {
+/// Collects the values that both states have, and that differ. `fields` are those of the permit at this path, in the format of
+/// `managedFields`. A map that it owns as a whole, such as a selector, is one value. So is a list that changes its length.
+fn compare(path: &mut Vec<String>, [before, after]: [&Value; 2], fields: Option<&Value>, changes: &mut Vec<Displaced>) {
+    let fields = fields.and_then(Value::as_object);
+    let is_atomic = fields.is_some_and(Map::is_empty);
+    let children: Vec<(String, [&Value; 2], Option<&Value>)> = match (before, after) {
         _ if before == after => return,
-        (Value::Object(old), Value::Object(new)) => {
-            old.iter().filter_map(|(key, old)| Some((key.to_owned(), old, new.get(key)?))).collect()
+        (Value::Object(old), Value::Object(new)) if !is_atomic => {
+            let owned = |key: &str| fields?.get(&format!("f:{key}"));
+            old.iter().filter_map(|(key, old)| Some((key.to_owned(), [old, new.get(key)?], owned(key)))).collect()
         }
-        (Value::Array(old), Value::Array(new)) if old.len() == new.len() && old.iter().zip(new).all(has_same_name) => {
-            old.iter().zip(new).enumerate().map(|(index, (old, new))| (index.to_string(), old, new)).collect()
+        (Value::Array(old), Value::Array(new))
+            if !is_atomic && old.len() == new.len() && old.iter().zip(new).all(has_same_name) =>
+        {
+            let owned =
+                |element: &Value| fields?.get(&format!("k:{{\"name\":{}}}", json::to_string(element.get("name")?)));
+            old.iter()
+                .zip(new)
+                .enumerate()
+                .map(|(index, (old, new))| (index.to_string(), [old, new], owned(new)))
+                .collect()
         }
         _ => {
             let change = Displaced { path: path.clone(), before: before.clone(), after: after.clone() };
             return changes.extend(is_content(path).then_some(change));
         }
     };
-    for (step, before, after) in children {
+    for (step, states, fields) in children {
         path.push(step);
-        compare(path, before, after, changes);
+        compare(path, states, fields, changes);
         path.pop();
     }
 }

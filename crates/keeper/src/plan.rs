@@ -10,7 +10,7 @@ use crate::names::Family;
 use crate::parent::Parent;
 use crate::policy::{Creation, Deletion, Policy};
 use crate::prune::Guard;
-use crate::removal::{Cause, Content, Facts, Heir, Ownership, Verdict, decide};
+use crate::removal::{AWAITS_HEIR, Cause, Content, Facts, Heir, Ownership, Verdict, decide};
 use crate::tracking::{self, Operations};
 
 /// A target, and who it belongs to.
@@ -171,7 +171,7 @@ pub fn release(
     let sharing = Sharing { heirs, rivals, family_protects };
     match decide(&facts(live, target, sharing, Content::Plain), &Guard::default()) {
         Verdict::Leave => Release::Forget,
-        Verdict::Wait(obstacle) => Release::Wait(obstacle.message()),
+        Verdict::Wait(_) => Release::Wait(AWAITS_HEIR),
         Verdict::Delete(_) if is_deleted(live) => Release::Wait(DELETING),
         Verdict::Delete(_) => Release::Delete {
             uid: live.meta_str("uid").into(),

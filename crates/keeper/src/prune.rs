@@ -6,7 +6,7 @@ use std::fmt;
 use object::{Value, map};
 use runtime::internal::Semantics;
 
-use crate::identity::ObjectKey;
+use crate::identity::{Kind, ObjectKey};
 use crate::item::Item;
 use crate::removal::Choice;
 
@@ -25,9 +25,12 @@ pub const GENERATED: &str = "prune.stanchion.dev/generated";
 /// The type of the condition, and the reason of the Event, that report held objects.
 pub const DELETION_HELD: &str = "DeletionHeld";
 
+/// The label of the objects that an Application manages.
+pub(crate) const APPLICATION_NAME: &str = "app.oam.dev/name";
 pub(crate) const CRD: (&str, &str) = ("apiextensions.k8s.io", "CustomResourceDefinition");
 pub(crate) const NAMESPACE: (&str, &str) = ("", "Namespace");
-const DATA_KINDS: [(&str, &str); 4] = [("", "PersistentVolumeClaim"), ("", "PersistentVolume"), NAMESPACE, CRD];
+const DATA_KINDS: [(&str, &str); 5] =
+    [("", "PersistentVolumeClaim"), ("", "PersistentVolume"), NAMESPACE, CRD, ("capsule.clastix.io", "Tenant")];
 
 /// The number of held objects that a message lists.
 const LISTED: usize = 10;
@@ -75,6 +78,24 @@ impl Rules {
             || self.data_kinds.iter().any(is_listed)
             || has_claims(key, object) && policy == Some("Delete")
             || is_generated(key, object)
+            || self.has_applied_data(key, object)
+    }
+
+    /// Returns whether an object is the child of an Application, and is itself an Application that has applied data.
+    fn has_applied_data(&self, key: &ObjectKey, object: &Value) -> bool {
+        let is_child = kind_of(key) == ("core.oam.dev", "Application") && object.label(APPLICATION_NAME).is_some();
+        let is_data = |applied: &Value| {
+            let [version, kind] = ["apiVersion", "kind"].map(|field| applied.str_at(&[field]).unwrap_or_default());
+            let Kind { group, kind, .. } = Kind::new(version, kind);
+            self.is_data(&ObjectKey { group, kind, ..key.clone() }, &Value::Null)
+        };
+        is_child
+            && object
+                .at(&["status", "appliedResources"])
+                .and_then(Value::as_array)
+                .unwrap_or_default()
+                .iter()
+                .any(is_data)
     }
 
     /// Returns whether the object of an item may be data, for callers that have not read it.
@@ -323,6 +344,21 @@ pub(crate) mod tests {
             [("Secret/n/a", true), ("ConfigMap/n/a", true), ("RoleBinding.rbac.authorization.k8s.io/n/a", false)]
         {
             assert_eq!(Rules::default().is_data(&key(object), &stored), expected, "{object}");
+        }
+    }
+
+    #[test]
+    fn a_child_application_bears_data_if_it_has_applied_some() {
+        for (labels, kind, expected) in [
+            ("app.oam.dev/name: parent", "PersistentVolumeClaim", true),
+            ("app.oam.dev/name: parent", "ConfigMap", false),
+            ("", "PersistentVolumeClaim", false),
+        ] {
+            let text = format!(
+                "{{metadata: {{labels: {{{labels}}}}}, status: {{appliedResources: [{{apiVersion: v1, kind: {kind}}}]}}}}"
+            );
+            let object = object::yaml::parse(text.as_bytes()).unwrap();
+            assert_eq!(Rules::default().is_data(&key("Application.core.oam.dev/n/child"), &object), expected, "{text}");
         }
     }
 

@@ -11,13 +11,14 @@ use crate::apply::SOON;
 use crate::cluster::Deleted;
 use crate::guard::{WriteError, retry_on_conflict};
 use crate::hold::{Hold, Holds};
+use crate::identity::ObjectKey;
 use crate::item::Item;
 use crate::names::Family;
 use crate::plan::{self, DELETING, Heirs, Sharing, Target};
 use crate::policy::Deletion;
 use crate::promise::{self, Declarer};
 use crate::prune::{Guard, is_generated};
-use crate::removal::{Cause, Content, Facts, Heir, Ownership, Verdict, decide};
+use crate::removal::{Cause, Content, Contents, Facts, Heir, Ownership, Verdict, contains, decide, is_container};
 use crate::run::{Done, Work, manager};
 use crate::surroundings::{Surroundings, Survey};
 use crate::tracking::{self, MANAGED_BY, Operations};
@@ -157,6 +158,10 @@ impl Work<'_> {
         let mut facts = plan::facts(&live, target, sharing, content);
         let is_last_owner = facts.ownership == Ownership::Created && heirs == Heirs::None;
         facts.is_kept |= is_data && is_last_owner && index.is_orphaned_by_other(&key, &live, manager);
+        // After a restore, nothing shows whether the data that needs a generated value counts as created too.
+        let is_restored =
+            managed::last_apply(&live, manager).is_some_and(|time| time < live.meta_str("creationTimestamp"));
+        facts.is_kept |= is_last_owner && is_restored && !item.state.created && is_generated(&key, &live);
         facts.is_redeclared = index.claimants(&key).iter().any(|parent| **parent == *self.parent.key);
         Ok(Some(Observed { live, sharing, facts }))
     }
@@ -183,8 +188,14 @@ impl Work<'_> {
         if is_deleted(live) || facts.is_kept || facts.ownership == Ownership::None {
             return Ok(Survey::of(*facts));
         }
-        let hold = prune.holds.get(&item.identity.object());
+        let key = item.identity.object();
+        let is_inside = |other: &ObjectKey| contains(&key, live, other);
+        let has_staying = is_container(&key)
+            && (prune.cause != Cause::Requested && prune.holds.keys().any(is_inside)
+                || self.keeper.shared.index.lock().staying(&self.parent.key).any(is_inside));
+        let hold = prune.holds.get(&key);
         let facts = Facts {
+            contents: if has_staying { Contents::Staying } else { Contents::Nothing },
             cause: hold.map_or(prune.cause, |hold| Cause::Held(hold.reason)),
             choice: prune.guard.choice(live.meta_str("uid")),
             is_over_limit: prune.is_over_limit,
@@ -221,7 +232,7 @@ impl Work<'_> {
                 // An heir that has been notified needs only a moment.
                 let is_notified = observed.sharing.heirs == Heirs::Waiting;
                 let delay = if is_notified && !is_overdue { SOON } else { self.retry_delay(item) };
-                let message = message.filter(|_| !is_notified).unwrap_or_else(|| obstacle.message().to_owned());
+                let message = message.filter(|_| !is_notified).unwrap_or_else(|| obstacle.message(id));
                 if is_overdue {
                     warn("DeletionWaiting", format!("{}: {message}", id.object()));
                 }

@@ -17,9 +17,10 @@ use crate::item::{Item, State};
 use crate::keeper::{Desired, Extent, Journal, Keeper, Outcome, Run};
 use crate::matching::{Matched, match_items};
 use crate::parent::Parent;
+use crate::plan::deletion;
 use crate::policy::{Deletion, Policy};
 use crate::release::Prune;
-use crate::removal::Cause;
+use crate::removal::{Cause, is_container};
 use crate::slice::{Remainder, Slice, reject_new};
 use crate::turns::in_turns;
 use crate::{plan, tracking};
@@ -123,21 +124,28 @@ impl Keeper {
             remainder.holds.remove(&item.identity.object());
         }
         let mut held = 0;
-        let unwanted = matched.unwanted.into_iter().map(|item| (item.tenant.clone(), item));
-        in_turns(
-            unwanted,
-            width,
-            |item| work.release(item, prune),
-            |(done, hold): (Done, Option<Hold>)| {
-                if let Some((item, hold)) = done.item.as_ref().zip(hold) {
-                    remainder.holds.insert(item.identity.object(), hold);
-                    held += 1;
-                }
-                outcome.release_failures += usize::from(done.is_failure());
-                outcome.take(done);
-            },
-        )
-        .await;
+        // Once an object is orphaned, nothing shows that its Namespace or CRD has to stay. So those are decided first.
+        let (containers, others) = matched.unwanted.into_iter().partition(|item| is_container(&item.identity.object()));
+        let mut is_undecided = false;
+        for mut items in <[Vec<Item>; 2]>::from((containers, others)) {
+            let awaits_containers = |item: &mut Item| is_undecided && deletion(item, parent) == Deletion::Orphan;
+            outcome.items.extend(items.extract_if(.., awaits_containers));
+            in_turns(
+                items.into_iter().map(|item| (item.tenant.clone(), item)),
+                width,
+                |item| work.release(item, prune),
+                |(done, hold): (Done, Option<Hold>)| {
+                    is_undecided |= done.item.is_some() && hold.is_none();
+                    if let Some((item, hold)) = done.item.as_ref().zip(hold) {
+                        remainder.holds.insert(item.identity.object(), hold);
+                        held += 1;
+                    }
+                    outcome.release_failures += usize::from(done.is_failure());
+                    outcome.take(done);
+                },
+            )
+            .await;
+        }
         if run.extent == Extent::Whole && prune.cause != Cause::Requested {
             match held {
                 0 => self.shared.held.lock().remove(run.parent.key.as_str()),

@@ -1,6 +1,6 @@
 //! Which clusters an application concerns.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use client::events::EventType;
 use compact_str::CompactString;
@@ -13,7 +13,7 @@ use crate::api::status::Status;
 use crate::dispatch::record::Slot;
 use crate::dispatch::{Dispatcher, Error};
 use crate::policy::placement;
-use crate::tracker::Trackers;
+use crate::tracker::{Entry, ResourceKey, Trackers};
 
 /// The field of the status with the clusters that selectors found.
 pub(super) const SELECTED: &str = "selectedClusters";
@@ -36,6 +36,21 @@ impl Controller {
     /// Returns the clusters that the label selectors of an Application match, if it has any.
     pub(super) fn selection(&self, application: &Value) -> Option<Vec<String>> {
         placement::selection(application, self.fleet.as_ref())
+    }
+
+    /// Returns the objects that a rollback must not create again: those of a collected version in clusters that its
+    /// selectors no longer match.
+    pub(super) fn retired(&self, application: &Value, trackers: &Trackers) -> HashSet<ResourceKey> {
+        let collected =
+            trackers.current.as_ref().filter(|it| it.is_archived() && self.selection(application).is_some());
+        let Some(tracker) = collected else { return HashSet::new() };
+        let reach = placement::reach(application, self.fleet.as_ref());
+        let is_placed = |entry: &Entry| {
+            entry.cluster.is_empty()
+                || reach.iter().any(|name| *name == entry.cluster)
+                || entry.raw.as_ref().is_some_and(|raw| raw.annotation(names::OWN_CLUSTER).is_some())
+        };
+        tracker.entries.iter().filter(|entry| !is_placed(entry)).map(Entry::key).collect()
     }
 
     /// Emits an Event for each cluster that has left the selection but still has objects of the current version.

@@ -20,6 +20,8 @@ pub(super) struct Observed<'a> {
     pub is_restart_due: bool,
     /// The clusters that the label selectors match, if the version has selectors.
     pub selected: Option<Vec<String>>,
+    /// Whether the tracker of the version has objects in clusters that it no longer selects.
+    pub has_retired: bool,
     pub now: Timestamp,
 }
 
@@ -45,8 +47,6 @@ pub(super) struct Decision {
     pub selected: Option<Vec<String>>,
     /// The clusters that have left the selection. Their objects stay until the next version.
     pub deselected: Vec<String>,
-    /// The clusters that have left the selection since the objects of this version were collected. It must not return there.
-    pub retired: Vec<String>,
     /// Whether finished steps have missed a newly selected cluster, so that the workflow runs again after it has ended.
     pub runs_again: bool,
     /// Whether the status has a run of this version that only the trackers show to be outdated. It must be removed before
@@ -58,11 +58,7 @@ pub(super) fn decide(observed: Observed<'_>) -> Decision {
     // KubeVela's CRD prunes the selection from the status.
     let current = observed.trackers.current.as_ref();
     let recorded = current.and_then(|current| cluster_names(&current.json_annotation(names::SELECTED_CLUSTERS)?));
-    let (mut rollout, mut run) = resume(&observed, recorded == observed.selected);
-    let retired = match (&recorded, &observed.selected) {
-        (Some(then), Some(now)) if current.is_some_and(Tracker::is_archived) => difference(then, now),
-        _ => Vec::new(),
-    };
+    let (mut rollout, mut run) = resume(&observed, recorded == observed.selected && !observed.has_retired);
     let Observed { reported, revision, is_restart_due, mut selected, now, .. } = observed;
     let discards_run = reported.is_run_of(revision) && matches!(rollout, Rollout::Start | Rollout::Restore);
     let last_selected = reported.selected.clone().or(recorded);
@@ -82,7 +78,7 @@ pub(super) fn decide(observed: Observed<'_>) -> Decision {
     if runs_again {
         (selected, deselected) = (last_selected, Vec::new());
     }
-    Decision { rollout, run, selected, deselected, retired, runs_again, discards_run }
+    Decision { rollout, run, selected, deselected, runs_again, discards_run }
 }
 
 /// Returns how the version proceeds if neither a restart nor a new cluster intervenes. `is_in_place` tells whether its
@@ -146,6 +142,7 @@ mod tests {
                 trackers: &trackers,
                 is_restart_due,
                 selected: Some(clusters(selected)),
+                has_retired: false,
                 now: Timestamp::UNIX_EPOCH,
             });
             let (recorded, deselected) = (decision.selected.unwrap().join(" "), decision.deselected.join(" "));

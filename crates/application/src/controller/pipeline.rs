@@ -26,7 +26,7 @@ use crate::gc::Occasion;
 use crate::gc::sweep::SOON;
 use crate::health::observe::Service;
 use crate::helm;
-use crate::tracker::{Entry, Owner, Tracker};
+use crate::tracker::{Owner, Tracker};
 use crate::version::{Stopped, has_spec_of};
 use crate::workflow::{self, Plan, Run, RunPhase};
 
@@ -45,7 +45,9 @@ impl Controller {
             pass.wait(Duration::ZERO);
             return Ok(());
         }
+        let retired = self.retired(&declared.version.application, &dispatcher.trackers);
         let decision = decide(Observed {
+            has_retired: !retired.is_empty(),
             reported: &pass.reported,
             revision: &declared.revision,
             trackers: &dispatcher.trackers,
@@ -70,6 +72,7 @@ impl Controller {
         if matches!(decision.rollout, Rollout::Start | Rollout::Continue) && !declared.is_runnable {
             self.make_runnable(pass.application, &mut declared.version, false).await.map_err(Stopped::at("Parsed"))?;
         }
+        dispatcher.forget(Slot::Current, &retired).await.map_err(Stopped::at("Workflow"))?;
         self.run_stages(pass, &declared, decision, (restart, now), dispatcher).await.map_err(Stopped::at("Workflow"))
     }
 
@@ -78,14 +81,11 @@ impl Controller {
         &self,
         pass: &mut Pass<'_>,
         declared: &Declared,
-        Decision { rollout, mut run, selected, deselected, retired, runs_again, .. }: Decision,
+        Decision { rollout, mut run, selected, deselected, runs_again, .. }: Decision,
         (restart, now): (Restart, Timestamp),
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<(), Error> {
         let application = pass.application;
-        let entries = dispatcher.trackers.current.iter().flat_map(|current| &current.entries);
-        let is_retired = |entry: &&Entry| retired.iter().any(|name| self.fleet.name_now(name) == entry.cluster);
-        dispatcher.forget(Slot::Current, &entries.filter(is_retired).map(Entry::key).collect()).await?;
         self.open_trackers(application, &declared.revision, dispatcher).await?;
         dispatcher.is_complete = rollout == Rollout::Finished && run.phase == RunPhase::Succeeded;
         if dispatcher.is_hindered() {

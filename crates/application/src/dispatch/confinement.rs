@@ -7,7 +7,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use client::{Patch, PatchParams};
-use keeper::internal::{Cleanup, Location};
+use keeper::internal::{Cleanup, Location, namespace_of};
 use keeper::tracking::{MANAGED_BY, OF_ANOTHER, PROTECTED_BY, PROTECTION_PREFIX};
 use keeper::{Cluster, Identity};
 use object::{Map, Status, Value};
@@ -48,7 +48,7 @@ impl Writer<'_> {
 
     /// Checks that healing does not restore an object in another tenant, which may have taken the namespace's name since.
     pub(super) async fn check_restorable(&self, object: &Identity) -> Result<(), Error> {
-        match !self.is_confined() && object.namespace != self.home() && self.locate(object).await?.is_foreign {
+        match !self.is_confined() && object.namespace != self.home() && self.locate(object, false).await?.is_foreign {
             true => {
                 let message = "its namespace belongs to another tenant, so it is not restored; \
                     an administrator can deploy it with `stanchion app restart`";
@@ -58,15 +58,18 @@ impl Writer<'_> {
         }
     }
 
-    /// Returns what an object's namespace is to the Application's tenant. That also limits the clean-up of a trusted
-    /// Application, because members can delete it.
-    pub(super) async fn locate(&self, object: &Identity) -> Result<Location, Error> {
+    /// Returns what an object's namespace is to the Application. Another tenant limits even a trusted one, because members
+    /// can delete it. For one outside all tenants, the namespace matters only to an object that `is_local_data`.
+    pub(super) async fn locate(&self, object: &Identity, is_local_data: bool) -> Result<Location, Error> {
         let Some(boundary) = &self.fleet.limits().boundary else { return Ok(Location::default()) };
         let location = async {
-            match self.is_confined() || boundary.guards(self.home()).await? {
-                true => boundary.territory(self.home())?.locate_object(object).await,
-                false => Ok(Location::default()),
+            let is_in_tenant = self.is_confined() || boundary.guards(self.home()).await?;
+            let matters = is_in_tenant || is_local_data && boundary.guards(namespace_of(object)).await?;
+            if !matters {
+                return Ok(Location::default());
             }
+            let location = boundary.territory(self.home())?.locate_object(object).await?;
+            Ok(Location { is_foreign: location.is_foreign && is_in_tenant, ..location })
         };
         location.await.map_err(|error| Error::request(object, error))
     }

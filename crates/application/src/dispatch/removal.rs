@@ -32,9 +32,11 @@ impl Writer<'_> {
         if is_at_home && !self.is_confined() && facts.content != Content::Data {
             return Ok(facts);
         }
-        let location = self.locate(&entry.identity).await?;
+        let location = self.locate(&entry.identity, facts.content == Content::Data && entry.cluster.is_empty()).await?;
         if location.is_foreign && !is_at_home {
             facts.standing = Standing::Foreign;
+        } else if location.has_left && entry.cluster.is_empty() && (self.is_confined() || !is_at_home) {
+            facts.standing = Standing::Departed;
         }
         if location.is_cordoned && !is_deleted(live) {
             facts.cordon = if self.is_confined() { Cordon::OfAll } else { Cordon::OfData };
@@ -63,7 +65,7 @@ impl Writer<'_> {
             Verdict::Leave => return Ok(true),
             Verdict::Hold(_) | Verdict::Wait(Obstacle::Heir | Obstacle::Unknown) => return Ok(false),
             Verdict::Wait(cordon @ Obstacle::Cordon) => {
-                return Err(Error::request(id, Status::new(403, "Forbidden", cordon.message()).into()).into());
+                return Err(Error::request(id, Status::new(403, "Forbidden", cordon.message(id)).into()).into());
             }
             Verdict::Orphan | Verdict::HandOver | Verdict::Withdraw => None,
             Verdict::Delete(clearance) => Some(clearance),

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, HashSet};
 use compact_str::CompactString;
 use futures_util::FutureExt;
 use keeper::ObjectKey;
-use keeper::internal::prune::{Guard, Rules};
+use keeper::internal::prune::{Guard, Reason, Rules};
 use keeper::internal::removal::{
-    Candidate, Cause, Content, Contents, Facts, Heir, Ownership, Part, Role, Standing, Verdict, decide_all,
-    is_container, read_contents,
+    Candidate, Cause, Content, Contents, Facts, Ownership, Part, Role, Verdict, decide, decide_all, is_container,
+    read_contents,
 };
 use object::Value;
 use runtime::status::is_deleted;
@@ -56,6 +56,8 @@ pub(crate) struct Item {
     pub component: CompactString,
     /// Its relation to the other items.
     pub(super) part: Part,
+    /// The reason for which it was held until its Application was deleted.
+    pub(super) former_hold: Option<Reason>,
     /// The UID with which it was held.
     held_uid: String,
 }
@@ -75,9 +77,9 @@ pub(crate) enum Found {
 impl Item {
     pub(super) fn new(entry: &Entry, tracker: Option<usize>, cause: Cause) -> Self {
         let (recorded, entry) = (entry.to_object(), Entry { raw: None, ..entry.clone() });
-        let (component, part, held_uid) = Default::default();
+        let (component, part, former_hold, held_uid) = Default::default();
         let facts = Facts::new(Content::of(&Rules::default(), &entry.identity.object(), &recorded), cause);
-        Item { entry, recorded, tracker, found: Found::Gone, facts, cause, component, part, held_uid }
+        Item { entry, recorded, tracker, found: Found::Gone, facts, cause, component, part, former_hold, held_uid }
     }
 
     /// Reads the live object and the facts about it. `recorded` has the policies under which it was dispatched.
@@ -88,11 +90,11 @@ impl Item {
         rules: &Rules,
         inventory: &HashSet<ResourceKey>,
     ) {
-        let (entry, is_held) = (&self.entry, matches!(self.cause, Cause::Held(_)));
+        let entry = &self.entry;
         let read = async {
             let Some(live) = writer.owned(entry).await? else { return Ok(None) };
             let (mut facts, key) = (writer.facts(entry, &live, rules).await?, entry.identity.object());
-            if is_container(&key) && !facts.is_kept && !is_held && !is_deleted(&live) {
+            if is_container(&key) && !facts.is_kept && !is_deleted(&live) {
                 let client = writer.fleet.client_as(&entry.cluster, None)?;
                 let is_own = |object: &ObjectKey| {
                     inventory.contains(&ResourceKey { cluster: entry.cluster.clone(), object: object.clone() })
@@ -122,9 +124,10 @@ impl Item {
         Candidate { cluster, key, uid: self.uid(), object: self.object(), facts, part: &self.part }
     }
 
-    /// Returns whether a policy, another tenant, or another Application that shares the object keeps it in place.
+    /// Returns whether a policy, its namespace, or another Application that shares the object keeps it in place.
     pub fn is_protected(&self) -> bool {
-        self.facts.is_kept || self.facts.standing == Standing::Foreign || self.facts.heir == Heir::Ready
+        let alone = Facts { cause: Cause::Requested, contents: Contents::Nothing, ..self.facts };
+        matches!(decide(&alone, &Guard::default()), Verdict::Orphan | Verdict::HandOver)
     }
 
     /// Returns the live object if it is known, otherwise the recorded one.
@@ -214,6 +217,9 @@ impl Garbage {
             }
         }
         let holds = all.root.as_ref().map_or_else(BTreeMap::new, Tracker::holds);
+        for item in items.iter_mut().filter(|item| item.cause == Cause::Requested) {
+            item.former_hold = holds.get(&item.entry.key()).map(|hold| hold.reason);
+        }
         if occasion != Occasion::Deleting && !is_partial {
             for (entry, hold) in all.held() {
                 items.push(Item { held_uid: hold.uid, ..Item::new(entry, None, Cause::Held(hold.reason)) });

@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet};
 
 use compact_str::CompactString;
-use keeper::internal::prune::has_claims;
+use keeper::internal::prune::{Reason, has_claims};
 use keeper::internal::removal::{Cause, Part, Role};
 use object::Value;
 
@@ -63,24 +63,31 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder) {
     let with_secrets: HashSet<String> = secrets.chain(&remainder.with_secrets).cloned().collect();
     for item in items.iter_mut().filter(|item| item.part.role != Role::Other) {
         item.part.has_secret = item.part.units.iter().any(|unit| with_secrets.contains(unit));
+        // The claims for which a Secret was held are in no tracker any more.
+        let was_needed =
+            matches!(item.former_hold, Some(Reason::ClaimsRemain | Reason::NotRemovedByEdit)) && !item.is_data();
         item.part.is_beside_data =
-            item.part.units.iter().any(|unit| left.contains(unit)) || places.contains(&place(item));
+            was_needed || item.part.units.iter().any(|unit| left.contains(unit)) || places.contains(&place(item));
     }
     postpone(items);
 }
 
-/// Adds each Secret to the units of the workloads that refer to it.
+/// Adds each Secret and claim to the units of the workloads that refer to it.
 fn join_users(items: &mut [Item]) {
     let mut users = HashMap::<_, Vec<String>>::new();
-    let key =
-        |item: &Item, name: &str| (item.entry.cluster.clone(), item.entry.identity.namespace.clone(), name.to_owned());
+    let key = |Item { entry, .. }: &Item, kind: &str, name: &str| {
+        (entry.cluster.clone(), format!("{kind} {}/{name}", entry.identity.namespace))
+    };
     for item in items.iter() {
-        for name in item.object().at(&["spec", "template", "spec"]).map(secret_names).unwrap_or_default() {
-            users.entry(key(item, name)).or_default().extend(item.part.units.iter().cloned());
+        let Some(pod) = item.object().at(&["spec", "template", "spec"]) else { continue };
+        let claims = list(pod, &["volumes"]).iter().filter_map(|it| it.str_at(&["persistentVolumeClaim", "claimName"]));
+        let secrets = secret_names(pod).into_iter().map(|name| key(item, "Secret", name));
+        for used in claims.map(|name| key(item, "PersistentVolumeClaim", name)).chain(secrets) {
+            users.entry(used).or_default().extend(item.part.units.iter().cloned());
         }
     }
-    for item in items.iter_mut().filter(|item| item.part.role == Role::Secret) {
-        let units = users.remove(&key(item, &item.entry.identity.name));
+    for item in items.iter_mut() {
+        let units = users.remove(&key(item, core_kind(&item.entry).unwrap_or_default(), &item.entry.identity.name));
         item.part.units.extend(units.unwrap_or_default());
     }
 }
@@ -257,6 +264,18 @@ mod tests {
             let found = verdicts(vec![database, item(PASSWORD, "secrets")], &Remainder::default());
             assert_eq!(found, format!("Delete {expected}"), "{pod}");
         }
+    }
+
+    #[test]
+    fn a_workload_ties_its_secret_to_the_claim_that_it_mounts() {
+        let (mut claim, mut web) = (item(CLAIM, "storage"), item("apps/v1 Deployment web", "web"));
+        claim.facts.is_kept = true;
+        let pod = b"volumes: [{secret: {secretName: password}}, {persistentVolumeClaim: {claimName: data}}]";
+        let mut live = web.object().clone();
+        live.set_at(&["spec", "template", "spec"], object::yaml::parse(pod).unwrap());
+        web.found = Found::Present(live);
+        let items = vec![claim, web, item(PASSWORD, "secrets")];
+        assert_eq!(verdicts(items, &Remainder::default()), "Orphan Delete NotRemovedByEdit");
     }
 
     #[test]

@@ -138,6 +138,7 @@ impl Forecast {
             change.before.iter().flat_map(move |before| lost_claims(&change.entry, before, after))
         });
         let claims: Vec<Change> = claims.map(|claim| Change::bare(&claim, Effect::Action(Action::Delete))).collect();
+        self.losses.extend(claims.iter().map(|claim| format!("{} is deleted with its data", located(&claim.entry))));
         self.changes.extend(claims);
     }
 }

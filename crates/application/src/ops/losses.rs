@@ -53,7 +53,8 @@ impl Applications {
 fn may_have_data(trackers: &Trackers) -> bool {
     let rules = trackers.current.as_ref().map(Tracker::prune_rules).unwrap_or_default();
     let may_be_data = |entry: &Entry| {
-        entry.identity.kind.kind == "StatefulSet" || rules.is_data(&entry.identity.object(), &entry.to_object())
+        ["StatefulSet", "Application"].contains(&entry.identity.kind.kind.as_str())
+            || rules.is_data(&entry.identity.object(), &entry.to_object())
     };
     resources::entries(trackers).any(may_be_data)
 }

@@ -106,7 +106,7 @@ fn components<'a>(application: &'a Value, phase: &str) -> BTreeMap<&'a str, Opti
 
 /// Returns the health and the message that follow from the status. `worst` is the state of the worst component.
 fn reported(application: &Value, phase: &str, worst: Option<State>) -> (State, String) {
-    if let Some(pause) = status::pause(application) {
+    if let Some(pause) = status::pause(application).filter(|_| !is_unprocessed(application)) {
         return (State::Unknown, pause);
     }
     let state = match phase {

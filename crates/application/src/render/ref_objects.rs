@@ -157,6 +157,11 @@ pub(crate) fn portable(source: &Value) -> Value {
         object.remove_at(&["metadata", "annotations", key]);
     }
     object.remove_at(&["metadata", "labels", names::CLUSTER]);
+    for keys in ["labels", "annotations"] {
+        if let Some(keys) = object.metadata_mut().get_mut(keys).and_then(Value::as_object_mut) {
+            keys.retain(|key, _| !keeper::internal::is_pruning_key(key));
+        }
+    }
     if is_core(&object, "Service") && object.str_at(&["spec", "clusterIP"]) != Some("None") {
         object.remove_at(&["spec", "clusterIP"]);
         object.remove_at(&["spec", "clusterIPs"]);

@@ -51,6 +51,12 @@ impl Index {
         self.claims(key).any(|claim| *claim.parent == *parent && claim.created && claim.leaving.is_some())
     }
 
+    /// Returns the objects of a parent that it or another one still wants, or that one of them is orphaning.
+    pub fn staying(&self, parent: &str) -> impl Iterator<Item = &ObjectKey> {
+        let keys = self.parents.get(parent).into_iter().flatten().map(Arc::as_ref);
+        keys.filter(|key| self.claims(key).any(|claim| claim.leaving.is_none() || claim.orphans))
+    }
+
     /// Notifies the parents that have not applied an object which `parent` has released: it may have been in their way, or
     /// they can now adopt it. Returns whether there are any.
     pub fn notify_unapplied(&mut self, key: &ObjectKey, parent: &str) -> bool {

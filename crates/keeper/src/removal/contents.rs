@@ -8,17 +8,27 @@ use runtime::status::is_deleted;
 use super::Contents;
 use crate::identity::ObjectKey;
 use crate::names::MANAGED_BY;
-use crate::prune::{CRD, NAMESPACE, kind_of};
+use crate::prune::{APPLICATION_NAME, CRD, NAMESPACE, kind_of};
 
 const CLAIMS: Resource = Resource::known("", "v1", "persistentvolumeclaims", "PersistentVolumeClaim", true);
-/// The label of the objects that an Application manages.
-const APPLICATION_NAME: &str = "app.oam.dev/name";
 /// The number of objects in one response.
 const PAGE: u32 = 500;
 
 /// Returns whether deleting an object deletes others: whether it is a Namespace or a CRD.
 pub fn is_container(key: &ObjectKey) -> bool {
     matches!(kind_of(key), NAMESPACE | CRD)
+}
+
+/// Returns whether deleting an object in a given state would also delete the `other` one.
+pub(crate) fn contains(key: &ObjectKey, object: &Value, other: &ObjectKey) -> bool {
+    match kind_of(key) {
+        NAMESPACE => other.namespace == key.name,
+        CRD => {
+            key.name.split_once('.').is_some_and(|(_, group)| other.group == group)
+                && object.str_at(&["spec", "names", "kind"]).is_none_or(|kind| other.kind == kind)
+        }
+        _ => false,
+    }
 }
 
 /// Lists the claims in a Namespace or the instances of a CRD. `is_own` selects those whose removal the parent decides itself.

@@ -159,6 +159,8 @@ pub enum Need {
     None,
     /// Claims that outlive their component without being held, such as those of a StatefulSet.
     RemainingClaims,
+    /// Data whose own removal waits, so that an edit can still undo it.
+    WaitingData,
     /// An object that is held.
     HeldData,
     /// A held object that the user has released.

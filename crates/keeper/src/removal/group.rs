@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use object::Value;
 
-use super::{Cause, Choice, Contents, Facts, Need, Verdict, decide, is_container};
+use super::{Cause, Choice, Content, Contents, Facts, Need, Verdict, contains, decide, is_container};
 use crate::identity::ObjectKey;
-use crate::prune::{CRD, Guard, NAMESPACE, Reason, kind_of};
+use crate::prune::{Guard, Reason};
 
 /// An object that a prune would delete.
 #[derive(Clone, Debug)]
@@ -91,8 +91,11 @@ fn note_contents(
         }
     }
     for (candidate, facts) in candidates.iter().zip(facts).filter(|(candidate, _)| is_container(&candidate.key)) {
-        let contains_any =
-            |objects: &[(&str, &ObjectKey)]| objects.iter().any(|(cluster, key)| candidate.contains(cluster, key));
+        let contains_any = |objects: &[(&str, &ObjectKey)]| {
+            objects
+                .iter()
+                .any(|(cluster, key)| candidate.cluster == *cluster && contains(&candidate.key, candidate.object, key))
+        };
         if contains_any(&all) {
             facts.contents = Contents::Staying;
         } else if contains_any(&waiting) {
@@ -105,12 +108,13 @@ fn note_contents(
 /// another way, the Secrets wait for a decision of their own.
 fn note_needs(candidates: &[Candidate<'_>], verdicts: &[Verdict], facts: &mut [Facts]) {
     const NEEDED: Cause = Cause::Held(Reason::NeededByData);
-    let (mut held, mut released, mut approved) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let [mut held, mut waiting, mut released, mut approved] = [(); 4].map(|()| BTreeSet::new());
     for (Candidate { facts, part, .. }, verdict) in
         candidates.iter().zip(verdicts).filter(|(it, _)| it.facts.cause != NEEDED)
     {
         match (facts.cause, verdict, part.role) {
             (_, Verdict::Hold(_), _) | (Cause::Held(_), Verdict::Wait(_), _) => held.extend(&part.units),
+            (_, Verdict::Wait(_), _) if facts.content == Content::Data => waiting.extend(&part.units),
             (Cause::Held(_), Verdict::Orphan, Role::Other) => released.extend(&part.units),
             (Cause::Held(_), Verdict::Delete(_), Role::Other) => approved.extend(&part.units),
             _ => {}
@@ -119,10 +123,12 @@ fn note_needs(candidates: &[Candidate<'_>], verdicts: &[Verdict], facts: &mut [F
     for ((Candidate { part, .. }, verdict), facts) in candidates.iter().zip(verdicts).zip(facts) {
         let is_in = |units: &BTreeSet<&String>| part.units.iter().any(|unit| units.contains(unit));
         match (part.role, facts.cause, verdict) {
-            // A user can approve a single Secret before its data, but no revision.
-            (Role::Other, ..) | (_, Cause::Requested, _) | (Role::Secret, Cause::Held(_), Verdict::Delete(_)) => {}
+            (Role::Other, ..) | (_, Cause::Requested, _) => {}
             (_, _, Verdict::Delete(_)) if is_in(&released) => facts.need = Need::ReleasedData,
+            // A user can approve a single Secret before its data, but no revision.
+            (Role::Secret, Cause::Held(_), Verdict::Delete(_)) => {}
             (_, _, Verdict::Delete(_)) if is_in(&held) => facts.need = Need::HeldData,
+            (_, _, Verdict::Delete(_)) if is_in(&waiting) => facts.need = Need::WaitingData,
             (_, NEEDED, Verdict::Hold(_)) if is_in(&released) => facts.choice = Some(Choice::Release),
             (_, NEEDED, Verdict::Hold(_)) if is_in(&approved) && !is_in(&held) => facts.choice = Some(Choice::Approve),
             _ => {}
@@ -139,18 +145,5 @@ impl Candidate<'_> {
             Cause::Unexplained | Cause::Moved | Cause::Held(_) => true,
         };
         if self.part.is_beside_data && is_needed { Need::RemainingClaims } else { Need::None }
-    }
-
-    /// Returns whether deleting this object would also delete another one.
-    fn contains(&self, cluster: &str, other: &ObjectKey) -> bool {
-        self.cluster == cluster
-            && match kind_of(&self.key) {
-                NAMESPACE => other.namespace == self.key.name,
-                CRD => {
-                    self.key.name.split_once('.').is_some_and(|(_, group)| other.group == group)
-                        && self.object.str_at(&["spec", "names", "kind"]).is_none_or(|kind| other.kind == kind)
-                }
-                _ => false,
-            }
     }
 }

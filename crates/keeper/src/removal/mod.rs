@@ -12,6 +12,7 @@ mod tests;
 use client::{DeleteParams, Error};
 use runtime::internal::Semantics;
 
+pub(crate) use contents::contains;
 pub use contents::{is_container, read_contents};
 pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Ownership, Standing};
 pub use group::{Candidate, Part, Role, decide_all};
@@ -19,6 +20,10 @@ pub use group::{Candidate, Part, Role, decide_all};
 use crate::cluster::{Cluster, Deleted};
 use crate::identity::Identity;
 use crate::prune::{Guard, Reason};
+use crate::surroundings::namespace_of;
+
+/// The message of [`Obstacle::Heir`].
+pub(crate) const AWAITS_HEIR: &str = "waiting for another parent to adopt the object";
 
 /// The decision about one object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,12 +72,14 @@ impl Verdict {
 }
 
 impl Obstacle {
-    /// Returns the message for users.
-    pub fn message(self) -> &'static str {
+    /// Returns the message for users about an object.
+    pub fn message(self, id: &Identity) -> String {
         match self {
-            Obstacle::Heir => "waiting for another parent to adopt the object",
-            Obstacle::Cordon => "its namespace is cordoned; clean-up continues when the cordon is lifted",
-            Obstacle::Unknown => "waiting until the manager can tell whether the object may be deleted",
+            Obstacle::Heir => AWAITS_HEIR.to_owned(),
+            Obstacle::Cordon => {
+                format!("namespace {} is cordoned; clean-up continues when the cordon is lifted", namespace_of(id))
+            }
+            Obstacle::Unknown => "waiting until the manager can tell whether the object may be deleted".to_owned(),
         }
     }
 }
@@ -82,7 +89,8 @@ pub fn decide(facts: &Facts, guard: &Guard) -> Verdict {
     let is_data = facts.content == Content::Data;
     let follows_namespace = facts.is_redeclared && facts.heir != Heir::None;
     let is_stranded = facts.standing == Standing::Departed && is_data && !follows_namespace;
-    let is_unknown = facts.standing == Standing::Unknown || facts.contents == Contents::Unknown;
+    let is_unknown =
+        facts.standing == Standing::Unknown || facts.contents == Contents::Unknown || facts.need == Need::WaitingData;
     let is_cordoned = match facts.cordon {
         Cordon::None => false,
         Cordon::OfData => is_data,
@@ -119,6 +127,7 @@ fn spare(facts: &Facts, guard: &Guard) -> Option<Verdict> {
     let is_strict = rules.is_enabled && rules.semantics >= Semantics::V0_5;
     let is_data = facts.content == Content::Data;
     let has_claims = facts.need == Need::RemainingClaims;
+    let has_other_data = rules.is_enabled && matches!(facts.contents, Contents::Managed | Contents::Unmanaged);
     if facts.is_promised || facts.need == Need::ReleasedData {
         return Some(Verdict::Orphan);
     }
@@ -135,7 +144,10 @@ fn spare(facts: &Facts, guard: &Guard) -> Option<Verdict> {
         }
         Cause::Held(_) if facts.need == Need::HeldData => Reason::NeededByData,
         Cause::Held(_) if facts.contents == Contents::Staying => Reason::InUse,
+        // An approval covers the data of others only if its reason has named them.
+        Cause::Held(reason) if reason != Reason::InUse && has_other_data => Reason::InUse,
         Cause::Held(_) => return None,
+        _ if has_other_data => Reason::InUse,
         Cause::Moved if rules.is_enabled => Reason::Moved,
         Cause::Unexplained if rules.is_enabled && (is_data || has_claims) => Reason::NotRemovedByEdit,
         Cause::Rollback if is_strict && is_data => Reason::NotRemovedByEdit,
@@ -145,7 +157,6 @@ fn spare(facts: &Facts, guard: &Guard) -> Option<Verdict> {
         _ if facts.is_over_limit => Reason::LimitExceeded,
         _ if facts.need == Need::HeldData => Reason::NeededByData,
         _ if facts.contents == Contents::Staying => Reason::InUse,
-        _ if rules.is_enabled && matches!(facts.contents, Contents::Managed | Contents::Unmanaged) => Reason::InUse,
         _ => return None,
     };
     Some(Verdict::Hold(reason))

@@ -36,9 +36,11 @@ fn every_fact(content: Content, cause: Cause) -> Vec<Facts> {
     all = vary(all, &[false, true], |it, value| it.is_redeclared = value);
     all = vary(all, &[None, Some(Choice::Approve), Some(Choice::Release)], |it, value| it.choice = value);
     all = vary(all, &[false, true], |it, value| it.is_over_limit = value);
-    all = vary(all, &[Need::None, Need::RemainingClaims, Need::HeldData, Need::ReleasedData], |it, value| {
-        it.need = value
-    });
+    all = vary(
+        all,
+        &[Need::None, Need::RemainingClaims, Need::WaitingData, Need::HeldData, Need::ReleasedData],
+        |it, value| it.need = value,
+    );
     let contents = [Contents::Nothing, Contents::Unmanaged, Contents::Managed, Contents::Unknown, Contents::Staying];
     vary(all, &contents, |it, value| it.contents = value)
 }
@@ -98,7 +100,10 @@ fn each_row_of_the_manual_has_its_verdict() {
         (Facts { is_promised: true, ..approved }, "Orphan", "Orphan"),
         (Facts { cause: Cause::Rollback, ..data }, "Delete", "NotRemovedByEdit"),
         (Facts { contents: Contents::Unmanaged, ..data }, "InUse", "InUse"),
-        (Facts { contents: Contents::Managed, ..approved }, "Delete", "Delete"),
+        (Facts { contents: Contents::Managed, cause: Cause::Unexplained, ..data }, "InUse", "InUse"),
+        (Facts { contents: Contents::Managed, ..approved }, "InUse", "InUse"),
+        (Facts { contents: Contents::Managed, cause: Cause::Held(Reason::InUse), ..approved }, "Delete", "Delete"),
+        (Facts { need: Need::WaitingData, ..plain }, "Wait(Unknown)", "Wait(Unknown)"),
         (Facts { contents: Contents::Managed, ..requested }, "Orphan", "Orphan"),
         (Facts { contents: Contents::Unmanaged, ..requested }, "Delete", "Orphan"),
         (secret, "Delete", "Orphan"),
@@ -193,6 +198,7 @@ fn secrets_share_the_fate_of_the_held_objects_of_their_unit() {
         ("@approve: 'a,b'", [HELD; 2], needed, "Delete Delete Delete Delete"),
         ("@release: a", [HELD; 2], needed, "Orphan Moved Orphan Orphan"),
         ("@release: a, @approve: b", [HELD; 2], needed, "Orphan Delete Orphan Orphan"),
+        ("@release: a, @approve: 'b,password,revision'", [HELD; 2], needed, "Orphan Delete Orphan Orphan"),
         ("@approve: 'password,revision'", [HELD; 2], needed, "Moved Moved Delete NeededByData"),
         ("", [Cause::Edit; 2], needed, "Delete Delete NeededByData NeededByData"),
         ("@approve: 'password,revision'", [Cause::Edit; 2], needed, "Delete Delete Delete Delete"),

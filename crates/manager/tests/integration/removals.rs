@@ -184,3 +184,43 @@ async fn a_permit_restores_the_value_that_it_displaced() {
     assert_eq!(data(&after, "text"), Some("first"));
     assert!(!object::json::to_string(&after).contains("displaced"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_permit_restores_a_selector_as_a_whole_even_after_healing() {
+    let service = |selector: &str| {
+        format!("{{apiVersion: v1, kind: Service, metadata: {{name: web, namespace: solar-b}}, spec: {{ports: [{{port: 80}}], selector: {{{selector}}}}}}}")
+    };
+    for selector in ["role: maintenance", "app: none, paused: all"] {
+        let f = Fixture::new().await;
+        let before = f.apply(&service("app: web")).await;
+        activate(&f, "creation: Merge, force: true, protect: false", &service(selector)).await;
+        f.merge("Service", "solar-b", "web", "{spec: {selector: {zone: a}}}").await;
+        settle().await;
+        move_to(&f, "p", "{phase: Expired}").await;
+        settle().await;
+        let after = f.find("Service", "solar-b", "web").await.unwrap();
+        assert_eq!(after.at(&["spec", "selector"]), before.at(&["spec", "selector"]), "{selector}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replication_spares_its_namespace_while_it_wants_or_keeps_an_object_there() {
+    let namespace = "{rawItems: [{apiVersion: v1, kind: Namespace, metadata: {name: own}}]}";
+    let notes = |policy| format!("{{policy: {{{policy}}}, rawItems: [{}]}}", NOTES.replace("name: notes", "name: notes, namespace: own"));
+    for (policy, is_deleted) in [("", false), ("deletion: Orphan", false), ("deletion: Orphan", true)] {
+        let f = Fixture::new().await;
+        replicate(&f, "g", &format!("scope: None\nresources: [{}, {namespace}]", notes(policy))).await;
+        settle().await;
+        settle().await;
+        f.there("own", "notes").await;
+        if is_deleted {
+            f.delete(GTR, "", "g").await;
+            f.until(GTR, "", "g", |it| it.is_none()).await;
+        } else {
+            f.apply(&gtr("g", &format!("scope: None\nresources: [{}]", notes(policy)))).await;
+            f.until(GTR, "", "g", |it| it.is_some_and(|it| object::json::to_string(it).contains("InUse"))).await;
+        }
+        settle().await;
+        assert_eq!(f.find("Namespace", "", "own").await.unwrap().meta_str("deletionTimestamp"), "", "{policy}");
+    }
+}

@@ -13,6 +13,7 @@ use application::ops::{self, FIELD_MANAGER, adopt, delete, resources, rollback, 
 use application::tracker::Trackers;
 use client::{Client, ListParams, Patch, PatchParams};
 use object::Value;
+use runtime::internal::Semantics;
 
 use super::validation::Doubts;
 use super::{files, view};
@@ -28,6 +29,8 @@ pub struct Session {
     pub namespace: String,
     /// The namespace of the Secrets of managed clusters.
     pub cluster_namespace: String,
+    /// The value of `--semantics`.
+    pub semantics: Semantics,
 }
 
 impl Session {
@@ -88,6 +91,7 @@ impl Session {
             if ops::is_application(&applied) {
                 match rollback::hidden_edit(&self.client, &applied).await {
                     Ok(None) => {}
+                    Ok(Some(why)) if wait.wait && self.semantics >= Semantics::V0_5 => return Err(why.into()),
                     Ok(Some(warning)) => note!("warning: {warning}"),
                     Err(error) => note!("warning: failed to compare the spec with its publish version: {error}"),
                 }

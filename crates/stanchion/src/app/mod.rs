@@ -368,7 +368,12 @@ async fn execute(args: Args) -> Result<ExitCode, Failure> {
         }
     };
     let (client, namespace) = args.cluster.session()?;
-    let session = commands::Session { client, namespace, cluster_namespace: args.cluster_namespace };
+    let session = commands::Session {
+        client,
+        namespace,
+        cluster_namespace: args.cluster_namespace,
+        semantics: args.semantics.unwrap_or_default(),
+    };
     match dispatch(&session, action).await {
         Err(error) => Err(session.with_suggestion(error).await),
         code => code,

@@ -10,6 +10,7 @@ use client::ListParams;
 use client::resources::EVENTS;
 use jiff::Timestamp;
 use object::Value;
+use runtime::internal::Semantics;
 
 use super::commands::Session;
 use super::{prune, view};
@@ -18,6 +19,8 @@ use crate::terminal::{LOOK, Progress, Wait, note, printable};
 
 /// The time for which a rendering error must persist. The manager retries within it, for example with a new definition.
 const FINAL_AFTER: Duration = Duration::from_secs(3);
+/// The time after which release 0.4 no longer awaits a workload without Pods, because the cluster may run no workloads.
+const POD_CREATION: Duration = Duration::from_secs(2);
 
 fn number(object: &Value, path: &[&str]) -> i64 {
     object.at(path).and_then(Value::as_int).unwrap_or_default()
@@ -60,6 +63,7 @@ impl Session {
             .into_iter()
             .find(|key| applied.annotation(key).is_some_and(|it| !it.is_empty()));
         let (mut progress, mut failing_since) = (Progress::new(name), None);
+        let mut last_activity = None;
         loop {
             let application = ops::get(&self.client, applied.namespace(), name).await?;
             if is_superseded(applied, &application) {
@@ -80,13 +84,19 @@ impl Session {
                 .filter(|_| is_current);
             if let Some(message) = &unready {
                 progress.say(&format!("waiting: {message}"));
+                let is_strict = self.semantics >= Semantics::V0_5 || status::uncorrected_drift(&application).is_some();
+                let is_due = last_activity.is_some_and(|it: Instant| it.elapsed() > POD_CREATION / 2);
+                if is_strict || last_activity.is_none() || is_due && !self.unready_pods(&application).await.is_empty() {
+                    last_activity = Some(Instant::now());
+                }
             } else if is_current {
                 progress.say(&view::progress(&application));
             }
             let failure = status::failure(&application).or_else(|| failed_attempt(&application).filter(|_| is_suspect));
             let failure = failure.filter(|_| is_observed);
             match (application.str_at(&["status", "status"]), failure) {
-                (Some("running"), _) if unready.is_some() => {}
+                (Some("running"), _)
+                    if unready.is_some() && last_activity.is_some_and(|it| it.elapsed() < POD_CREATION) => {}
                 (Some("running"), _) if is_current => {
                     let summary = printable(&summary(&application));
                     if view::text(&summary, &["health"]) != "healthy" {

@@ -84,7 +84,7 @@ impl Boundary {
     ///
     /// Admission is not ready.
     pub fn territory(&self, home: &str) -> Result<Arc<dyn Territory>, Error> {
-        Ok(Arc::new(TenantTerritory::new(&self.shared()?.client, home)))
+        Ok(Arc::new(TenantTerritory::new(self.shared()?, home)))
     }
 
     fn shared(&self) -> Result<&Arc<Shared>, Error> {

@@ -1,4 +1,4 @@
-//! Removes the roles and bindings that a permit has granted, and that no permit lists.
+//! Ends the access and the capacity that a permit has granted, if no permit lists the object.
 //!
 //! Only the status of a permit has its inventory and its deadline. A restore from a backup drops that status, and so does
 //! the removal of the permit's finalizer. The access would otherwise never end.
@@ -15,7 +15,7 @@ use client::cache::Selection;
 use client::{BoxFuture, Cache, ListParams, Queue, Resource};
 use keeper::internal::{Slice, permit_uid};
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
-use keeper::{Extent, Family, Identity, Item, Journal, Kind, Naming, Parent, Policy, Run, State};
+use keeper::{Deletion, Extent, Family, Identity, Item, Journal, Kind, Naming, Parent, Policy, Run, State};
 use kinds::read::Read;
 use object::Value;
 use runtime::internal::controller::{self, Controller, Error, Handle, Live};
@@ -25,11 +25,16 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-const KINDS: [Resource; 4] = [
+const KINDS: [Resource; 9] = [
     Resource::known(RBAC, "v1", "rolebindings", "RoleBinding", true),
     Resource::known(RBAC, "v1", "clusterrolebindings", "ClusterRoleBinding", false),
     Resource::known(RBAC, "v1", "roles", "Role", true),
     Resource::known(RBAC, "v1", "clusterroles", "ClusterRole", false),
+    Resource::known("", "v1", "resourcequotas", "ResourceQuota", true),
+    Resource::known("", "v1", "limitranges", "LimitRange", true),
+    Resource::known("", "v1", "secrets", "Secret", true),
+    Resource::known("", "v1", "serviceaccounts", "ServiceAccount", true),
+    Resource::known("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy", true),
 ];
 /// The interval at which a listed object is checked again. That needs no request.
 const RECHECK: Duration = Duration::from_secs(30);
@@ -102,15 +107,18 @@ impl Strays {
             service_account: None,
             prune_without_policy: true,
         };
+        // The policy is lost. Only the deletion of a role or a binding can neither lose a value nor lift a limit.
+        let created = live.label(CREATED_BY) == Some(Family::ResourcePermit.label());
+        let deletion = if created && identity.kind.group != RBAC { Deletion::Orphan } else { Deletion::Remove };
         let state = State {
-            created: live.label(CREATED_BY) == Some(Family::ResourcePermit.label()),
+            created,
             last_apply: Some(rfc3339(shared.now()).into()),
-            policy: Some(Policy::default()),
+            policy: Some(Policy { deletion, ..Policy::default() }),
             ..State::default()
         };
         let inventory = vec![Item { identity, state, ..Item::default() }];
         let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
-        let guard = shared.guard(&Value::Null);
+        let guard = shared.keeper.guard(&Value::Null);
         let surroundings = Neighbourhood::new(shared, live, parent, None, &Executor::Manager);
         let slice = Slice::releasing(&guard, &surroundings, &shared.client);
         let released = shared.keeper.reconcile_slice(&shared.client, run, &NoJournal, &slice).await;
@@ -121,6 +129,11 @@ impl Strays {
                 return Err(Error::transient(item.state.message.clone()));
             }
             (Some(_), _) => {}
+            (None, _) if deletion == Deletion::Orphan => shared.warn(
+                live,
+                "PermitMissing",
+                "a permit has created this object, and no permit lists it; review it",
+            ),
             (None, 0) => shared.warn(
                 live,
                 "PermitMissing",

@@ -480,7 +480,7 @@ impl Job<'_> {
         let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
         let surroundings = Neighbourhood::new(shared, object, parent, Some(stored), executor);
         let surroundings = if has_left { surroundings.withdrawing() } else { surroundings };
-        let (guard, releaser) = (shared.guard(object), executor.releaser(&shared.client, has_left));
+        let (guard, releaser) = (shared.keeper.guard(object), executor.releaser(&shared.client, has_left));
         let slice = Slice { releaser: releaser.as_deref(), ..Slice::releasing(&guard, &surroundings, &shared.client) };
         let (outcome, remainder) =
             shared.keeper.reconcile_slice(&executor.client(&shared.client), run, &journal, &slice).await?;

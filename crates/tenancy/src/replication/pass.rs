@@ -259,7 +259,7 @@ impl<'a> Pass<'a> {
             let is_above = |key: &str| is_global(key) || !key.starts_with(REPLICATION_PREFIX);
             desired.iter_mut().for_each(|target| spare(&shared.keeper, target, is_above));
         }
-        let (journal, guard, failures) = (store.journal(&items), shared.guard(object), &self.collector.failures);
+        let (journal, guard, failures) = (store.journal(&items), shared.keeper.guard(object), &self.collector.failures);
         let inventory = without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
         let releaser = executor.releaser(&shared.client, false);
         let room = capacity.saturating_sub(store.inventory.lock().len());

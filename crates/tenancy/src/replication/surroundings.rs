@@ -15,6 +15,7 @@ use keeper::internal::{Surroundings, Survey, namespace_of};
 use keeper::{Answer, Family, Item, ObjectKey, Parent};
 use object::Value;
 use parking_lot::Mutex;
+use runtime::internal::Semantics;
 use runtime::internal::controller::{Live, is_declared_change};
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -57,9 +58,14 @@ impl Surroundings for Neighbourhood<'_> {
                 (survey.facts.standing, survey.facts.cordon) = (self.standing(item), self.cordon(item));
             }
             if is_at_stake {
-                survey.facts.contents = self.contents(&item.identity.object(), live).await?;
+                survey.facts.contents = facts.contents.max(self.contents(&item.identity.object(), live).await?);
             }
-            if facts.cause == Cause::Edit && self.stored.is_some_and(|it| declaring_block(&it.spec, item).is_some()) {
+            // The spec still has the item, so a label or a template has removed it. Release 0.4 counts that as an edit.
+            let is_strict = self.shared.semantics >= Semantics::V0_5;
+            if is_strict
+                && facts.cause == Cause::Edit
+                && self.stored.is_some_and(|it| declaring_block(&it.spec, item).is_some())
+            {
                 survey.facts.cause = Cause::Unexplained;
             }
             // The other parents were rendered for one state of the namespace, and the standing must be that of the same state.

@@ -1,36 +1,41 @@
 //! Which namespaces the clean-up of a tenant's objects may touch.
 
 use crate::api::TENANTS;
-use crate::api::labels::CORDONED;
+use crate::api::labels::{CORDONED, FORMER_TENANT};
 use crate::index::{TENANT_LABEL, is_terminating};
+use crate::shared::Shared;
+use client::Error;
 use client::resources::NAMESPACES;
-use client::{Client, Error};
 use keeper::Answer;
 use keeper::internal::{Location, Territory};
 use kinds::read::Read;
 use object::Value;
+use std::sync::Arc;
 
 /// The namespaces as seen from that of a parent.
 pub(crate) struct TenantTerritory {
-    client: Client,
+    shared: Arc<Shared>,
     home: String,
 }
 
 impl TenantTerritory {
-    pub fn new(client: &Client, home: &str) -> Self {
-        TenantTerritory { client: client.clone(), home: home.to_owned() }
+    pub fn new(shared: &Arc<Shared>, home: &str) -> Self {
+        TenantTerritory { shared: shared.clone(), home: home.to_owned() }
     }
 
     async fn read(&self, name: &str) -> Result<Location, Error> {
-        let api = self.client.api(&NAMESPACES);
+        let api = self.shared.client.api(&NAMESPACES);
         let Some(namespace) = api.find("", name).await? else { return Ok(Location::default()) };
-        let Some(tenant) = namespace.label(TENANT_LABEL) else { return Ok(Location::default()) };
-        if name != self.home && api.find("", &self.home).await?.is_none_or(|it| it.label(TENANT_LABEL) != Some(tenant))
-        {
-            return Ok(Location { is_foreign: true, is_cordoned: false });
-        }
-        let tenant = self.client.api(&TENANTS).find("", tenant).await?;
-        Ok(Location { is_foreign: false, is_cordoned: tenant.is_some_and(|tenant| is_cordoned(&namespace, &tenant)) })
+        let Some(tenant) = namespace.label(TENANT_LABEL) else {
+            // The label follows a moment after the namespace has left.
+            let has_left = namespace.label(FORMER_TENANT).is_some() || self.shared.trust.is_guarded(name);
+            return Ok(Location { has_left, ..Location::default() });
+        };
+        let is_foreign = name != self.home
+            && api.find("", &self.home).await?.is_none_or(|it| it.label(TENANT_LABEL) != Some(tenant));
+        let tenant = self.shared.client.api(&TENANTS).find("", tenant).await?;
+        let is_cordoned = tenant.as_ref().is_some_and(|tenant| is_cordoned(&namespace, tenant));
+        Ok(Location { is_foreign, has_left: tenant.is_none() && !is_terminating(&namespace), is_cordoned })
     }
 }
 

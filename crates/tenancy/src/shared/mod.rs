@@ -21,7 +21,6 @@ use client::events::{EventType, Marks, Recorder};
 use client::internal::Priority;
 use client::{Cache, Client, Clock, Queue};
 use keeper::Keeper;
-use keeper::internal::prune::Guard;
 use locks::Locks;
 use object::Value;
 use parking_lot::Mutex;
@@ -118,13 +117,6 @@ impl Shared {
             *source = current;
         }
         parsed.clone()
-    }
-
-    /// Returns the deletion guard of a replication or permit. Under the semantics of 0.4, it holds only what a limit holds.
-    pub fn guard(&self, parent: &Value) -> Guard {
-        let mut guard = self.keeper.guard(parent);
-        guard.rules.is_enabled &= guard.rules.semantics >= Semantics::V0_5;
-        guard
     }
 
     /// Returns whether the API server is known not to call admission.

@@ -53,10 +53,14 @@ async fn a_rollback_goes_to_the_clusters_that_are_selected_today() {
 async fn a_rollback_keeps_the_size_of_a_claim() {
     for pin in [|_| "{}".to_owned(), published] {
         let f = Fixture::new().await;
+        let classes = f.client.resource_of("storage.k8s.io/v1", "StorageClass").await.unwrap().unwrap();
+        let class =
+            Fixture::parse("{metadata: {name: growing}, provisioner: example.com/disk, allowVolumeExpansion: true}");
+        f.client.api(&classes).create("", &class).await.unwrap();
         for (value, version) in [(1, "v1"), (2, "v2")] {
             let claim = format!(
                 "{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: data}},
-                  spec: {{accessModes: [ReadWriteOnce], resources: {{requests: {{storage: {value}Gi}}}}}}}}"
+                  spec: {{storageClassName: growing, accessModes: [ReadWriteOnce], resources: {{requests: {{storage: {value}Gi}}}}}}}}"
             );
             f.apply("app", &pin(version), &spec(&[settings(value), objects("db", &claim)])).await;
             f.ready("app").await;

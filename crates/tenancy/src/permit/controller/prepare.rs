@@ -100,6 +100,8 @@ impl Step<'_> {
         if redactor.has_read_secret() {
             self.seal(&mut snapshot.blocks, &redactor).await?;
         }
+        // A later attempt would otherwise move the deadline, and write the status again.
+        let first_attempt = Some(self.permit.status.request.start_time.clone()).filter(|time| !time.is_empty());
         let request = map! {
             "template" => map! {
                 "kind" => spec.template.kind.as_str(), "name" => object.name(),
@@ -109,7 +111,7 @@ impl Step<'_> {
             "impersonation" => impersonation,
             "duration" => length,
             "keepFor" => template.keep_for.clone(),
-            "startTime" => spec.start_time.clone().unwrap_or_else(|| rfc3339(self.now)),
+            "startTime" => spec.start_time.clone().or(first_attempt).unwrap_or_else(|| rfc3339(self.now)),
             "resources" => snapshot.blocks,
         };
         fields.insert("request", request);

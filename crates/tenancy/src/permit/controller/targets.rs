@@ -83,7 +83,7 @@ impl Step<'_> {
     ) -> Result<Outcome, Error> {
         let (shared, parent) = (self.shared, &parent(self.object));
         let (guard, surroundings) =
-            (shared.guard(self.object), Neighbourhood::new(shared, self.object, parent, None, executor));
+            (shared.keeper.guard(self.object), Neighbourhood::new(shared, self.object, parent, None, executor));
         let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
         let slice = Slice::releasing(&guard, &surroundings, &shared.client);
         Ok(shared.keeper.reconcile_slice(client, run, self, &slice).await?.0)
