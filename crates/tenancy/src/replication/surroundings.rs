@@ -140,13 +140,27 @@ impl<'a> Neighbourhood<'a> {
         read_contents(client, key, live, &|content| keeper.is_removed_by(content, &self.parent.key)).await
     }
 
+    /// Returns whether the parent is a replication that has been edited since this run read it. The run would otherwise
+    /// combine its old policy with a later label.
+    async fn is_edited(&self) -> Result<bool, Error> {
+        let (Shared { global_tenant_resources, tenant_resources, .. }, seen) = (self.shared, self.object);
+        let cache = if seen.namespace().is_empty() { global_tenant_resources } else { tenant_resources };
+        let Some(api) = cache.api().filter(|_| self.stored.is_some()) else { return Ok(false) };
+        let differs = |live: &Value| {
+            ["generation", "annotations"]
+                .iter()
+                .any(|field| live.at(&["metadata", field]) != seen.at(&["metadata", field]))
+        };
+        Ok(Live::read(api, seen.namespace(), seen.name()).await?.is_some_and(|live| differs(&live)))
+    }
+
     /// Returns the cached versions of the item's namespace and of the parent's own.
     fn versions(&self, item: &Item) -> [Option<u64>; 2] {
         let names = [namespace_of(&item.identity), self.object.namespace()];
         names.map(|name| resource_version(&*self.shared.tenancy.namespace(name)?))
     }
 
-    /// Returns the name of a namespace or Tenant that concerns an item, and whose latest change the caches lack. For data, the
+    /// Returns the name of a replication, namespace or Tenant that concerns an item, and whose latest change the caches lack. For data, the
     /// answer of an earlier call does not count.
     async fn find_outdated(&self, item: &Item, is_data: bool) -> Result<Option<String>, Error> {
         let (tenancy, namespace) = (&self.shared.tenancy, namespace_of(&item.identity));
@@ -154,6 +168,9 @@ impl<'a> Neighbourhood<'a> {
         let place = (namespace.to_owned(), tenant.unwrap_or_default());
         if !is_data && self.confirmed.lock().contains(&place) {
             return Ok(None);
+        }
+        if is_data && self.is_edited().await? {
+            return Ok(Some(self.object.name().to_owned()));
         }
         let home = Some(self.object.namespace()).filter(|home| *home != namespace).unwrap_or_default();
         for (cache, name) in
@@ -168,7 +185,7 @@ impl<'a> Neighbourhood<'a> {
     }
 }
 
-/// Returns the survey for an object whose namespace or Tenant has a change that the caches lack.
+/// Returns the survey for an object whose parent, namespace or Tenant has a change that the caches lack.
 fn unknown(facts: Facts, name: &str) -> Survey {
     let heir = if facts.heir == Heir::None { Heir::Unknown } else { facts.heir };
     let message = Some(format!("waiting until the manager has seen the latest change of {name}"));
