@@ -151,15 +151,14 @@ impl<'a> Check<'a> {
         });
         let old_keys: HashSet<usize> =
             entries.iter().zip(old_keys).filter(|(_, is_old)| *is_old).map(|(entry, _)| entry.index).collect();
-        let mut located = locate(&entries, judged, &old_keys);
-        if !located.is_empty() {
+        findings.extend(locate(&entries, judged, &old_keys));
+        if !findings.is_empty() {
             let secrets = review::diff::Secrets::of(entries.iter().chain(&old_entries).map(|entry| entry.manifest));
-            for finding in &mut located {
+            for finding in &mut findings {
                 secrets.redact(&mut finding.message);
                 secrets.redact(&mut finding.excerpt);
             }
         }
-        findings.extend(located);
         let definitions = input.manifests.iter().filter(|manifest| is_crd(&manifest.value)).count();
         let outcome = Outcome {
             files: input.files,

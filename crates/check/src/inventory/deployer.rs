@@ -207,17 +207,20 @@ impl Deployer {
             .then_some("Replace=true with Force=true deletes it and creates it again")
     }
 
-    /// Returns the name, the namespace and the storage namespace of a HelmRelease's release. Flux uninstalls the release
-    /// when one of them changes.
-    pub fn release(&self) -> Option<[String; 3]> {
+    /// Returns the name, the namespace and the storage namespace of a HelmRelease's release, and the name of a chart from a
+    /// Helm repository. Flux uninstalls the release when one of them changes.
+    pub fn release(&self) -> Option<[String; 4]> {
         let field = |key| self.object.str_at(&["spec", key]).filter(|text| !text.is_empty());
         let (name, namespace) = (self.object.name(), self.object.namespace());
         let default_name =
             field("targetNamespace").map_or_else(|| name.to_owned(), |target| format!("{target}-{name}"));
         let [target, storage] =
             ["targetNamespace", "storageNamespace"].map(|key| field(key).unwrap_or(namespace).to_owned());
+        let chart = text(&self.object, &["spec", "chart", "spec", "chart"]);
+        let is_named = text(&self.object, &["spec", "chart", "spec", "sourceRef", "kind"]) == "HelmRepository";
+        let chart = if is_named { chart.to_owned() } else { String::new() };
         (type_of(&self.object).2 == "HelmRelease")
-            .then(|| [field("releaseName").map_or(default_name, str::to_owned), target, storage])
+            .then(|| [field("releaseName").map_or(default_name, str::to_owned), target, storage, chart])
     }
 
     /// Returns whether it drops the unknown fields of an object before it sends it. Flux converts the kinds of

@@ -97,7 +97,8 @@ impl Secrets {
         }
         values.retain(|value| value.len() >= MIN_SECRET_LENGTH);
         let encoded = Vec::from_iter(values.iter().map(|value| STANDARD.encode(value)));
-        values.extend(encoded);
+        let escaped = Vec::from_iter(values.iter().map(|value| value.replace('\\', "\\\\").replace('"', "\\\"")));
+        values.extend(encoded.into_iter().chain(escaped));
         Secrets(values)
     }
 
@@ -116,7 +117,10 @@ impl Secrets {
             let sides = [difference.old, difference.new];
             let reveals = |value: &Value| {
                 let text = crate::input::origin::scalar_text(value).unwrap_or_default();
-                text.contains("kind: Secret") || self.0.iter().any(|secret| text.contains(secret))
+                text.contains("kind: Secret")
+                    || self.0.iter().any(|secret| {
+                        text.contains(secret) || text.len() >= MIN_SECRET_LENGTH && secret.contains(&*text)
+                    })
             };
             let [before, after] = match sides.map(|side| side.and_then(Value::as_str)) {
                 _ if difference.is_in_secret || sides.into_iter().flatten().any(reveals) => {

@@ -65,7 +65,9 @@ impl<'a> Successors<'a> {
 
     /// Returns the fate of the deploying object itself. If it moves to another parent, the previous one may prune it.
     pub fn fate_of_deployer(&self, old: &'a Deployer) -> Fate {
-        if self.of(old).is_some_and(|new| new.release() != old.release()) {
+        let differs = |(a, b): (&String, &String)| a != b && !a.is_empty() && !b.is_empty();
+        let releases = old.release().zip(self.of(old).and_then(Deployer::release));
+        if releases.is_some_and(|(before, after)| before.iter().zip(&after).any(differs)) {
             return Fate::Deleted;
         }
         let Some(parent) = old.parent.as_deref() else { return Fate::Kept };

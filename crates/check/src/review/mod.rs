@@ -129,6 +129,12 @@ impl<'a> Review<'a> {
             let fields = secrets.compare(before.manifest, entry.manifest);
             let is_retained = fate::is_same(before.deployer, entry.deployer) || self.is_shared(before);
             if self.recreated.contains(&position) {
+                // The previous version is the one that is deleted.
+                let entry = if data_in(&entry.manifest.value).is_none() && data_in(&before.manifest.value).is_some() {
+                    before
+                } else {
+                    entry
+                };
                 let cause = "its update is rejected, so it is deleted and created again";
                 self.record(entry, site, Action::Recreate, fields, cause, &mut effects);
             } else if self.fate(&successors, before, is_retained) == Fate::Deleted {
@@ -254,11 +260,11 @@ impl<'a> Review<'a> {
         for old in self.old.deployers.iter().filter(|old| !old.is_unreached()) {
             let has_failed = old.extent == Extent::Failed;
             let successor = successors.of(old);
-            if has_failed
+            if old.extent != Extent::Whole
                 && old.tool != Tool::User
                 && successors.fate(old, &Value::Null, successor.is_some()) == Fate::Deleted
             {
-                let message = "this change deletes its objects, which are unknown and may hold data";
+                let message = "this change deletes its objects, some of which are unknown and may hold data";
                 self.report_unknown(old, self.pairing.site(old), Severity::Warning, message, effects);
             }
             let Some(new) = successor else { continue };
@@ -279,9 +285,13 @@ impl<'a> Review<'a> {
                 }
                 (true, false) if prunes => (
                     Severity::Warning,
-                    "its previous objects could not be built, and those that are gone may hold data",
+                    "its previous objects could not be built, and those that are gone may hold data; `stanchion charts pull --base` fetches missing charts",
                 ),
                 (true, false) => (Severity::Note, "its previous objects could not be built"),
+                (true, true) if prunes && old.object.get("spec") != new.object.get("spec") => (
+                    Severity::Warning,
+                    "its objects are unknown in both revisions, and those that are gone may hold data",
+                ),
                 (true, true) if old.object != new.object => {
                     (Severity::Note, "its objects are unknown in both revisions")
                 }
@@ -330,10 +340,14 @@ impl<'a> Review<'a> {
 
 /// Returns whether an update of a StatefulSet deletes claims.
 fn scales_claims_away(old: &Value, new: &Value) -> bool {
-    let replicas = |object: &Value| object.at(&["spec", "replicas"]).and_then(Value::as_int);
+    let [before, after] = [old, new].map(|object| {
+        let start = object.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
+        start..start.saturating_add(object.at(&["spec", "replicas"]).and_then(Value::as_int).unwrap_or(1))
+    });
     text(new, &["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"]) == "Delete"
         && !list(new, &["spec", "volumeClaimTemplates"]).is_empty()
-        && replicas(old).zip(replicas(new)).is_some_and(|(before, after)| after < before)
+        && !before.is_empty()
+        && (after.start > before.start || after.end < before.end)
 }
 
 /// Returns the data that is lost when an object is deleted.

@@ -273,6 +273,13 @@ fn a_valid_change_can_still_lose_data() {
         ("syncOptions: [Replace=true, Force=true]", claim("1Gi"), annotated("a: b"), "Replace=true with Force=true"),
         ("", claim("1Gi"), annotated("argocd.argoproj.io/hook: PreSync"), "it becomes a hook"),
         ("", database(3), database(1), "it is scaled down"),
+        ("", database(3), database(3).replace("replicas: 3,", ""), "it is scaled down"),
+        (
+            "",
+            database(3),
+            database(3).replace("replicas: 3,", "replicas: 3, ordinals: {start: 3},"),
+            "it is scaled down",
+        ),
     ] {
         let repository = Repository::new(&[("shop.yaml", &application("shop", policy)), ("apps/a.yaml", &before)]);
         repository.commit();
@@ -293,6 +300,8 @@ fn a_change_of_what_could_not_be_built_is_a_warning() {
     for (file, before, after) in [
         ("apps/kustomization.yaml", remote.to_owned(), "resources: [a.yaml]".to_owned()),
         ("apps/a.yaml", release("releaseName: one"), release("releaseName: two")),
+        ("apps/a.yaml", release("values: {persistence: true}"), release("values: {persistence: false}")),
+        ("apps/a.yaml", release(""), release("").replace("chart: db", "chart: other")),
     ] {
         let repository = Repository::new(&[
             ("cluster/shop.yaml", &flux("shop", "apps", PRUNE)),
@@ -316,12 +325,15 @@ fn findings_and_changes_mask_every_form_of_a_secret() {
         ("apps/a.yaml", &(secret.clone() + &settings("a: b"))),
     ]);
     repository.commit();
-    let copy =
-        settings("a: Zmlyc3QgcGFzc3dvcmQ=").replace("namespace: a}", "namespace: a, labels: {b: first password}}");
+    let copy = settings("a: Zmlyc3QgcGFzc3dvcmQ=, part: password")
+        .replace("namespace: a}", "namespace: a, labels: {b: first password}}");
     repository.write("apps/a.yaml", &(secret + &copy));
     let output = repository.failed_review("-o json");
     assert!(
-        output.contains("Invalid value") && !output.contains("first password") && !output.contains("Zmlyc3Q"),
+        output.contains("Invalid value")
+            && !output.contains("first password")
+            && !output.contains("Zmlyc3Q")
+            && !output.contains(r#"\"password"#),
         "{output}"
     );
 }
