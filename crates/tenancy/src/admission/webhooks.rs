@@ -135,9 +135,10 @@ pub fn for_trust(admission: &super::Admission, user: &str) -> [Value; 4] {
         let hook = hook.when("is-an-input", format!("request.resource.group != '' || {can_hold_values}"));
         hook.set("failurePolicy", "Ignore".into()).set("sideEffects", "NoneOnDryRun".into()).0
     });
-    // The API server may not have seen yet that a namespace has joined a tenant.
+    // The API server may not have seen yet that a namespace has joined a tenant. It reads the labels again for each webhook, so
+    // selectors that complement each other could all miss a namespace that is changing.
     let other = Hook::of_kinds("other-trust", &executed_kinds(admission), "").for_users(user);
-    let other = other.select_namespaces(&[TENANT_LABEL, FORMER_TENANT], "DoesNotExist").fail_open();
+    let other = other.namespaced().fail_open();
     let other = other.set("sideEffects", "NoneOnDryRun".into()).0;
     let inquiry = Hook::new("inquiry", "", &["namespaces"], &["CREATE"]).when(
         "is-an-inquiry",
@@ -262,14 +263,14 @@ impl Hook {
 
     /// Limits the webhook to objects in namespaces that have a label.
     fn in_namespaces(self, label: &str) -> Self {
-        self.select_namespaces(&[label], "Exists")
+        let expression = map! { "key" => label, "operator" => "Exists" };
+        self.namespaced().set("namespaceSelector", map! { "matchExpressions" => vec![expression] }.into())
     }
 
-    /// Limits the webhook to objects in namespaces whose labels all satisfy an operator.
-    fn select_namespaces(mut self, labels: &[&str], operator: &str) -> Self {
+    /// Limits the webhook to objects in any namespace.
+    fn namespaced(mut self) -> Self {
         list_mut(&mut self.0, "rules").iter_mut().for_each(|rule| rule.set_at(&["scope"], "Namespaced".into()));
-        let expressions: Vec<_> = labels.iter().map(|label| map! { "key" => *label, "operator" => operator }).collect();
-        self.set("namespaceSelector", map! { "matchExpressions" => expressions }.into())
+        self
     }
 }
 
