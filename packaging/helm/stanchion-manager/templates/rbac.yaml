@@ -33,6 +33,7 @@ rules:
 - {apiGroups: [""], resources: [namespaces, limitranges, resourcequotas], verbs: [{{ $write }}]}
 - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [{{ $write }}]}
 - {apiGroups: [rbac.authorization.k8s.io], resources: [rolebindings, clusterrolebindings], verbs: [{{ $write }}]}
+- {apiGroups: [rbac.authorization.k8s.io], resources: [roles], verbs: [{{ $read }}, patch, delete]}
 - {apiGroups: [rbac.authorization.k8s.io], resources: [clusterroles], verbs: [{{ $write }}, bind, escalate]}
 - {apiGroups: [""], resources: [persistentvolumes, pods, serviceaccounts, services], verbs: [{{ $read }}, patch]}
 - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [{{ $read }}, patch]}
