@@ -29,8 +29,8 @@ pub const DELETION_HELD: &str = "DeletionHeld";
 pub(crate) const APPLICATION_NAME: &str = "app.oam.dev/name";
 pub(crate) const CRD: (&str, &str) = ("apiextensions.k8s.io", "CustomResourceDefinition");
 pub(crate) const NAMESPACE: (&str, &str) = ("", "Namespace");
-const DATA_KINDS: [(&str, &str); 5] =
-    [("", "PersistentVolumeClaim"), ("", "PersistentVolume"), NAMESPACE, CRD, ("capsule.clastix.io", "Tenant")];
+pub(crate) const TENANT: (&str, &str) = ("capsule.clastix.io", "Tenant");
+const DATA_KINDS: [(&str, &str); 5] = [("", "PersistentVolumeClaim"), ("", "PersistentVolume"), NAMESPACE, CRD, TENANT];
 
 /// The number of held objects that a message lists.
 const LISTED: usize = 10;

@@ -81,8 +81,13 @@ impl Keeper {
             }
             done
         };
-        let mut pending: Vec<(Item, Desired)> = matched.wanted.into_iter().zip(desired).collect();
-        while !pending.is_empty() {
+        // An object whose namespace does not exist yet would be dropped, so Namespaces and CRDs come first.
+        let (mut pending, mut later): (Vec<(Item, Desired)>, Vec<_>) =
+            matched.wanted.into_iter().zip(desired).partition(|(item, _)| is_container(&item.identity.object()));
+        while !pending.is_empty() || !later.is_empty() {
+            if pending.is_empty() {
+                pending = std::mem::take(&mut later);
+            }
             in_turns(by_object(std::mem::take(&mut pending)), width, apply, |done| {
                 for (mut done, desired) in done {
                     if let Some(item) = done.item.take_if(|_| done.needs_record) {
@@ -95,7 +100,7 @@ impl Keeper {
             })
             .await;
             if !pending.is_empty() {
-                let unrecorded: Vec<Item> = pending.iter().map(|(item, _)| item.clone()).collect();
+                let unrecorded: Vec<Item> = pending.iter().chain(&later).map(|(item, _)| item.clone()).collect();
                 journal.record(&sorted([&outcome.items[..], &unrecorded, &matched.unwanted, &kept].concat())).await?;
             }
         }

@@ -53,11 +53,11 @@ impl Writer<'_> {
     pub async fn remove(&self, entry: &Entry, live: &Value) -> Result<bool, String> {
         let guard = Guard::default();
         let facts = self.facts(entry, live, &guard.rules).await?;
-        self.execute(entry, live, removal::decide(&facts, &guard)).await
+        Ok(self.execute(entry, live, removal::decide(&facts, &guard)).await?)
     }
 
     /// Executes a verdict. Returns whether the object is no longer the Application's.
-    pub(crate) async fn execute(&self, entry: &Entry, live: &Value, verdict: Verdict) -> Result<bool, String> {
+    pub(crate) async fn execute(&self, entry: &Entry, live: &Value, verdict: Verdict) -> Result<bool, Error> {
         // The object may have been found in another version than the recorded one.
         let kind = Identity::of(live).map_or_else(|| entry.identity.kind.clone(), |found| found.kind);
         let id = &Identity { kind, ..entry.identity.clone() };
@@ -65,12 +65,12 @@ impl Writer<'_> {
             Verdict::Leave => return Ok(true),
             Verdict::Hold(_) | Verdict::Wait(Obstacle::Heir | Obstacle::Unknown) => return Ok(false),
             Verdict::Wait(cordon @ Obstacle::Cordon) => {
-                return Err(Error::request(id, Status::new(403, "Forbidden", cordon.message(id)).into()).into());
+                return Err(Error::request(id, Status::new(403, "Forbidden", cordon.message(id)).into()));
             }
             Verdict::Orphan | Verdict::HandOver | Verdict::Withdraw => None,
             Verdict::Delete(clearance) => Some(clearance),
         };
-        let cluster = self.cleanup_cluster(&entry.cluster)?;
+        let cluster = self.cleanup_cluster(&entry.cluster).map_err(Error::Cluster)?;
         self.fleet.journal.note_copy(self.owner, entry, None);
         let released = self.release(entry, live).await?;
         let live = released.as_ref().unwrap_or(live);
@@ -89,7 +89,7 @@ impl Writer<'_> {
             Err(error) if error.is_not_found() => Ok(true),
             // The object has changed since it was read, so the next reconciliation decides again.
             Err(error) if is_overtaken(&error) => Ok(false),
-            outcome => outcome.map_err(|error| Error::request(id, error).into()),
+            outcome => outcome.map_err(|error| Error::request(id, error)),
         }
     }
 

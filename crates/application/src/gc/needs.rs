@@ -61,11 +61,15 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder) {
     let places: HashSet<_> = sources().filter(|item| item.part.units.is_empty()).map(place).collect();
     let secrets = items.iter().filter(|item| item.part.role == Role::Secret).flat_map(|item| &item.part.units);
     let with_secrets: HashSet<String> = secrets.chain(&remainder.with_secrets).cloned().collect();
+    let has_held_data = items.iter().any(|item| item.former_hold.is_some() && item.is_data());
     for item in items.iter_mut().filter(|item| item.part.role != Role::Other) {
         item.part.has_secret = item.part.units.iter().any(|unit| with_secrets.contains(unit));
         // The claims for which a Secret was held are in no tracker any more.
-        let was_needed =
-            matches!(item.former_hold, Some(Reason::ClaimsRemain | Reason::NotRemovedByEdit)) && !item.is_data();
+        let was_needed = match item.former_hold {
+            Some(Reason::ClaimsRemain | Reason::NotRemovedByEdit) => !item.is_data(),
+            Some(Reason::NeededByData) => !has_held_data,
+            _ => false,
+        };
         item.part.is_beside_data =
             was_needed || item.part.units.iter().any(|unit| left.contains(unit)) || places.contains(&place(item));
     }

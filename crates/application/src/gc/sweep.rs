@@ -165,7 +165,7 @@ impl Dispatcher<'_> {
             match outcome {
                 Ok(true) => _ = gone.insert(entry.key()),
                 Ok(false) => {}
-                Err(error) => rest.note_failure(self.writer.fleet.trouble(&entry.cluster), error),
+                Err(error) => rest.note_failure(self.writer.fleet.trouble(&entry.cluster), error.into()),
             }
         }
         left.retain(|entry| !gone.contains(&entry.key()));

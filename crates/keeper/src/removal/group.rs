@@ -123,13 +123,15 @@ fn note_needs(candidates: &[Candidate<'_>], verdicts: &[Verdict], facts: &mut [F
     for ((Candidate { part, .. }, verdict), facts) in candidates.iter().zip(verdicts).zip(facts) {
         let is_in = |units: &BTreeSet<&String>| part.units.iter().any(|unit| units.contains(unit));
         match (part.role, facts.cause, verdict) {
-            (Role::Other, ..) | (_, Cause::Requested, _) => {}
+            (Role::Other, ..) => {}
+            (_, Cause::Requested, Verdict::Delete(_)) if is_in(&waiting) => facts.need = Need::WaitingData,
+            (_, Cause::Requested, _) => {}
             (_, _, Verdict::Delete(_)) if is_in(&released) => facts.need = Need::ReleasedData,
             // A user can approve a single Secret before its data, but no revision.
             (Role::Secret, Cause::Held(_), Verdict::Delete(_)) => {}
             (_, _, Verdict::Delete(_)) if is_in(&held) => facts.need = Need::HeldData,
             (_, _, Verdict::Delete(_)) if is_in(&waiting) => facts.need = Need::WaitingData,
-            (_, NEEDED, Verdict::Hold(_)) if is_in(&released) => facts.choice = Some(Choice::Release),
+            (_, Cause::Held(_), Verdict::Hold(_)) if is_in(&released) => facts.choice = Some(Choice::Release),
             (_, NEEDED, Verdict::Hold(_)) if is_in(&approved) && !is_in(&held) => facts.choice = Some(Choice::Approve),
             _ => {}
         }

@@ -197,6 +197,7 @@ fn secrets_share_the_fate_of_the_held_objects_of_their_unit() {
         ("@approve: a", [HELD; 2], needed, "Delete Moved NeededByData NeededByData"),
         ("@approve: 'a,b'", [HELD; 2], needed, "Delete Delete Delete Delete"),
         ("@release: a", [HELD; 2], needed, "Orphan Moved Orphan Orphan"),
+        ("@release: a", [HELD; 2], HELD, "Orphan Moved Orphan Orphan"),
         ("@release: a, @approve: b", [HELD; 2], needed, "Orphan Delete Orphan Orphan"),
         ("@release: a, @approve: 'b,password,revision'", [HELD; 2], needed, "Orphan Delete Orphan Orphan"),
         ("@approve: 'password,revision'", [HELD; 2], needed, "Moved Moved Delete NeededByData"),

@@ -31,7 +31,8 @@ pub async fn replicate(f: &Fixture, name: &str, spec: &str) {
 /// Activates the permit `p` for a template with one block.
 pub async fn activate(f: &Fixture, policy: &str, targets: &str) -> Value {
     let resources = format!("[{{policy: {{{policy}}}, targets: [{targets}]}}]");
-    template(f, &format!("{{approvals: {{auto: true}}, keepFor: 1h, defaultDuration: 1h, resources: {resources}}}")).await;
+    template(f, &format!("{{approvals: {{auto: true}}, keepFor: 1h, defaultDuration: 1h, resources: {resources}}}"))
+        .await;
     request(f, "p", "").await;
     phase(f, "p", "Active").await
 }
@@ -99,7 +100,12 @@ async fn a_replication_for_each_tenant_follows_no_namespace_to_another_tenant() 
     let f = Fixture::new().await;
     let items = format!("{CLAIM}, {NOTES}").replace("metadata: {", "metadata: {namespace: '{{tenant.name}}-b', ");
     f.merge(TENANT, "", "solar", "{metadata: {labels: {team: solar}}}").await;
-    replicate(&f, "g", &format!("scope: Tenant\ntenantSelector: {{matchLabels: {{team: solar}}}}\n{}", block("", &items))).await;
+    replicate(
+        &f,
+        "g",
+        &format!("scope: Tenant\ntenantSelector: {{matchLabels: {{team: solar}}}}\n{}", block("", &items)),
+    )
+    .await;
     let (uid, _) = claim_state(&f).await.unwrap();
     f.namespace("solar-b", "wind").await;
     f.gone("solar-b", "notes").await;
@@ -188,7 +194,9 @@ async fn a_permit_restores_the_value_that_it_displaced() {
 #[tokio::test(start_paused = true)]
 async fn a_permit_restores_a_selector_as_a_whole_even_after_healing() {
     let service = |selector: &str| {
-        format!("{{apiVersion: v1, kind: Service, metadata: {{name: web, namespace: solar-b}}, spec: {{ports: [{{port: 80}}], selector: {{{selector}}}}}}}")
+        format!(
+            "{{apiVersion: v1, kind: Service, metadata: {{name: web, namespace: solar-b}}, spec: {{ports: [{{port: 80}}], selector: {{{selector}}}}}}}"
+        )
     };
     for selector in ["role: maintenance", "app: none, paused: all"] {
         let f = Fixture::new().await;
@@ -206,13 +214,13 @@ async fn a_permit_restores_a_selector_as_a_whole_even_after_healing() {
 #[tokio::test(start_paused = true)]
 async fn a_replication_spares_its_namespace_while_it_wants_or_keeps_an_object_there() {
     let namespace = "{rawItems: [{apiVersion: v1, kind: Namespace, metadata: {name: own}}]}";
-    let notes = |policy| format!("{{policy: {{{policy}}}, rawItems: [{}]}}", NOTES.replace("name: notes", "name: notes, namespace: own"));
+    let notes = |policy| {
+        format!("{{policy: {{{policy}}}, rawItems: [{}]}}", NOTES.replace("name: notes", "name: notes, namespace: own"))
+    };
     for (policy, is_deleted) in [("", false), ("deletion: Orphan", false), ("deletion: Orphan", true)] {
         let f = Fixture::new().await;
         replicate(&f, "g", &format!("scope: None\nresources: [{}, {namespace}]", notes(policy))).await;
-        settle().await;
-        settle().await;
-        f.there("own", "notes").await;
+        assert!(f.find("ConfigMap", "own", "notes").await.is_some());
         if is_deleted {
             f.delete(GTR, "", "g").await;
             f.until(GTR, "", "g", |it| it.is_none()).await;
@@ -222,5 +230,20 @@ async fn a_replication_spares_its_namespace_while_it_wants_or_keeps_an_object_th
         }
         settle().await;
         assert_eq!(f.find("Namespace", "", "own").await.unwrap().meta_str("deletionTimestamp"), "", "{policy}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tenant_is_held_while_its_namespaces_have_the_data_of_others() {
+    for other in [format!("{{rawItems: [{CLAIM}]}}"), password("")] {
+        let f = Fixture::new().await;
+        let tenant = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: tide}, spec: {owners: [{kind: User, name: tide}]}}";
+        replicate(&f, "tenants", &format!("scope: None\n{}", block("protect: false", tenant))).await;
+        f.namespace("tide-a", "tide").await;
+        settle().await;
+        replicate(&f, "data", &format!("resources: [{other}]")).await;
+        f.apply(&gtr("tenants", &format!("scope: None\n{}", block("protect: false", "")))).await;
+        f.until(GTR, "", "tenants", |it| it.is_some_and(|it| object::json::to_string(it).contains("InUse"))).await;
+        assert_eq!(f.find(TENANT, "", "tide").await.unwrap().meta_str("deletionTimestamp"), "", "{other}");
     }
 }

@@ -51,7 +51,7 @@ fn the_counts_only_fall() {
     let found = [
         ("tests of is_conflict; use Handle", count(&controllers, "", conflict_tests), 8),
         ("sleeps; none may stand in for a cache", count(&controllers, "", sleeps), 21),
-        ("accesses by string key in tenancy; use api's types", count(&["tenancy"], "api", accesses_by_key), 297),
+        ("accesses by string key in tenancy; use api's types", count(&["tenancy"], "api", accesses_by_key), 295),
         // These are all released, and keep their signatures.
         ("async functions whose error is a String", count(&["application", "tenancy"], "", async_string_errors), 22),
     ];

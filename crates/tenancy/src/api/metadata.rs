@@ -1,9 +1,21 @@
-//! Labels and annotations.
+//! Labels, annotations and the UID.
 
 use kinds::read::Read;
 use object::{Map, Value};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+
+/// The UID of an object.
+pub(crate) trait Uid {
+    /// Returns it, or an empty string.
+    fn uid(&self) -> &str;
+}
+
+impl Uid for Value {
+    fn uid(&self) -> &str {
+        self.meta_str("uid")
+    }
+}
 
 /// One of the two maps in an object's metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -4,6 +4,7 @@ use super::departures::has_tenant;
 use super::failures::{Failures, Unrenderable};
 use super::inventory::Inventory;
 use super::{Replication, Scope, depends_on};
+use crate::api::metadata::Uid;
 use crate::api::replication::Stored;
 use crate::shared::Shared;
 use client::cache::key;
@@ -22,7 +23,7 @@ pub(super) fn awaited(shared: &Shared, declared: &Replication) -> Result<Vec<(St
         if is_ready(&dependency) {
             continue;
         }
-        let version = (dependency.meta_str("uid").to_owned(), generation(&dependency));
+        let version = (dependency.uid().to_owned(), generation(&dependency));
         match shared.gaps.lock().get(&key(&dependency)) {
             Some((reconciled, gaps)) if *reconciled == version => awaited.push((name.clone(), gaps.clone())),
             _ => return Err(not_ready(name).into()),

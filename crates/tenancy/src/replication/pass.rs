@@ -9,6 +9,7 @@ use super::record::Store;
 use super::surroundings::Neighbourhood;
 use super::targets::{Collector, MOST_BYTES, MOST_TARGETS};
 use super::{Replication, Scope, is_global, spare};
+use crate::api::metadata::Uid;
 use crate::api::replication::Stored;
 use crate::resources::boundary::declares;
 use crate::resources::executor::Executor;
@@ -290,7 +291,7 @@ impl<'a> Pass<'a> {
     fn is_superseded(&self) -> bool {
         let known = &self.inputs.stored.metadata;
         self.inputs.shared.replication(&known.namespace, &known.name).is_none_or(|cached| {
-            cached.meta_str("uid") != known.uid || generation(&cached) > known.generation || is_deleted(&cached)
+            cached.uid() != known.uid || generation(&cached) > known.generation || is_deleted(&cached)
         })
     }
 }

@@ -4,6 +4,7 @@
 //! parent to another would be deleted if the first were faster, so the specs of the others are rendered here.
 
 use super::{Replication, Scope, targets};
+use crate::api::metadata::Uid;
 use crate::api::replication::{Block, Stored};
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
 use crate::index::{TENANT_LABEL, resource_version};
@@ -65,7 +66,7 @@ impl<'a> Declarations<'a> {
             if is_deleted(live) || !self.reaches(live, id) {
                 continue;
             }
-            let version = |object: &Value| (object.meta_str("uid").to_owned(), generation(object));
+            let version = |object: &Value| (object.uid().to_owned(), generation(object));
             match self
                 .shared
                 .replication(live.namespace(), live.name())
@@ -128,7 +129,7 @@ impl<'a> Declarations<'a> {
             return None;
         }
         let key = client::cache::key(parent);
-        let is_pruner = parent.meta_str("uid") == self.pruner.meta_str("uid");
+        let is_pruner = parent.uid() == self.pruner.uid();
         let Ok(stored) = typed::read::<Stored>(parent) else {
             let message = format!("waiting for the replication {key}, which cannot be read and may declare the object");
             return Some(Relation { declarer: None, is_pruner, message });

@@ -3,6 +3,7 @@
 use super::Scope;
 use super::departures::{has_tenant, standing};
 use super::successors::Declarations;
+use crate::api::metadata::Field;
 use crate::api::replication::Stored;
 use crate::index::{TENANT_LABEL, resource_version};
 use crate::resources::executor::Executor;
@@ -17,6 +18,7 @@ use object::Value;
 use parking_lot::Mutex;
 use runtime::internal::Semantics;
 use runtime::internal::controller::{Live, is_declared_change};
+use runtime::status::generation;
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -45,6 +47,9 @@ impl Surroundings for Neighbourhood<'_> {
             let versions = self.versions(item);
             if needs_namespace && let Some(name) = self.find_outdated(item, is_data).await? {
                 return Ok(unknown(facts, &name));
+            }
+            if is_data && facts.cause != Cause::Requested && self.is_edited().await? {
+                return Ok(unknown(facts, self.object.name()));
             }
             let mut survey = match (is_at_stake, is_data) {
                 (true, true) => self.declarations.of_data(&item.identity, facts).await?,
@@ -147,9 +152,7 @@ impl<'a> Neighbourhood<'a> {
         let cache = if seen.namespace().is_empty() { global_tenant_resources } else { tenant_resources };
         let Some(api) = cache.api().filter(|_| self.stored.is_some()) else { return Ok(false) };
         let differs = |live: &Value| {
-            ["generation", "annotations"]
-                .iter()
-                .any(|field| live.at(&["metadata", field]) != seen.at(&["metadata", field]))
+            generation(live) != generation(seen) || Field::Annotations.of(live) != Field::Annotations.of(seen)
         };
         Ok(Live::read(api, seen.namespace(), seen.name()).await?.is_some_and(|live| differs(&live)))
     }
@@ -160,7 +163,7 @@ impl<'a> Neighbourhood<'a> {
         names.map(|name| resource_version(&*self.shared.tenancy.namespace(name)?))
     }
 
-    /// Returns the name of a replication, namespace or Tenant that concerns an item, and whose latest change the caches lack. For data, the
+    /// Returns the name of a namespace or Tenant that concerns an item, and whose latest change the caches lack. For data, the
     /// answer of an earlier call does not count.
     async fn find_outdated(&self, item: &Item, is_data: bool) -> Result<Option<String>, Error> {
         let (tenancy, namespace) = (&self.shared.tenancy, namespace_of(&item.identity));
@@ -168,9 +171,6 @@ impl<'a> Neighbourhood<'a> {
         let place = (namespace.to_owned(), tenant.unwrap_or_default());
         if !is_data && self.confirmed.lock().contains(&place) {
             return Ok(None);
-        }
-        if is_data && self.is_edited().await? {
-            return Ok(Some(self.object.name().to_owned()));
         }
         let home = Some(self.object.namespace()).filter(|home| *home != namespace).unwrap_or_default();
         for (cache, name) in

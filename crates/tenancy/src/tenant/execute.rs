@@ -2,6 +2,7 @@
 
 use super::plan::{Applied, Configuration, Kinds, Observed, Step};
 use crate::api::labels::{FINALIZER, NAME, RELABEL, UNRECORDED};
+use crate::api::metadata::Uid;
 use crate::api::tenant::Tenant;
 use crate::generated::{ignore_gone, is_lost_race};
 use crate::index::{TENANT_LABEL, is_owned_by, is_terminating, without_former_owners};
@@ -160,7 +161,7 @@ impl<'a> Execution<'a> {
 
     /// Gives up a namespace, and leaves the applied keys on it, so that whoever is responsible for it next can withdraw them.
     async fn hand_over(&self, namespace: Live, applied: &Applied) -> Result<(), Error> {
-        let is_same = applied.uid.as_deref().is_none_or(|uid| uid == namespace.meta_str("uid"));
+        let is_same = applied.uid.as_deref().is_none_or(|uid| uid == namespace.uid());
         let namespace = Handle::new(&self.shared.client.api(&NAMESPACES), namespace.into_value());
         namespace.patch(without_former_owners).await?;
         if !is_same || applied.keys.is_empty() {
@@ -185,8 +186,7 @@ impl<'a> Execution<'a> {
             resource_version: namespace.meta_str("resourceVersion").to_owned(),
             ..DeleteParams::background()
         };
-        match removal::delete(&self.shared.client, &id, namespace.meta_str("uid"), clearance, params).await {
-            Err(error) if error.is_conflict() => Err(Error::Stale(format!("Namespace {}", namespace.name()))),
+        match removal::delete(&self.shared.client, &id, namespace.uid(), clearance, params).await {
             Err(error) if !error.is_not_found() => Err(error.into()),
             _ => Ok(()),
         }

@@ -2,6 +2,7 @@
 
 use crate::api::PERMITS;
 use crate::api::labels::TENANT_LABELS;
+use crate::api::metadata::Uid;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::Resource;
@@ -67,7 +68,7 @@ pub(crate) fn is_revision(resource: &Resource) -> bool {
 /// Returns the parts of an object that can be trusted. A confined object has none, except for the snapshot of a permit.
 pub(crate) fn contents(resource: &Resource, object: &Value) -> Vec<Content> {
     let content = |key: &str, value: Value| {
-        let text = json::to_vec(&Value::Array(vec![object.meta_str("uid").into(), value]));
+        let text = json::to_vec(&Value::Array(vec![object.uid().into(), value]));
         let digest = ring::digest::digest(&ring::digest::SHA256, &text);
         let digest = digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
         // The start of a deletion increments the generation, without an update that admission would see.

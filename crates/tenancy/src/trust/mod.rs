@@ -10,6 +10,7 @@ pub(crate) mod upkeep;
 
 use crate::api::TRUST_RECORDS;
 use crate::api::labels::{FORMER_TENANT, RECORDED_UID};
+use crate::api::metadata::Uid;
 use crate::api::trust::RecordSpec;
 use crate::index::{TENANT_LABEL, Tenancy};
 use client::resources::NAMESPACES;
@@ -54,7 +55,7 @@ impl Trust {
         let memberships: Arc<Mutex<HashMap<String, Membership>>> = Arc::default();
         let observed = memberships.clone();
         tenancy.namespaces.subscribe(move |change| {
-            let (uid, mut observed) = (change.object().meta_str("uid"), observed.lock());
+            let (uid, mut observed) = (change.object().uid(), observed.lock());
             let membership = match (change.object().label(TENANT_LABEL), observed.remove(uid)) {
                 _ if change.is_deletion() => return,
                 _ if is_restored(change.object()) => Membership::Inside,
@@ -106,7 +107,7 @@ impl Trust {
     }
 
     fn membership(&self, namespace: &Value) -> Option<Membership> {
-        self.memberships.lock().get(namespace.meta_str("uid")).copied()
+        self.memberships.lock().get(namespace.uid()).copied()
     }
 
     /// Returns whether an object may be executed with the manager's permissions. `key` selects an entry of a ConfigMap or
@@ -180,11 +181,11 @@ impl Trust {
     }
 
     pub fn cached_entries(&self, object: &Value) -> Vec<Entry> {
-        Entry::all(self.records.get("", object.meta_str("uid")).as_deref())
+        Entry::all(self.records.get("", object.uid()).as_deref())
     }
 
     pub async fn entries(&self, object: &Value) -> Result<Vec<Entry>, Error> {
-        Ok(Entry::all(self.api().find("", object.meta_str("uid")).await?.as_ref()))
+        Ok(Entry::all(self.api().find("", object.uid()).await?.as_ref()))
     }
 
     /// Replaces the entries for an object with the result of `change`. A record without entries is deleted.
@@ -194,7 +195,7 @@ impl Trust {
         object: &Value,
         change: &(dyn Fn(&[Entry]) -> Vec<Entry> + Sync),
     ) -> Result<(), Error> {
-        let (api, name) = (self.api(), object.meta_str("uid"));
+        let (api, name) = (self.api(), object.uid());
         retry_on_conflict(|_| async {
             let stored = Live::read(&api, "", name).await?;
             let before = Entry::all(stored.as_deref());
@@ -263,7 +264,7 @@ impl Trust {
             }
             self.create(&record::new(&name, Some((&NAMESPACES, &*namespace)))).await?;
         }
-        self.memberships.lock().insert(namespace.meta_str("uid").to_owned(), Membership::Inside);
+        self.memberships.lock().insert(namespace.uid().to_owned(), Membership::Inside);
         Ok(())
     }
 
@@ -333,5 +334,5 @@ impl Trust {
 
 /// Returns whether a namespace has the label of a former tenant, but has had no record under its UID.
 fn is_restored(namespace: &Value) -> bool {
-    namespace.label(FORMER_TENANT).is_some() && namespace.annotation(RECORDED_UID) != Some(namespace.meta_str("uid"))
+    namespace.label(FORMER_TENANT).is_some() && namespace.annotation(RECORDED_UID) != Some(namespace.uid())
 }

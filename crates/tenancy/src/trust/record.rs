@@ -9,6 +9,7 @@
 use super::content::Content;
 use crate::api::TRUST_RECORDS;
 use crate::api::ledger::ObjectRef;
+use crate::api::metadata::Uid;
 use crate::api::trust::{RecordSpec, StoredEntry};
 use client::Resource;
 use jiff::{SignedDuration, Timestamp};
@@ -108,7 +109,7 @@ pub(crate) fn new(name: &str, subject: Option<(&Resource, &Value)>) -> Value {
     });
     if let Some((resource, object)) = subject {
         let [kind, namespace, name, uid] =
-            [&*resource.kind, object.namespace(), object.name(), object.meta_str("uid")].map(str::to_owned);
+            [&*resource.kind, object.namespace(), object.name(), object.uid()].map(str::to_owned);
         let subject = ObjectRef { api_version: resource.api_version(), kind, namespace, name, uid };
         record.set_at(&["spec", "subject"], typed::write(&subject));
     }
@@ -126,7 +127,7 @@ pub(crate) fn name_of_namespace(namespace: &str) -> String {
 
 /// Returns whether a record is about an object, and not about a predecessor with the same name.
 pub(crate) fn is_about(record: &Value, object: &Value) -> bool {
-    RecordSpec::of(record).subject.uid == object.meta_str("uid")
+    RecordSpec::of(record).subject.uid == object.uid()
 }
 
 #[cfg(test)]
@@ -169,6 +170,6 @@ mod tests {
         let entries = Entry::all(Some(record));
         let content = contents(&TENANT_RESOURCES, object).remove(0);
         assert_eq!(find(&entries, &content).map(|it| (it.basis, it.user.as_str())), Some((Basis::Written, "admin")));
-        assert_eq!(&with_entries(new(object.meta_str("uid"), Some((&TENANT_RESOURCES, object))), &entries), record);
+        assert_eq!(&with_entries(new(object.uid(), Some((&TENANT_RESOURCES, object))), &entries), record);
     }
 }

@@ -5,6 +5,7 @@ use super::family::Family;
 use super::record::{self, Entry, GRACE, NAMESPACE_PREFIX, UPGRADE_PREFIX};
 use super::{Membership, Trust};
 use crate::api::labels::{FORMER_TENANT, RECORDED_UID};
+use crate::api::metadata::Uid;
 use crate::api::trust::RecordSpec;
 use crate::index::{TENANT_LABEL, is_terminating};
 use client::resources::NAMESPACES;
@@ -94,7 +95,7 @@ impl Trust {
         let relabel = |latest: &Value| -> Option<Value> {
             let is_former = is_guarded && latest.label(TENANT_LABEL).is_none();
             let labels = map! { FORMER_TENANT => is_former.then_some("true") };
-            let uid = is_former.then(|| latest.meta_str("uid"));
+            let uid = is_former.then(|| latest.uid());
             (is_former != latest.label(FORMER_TENANT).is_some() || uid != latest.annotation(RECORDED_UID)).then(|| {
                 map! { "metadata" => map! { "labels" => labels, "annotations" => map! { RECORDED_UID => uid } } }.into()
             })
