@@ -239,7 +239,11 @@ async fn a_tenant_is_held_while_its_namespaces_have_the_data_of_others() {
         let f = Fixture::new().await;
         let tenant = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: tide}, spec: {owners: [{kind: User, name: tide}]}}";
         replicate(&f, "tenants", &format!("scope: None\n{}", block("protect: false", tenant))).await;
-        f.namespace("tide-a", "tide").await;
+        settle().await;
+        let namespace =
+            "{apiVersion: v1, kind: Namespace, metadata: {name: tide-a, labels: {capsule.clastix.io/tenant: tide}}}";
+        let created = f.apply_as(&f.client.acting_as("admin", &["system:masters"]), namespace).await.unwrap();
+        assert!(created.at(&["metadata", "ownerReferences"]).is_some());
         settle().await;
         replicate(&f, "data", &format!("resources: [{other}]")).await;
         f.apply(&gtr("tenants", &format!("scope: None\n{}", block("protect: false", "")))).await;
