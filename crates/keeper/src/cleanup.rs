@@ -2,16 +2,21 @@
 
 use std::sync::Arc;
 
-use client::{DeleteParams, Error, List, Patch, PatchParams, WriteParams};
-use object::{Status, Value};
+use client::{Client, DeleteParams, Error, List, Patch, PatchParams, Resource, WriteParams};
+use object::{Status, Value, map};
 
 use crate::cluster::{Answer, Cluster, Deleted, Events, Scope};
 use crate::identity::{Identity, Kind};
+use crate::surroundings::namespace_of;
+
+const ACCESS_REVIEWS: Resource =
+    Resource::known("authorization.k8s.io", "v1", "selfsubjectaccessreviews", "SelfSubjectAccessReview", false);
 
 /// A cluster that repeats a get, patch or delete as the manager if the tenant is not authorized for it.
 pub struct Cleanup {
-    /// The cluster with the tenant's permissions. It is absent if the tenant may no longer use that cluster.
-    pub tenant: Option<Arc<dyn Cluster>>,
+    /// The cluster with the tenant's permissions, and a client with the same ones. They are absent if the tenant may no longer
+    /// use that cluster.
+    pub tenant: Option<(Arc<dyn Cluster>, Client)>,
     /// The cluster with the manager's permissions.
     pub manager: Arc<dyn Cluster>,
 }
@@ -20,9 +25,22 @@ impl Cleanup {
     /// Sends a request as the tenant. Returns `None` if the tenant lacks the permission.
     async fn try_tenant<'a, T>(
         &'a self,
+        verb: &str,
+        id: &Identity,
         request: impl FnOnce(&'a dyn Cluster) -> Answer<'a, T>,
     ) -> Option<Result<T, Error>> {
-        Some(request(self.tenant.as_deref()?).await).filter(|outcome| !outcome.as_ref().is_err_and(is_unauthorized))
+        let (tenant, client) = self.tenant.as_ref()?;
+        let rejection = match request(&**tenant).await {
+            Err(error) if error.is_forbidden() => error,
+            outcome => return Some(outcome),
+        };
+        match is_authorized(client, verb, id).await {
+            Ok(false) => None,
+            // A cluster that does not let the manager impersonate the tenant any more rejects the review as well.
+            Err(error) if error.is_forbidden() => None,
+            Ok(true) => Some(Err(rejection)),
+            Err(error) => Some(Err(error)),
+        }
     }
 
     /// Sends a request that clean-up does not need the manager's permissions for.
@@ -30,8 +48,8 @@ impl Cleanup {
         &'a self,
         request: impl FnOnce(&'a dyn Cluster) -> Answer<'a, T>,
     ) -> Answer<'a, T> {
-        match self.tenant.as_deref() {
-            Some(tenant) => request(tenant),
+        match &self.tenant {
+            Some((tenant, _)) => request(&**tenant),
             None => Box::pin(async { Err(forbidden("the tenant may not use this cluster".to_owned())) }),
         }
     }
@@ -44,7 +62,7 @@ impl Cluster for Cleanup {
 
     fn get<'a>(&'a self, id: &'a Identity) -> Answer<'a, Option<Value>> {
         Box::pin(async move {
-            match self.try_tenant(|tenant| tenant.get(id)).await {
+            match self.try_tenant("get", id, |tenant| tenant.get(id)).await {
                 Some(outcome) => outcome,
                 None => self.manager.get(id).await,
             }
@@ -53,7 +71,7 @@ impl Cluster for Cleanup {
 
     fn patch<'a>(&'a self, id: &'a Identity, patch: &'a Patch, params: &'a PatchParams) -> Answer<'a, Value> {
         Box::pin(async move {
-            match self.try_tenant(|tenant| tenant.patch(id, patch, params)).await {
+            match self.try_tenant("patch", id, |tenant| tenant.patch(id, patch, params)).await {
                 Some(outcome) => outcome,
                 None => self.manager.patch(id, patch, params).await,
             }
@@ -63,7 +81,7 @@ impl Cluster for Cleanup {
     #[allow(clippy::disallowed_methods, reason = "this forwards a deletion that has been cleared")]
     fn delete<'a>(&'a self, id: &'a Identity, params: &'a DeleteParams) -> Answer<'a, Deleted> {
         Box::pin(async move {
-            match self.try_tenant(|tenant| tenant.delete(id, params)).await {
+            match self.try_tenant("delete", id, |tenant| tenant.delete(id, params)).await {
                 Some(outcome) => outcome,
                 None => self.manager.delete(id, params).await,
             }
@@ -87,37 +105,24 @@ impl Cluster for Cleanup {
     }
 }
 
-/// Returns whether authorization rejected a request, as opposed to admission. API servers tell them apart only in the
-/// message, which is the same for every authorizer.
-fn is_unauthorized(error: &Error) -> bool {
-    let message = error.status().map_or("", |status| &status.message);
-    let reason = message.split_once("forbidden: ").map_or("", |(_, reason)| reason);
-    error.is_forbidden() && reason.starts_with("User \"") && reason.contains("\" cannot ")
-}
-
 fn forbidden(message: String) -> Error {
     Status::new(403, "Forbidden", message).into()
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_missing_permission_counts_as_unauthorized() {
-        for (message, expected) in [
-            (
-                r#"pods "a" is forbidden: User "u" cannot delete resource "pods" in API group "" in the namespace "n""#,
-                true,
-            ),
-            (
-                r#"pods "a" is forbidden: The current namespace 'n' is cordoned: DELETE of Pod a is not permitted"#,
-                false,
-            ),
-            (r#"admission webhook "policy" denied the request: User "u" cannot delete claims"#, false),
-            (r#"pods "a" is forbidden: ValidatingAdmissionPolicy 'p' denied request: User "u" cannot do that"#, false),
-        ] {
-            assert_eq!(is_unauthorized(&forbidden(message.to_owned())), expected, "{message}");
-        }
-    }
+/// Asks the API server whether the user of a client has the permission for a verb on an object. A 403 alone does not tell a
+/// missing permission from a rejection by admission.
+async fn is_authorized(client: &Client, verb: &str, id: &Identity) -> Result<bool, Error> {
+    let resource = client.preferred_resource(&id.kind.group, &id.kind.kind).await?;
+    let resource = resource.ok_or_else(|| Error::Content(format!("the kind {} is not served", id.kind)))?;
+    // A request for a Namespace is authorized in that namespace.
+    let attributes = map! {
+        "verb" => verb, "group" => &*resource.group, "resource" => &*resource.plural,
+        "namespace" => namespace_of(id), "name" => id.name.as_str(),
+    };
+    let review = map! {
+        "apiVersion" => ACCESS_REVIEWS.api_version(), "kind" => &*ACCESS_REVIEWS.kind,
+        "spec" => map! { "resourceAttributes" => attributes },
+    };
+    let review = client.api(&ACCESS_REVIEWS).create("", &review.into()).await?;
+    Ok(review.at(&["status", "allowed"]).and_then(Value::as_bool).unwrap_or_default())
 }

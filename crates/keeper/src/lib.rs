@@ -45,6 +45,7 @@ pub mod managed;
 pub mod matching;
 mod migration;
 mod names;
+mod needs;
 mod outage;
 mod parent;
 pub mod plan;

@@ -149,9 +149,9 @@ pub enum Reason {
     LimitExceeded,
     /// An annotation that configures the guard is invalid.
     InvalidSetting,
-    /// It is a Secret of a component that has a held object.
+    /// It is a Secret that a held object may need.
     NeededByData,
-    /// It is a Secret that an edit removed, and its component leaves claims behind.
+    /// It is a Secret that an edit removed, and claims remain that may need it.
     ClaimsRemain,
 }
 
@@ -196,8 +196,8 @@ impl fmt::Display for Reason {
             Reason::InUse => "deleting it would delete objects that stay",
             Reason::NeedsConfirmation => "deleting a data-bearing object needs confirmation",
             Reason::LimitExceeded => "the prune exceeds the limit",
-            Reason::NeededByData => "the data of its component may need it",
-            Reason::ClaimsRemain => "its component leaves claims behind, whose data may need it",
+            Reason::NeededByData => "held data may need it",
+            Reason::ClaimsRemain => "claims remain whose data may need it",
             Reason::InvalidSetting => {
                 "a prune.stanchion.dev annotation is invalid (confirm must be true or false, max-count a number, max-percent 0 to 100)"
             }

@@ -8,17 +8,18 @@ use object::Value;
 use runtime::status::is_deleted;
 
 use crate::apply::SOON;
-use crate::cluster::Deleted;
+use crate::cluster::{Cluster, Deleted};
 use crate::guard::{WriteError, retry_on_conflict};
 use crate::hold::{Hold, Holds};
 use crate::identity::ObjectKey;
 use crate::item::Item;
 use crate::names::Family;
+use crate::needs::Linkable;
 use crate::plan::{self, DELETING, Heirs, Sharing, Target};
 use crate::policy::Deletion;
 use crate::promise::{self, Declarer};
 use crate::prune::{Guard, is_generated};
-use crate::removal::{Cause, Content, Contents, Facts, Heir, Ownership, Verdict, contains, decide, is_container};
+use crate::removal::{Cause, Content, Contents, Facts, Heir, Need, Ownership, Verdict, contains, decide, is_container};
 use crate::run::{Done, Work, manager};
 use crate::surroundings::{Surroundings, Survey};
 use crate::tracking::{self, MANAGED_BY, Operations};
@@ -76,12 +77,12 @@ impl Work<'_> {
     }
 
     /// Releases a target, and drops its item once nothing is left to do. Also returns the hold that the item has afterwards.
-    pub async fn release(&self, mut item: Item, prune: Prune<'_>) -> (Done, Option<Hold>) {
+    pub async fn release(&self, mut item: Item, prune: Prune<'_>, linkable: &Linkable) -> (Done, Option<Hold>) {
         let manager = manager(self.parent, &item);
         let total = AtomicUsize::new(0);
         let outcome = retry_on_conflict(|_| async {
             let mut writes = 0;
-            let outcome = self.try_release(&item, &manager, prune, &mut writes).await;
+            let outcome = self.try_release(&item, &manager, prune, linkable, &mut writes).await;
             total.fetch_add(writes, Ordering::Relaxed);
             // The server reports a failed `test` operation of a JSON patch as Invalid.
             outcome.map_err(|e| {
@@ -158,10 +159,6 @@ impl Work<'_> {
         let mut facts = plan::facts(&live, target, sharing, content);
         let is_last_owner = facts.ownership == Ownership::Created && heirs == Heirs::None;
         facts.is_kept |= is_data && is_last_owner && index.is_orphaned_by_other(&key, &live, manager);
-        // After a restore, nothing shows whether the data that needs a generated value counts as created too.
-        let is_restored =
-            managed::last_apply(&live, manager).is_some_and(|time| time < live.meta_str("creationTimestamp"));
-        facts.is_kept |= is_last_owner && is_restored && !item.state.created && is_generated(&key, &live);
         facts.is_redeclared = index.claimants(&key).iter().any(|parent| **parent == *self.parent.key);
         Ok(Some(Observed { live, sharing, facts }))
     }
@@ -173,7 +170,7 @@ impl Work<'_> {
             return false;
         };
         let is_written = |live: Value| live.label(MANAGED_BY).is_some() && managed::applied(&live, manager).is_some();
-        cluster.get(identity).await.is_ok_and(|live| !live.is_some_and(is_written))
+        Cluster::get(cluster, identity).await.is_ok_and(|live| !live.is_some_and(is_written))
     }
 
     /// Adds the facts about the prune and about the surroundings. A deletion that has begun only has to be awaited.
@@ -182,6 +179,7 @@ impl Work<'_> {
         item: &Item,
         observed: &Observed,
         prune: Prune<'_>,
+        linkable: &Linkable,
         is_overdue: bool,
     ) -> Result<Survey, Error> {
         let Observed { live, facts, .. } = observed;
@@ -194,7 +192,14 @@ impl Work<'_> {
             && (prune.cause != Cause::Requested && prune.holds.keys().any(is_inside)
                 || self.keeper.shared.index.lock().staying(&self.parent.key).any(is_inside));
         let hold = prune.holds.get(&key);
+        // A user can approve held values before their data.
+        let is_needable = hold.is_none() && facts.content == Content::Data && is_generated(&key, live);
+        let need = match self.privileged.filter(|_| is_needable) {
+            Some(client) => self.need(client, live, linkable).await?,
+            None => Need::None,
+        };
         let facts = Facts {
+            need,
             contents: if has_staying { Contents::Staying } else { Contents::Nothing },
             cause: hold.map_or(prune.cause, |hold| Cause::Held(hold.reason)),
             choice: prune.guard.choice(live.meta_str("uid")),
@@ -214,15 +219,24 @@ impl Work<'_> {
         item: &Item,
         manager: &str,
         prune: Prune<'_>,
+        linkable: &Linkable,
         writes: &mut usize,
     ) -> Result<Option<Unfinished>, Error> {
-        let Some(observed) = self.observe(item, manager, prune.guard).await? else { return Ok(None) };
+        let Some(observed) = self.observe(item, manager, prune.guard).await? else {
+            *writes += self.link(item, &Value::Null, linkable, prune.guard).await?;
+            return Ok(None);
+        };
         let (shared, id) = (&self.keeper.shared, &item.identity);
         let is_overdue = shared.index.lock().is_overdue(&id.object(), manager, shared.now());
-        let Survey { facts, message, declarers } = self.survey(item, &observed, prune, is_overdue).await?;
+        let Survey { facts, message, declarers } = self.survey(item, &observed, prune, linkable, is_overdue).await?;
         let warn = |reason, message: String| prune.surroundings.iter().for_each(|it| it.warn(reason, &message));
         let live = &observed.live;
-        match decide(&facts, prune.guard) {
+        let verdict = decide(&facts, prune.guard);
+        let is_final = !matches!(verdict, Verdict::Hold(_) | Verdict::Wait(_));
+        if is_final && !(verdict.is_deletion() && facts.content == Content::Data) {
+            *writes += self.link(item, live, linkable, prune.guard).await?;
+        }
+        match verdict {
             Verdict::Leave => Ok(None),
             Verdict::Hold(reason) => {
                 let hold = Hold { reason, uid: live.meta_str("uid").to_owned() };
@@ -247,7 +261,7 @@ impl Work<'_> {
                 Err(error) if error.is_not_found() => Ok(None),
                 Err(error) => Err(error),
             },
-            verdict @ (Verdict::Orphan | Verdict::HandOver | Verdict::Withdraw) => {
+            Verdict::Orphan | Verdict::HandOver | Verdict::Withdraw => {
                 let target = Target { item, manager, parent: self.parent };
                 self.let_stay(verdict, target, &observed, writes).await?;
                 if let Some(promiser) = promise::promiser(item).filter(|_| verdict == Verdict::Orphan) {

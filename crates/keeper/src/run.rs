@@ -5,12 +5,11 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::Error;
+use client::{Client, Error};
 use compact_str::CompactString;
 use object::{Value, json};
 
 use crate::cluster::{Cluster, Scope};
-use crate::hold::Hold;
 use crate::identity::{Identity, Kind, ObjectKey};
 use crate::index::Claim;
 use crate::item::{Item, State};
@@ -19,6 +18,7 @@ use crate::matching::{Matched, match_items};
 use crate::parent::Parent;
 use crate::plan::deletion;
 use crate::policy::{Deletion, Policy};
+use crate::prune::holds_values;
 use crate::release::Prune;
 use crate::removal::{Cause, is_container};
 use crate::slice::{Remainder, Slice, reject_new};
@@ -38,7 +38,7 @@ impl Keeper {
         let Prepared { mut matched, mut desired } = prepare(cluster, run.inventory, run.desired).await;
         let rejected = reject_new(&mut matched, &mut desired, &before, slice.map_or(usize::MAX, |slice| slice.room));
         let holds = slice.map(|slice| slice.holds.clone()).unwrap_or_default();
-        let mut remainder = Remainder { unwanted: Vec::new(), rejected: rejected.len(), holds };
+        let mut remainder = Remainder { rejected: rejected.len(), holds, ..Remainder::default() };
         for (item, desired) in matched.wanted.iter_mut().zip(&desired) {
             // As in Capsule, a target whose condition has never been true has no policy in its status.
             if desired.condition.is_none() || item.state.policy.is_some() || item.state.last_apply.is_some() {
@@ -90,6 +90,9 @@ impl Keeper {
             }
             in_turns(by_object(std::mem::take(&mut pending)), width, apply, |done| {
                 for (mut done, desired) in done {
+                    if done.item.is_none() {
+                        remainder.homeless.extend(Identity::of(&desired.object));
+                    }
                     if let Some(item) = done.item.take_if(|_| done.needs_record) {
                         pending.push((item, desired));
                     }
@@ -117,6 +120,7 @@ impl Keeper {
         let releaser = slice.and_then(|slice| slice.releaser);
         let work = &Work { cluster: releaser.unwrap_or(cluster), needs_proof: releaser.is_some(), ..*work };
         let default = self.guard(&Value::Null);
+        let mut linkable = work.linkable(&matched.unwanted);
         let mut prune = Prune {
             guard: slice.map_or(&default, |slice| slice.guard),
             cause: slice.map_or(Cause::Requested, |slice| slice.cause),
@@ -130,26 +134,32 @@ impl Keeper {
         }
         let mut held = 0;
         // Once an object is orphaned, nothing shows that its Namespace or CRD has to stay. So those are decided first.
-        let (containers, others) = matched.unwanted.into_iter().partition(|item| is_container(&item.identity.object()));
+        // Generated values come last, because they stay with the volumes that remain.
+        let mut others = matched.unwanted;
+        let containers = Vec::from_iter(others.extract_if(.., |item| is_container(&item.identity.object())));
+        let may_be_generated =
+            |item: &mut Item| holds_values(&item.identity.object()) && prune.guard.rules.may_be_data(item);
+        let values = Vec::from_iter(others.extract_if(.., may_be_generated));
         let mut is_undecided = false;
-        for mut items in <[Vec<Item>; 2]>::from((containers, others)) {
+        for mut items in [containers, others, values] {
             let awaits_containers = |item: &mut Item| is_undecided && deletion(item, parent) == Deletion::Orphan;
-            outcome.items.extend(items.extract_if(.., awaits_containers));
-            in_turns(
-                items.into_iter().map(|item| (item.tenant.clone(), item)),
-                width,
-                |item| work.release(item, prune),
-                |(done, hold): (Done, Option<Hold>)| {
-                    is_undecided |= done.item.is_some() && hold.is_none();
-                    if let Some((item, hold)) = done.item.as_ref().zip(hold) {
-                        remainder.holds.insert(item.identity.object(), hold);
-                        held += 1;
-                    }
-                    outcome.release_failures += usize::from(done.is_failure());
-                    outcome.take(done);
-                },
-            )
-            .await;
+            for item in items.extract_if(.., awaits_containers) {
+                linkable.note_unreleased(&item, false);
+                outcome.items.push(item);
+            }
+            let mut results = Vec::with_capacity(items.len());
+            let items = items.into_iter().map(|item| (item.tenant.clone(), item));
+            in_turns(items, width, |item| work.release(item, prune, &linkable), |result| results.push(result)).await;
+            for (done, hold) in results {
+                if let Some(item) = &done.item {
+                    linkable.note_unreleased(item, hold.is_some());
+                    is_undecided |= hold.is_none() && is_container(&item.identity.object());
+                    held += usize::from(hold.is_some());
+                    remainder.holds.extend(hold.map(|hold| (item.identity.object(), hold)));
+                }
+                outcome.release_failures += usize::from(done.is_failure());
+                outcome.take(done);
+            }
         }
         if run.extent == Extent::Whole && prune.cause != Cause::Requested {
             match held {
@@ -236,8 +246,8 @@ pub(crate) struct Work<'a> {
     pub verify: bool,
     /// Whether `cluster` has more permissions than the identity that applied the targets.
     pub needs_proof: bool,
-    /// The cluster that passes the protection of other parents.
-    pub privileged: Option<&'a dyn Cluster>,
+    /// The client that passes the protection of other parents.
+    pub privileged: Option<&'a Client>,
 }
 
 /// The result for one target.

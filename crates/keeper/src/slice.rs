@@ -3,11 +3,11 @@
 use std::collections::HashSet;
 use std::sync::LazyLock;
 
-use client::Error;
+use client::{Client, Error};
 
 use crate::cluster::Cluster;
 use crate::hold::Holds;
-use crate::identity::ObjectKey;
+use crate::identity::{Identity, ObjectKey};
 use crate::item::Item;
 use crate::keeper::{Desired, Journal, Keeper, Outcome, Run};
 use crate::matching::Matched;
@@ -37,14 +37,14 @@ pub struct Slice<'a> {
     /// Releases items in place of the run's cluster, with more permissions. It changes only objects that the parent
     /// created or that are still labelled as managed.
     pub releaser: Option<&'a dyn Cluster>,
-    /// The cluster with the manager's identity. It removes the parent's fields from an object that an heir protects, and
-    /// reads the objects that the parent could neither read nor write.
-    pub manager: &'a dyn Cluster,
+    /// The client with the manager's identity. It removes the parent's fields from an object that an heir protects, links
+    /// generated values to volumes, and reads the objects that the parent could neither read nor write.
+    pub manager: &'a Client,
 }
 
 impl<'a> Slice<'a> {
     /// Returns the settings of a run that releases all its items on request, so that none is held.
-    pub fn releasing(guard: &'a Guard, surroundings: &'a dyn Surroundings, manager: &'a dyn Cluster) -> Self {
+    pub fn releasing(guard: &'a Guard, surroundings: &'a dyn Surroundings, manager: &'a Client) -> Self {
         static NO_HOLDS: LazyLock<Holds> = LazyLock::new(Holds::new);
         let (cause, holds) = (Cause::Requested, &*NO_HOLDS);
         Slice { is_retained: &|_| false, guard, cause, holds, surroundings, total: 0, room: 0, releaser: None, manager }
@@ -59,6 +59,8 @@ pub struct Remainder {
     pub unwanted: Vec<Item>,
     /// The number of new targets for which there was no room.
     pub rejected: usize,
+    /// The targets that were not applied, because their namespace is missing or is being deleted.
+    pub homeless: Vec<Identity>,
     /// The held deletions after the run.
     pub holds: Holds,
 }

@@ -1,11 +1,10 @@
 //! Passes the tenant boundary from `tenancy` to `application`. Neither imports the other.
 
 use application::internal::confinement::{ValuesReference, declared_values, executed_kinds, values_references};
-use application::internal::{ALLOWED_CLUSTERS, Author, Tenant};
+use application::internal::{ALLOWED_CLUSTERS, Tenant};
 use client::{BoxFuture, Error, Resource};
 use keeper::internal::Territory;
 use object::Value;
-use runtime::admission::Request;
 use runtime::internal::confinement::UNCONFINE;
 use std::sync::Arc;
 use tenancy::internal::{Boundary, Family, ValuesSource};
@@ -15,9 +14,9 @@ pub(crate) struct Tenants(pub Boundary);
 
 impl application::internal::Boundary for Tenants {
     fn tenant_of(&self, namespace: &str) -> Option<Tenant> {
-        let (tenant, user) = self.0.tenant_of(namespace)?;
+        let tenant = self.0.tenant_of(namespace)?;
         let clusters = tenant.annotation(ALLOWED_CLUSTERS).unwrap_or_default().to_owned();
-        Some(Tenant { name: tenant.name().to_owned(), user, clusters })
+        Some(Tenant { name: tenant.name().to_owned(), clusters })
     }
 
     fn grant<'a>(&'a self, namespace: &'a str) -> BoxFuture<'a, Result<(), Error>> {
@@ -84,12 +83,4 @@ pub(crate) async fn values_warnings(
         }
     }
     warnings
-}
-
-/// Returns the author of a write to one of the Application controller's inputs.
-pub(crate) async fn author(
-    admission: &tenancy::admission::Admission,
-    request: &Request<'_>,
-) -> Result<Author, tenancy::internal::Rejection> {
-    Box::pin(Boundary::author(admission, request)).await
 }

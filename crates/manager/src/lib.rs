@@ -17,6 +17,7 @@ pub mod probes;
 mod reexports;
 #[doc(hidden)]
 pub mod retention;
+mod semantics;
 pub mod webhook;
 mod wiring;
 
@@ -26,4 +27,6 @@ pub use boundary::application_inputs;
 pub use error::Error;
 pub use families::Families;
 pub use reexports::*;
+#[doc(hidden)]
+pub use semantics::permission_changes;
 pub use wiring::{Manager, Options, install_crds, run};

@@ -97,7 +97,8 @@ impl Manager {
         }
         let boundary = admission.confines().then(|| Arc::new(Tenants(boundary)) as _);
         let prune_rules = Rules { semantics: admission.semantics(), ..admission.prune_rules.clone() };
-        let limits = Limits { boundary, restrictions: admission.restrictions.clone() };
+        let limits =
+            Limits { boundary, restrictions: admission.restrictions.clone(), semantics: admission.semantics() };
         Ok(Manager {
             client,
             tenancy,
@@ -131,7 +132,9 @@ impl Manager {
             controller.set_semantics(self.semantics);
             controller.set_prune_rules(self.prune_rules.clone());
             tasks.spawn(in_current_term(controller.clone().run()));
-            tasks.spawn(async move { controller.report_unconfined().await });
+            if self.semantics < Semantics::V0_5 {
+                tasks.spawn(async move { controller.report_unconfined().await });
+            }
         }
         if let Some(tenancy) = self.tenancy {
             tenancy.set_prune_rules(self.prune_rules);

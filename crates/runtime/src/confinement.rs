@@ -1,5 +1,5 @@
-//! The record that a tenant member has written an object that a controller acts on. The controller then acts with the
-//! tenant's permissions instead of its own.
+//! The record that a controller acts on an object with the tenant's permissions instead of its own: because a member has
+//! written it, or with `--semantics 0.5` because of its namespace.
 
 use object::{Value, map};
 
@@ -13,6 +13,8 @@ pub const UNCONFINE: &str = "app.stanchion.dev/unconfine";
 pub const CONFINED_BECAUSE: &str = "app.stanchion.dev/confined-because";
 /// The reason for confining an object that has no record of trust.
 pub const UNRECORDED: &str = "no administrator is known to have written this version";
+/// The reason for confining every object in a namespace.
+pub const BY_NAMESPACE: &str = "its namespace is or was a tenant's";
 
 const LABEL: [&str; 3] = ["metadata", "labels", CONFINED];
 const ANNOTATION: [&str; 3] = ["metadata", "annotations", UNCONFINE];
@@ -26,6 +28,8 @@ pub enum Author {
     Controller,
     /// Anyone else. Owners can give access to any user, so no list of members exists.
     Member,
+    /// Any sender, where the namespace decides.
+    Anyone,
 }
 
 /// Returns whether an object has the record.
@@ -66,7 +70,12 @@ pub fn record(old: Option<&Value>, object: &mut Value, author: Author) -> Result
             ));
         }
         (Author::Member, Some(_)) => return Err(format!("only {}", remedy())),
-        _ if author == Author::Member || is_confined(old) || is_confined(object) => {
+        (Author::Anyone, Some(_)) => {
+            return Err(format!(
+                "the confinement cannot be lifted, because {BY_NAMESPACE}; name a ServiceAccount that has the permissions, or move the object out of the tenant"
+            ));
+        }
+        _ if matches!(author, Author::Member | Author::Anyone) || is_confined(old) || is_confined(object) => {
             object.set_at(&LABEL, "true".into());
             object.remove_at(&ANNOTATION);
         }

@@ -13,6 +13,7 @@ pub mod json_schema;
 mod live;
 pub mod metrics;
 mod pages;
+mod principal;
 pub mod runner;
 mod sealing;
 mod semantics;
@@ -27,8 +28,8 @@ pub mod internal {
     /// The record that a tenant member has written an object.
     pub mod confinement {
         pub use crate::confinement::{
-            Author, CONFINED, CONFINED_BECAUSE, UNCONFINE, UNRECORDED, confining_patch, is_confined, record, require,
-            warning,
+            Author, BY_NAMESPACE, CONFINED, CONFINED_BECAUSE, UNCONFINE, UNRECORDED, confining_patch, is_confined,
+            record, require, warning,
         };
     }
     /// What a controller is written with.
@@ -38,6 +39,10 @@ pub mod internal {
         pub use crate::error::{Error, ignore_gone, is_outdated, is_transient};
         pub use crate::handle::Handle;
         pub use crate::live::Live;
+    }
+    /// The identity with which a parent acts.
+    pub mod principal {
+        pub use crate::principal::{Claims, Principal, TENANT_USERS};
     }
     /// The key that seals copies of Secret values.
     pub mod sealing {

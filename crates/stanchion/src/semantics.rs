@@ -71,7 +71,13 @@ fn diff(args: &Args) -> Result<ExitCode, Failure> {
     let client = args.cluster.client()?;
     let namespace = args.cluster.given_namespace().unwrap_or_default();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let comparisons = runtime.block_on(compare(&client, namespace))?;
+    let mut comparisons = runtime.block_on(compare(&client, namespace))?;
+    for (object, differences) in runtime.block_on(manager::permission_changes(&client, namespace))? {
+        match comparisons.iter_mut().find(|known| known.object.meta_str("uid") == object.meta_str("uid")) {
+            Some(known) => known.differences.extend(differences),
+            None => comparisons.push(Comparison { object, differences, unchecked: Vec::new() }),
+        }
+    }
     match output {
         Some(Output::Json) => print(&Document::Json.one(document(&comparisons))),
         Some(Output::Yaml) => print(&Document::Yaml.one(document(&comparisons))),

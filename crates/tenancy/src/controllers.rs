@@ -32,6 +32,7 @@ use client::{Cache, Client, Clock, Queue};
 use keeper::Keeper;
 use kinds::read::Read;
 use parking_lot::Mutex;
+use runtime::internal::Semantics;
 use runtime::internal::confinement::is_confined;
 use runtime::internal::controller::{Controller, start};
 use runtime::metrics::Metrics;
@@ -92,11 +93,16 @@ impl Controllers {
             Cache::open(client.api(&SERVICE_ACCOUNTS), selection)
         };
         let tenancy = Tenancy::new(tenants.clone(), namespaces.clone());
-        let records = Cache::open(isolated(&client).api(&TRUST_RECORDS), Selection::default());
+        let semantics = options.admission.semantics();
+        let records = match semantics >= Semantics::V0_5 {
+            true => Cache::of(Vec::new()),
+            false => Cache::open(isolated(&client).api(&TRUST_RECORDS), Selection::default()),
+        };
         let quotas = Quotas::open(&client);
         let families = options.admission.families();
         let shared = Arc::new(Shared {
-            trust: Arc::new(Trust::new(&client, tenancy.clone(), records, families, options.clock.clone())),
+            trust: Arc::new(Trust::new(&client, tenancy.clone(), records, families, options.clock.clone(), semantics)),
+            administrators: Default::default(),
             quotas,
             keeper: Keeper::new(keeper::Options { clock: options.clock.clone(), ..keeper::Options::default() }),
             recorder: Recorder::new(&client, "capsule-controller", options.clock.clone()),
@@ -125,9 +131,9 @@ impl Controllers {
             global_permit_templates: open(&GLOBAL_PERMIT_TEMPLATES),
             pending: PendingScopes::default(),
             gaps: Mutex::default(),
-            semantics: options.admission.semantics(),
+            semantics,
             user: options.user,
-            executors: Mutex::default(),
+            impersonated: Mutex::default(),
             granted: Mutex::default(),
             is_listed: false.into(),
             clock: options.clock,
@@ -156,6 +162,7 @@ impl Controllers {
             cache.index(BY_ACCOUNT, |parent| Account::recorded(parent).iter().map(Account::user).collect());
         }
         watch_pages(&shared);
+        shared.administrators.follow(&shared.cluster_role_bindings);
         shared.tenant_owners.index(owners::BY_SUBJECT, |owner| vec![owner.sub("spec").text("name").to_owned()]);
         shared
             .cluster_role_bindings
@@ -231,7 +238,7 @@ async fn inspect_crds(shared: Arc<Shared>) {
 
 /// Logs the objects in tenants that act with the manager's permissions. Their authors are unknown after an upgrade.
 fn report_unconfined(shared: &Shared) {
-    if shared.defaults().local.is_some() {
+    if shared.defaults().local.is_some() || shared.trust.namespace_decides() {
         return;
     }
     for (cache, kind, account) in [

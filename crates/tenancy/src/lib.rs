@@ -46,6 +46,7 @@ pub mod internal {
     pub use crate::replication::inventory::Limits as InventoryLimits;
     pub use crate::tenant::narrowing::{SCOPE_DIGEST, scope_digest};
     pub use crate::trust::family::{Family, ValuesSource};
+    pub use crate::trust::marks::has_had_tenant;
 
     /// The operations that the command line and the console share.
     pub mod ops {

@@ -62,7 +62,10 @@ pub fn warnings(request: &Request<'_>, application: &Value, author: Author, auth
         return Vec::new();
     }
     let change = warning("Application", request.old, application, author);
-    let keys = [Some(names::SERVICE_ACCOUNT), (!authenticates).then_some(names::USERNAME)].into_iter().flatten();
+    let keys =
+        [(author != Author::Anyone).then_some(names::SERVICE_ACCOUNT), (!authenticates).then_some(names::USERNAME)]
+            .into_iter()
+            .flatten();
     let ignored = keys
         .filter(|key| application.annotation(key).is_some_and(|value| !value.is_empty()))
         .map(|key| format!("the annotation {key} has no effect: a confined Application is deployed as its tenant"));

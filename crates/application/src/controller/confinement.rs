@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use client::Resource;
 use client::events::EventType;
 use object::Value;
+use runtime::internal::confinement::{CONFINED_BECAUSE, UNRECORDED};
 use runtime::internal::controller::Handle;
 
 use super::Controller;
@@ -62,7 +63,7 @@ impl Controller {
         let mut changed = boundary.enforce(&APPLICATIONS, application.clone()).await?;
         if is_confined(&changed) {
             changed.remove_at(&["metadata", "managedFields"]);
-            self.report_confined(&changed, runtime::internal::confinement::UNRECORDED);
+            self.report_confined(&changed, changed.annotation(CONFINED_BECAUSE).unwrap_or(UNRECORDED));
         }
         Ok(Some(Handle::new(object.api(), changed)))
     }

@@ -32,7 +32,7 @@ impl Controller {
             .await
     }
 
-    /// Copies the success of a version that is being replaced to an annotation, which backups and the cache keep.
+    /// Copies the success of a version to an annotation, which backups and the cache keep.
     pub(super) async fn preserve_success(&self, application: &Value, name: &str) -> Result<(), Error> {
         let Some(revision) = self.success(application, name).await? else { return Ok(()) };
         let time = revision.completed_at().unwrap_or_else(|| self.now());
@@ -49,7 +49,7 @@ impl Controller {
         Ok(found.and_then(Revision::read).filter(|revision| revision.succeeded))
     }
 
-    async fn patch_revision(
+    pub(super) async fn patch_revision(
         &self,
         application: &Value,
         name: &str,

@@ -100,6 +100,7 @@ impl Controller {
         Box::pin(self.prepare_releases(application, &declared.revision, rollout, restart.is_due(now), dispatcher))
             .await?;
         super::outputs::prepare(&declared.version.plan, rollout, dispatcher).await?;
+        dispatcher.assume_restored_runs(&declared.revision);
         let fresh = self.roll_out(pass, declared, rollout, &mut run, dispatcher).await?;
         pass.status.drop_conditions(&[VALUES_CHANGED]);
         let has_new_values = self.note_changed_values(application, &run, dispatcher, &mut pass.status).await;
@@ -107,6 +108,10 @@ impl Controller {
         let has_ended = run.is_over() && rollout != Rollout::Finished;
         if has_ended {
             self.close_revision(application, &declared.revision, &run, &pass.status).await?;
+            // A backup may lack the trackers, or restore them late.
+            if dispatcher.has_runs() {
+                Box::pin(self.preserve_success(application, &declared.revision.name)).await?;
+            }
         }
         // The status may report a result or applied objects only if the version has a tracker.
         if run.is_over() || dispatcher.trackers.root.as_ref().is_some_and(|root| !root.entries.is_empty()) {

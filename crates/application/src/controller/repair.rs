@@ -1,6 +1,6 @@
 //! Corrects the records that an earlier release or a restore from a backup has left.
 
-use client::{Patch, PatchParams};
+use client::PatchParams;
 use keeper::internal::is_pruning_key;
 use object::{Map, Value, map};
 use runtime::internal::controller::Handle;
@@ -9,7 +9,6 @@ use runtime::status::is_deleted;
 use super::Controller;
 use super::cached::OWNERLESS;
 use crate::api::error::Error;
-use crate::api::kinds::REVISIONS;
 use crate::api::revision::{self, Revision};
 use crate::dispatch::Dispatcher;
 use crate::dispatch::record::Slot;
@@ -33,14 +32,9 @@ impl Controller {
     }
 
     async fn set_owners(&self, revisions: &[Revision], owners: Value) -> Result<(), Error> {
-        let api = self.client.api(&REVISIONS);
         for Revision { object, name, .. } in revisions {
             let metadata = map! { "uid" => object.meta_str("uid"), "ownerReferences" => owners.clone() };
-            let patch = Patch::Merge(map! { "metadata" => metadata }.into());
-            match api.patch(object.namespace(), name, &patch, &PatchParams::default()).await {
-                Err(error) if !error.is_not_found() => return Err(error.into()),
-                _ => {}
-            }
+            self.patch_revision(object, name, map! { "metadata" => metadata }.into(), PatchParams::default()).await?;
         }
         Ok(())
     }
@@ -54,6 +48,9 @@ pub(super) async fn disinherit(application: &Value, dispatcher: &mut Dispatcher<
         keys.filter(|key| is_pruning_key(key)).map(move |key| ["metadata", part, key])
     };
     let paths: Vec<[&str; 3]> = keys_of("labels").chain(keys_of("annotations")).collect();
+    if paths.is_empty() {
+        return Ok(());
+    }
     let is_affected = |tracker: &Tracker| {
         let mut manifests = tracker.entries.iter().filter_map(|entry| entry.raw.as_ref());
         manifests.any(|manifest| {

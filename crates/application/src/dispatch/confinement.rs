@@ -37,7 +37,11 @@ impl Writer<'_> {
         if self.fleet.limits().boundary.is_none() || !self.is_confined() {
             return self.finalizer_cluster(name);
         }
-        let (tenant, manager) = (self.site(name).ok().map(|site| site.cluster), self.fleet.site(name)?.cluster);
+        let manager = self.fleet.site(name)?.cluster;
+        let tenant = match self.site(name) {
+            Ok(site) => Some((site.cluster, self.fleet.client_as(name, self.actor)?)),
+            Err(_) => None,
+        };
         Ok(Arc::new(Cleanup { tenant, manager }))
     }
 

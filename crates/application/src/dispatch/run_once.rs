@@ -14,6 +14,7 @@ use super::record::update;
 use super::write::{MANAGER, Writer};
 use super::{Dispatcher, Error};
 use crate::api::names;
+use crate::api::revision::Revision;
 use crate::merge::normalize::is_core;
 use crate::tracker::{Entry, ResourceKey, Tracker};
 
@@ -134,10 +135,12 @@ impl Writer<'_> {
         }
     }
 
-    /// Notes that an absent workload has finished if Helm has created it, because Helm creates it only once for a
-    /// revision. Returns whether it did.
-    pub(super) fn finish_in_release(&self, entry: &Entry, manifest: &Value) -> bool {
-        let has_run = applies_to(manifest) && manifest.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER);
+    /// Notes that an absent workload has finished if its revision had succeeded before a restore, or if Helm has created it,
+    /// which it does only once for a revision. Returns whether it did.
+    pub(super) fn finish_if_absent(&self, entry: &Entry, manifest: &Value) -> bool {
+        let has_run = applies_to(manifest)
+            && (manifest.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER)
+                || self.fleet.journal.is_restored_success(self.owner, revision(manifest)));
         if has_run {
             self.fleet.journal.note_outcome(self.owner, entry.key(), revision(manifest), assumed_success(manifest));
         }
@@ -201,6 +204,21 @@ impl Writer<'_> {
 }
 
 impl Dispatcher<'_> {
+    /// Returns whether the current version has run-to-completion workloads.
+    pub(crate) fn has_runs(&self) -> bool {
+        [&self.trackers.current, &self.trackers.root].into_iter().flatten().any(|tracker| !tracker.runs().is_empty())
+    }
+
+    /// Keeps the workloads of a revision that was restored from running again, unless the user has restarted its workflow.
+    pub(crate) fn assume_restored_runs(&self, revision: &Revision) {
+        let is_restarted = self.trackers.current.as_ref().is_some_and(|it| it.json_annotation(RESTART).is_some());
+        if revision.is_restored_success() && !is_restarted {
+            self.writer.fleet.journal.note_restored_success(self.writer.owner, &revision.name);
+            // Those that were restored as well must be found.
+            self.writer.fleet.journal.set_first_deployment(self.writer.owner, false);
+        }
+    }
+
     /// Stores the outcomes of the workloads that have finished, and then removes their finalizers.
     ///
     /// # Errors

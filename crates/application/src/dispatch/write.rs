@@ -217,7 +217,7 @@ impl Writer<'_> {
             }
             return Err(Error::Terminating(Box::new(id.clone())).into());
         }
-        if live.is_none() && self.finish_in_release(entry, desired) {
+        if live.is_none() && self.finish_if_absent(entry, desired) {
             return Ok((Applied::Done { written: false }, None));
         }
         // A waiting step applies its objects again, which is no update.
@@ -384,6 +384,6 @@ pub(super) fn exactly(live: &Value, propagation: Option<Propagation>) -> DeleteP
     }
 }
 
-pub(super) fn patching(dry_run: bool) -> PatchParams {
+pub(crate) fn patching(dry_run: bool) -> PatchParams {
     PatchParams { field_manager: MANAGER.into(), dry_run, ..PatchParams::default() }
 }

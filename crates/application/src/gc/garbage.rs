@@ -6,16 +6,18 @@ use std::collections::{BTreeMap, HashSet};
 use compact_str::CompactString;
 use futures_util::FutureExt;
 use keeper::ObjectKey;
-use keeper::internal::prune::{Guard, Reason, Rules};
+use keeper::internal::prune::{Guard, Rules};
+use keeper::internal::removal::links::Volumes;
 use keeper::internal::removal::{
     Candidate, Cause, Content, Contents, Facts, Ownership, Part, Role, Verdict, decide, decide_all, is_container,
     read_contents,
 };
 use object::Value;
+use runtime::internal::Semantics;
 use runtime::status::is_deleted;
 
 use super::needs::{self, Remainder};
-use super::{GcDecision, Occasion, executors, fate, own};
+use super::{GcDecision, Occasion, executors, fate, links, own};
 use crate::api::names;
 use crate::dispatch::write::Writer;
 use crate::dispatch::{Error, located, side_by_side};
@@ -36,6 +38,7 @@ pub(crate) struct Garbage {
     /// The number of objects before the prune.
     pub(super) inventory: usize,
     pub(super) remainder: Remainder,
+    pub(super) semantics: Semantics,
 }
 
 /// An object that is no longer desired.
@@ -56,8 +59,8 @@ pub(crate) struct Item {
     pub component: CompactString,
     /// Its relation to the other items.
     pub(super) part: Part,
-    /// The reason for which it was held until its Application was deleted.
-    pub(super) former_hold: Option<Reason>,
+    /// The volumes that may need it and that the Application no longer has, if it is a Secret.
+    pub(super) outside_volumes: Volumes,
     /// The UID with which it was held.
     held_uid: String,
 }
@@ -74,12 +77,19 @@ pub(crate) enum Found {
     Failed(String),
 }
 
+impl Found {
+    /// Returns the result of a failed request to a cluster.
+    pub(super) fn failed(writer: Writer<'_>, cluster: &str, why: String) -> Self {
+        writer.fleet.trouble(cluster).map_or(Found::Failed(why), Found::Unreachable)
+    }
+}
+
 impl Item {
     pub(super) fn new(entry: &Entry, tracker: Option<usize>, cause: Cause) -> Self {
         let (recorded, entry) = (entry.to_object(), Entry { raw: None, ..entry.clone() });
-        let (component, part, former_hold, held_uid) = Default::default();
+        let (component, part, outside_volumes, held_uid) = Default::default();
         let facts = Facts::new(Content::of(&Rules::default(), &entry.identity.object(), &recorded), cause);
-        Item { entry, recorded, tracker, found: Found::Gone, facts, cause, component, part, former_hold, held_uid }
+        Item { entry, recorded, tracker, found: Found::Gone, facts, cause, component, part, outside_volumes, held_uid }
     }
 
     /// Reads the live object and the facts about it. `recorded` has the policies under which it was dispatched.
@@ -108,7 +118,7 @@ impl Item {
         (self.found, self.facts) = match read.await {
             Ok(Some((live, facts))) => (Found::Present(live), facts),
             Ok(None) => (Found::Gone, known),
-            Err(why) => (writer.fleet.trouble(&entry.cluster).map_or(Found::Failed(why), Found::Unreachable), known),
+            Err(why) => (Found::failed(writer, &entry.cluster, why), known),
         };
         self.facts.is_kept |= recorded.is_some_and(|policies| policies.protects(self.object()));
     }
@@ -174,7 +184,7 @@ impl Garbage {
         occasion: Occasion,
         rules: &Rules,
     ) -> Result<Self, Error> {
-        let mut garbage = Garbage::list(writer, trackers, occasion);
+        let mut garbage = Garbage { semantics: rules.semantics, ..Garbage::list(writer, trackers, occasion) };
         // Only a version that was rolled out can lift the protection that an earlier one gave to its objects.
         let is_lifted = occasion == Occasion::Succeeded || writer.orphans;
         let recorded =
@@ -189,7 +199,13 @@ impl Garbage {
             (item.entry.cluster.clone(), item.look_up(writer, policies, rules, &inventory).boxed())
         });
         side_by_side(lookups.collect()).await;
-        needs::relate(&mut garbage.items, &garbage.remainder);
+        needs::relate(&mut garbage.items, &garbage.remainder, rules.semantics);
+        let is_open = |item: &&mut Item| {
+            matches!(item.found, Found::Present(_)) && !item.part.is_beside_data && !item.outside_volumes.is_empty()
+        };
+        let secrets = garbage.items.iter_mut().filter(is_open);
+        side_by_side(secrets.map(|it| (it.entry.cluster.clone(), links::look_outside(writer, it).boxed())).collect())
+            .await;
         Ok(garbage)
     }
 
@@ -217,9 +233,6 @@ impl Garbage {
             }
         }
         let holds = all.root.as_ref().map_or_else(BTreeMap::new, Tracker::holds);
-        for item in items.iter_mut().filter(|item| item.cause == Cause::Requested) {
-            item.former_hold = holds.get(&item.entry.key()).map(|hold| hold.reason);
-        }
         if occasion != Occasion::Deleting && !is_partial {
             for (entry, hold) in all.held() {
                 items.push(Item { held_uid: hold.uid, ..Item::new(entry, None, Cause::Held(hold.reason)) });
@@ -249,7 +262,7 @@ impl Garbage {
         let before = doomed.iter().map(|(tracker, _)| *tracker).chain(&all.root).flat_map(|tracker| &tracker.entries);
         let inventory = before.map(Entry::key).chain(pruned).collect::<HashSet<_>>().len();
         let trackers = doomed.into_iter().map(|(tracker, fate)| (tracker.clone(), fate)).collect();
-        Garbage { trackers, items, wanted, is_partial, inventory, remainder }
+        Garbage { trackers, items, wanted, is_partial, inventory, remainder, ..Garbage::default() }
     }
 
     /// Adds a live object of a Helm release that no tracker lists yet, for a forecast.
@@ -259,7 +272,7 @@ impl Garbage {
         let facts = Facts { is_kept: policies.protects(&live), ..Facts::new(content, Cause::Unexplained) };
         self.items.push(Item { found: Found::Present(live), facts, ..Item::new(entry, None, Cause::Unexplained) });
         self.inventory += 1;
-        needs::relate(&mut self.items, &self.remainder);
+        needs::relate(&mut self.items, &self.remainder, rules.semantics);
     }
 
     /// Returns the name of the ApplicationRevision that dispatched an item, or an empty string.

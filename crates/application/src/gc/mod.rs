@@ -1,6 +1,7 @@
 //! Garbage collection: which trackers are obsolete, and which of their objects are removed.
 
 pub(crate) mod garbage;
+mod links;
 mod needs;
 pub mod sweep;
 

@@ -1,17 +1,18 @@
 //! Finds the Secrets that data needs: those of the same component or Helm release in the same cluster, and those
-//! that its workloads refer to.
+//! that are linked with it.
 
 use std::collections::{HashMap, HashSet};
 
 use compact_str::CompactString;
-use keeper::internal::prune::{Reason, has_claims};
+use keeper::internal::prune::has_claims;
 use keeper::internal::removal::{Cause, Part, Role};
 use object::Value;
+use runtime::internal::Semantics;
 
 use super::garbage::{Found, Item};
+use super::links;
 use crate::api::names;
-use crate::api::spec::list;
-use crate::tracker::Entry;
+use crate::tracker::{Entry, ResourceKey};
 
 /// The prefix of the names of Helm's revisions.
 const REVISION: &str = "sh.helm.release.v1.";
@@ -22,6 +23,10 @@ pub(super) struct Remainder {
     with_claims: HashSet<String>,
     with_secrets: HashSet<String>,
     deployed: HashSet<String>,
+    /// The claims and StatefulSets, each with its units if only the root tracker has it.
+    volumes: HashMap<ResourceKey, Option<Vec<String>>>,
+    /// The Secrets without their manifests, each with its units.
+    pub secrets: Vec<(Entry, Vec<String>)>,
 }
 
 impl Remainder {
@@ -34,11 +39,30 @@ impl Remainder {
             true => {}
             false => self.deployed.extend(units()),
         }
+        if role(entry) == Role::Secret {
+            let identity =
+                Entry { cluster: entry.cluster.clone(), identity: entry.identity.clone(), ..Entry::default() };
+            self.secrets.push((identity, units()));
+        } else if is_volume(entry) || entry.identity.kind.kind == "StatefulSet" {
+            let retained = self.volumes.entry(entry.key()).or_insert_with(|| Some(units()));
+            retained.take_if(|_| !is_in_root);
+        }
+    }
+
+    /// Returns whether a claim or a StatefulSet stays in a tracker.
+    pub fn lists(&self, key: &ResourceKey) -> bool {
+        self.volumes.contains_key(key)
+    }
+
+    /// Returns whether a claim or a StatefulSet is still in use. The root tracker also retains those of removed components.
+    pub fn deploys(&self, key: &ResourceKey) -> bool {
+        let is_deployed = |units: &Vec<String>| units.iter().any(|unit| self.deployed.contains(unit));
+        self.volumes.get(key).is_some_and(|retained| retained.as_ref().is_none_or(is_deployed))
     }
 }
 
 /// Determines the component and the [`Part`] of each item, once their live states are known.
-pub(super) fn relate(items: &mut [Item], remainder: &Remainder) {
+pub(super) fn relate(items: &mut [Item], remainder: &Remainder, semantics: Semantics) {
     // The earlier revisions of a release are recorded without a component, and their labels may name a former one.
     let named = items.iter().filter(|item| !item.entry.component.is_empty());
     let components: HashMap<String, CompactString> =
@@ -52,7 +76,7 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder) {
         let units = units(&item.entry, &component, item.object());
         (item.part, item.component) = (Part { units, role: role(&item.entry), ..Part::default() }, component);
     }
-    join_users(items);
+    links::join(items, remainder, semantics);
     let sources = || items.iter().filter(|item| leaves_data(item));
     let left = sources().flat_map(|item| &item.part.units);
     let left: HashSet<String> = left.chain(remainder.with_claims.difference(&remainder.deployed)).cloned().collect();
@@ -61,55 +85,13 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder) {
     let places: HashSet<_> = sources().filter(|item| item.part.units.is_empty()).map(place).collect();
     let secrets = items.iter().filter(|item| item.part.role == Role::Secret).flat_map(|item| &item.part.units);
     let with_secrets: HashSet<String> = secrets.chain(&remainder.with_secrets).cloned().collect();
-    let has_held_data = items.iter().any(|item| item.former_hold.is_some() && item.is_data());
     for item in items.iter_mut().filter(|item| item.part.role != Role::Other) {
-        item.part.has_secret = item.part.units.iter().any(|unit| with_secrets.contains(unit));
-        // The claims for which a Secret was held are in no tracker any more.
-        let was_needed = match item.former_hold {
-            Some(Reason::ClaimsRemain | Reason::NotRemovedByEdit) => !item.is_data(),
-            Some(Reason::NeededByData) => !has_held_data,
-            _ => false,
-        };
+        item.part.has_secret =
+            item.part.role == Role::Secret || item.part.units.iter().any(|unit| with_secrets.contains(unit));
         item.part.is_beside_data =
-            was_needed || item.part.units.iter().any(|unit| left.contains(unit)) || places.contains(&place(item));
+            item.part.units.iter().any(|unit| left.contains(unit)) || places.contains(&place(item));
     }
     postpone(items);
-}
-
-/// Adds each Secret and claim to the units of the workloads that refer to it.
-fn join_users(items: &mut [Item]) {
-    let mut users = HashMap::<_, Vec<String>>::new();
-    let key = |Item { entry, .. }: &Item, kind: &str, name: &str| {
-        (entry.cluster.clone(), format!("{kind} {}/{name}", entry.identity.namespace))
-    };
-    for item in items.iter() {
-        let Some(pod) = item.object().at(&["spec", "template", "spec"]) else { continue };
-        let claims = list(pod, &["volumes"]).iter().filter_map(|it| it.str_at(&["persistentVolumeClaim", "claimName"]));
-        let secrets = secret_names(pod).into_iter().map(|name| key(item, "Secret", name));
-        for used in claims.map(|name| key(item, "PersistentVolumeClaim", name)).chain(secrets) {
-            users.entry(used).or_default().extend(item.part.units.iter().cloned());
-        }
-    }
-    for item in items.iter_mut() {
-        let units = users.remove(&key(item, core_kind(&item.entry).unwrap_or_default(), &item.entry.identity.name));
-        item.part.units.extend(units.unwrap_or_default());
-    }
-}
-
-/// Returns the Secrets from which a Pod gets variables or files.
-fn secret_names(pod: &Value) -> Vec<&str> {
-    let mut names = Vec::new();
-    for container in [list(pod, &["containers"]), list(pod, &["initContainers"])].into_iter().flatten() {
-        names.extend(
-            list(container, &["env"]).iter().filter_map(|it| it.str_at(&["valueFrom", "secretKeyRef", "name"])),
-        );
-        names.extend(list(container, &["envFrom"]).iter().filter_map(|it| it.str_at(&["secretRef", "name"])));
-    }
-    for volume in list(pod, &["volumes"]) {
-        names.extend(volume.str_at(&["secret", "secretName"]));
-        names.extend(list(volume, &["projected", "sources"]).iter().filter_map(|it| it.str_at(&["secret", "name"])));
-    }
-    names
 }
 
 /// Returns whether claims may remain after an item has left the inventory. Helm deletes a dropped StatefulSet before garbage
@@ -207,7 +189,7 @@ mod tests {
     }
 
     fn verdicts(mut items: Vec<Item>, remainder: &Remainder) -> String {
-        relate(&mut items, remainder);
+        relate(&mut items, remainder, Semantics::V0_4);
         let garbage = Garbage { items, ..Garbage::default() };
         let name = |(item, verdict): (&Item, Verdict)| match (verdict, &item.found) {
             (Verdict::Hold(reason), _) => reason.name().to_owned(),
@@ -255,10 +237,7 @@ mod tests {
     #[test]
     fn a_secret_of_another_component_stays_with_the_claims_of_a_workload_that_uses_it() {
         for (pod, expected) in [
-            ("containers: [{env: [{valueFrom: {secretKeyRef: {name: password}}}]}]", "NotRemovedByEdit"),
-            ("initContainers: [{envFrom: [{secretRef: {name: password}}]}]", "NotRemovedByEdit"),
             ("volumes: [{secret: {secretName: password}}]", "NotRemovedByEdit"),
-            ("volumes: [{projected: {sources: [{secret: {name: password}}]}}]", "NotRemovedByEdit"),
             ("volumes: [{secret: {secretName: other}}], imagePullSecrets: [{name: password}]", "Delete"),
         ] {
             let mut database = item(DATABASE, "db");

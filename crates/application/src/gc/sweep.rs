@@ -7,7 +7,7 @@ use client::Api;
 use compact_str::CompactString;
 use futures_util::FutureExt;
 use keeper::internal::prune::Guard;
-use keeper::internal::removal::{Cause, Verdict};
+use keeper::internal::removal::{Cause, Obstacle, Verdict};
 use object::{Value, map};
 use runtime::status::is_deleted;
 
@@ -49,22 +49,29 @@ impl Dispatcher<'_> {
         Ok(self.sweep(&garbage, &garbage.decide(&guard), depends).await?)
     }
 
-    /// Executes the verdicts about the items of `garbage`. Nothing is deleted until the held objects are recorded.
+    /// Executes the verdicts about the items of `garbage`. Nothing is deleted until the held objects and the links are recorded.
     pub(crate) async fn sweep(
         &mut self,
         garbage: &Garbage,
         verdicts: &[Verdict],
         depends: &Dependencies,
     ) -> Result<Option<Waiting>, Error> {
-        let decided: Vec<(&Item, Verdict)> = garbage.items.iter().zip(verdicts.iter().copied()).collect();
+        let mut decided: Vec<(&Item, Verdict)> = garbage.items.iter().zip(verdicts.iter().copied()).collect();
         self.record_holds(garbage, &decided).await?;
+        let mut rest = Rest::default();
+        for link in garbage.links(verdicts) {
+            if let Err(error) = Box::pin(link.store(self.writer)).await {
+                rest.note_failure(self.writer.fleet.trouble(&link.secret.cluster), error.into());
+                let sources = decided.iter_mut().enumerate().filter(|(position, _)| link.sources.contains(position));
+                sources.for_each(|(_, (_, verdict))| *verdict = Verdict::Wait(Obstacle::Unknown));
+            }
+        }
         let api = self.api();
         for (tracker, fate) in &garbage.trackers {
             if *fate == GcDecision::Collected && tracker.is_stored() && !tracker.is_deleting() {
                 tracker.delete(&api).await?;
             }
         }
-        let mut rest = Rest::default();
         // A Namespace is released before its contents are. Afterwards nothing would show that it has to stay.
         let (spared, mut decided): (Vec<_>, Vec<_>) = decided.into_iter().partition(|(item, verdict)| {
             (item.cause, *verdict) == (Cause::Requested, Verdict::Orphan)
@@ -140,8 +147,9 @@ impl Dispatcher<'_> {
         rest: &mut Rest,
     ) -> HashSet<ResourceKey> {
         let (mut gone, mut left) = (HashSet::new(), Vec::new());
-        for (item, _) in items {
+        for (item, verdict) in items {
             match &item.found {
+                Found::Gone if matches!(verdict, Verdict::Wait(_)) => left.push(&item.entry),
                 Found::Gone => _ = gone.insert(item.entry.key()),
                 Found::Present(_) => left.push(&item.entry),
                 Found::Unreachable(why) => {

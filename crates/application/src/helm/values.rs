@@ -3,6 +3,7 @@
 use client::resources::{CONFIG_MAPS, SECRETS};
 use client::{Client, Resource};
 use object::{Map, Value};
+use runtime::internal::Semantics;
 
 use super::error::Result;
 use crate::api::confinement::UNCONFINE;
@@ -45,9 +46,12 @@ impl Loaded {
                 writer.fleet.confine(writer.owner, "", &reason).await?;
                 return Err(format!("the Application is confined, because {reason}").into());
             }
-            let remedy = format!(
-                "after a review, set its annotation {UNCONFINE} to its resourceVersion and restart the workflow"
-            );
+            let remedy = match writer.fleet.limits().semantics >= Semantics::V0_5 {
+                true => format!("move the values to namespace {}, or the Application into the tenant", writer.home()),
+                false => format!(
+                    "after a review, set its annotation {UNCONFINE} to its resourceVersion and restart the workflow"
+                ),
+            };
             return Err(format!("failed to load values: {reason}; {remedy}").into());
         }
         Ok(())

@@ -1,6 +1,8 @@
 //! The identity with which an Application's objects are read and written.
 
 use object::Value;
+use runtime::internal::Semantics;
+use runtime::internal::principal::{Claims, Principal};
 
 use super::boundary::Tenant;
 use crate::api::confinement::is_confined;
@@ -11,6 +13,7 @@ use crate::api::names;
 pub struct Actor {
     user: String,
     groups: Vec<String>,
+    principal: Principal,
     is_confined: bool,
     /// The tenant of a confined Application. Without one, it may use no cluster.
     tenant: Option<Tenant>,
@@ -21,31 +24,36 @@ impl Actor {
     ///
     /// A confined Application gets an actor without permissions, because only the controller knows its tenant.
     pub fn of(application: &Value) -> Option<Self> {
-        let given = |name: &str| application.annotation(name).filter(|value| !value.is_empty());
-        let namespace = application.namespace();
-        let is_confined = is_confined(application);
-        let (user, groups) = match (given(names::USERNAME), given(names::SERVICE_ACCOUNT)) {
-            _ if is_confined => ("system:anonymous".to_owned(), Vec::new()),
-            (Some(user), _) => {
-                let groups = given(names::GROUP).unwrap_or_default().split(',').map(str::trim);
-                (user.to_owned(), groups.filter(|group| !group.is_empty()).map(str::to_owned).collect())
-            }
-            (None, Some(account)) => (
-                format!("system:serviceaccount:{namespace}:{account}"),
-                vec![
-                    "system:serviceaccounts".to_owned(),
-                    format!("system:serviceaccounts:{namespace}"),
-                    "system:authenticated".to_owned(),
-                ],
-            ),
-            (None, None) => return None,
-        };
-        Some(Actor { user, groups, is_confined, tenant: None })
+        Actor::resolve(application, None, Semantics::default())
     }
 
-    /// Returns the actor of an Application that is confined to a tenant.
-    pub(super) fn of_tenant(tenant: Tenant) -> Self {
-        Actor { user: tenant.user.clone(), groups: Vec::new(), is_confined: true, tenant: Some(tenant) }
+    /// Returns the actor of an Application whose namespace is in `tenant`, or `None` for the controller itself.
+    pub(super) fn resolve(application: &Value, tenant: Option<Tenant>, semantics: Semantics) -> Option<Self> {
+        let given = |name: &str| application.annotation(name).filter(|value| !value.is_empty());
+        let (namespace, is_confined) = (application.namespace(), is_confined(application));
+        let author = given(names::USERNAME).map(|user| {
+            let groups = given(names::GROUP).unwrap_or_default().split(',').map(str::trim);
+            (user.to_owned(), groups.filter(|group| !group.is_empty()).map(str::to_owned).collect())
+        });
+        let may_name_account =
+            if is_confined { semantics >= Semantics::V0_5 && tenant.is_some() } else { author.is_none() };
+        let account = given(names::SERVICE_ACCOUNT).filter(|_| may_name_account);
+        let principal = Principal::resolve(Claims {
+            account: account.map(|name| (namespace.to_owned(), name.to_owned())),
+            is_confined,
+            tenant: tenant.as_ref().map(|tenant| tenant.name.clone()),
+            author,
+        });
+        let groups = match &principal {
+            Principal::Author { groups, .. } => groups.clone(),
+            Principal::Account { .. } if !is_confined => vec![
+                "system:serviceaccounts".to_owned(),
+                format!("system:serviceaccounts:{namespace}"),
+                "system:authenticated".to_owned(),
+            ],
+            _ => Vec::new(),
+        };
+        Some(Actor { user: principal.user()?, groups, principal, is_confined, tenant: tenant.filter(|_| is_confined) })
     }
 
     /// Returns the user name.
@@ -60,6 +68,10 @@ impl Actor {
 
     pub(crate) fn is_confined(&self) -> bool {
         self.is_confined
+    }
+
+    pub(super) fn is_account(&self) -> bool {
+        self.principal.is_account()
     }
 
     pub(super) fn tenant(&self) -> Option<&Tenant> {

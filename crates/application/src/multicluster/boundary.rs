@@ -5,12 +5,14 @@ use std::sync::Arc;
 use client::{BoxFuture, Error, Patch, PatchParams, Resource};
 use keeper::internal::Territory;
 use object::Value;
+use runtime::internal::Semantics;
 
 use super::Fleet;
 use super::actor::Actor;
 use super::restrictions::Restrictions;
-use crate::api::confinement::{confining_patch, is_confined};
+use crate::api::confinement::confining_patch;
 use crate::api::kinds::APPLICATIONS;
+use crate::api::names::SERVICE_ACCOUNT;
 
 /// The annotation of a Tenant that lists the managed clusters which its confined Applications may use, or `*`.
 pub const ALLOWED_CLUSTERS: &str = "app.stanchion.dev/allowed-clusters";
@@ -20,8 +22,6 @@ pub const ALLOWED_CLUSTERS: &str = "app.stanchion.dev/allowed-clusters";
 pub struct Tenant {
     /// Its name.
     pub name: String,
-    /// The user that has its permissions.
-    pub user: String,
     /// The value of [`ALLOWED_CLUSTERS`].
     pub clusters: String,
 }
@@ -57,15 +57,14 @@ pub struct Limits {
     pub boundary: Option<Arc<dyn Boundary>>,
     /// The limits for all Applications.
     pub restrictions: Restrictions,
+    /// The value of `--semantics`.
+    pub semantics: Semantics,
 }
 
 impl Fleet {
     /// Returns the identity that an Application is deployed with, or `None` for the manager's own.
     pub(crate) fn actor_of(&self, application: &Value) -> Option<Actor> {
-        match self.tenant_of(application.namespace()).filter(|_| is_confined(application)) {
-            Some(tenant) => Some(Actor::of_tenant(tenant)),
-            None => Actor::of(application),
-        }
+        Actor::resolve(application, self.tenant_of(application.namespace()), self.limits().semantics)
     }
 
     pub(crate) fn tenant_of(&self, namespace: &str) -> Option<Tenant> {
@@ -111,6 +110,12 @@ impl Fleet {
                 .to_owned());
         };
         let cluster = self.name_now(cluster);
+        // A namespace of the same name in another cluster may be anyone's.
+        if !cluster.is_empty() && actor.is_account() {
+            return Err(format!(
+                "cluster {cluster} is not allowed for a ServiceAccount of tenant {name}; remove the annotation {SERVICE_ACCOUNT}"
+            ));
+        }
         let mut allowed = clusters.split(',').map(str::trim);
         if cluster.is_empty() || allowed.any(|allowed| allowed == "*" || self.name_now(allowed) == cluster) {
             return Ok(());

@@ -23,6 +23,8 @@ struct Observations {
     warnings: Vec<String>,
     copies: Copies,
     is_first_deployment: bool,
+    /// The ApplicationRevision that had succeeded before it was restored from a backup.
+    restored_success: Option<String>,
     redactor: Arc<Mutex<Redactor>>,
     disclosures: usize,
 }
@@ -77,6 +79,16 @@ impl Journal {
     /// Returns what [`Journal::set_first_deployment`] noted.
     pub fn is_first_deployment(&self, owner: &str) -> bool {
         self.0.lock().get(owner).is_some_and(|observations| observations.is_first_deployment)
+    }
+
+    /// Notes that all run-to-completion workloads of a revision have finished before it was restored.
+    pub fn note_restored_success(&self, owner: &str, revision: &str) {
+        self.0.lock().entry(owner.to_owned()).or_default().restored_success = Some(revision.to_owned());
+    }
+
+    /// Returns whether [`Journal::note_restored_success`] has noted a revision.
+    pub fn is_restored_success(&self, owner: &str, revision: &str) -> bool {
+        self.0.lock().get(owner).is_some_and(|it| it.restored_success.as_deref() == Some(revision))
     }
 
     /// Notes that a run-to-completion workload has finished for a revision.

@@ -51,6 +51,19 @@ impl Index {
         self.claims(key).any(|claim| *claim.parent == *parent && claim.created && claim.leaving.is_some())
     }
 
+    /// Returns whether `parent` still wants an object.
+    pub fn is_wanted_by(&self, key: &ObjectKey, parent: &str) -> bool {
+        self.claims(key).any(|claim| *claim.parent == *parent && claim.leaving.is_none())
+    }
+
+    /// Returns the objects that a parent claims, each with the field manager of the claim.
+    pub fn claimed<'a>(&'a self, parent: &'a str) -> impl Iterator<Item = (&'a ObjectKey, &'a Arc<str>)> {
+        let keys = self.parents.get(parent).into_iter().flatten().map(Arc::as_ref);
+        keys.flat_map(move |key| {
+            self.claims(key).filter(move |claim| *claim.parent == *parent).map(move |claim| (key, &claim.manager))
+        })
+    }
+
     /// Returns the objects of a parent that it or another one still wants, or that one of them is orphaning.
     pub fn staying(&self, parent: &str) -> impl Iterator<Item = &ObjectKey> {
         let keys = self.parents.get(parent).into_iter().flatten().map(Arc::as_ref);

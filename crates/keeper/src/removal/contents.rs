@@ -1,6 +1,6 @@
 //! Reads the data that the deletion of a Namespace, a Tenant or a CRD would take with it.
 
-use client::resources::{NAMESPACES, SECRETS};
+use client::resources::{NAMESPACES, PERSISTENT_VOLUME_CLAIMS, SECRETS};
 use client::{Client, Error, ListParams, Resource};
 use object::Value;
 use runtime::internal::for_each_served;
@@ -11,7 +11,6 @@ use crate::identity::ObjectKey;
 use crate::names::MANAGED_BY;
 use crate::prune::{APPLICATION_NAME, CRD, NAMESPACE, TENANT, is_generated, kind_of};
 
-const CLAIMS: Resource = Resource::known("", "v1", "persistentvolumeclaims", "PersistentVolumeClaim", true);
 const APPLICATIONS: Resource = Resource::known("core.oam.dev", "v1beta1", "applications", "Application", true);
 const TENANT_LABEL: &str = "capsule.clastix.io/tenant";
 /// The number of objects in one response.
@@ -81,7 +80,7 @@ async fn in_tenant(client: &Client, tenant: &Value, is_own: IsOwn<'_>) -> Result
 
 /// Reads the claims, the generated Secrets, and the Applications, whose data may be anywhere.
 async fn in_namespace(client: &Client, name: &str, is_own: IsOwn<'_>) -> Result<Contents, Error> {
-    let claims = classify(client, &CLAIMS, name, &|key, _| !is_own(key)).await?;
+    let claims = classify(client, &PERSISTENT_VOLUME_CLAIMS, name, &|key, _| !is_own(key)).await?;
     let secrets = classify(client, &SECRETS, name, &|key, secret| is_generated(key, secret) && !is_own(key)).await?;
     Ok(claims.max(secrets).max(classify(client, &APPLICATIONS, name, &|key, _| !is_own(key)).await?))
 }
@@ -126,6 +125,6 @@ async fn classify(
     Ok(contents)
 }
 
-fn metadata() -> ListParams {
+pub(super) fn metadata() -> ListParams {
     ListParams { metadata_only: true, limit: PAGE, ..ListParams::default() }
 }

@@ -157,7 +157,7 @@ pub enum Choice {
 pub enum Need {
     /// There is none.
     None,
-    /// Claims that outlive their component without being held, such as those of a StatefulSet.
+    /// Claims that outlive their workload or their parent without being held, such as those of a StatefulSet.
     RemainingClaims,
     /// Data whose own removal waits, so that an edit can still undo it.
     WaitingData,

@@ -6,6 +6,7 @@
 mod contents;
 mod facts;
 mod group;
+pub mod links;
 #[cfg(test)]
 mod tests;
 
@@ -140,7 +141,7 @@ fn spare(facts: &Facts, guard: &Guard) -> Option<Verdict> {
                 Contents::Unmanaged => is_strict,
                 Contents::Nothing | Contents::Unknown => false,
             };
-            return (is_in_use || is_strict && has_claims).then_some(Verdict::Orphan);
+            return (is_in_use || has_claims && (is_strict || rules.is_enabled && is_data)).then_some(Verdict::Orphan);
         }
         Cause::Held(_) if facts.need == Need::HeldData => Reason::NeededByData,
         Cause::Held(_) if facts.contents == Contents::Staying => Reason::InUse,

@@ -1,7 +1,7 @@
 //! The admission chain: tenancy, then Applications.
 
 use super::ExplicitRules;
-use crate::boundary::{application_inputs, author, values_warnings};
+use crate::boundary::{application_inputs, values_warnings};
 use crate::families::Families;
 use crate::retention;
 use application::admission::{Checks, definitions, identity, is_application};
@@ -16,7 +16,7 @@ use runtime::internal::Semantics;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tenancy::admission::Context;
-use tenancy::internal::{QuotaWebhooks, Rejection};
+use tenancy::internal::{Boundary, QuotaWebhooks, Rejection};
 
 /// The manager's admission chain. Clones share their state.
 #[derive(Clone, Debug, Default)]
@@ -178,7 +178,7 @@ impl Admission {
             mutating.extend(application::admission::mutating_webhooks(user, self.authenticates));
             validating.extend(application::admission::validating_webhooks(user));
         }
-        if self.confines() {
+        if self.confines() && self.semantics() < Semantics::V0_5 {
             // The tenancy webhooks select all other writes in tenants.
             let group = &application::api::kinds::APPLICATIONS.group;
             validating.push(tenancy::admission::webhooks::in_tenants(
@@ -191,7 +191,7 @@ impl Admission {
         if self.families.tenancy {
             self.record_trust();
             let former = tenancy::admission::webhooks::in_former_tenants(&self.tenancy, user);
-            mutating.push(former.0);
+            mutating.extend(former.0);
             validating.extend(former.1);
         }
         if self.retained_volumes.is_some() {
@@ -240,7 +240,7 @@ impl Admission {
         }
         let mut changed = self.families.tenancy && self.tenancy.prepare(request, object, dry_run).await?;
         if self.confines() && confinement::concerns(request, object) {
-            changed |= confinement::mutate(request, object, author(&self.tenancy, request).await?)?;
+            changed |= confinement::mutate(request, object, Boundary::new(&self.tenancy).deciding_author(request)?)?;
         }
         if is_definition {
             return Ok(Box::pin(definitions::mutate(self.client()?, request, object)).await? || changed);
@@ -278,9 +278,10 @@ impl Admission {
             self.tenancy.admit(request, object, context).await?;
         }
         if let Some(object) = object.filter(|object| self.confines() && confinement::concerns(request, object)) {
-            let author = author(&self.tenancy, request).await?;
-            confinement::validate(request, object, author)?;
+            let boundary = Boundary::new(&self.tenancy);
+            confinement::validate(request, object, boundary.author(request)?)?;
             if is_application(request) {
+                let author = boundary.deciding_author(request)?;
                 context.warnings.extend(confinement::warnings(request, object, author, self.authenticates));
                 if author == application::internal::Author::Administrator {
                     context.warnings.extend(Box::pin(values_warnings(&self.tenancy, self.client()?, object)).await);

@@ -2,12 +2,11 @@
 
 use super::volume::tenant_of;
 use application::api::names::{APP_NAME, APP_NAMESPACE};
+use keeper::tracking::MANAGED_BY;
 use object::Value;
 use std::sync::Arc;
 
 const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
-/// The label of the objects of replications and permits.
-const MANAGED_BY: &str = "projectcapsule.dev/managed-by";
 
 /// Returns whether a bound volume is a tenant's or an Application's. `stateful_sets` are those of Applications in the
 /// claim's namespace.

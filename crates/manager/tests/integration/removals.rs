@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use client::DeleteParams;
 use object::Value;
+use runtime::internal::Semantics;
 
 use crate::common::{Fixture, GTR, data, gtr};
 use crate::permits::{move_to, phase, request, template};
@@ -77,6 +78,52 @@ async fn a_generated_password_is_held_with_its_claim() {
     f.merge(GTR, "", "g", edit).await;
     settle().await;
     assert_eq!(stored_password(&f).await.meta_str("uid"), before.meta_str("uid"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_generated_password_stays_only_with_claims_that_remain() {
+    let database = format!(
+            "{{rawItems: [{{apiVersion: apps/v1, kind: StatefulSet, metadata: {{name: db}}, spec: {{selector: {{matchLabels: {{a: b}}}},
+              volumeClaimTemplates: [{CLAIM}],
+              template: {{metadata: {{labels: {{a: b}}}}, spec: {{containers: [{{name: db, image: db}}]}}}}}}}}]}}"
+        )
+        .replace('\n', "");
+    let orphan = format!("{{policy: {{deletion: Orphan}}, rawItems: [{CLAIM}]}}");
+    for (storage, stays) in [(orphan, true), (database, true), (format!("{{rawItems: [{CLAIM}]}}"), false)] {
+        for leaves_earlier in [false, true] {
+            let f = Fixture::new().await;
+            f.apply(&in_second_namespace(&CLAIM.replace("name: data", "name: data-db-0"))).await;
+            replicate(&f, "g", &format!("resources: [{storage}, {}]", password(""))).await;
+            if leaves_earlier {
+                replicate(&f, "g", &format!("resources: [{}]", password(""))).await;
+            }
+            f.delete(GTR, "", "g").await;
+            settle().await;
+            assert_eq!(f.find("Secret", "solar-b", "password").await.is_some(), stays, "{storage} {leaves_earlier}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_edit_holds_a_generated_password_beside_an_orphaned_claim() {
+    let f = Fixture::new().await;
+    let orphan = format!("{{policy: {{deletion: Orphan}}, rawItems: [{CLAIM}]}}");
+    replicate(&f, "g", &format!("resources: [{orphan}, {}]", password(""))).await;
+    f.merge(GTR, "", "g", "{spec: {tenantSelector: {matchLabels: {a: b}}}}").await;
+    let is_held = |parent: &Value| object::json::to_string(parent).contains("ClaimsRemain");
+    f.until(GTR, "", "g", |parent| parent.is_some_and(is_held)).await;
+    assert_eq!(stored_password(&f).await.annotation("prune.stanchion.dev/needed-by"), Some("claim/data"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replication_that_names_a_missing_namespace_is_not_ready() {
+    let f = Fixture::with_semantics(Semantics::V0_5).await;
+    let notes = NOTES.replace("metadata: {", "metadata: {namespace: later, ");
+    f.apply(&gtr("g", &format!("scope: None\nresyncPeriod: 24h\n{}", block("", &notes)))).await;
+    f.ready(GTR, "", "g", "False", "namespace later does not exist").await;
+    f.apply("{apiVersion: v1, kind: Namespace, metadata: {name: later}}").await;
+    f.there("later", "notes").await;
+    f.ready(GTR, "", "g", "True", "").await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,6 +1,7 @@
 //! Objects that return from a backup, with new UIDs and without their status.
 
 use object::{Value, yaml};
+use runtime::internal::Semantics;
 
 use crate::common::Fixture;
 use crate::permits::phase;
@@ -83,6 +84,18 @@ async fn an_administrator_can_put_a_saved_password_back() {
     settle().await;
     let secret = f.find("Secret", "solar-a", "password").await.unwrap();
     assert_eq!(secret.str_at(&["data", "value"]), Some("c2F2ZWQ="));
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_permission_suffices_for_a_restore_only_with_the_new_semantics() {
+    for (semantics, expected) in [(Semantics::V0_4, false), (Semantics::V0_5, true)] {
+        let f = Fixture::with_semantics(semantics).await;
+        let saved = "{apiVersion: v1, kind: Secret,
+            metadata: {name: saved, namespace: solar-a, labels: {projectcapsule.dev/protected-by: replications}}}";
+        let velero = f.person("velero").await;
+        let outcome = test_kit::once_allowed(async || f.apply_as(&velero, saved).await).await;
+        assert_eq!(outcome.is_ok(), expected, "{semantics}: {outcome:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

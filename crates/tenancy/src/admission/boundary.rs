@@ -1,7 +1,7 @@
 //! The tenant boundary, for controllers of other kinds.
 
-use super::Admission;
 use super::rejection::Rejection;
+use super::{Admission, confinement};
 use crate::api::subject::is_superuser;
 use crate::resources::territory::TenantTerritory;
 use crate::shared::Shared;
@@ -24,11 +24,10 @@ impl Boundary {
         Boundary { admission: admission.clone() }
     }
 
-    /// Returns the Tenant that a namespace belongs to, and the name of its user.
-    pub fn tenant_of(&self, namespace: &str) -> Option<(Arc<Value>, String)> {
+    /// Returns the Tenant that a namespace belongs to.
+    pub fn tenant_of(&self, namespace: &str) -> Option<Arc<Value>> {
         let tenancy = &self.admission.shared.get()?.tenancy;
-        let name = tenancy.tenant_of(namespace)?;
-        Some((tenancy.tenants.get("", &name)?, identity::user(&name)))
+        tenancy.tenants.get("", &tenancy.tenant_of(namespace)?)
     }
 
     /// Ensures that the user of a namespace's tenant has its RoleBindings.
@@ -37,7 +36,7 @@ impl Boundary {
     ///
     /// A request fails.
     pub async fn grant(&self, namespace: &str) -> Result<(), Error> {
-        let Some((shared, (tenant, _))) = self.admission.shared.get().zip(self.tenant_of(namespace)) else {
+        let Some((shared, tenant)) = self.admission.shared.get().zip(self.tenant_of(namespace)) else {
             return Ok(());
         };
         let Some(namespace) = shared.tenancy.namespace(namespace) else { return Ok(()) };
@@ -98,17 +97,28 @@ impl Boundary {
         reserved.filter_map(|name| shared.tenancy.tenant_of(&name).map(|tenant| (name, tenant))).collect()
     }
 
-    /// Classifies the sender of a request that admission has processed. A user who may do everything in the cluster is an
-    /// administrator too.
+    /// Classifies the sender of a request that admission has processed.
     ///
     /// # Errors
     ///
-    /// The access review fails.
-    pub async fn author(admission: &Admission, request: &Request<'_>) -> Result<Author, Rejection> {
-        match admission.shared.get() {
-            Some(shared) => super::confinement::author(shared, request).await,
+    /// Admission is not ready.
+    pub fn author(&self, request: &Request<'_>) -> Result<Author, Rejection> {
+        match self.admission.shared.get() {
+            Some(shared) => Ok(confinement::author(shared, request)),
             None if is_superuser(request) => Ok(Author::Administrator),
             None => Err(STARTING.into()),
+        }
+    }
+
+    /// Classifies the sender as far as the confinement of the object depends on it.
+    ///
+    /// # Errors
+    ///
+    /// Admission is not ready.
+    pub fn deciding_author(&self, request: &Request<'_>) -> Result<Author, Rejection> {
+        match self.admission.shared.get() {
+            Some(shared) => Ok(confinement::deciding_author(shared, request)),
+            None => self.author(request),
         }
     }
 }

@@ -6,7 +6,7 @@
 //! * `rules`: the restrictions on objects in a tenant, one file per rule;
 //! * `specs`: validation of Capsule's own kinds;
 //! * `pools`: defaults and guards for resource pools and their claims;
-//! * `confinement`: the record that a member has written a replication or a permit template;
+//! * `confinement`: the record that a replication or a permit template is confined;
 //! * `trust`: the record that an administrator has written what a controller executes;
 //! * `protection`, `autoscaling`, `generated`: objects that only the controllers may change;
 //! * [`webhooks`]: the requests that an external API server has to send here.
@@ -34,12 +34,15 @@ pub mod webhooks;
 
 pub(crate) use protection::{index_parents, reduce, watch_pages};
 
+use crate::api::labels::MANAGED_BY;
 use crate::api::subject::is_superuser;
 use crate::api::{GROUP, PERMITS, discovery};
 use crate::index::TENANT_LABEL;
 use crate::quota::batch::Batches;
+use crate::resources::principal::TENANT_USERS;
 use crate::shared::Shared;
 use crate::tenant::provisioner::PROBE;
+use crate::trust::content::holds_values;
 use crate::trust::family::Family;
 use client::Resource;
 use client::resources::NAMESPACES;
@@ -175,9 +178,9 @@ impl Admission {
             changed |= bookkeeping::mutate(shared, request, object);
         }
         if confinement::concerns(request) {
-            changed |= Box::pin(confinement::mutate(shared, request, object)).await?;
+            changed |= confinement::mutate(shared, request, object)?;
         }
-        changed |= Box::pin(trust::mark_values(shared, request, object)).await?;
+        changed |= trust::mark_values(shared, request, object);
         if pools::concerns(request) {
             changed |= Box::pin(pools::mutate(shared, request, object)).await?;
         }
@@ -238,7 +241,7 @@ impl Admission {
         }
         if let Some(object) = object {
             if confinement::concerns(request) {
-                Box::pin(confinement::validate(shared, request, object, context)).await?;
+                confinement::validate(shared, request, object, context)?;
             }
             if namespaces::changes_stamp(shared, request, object) {
                 Box::pin(namespaces::confirm_stamp(shared, request, object)).await?;
@@ -321,7 +324,7 @@ impl Admission {
         Ok(checked?)
     }
 
-    /// Waits until the caches hold the request's namespace and tenant, so that a write cannot outrun its restrictions.
+    /// Waits until the caches hold the request's namespace, tenant and sender, so that a write cannot outrun its restrictions.
     /// Returns `None` for the writes that a starting server needs before there are caches.
     async fn synced(&self, request: &Request<'_>, object: Option<&Value>) -> Result<Option<&Arc<Shared>>, Rejection> {
         if !self.is_ready() {
@@ -356,8 +359,30 @@ impl Admission {
         if let Some(tenant) = tenant.filter(|tenant| needs_current || tenancy.tenants.get("", tenant).is_none()) {
             Box::pin(tenancy.catch_up(&tenancy.tenants, tenant)).await?;
         }
+        if needs_review(shared, request, object) {
+            Box::pin(shared.administrators.review(&shared.client, request, shared.now())).await?;
+        }
         Ok(Some(shared))
     }
+}
+
+/// Returns whether only a review can tell if the sender of a request is an administrator, and a rule may depend on that.
+fn needs_review(shared: &Shared, request: &Request<'_>, object: Option<&Value>) -> bool {
+    let is_marked = |object: &Value| object.label(MANAGED_BY).or(object.label(protection::PROTECTED_BY)).is_some();
+    let is_guarded = shared.trust.is_guarded(request.namespace);
+    let matters = match shared.trust.namespace_decides() {
+        true => {
+            request.group == GROUP
+                || is_guarded && !rules::is_ephemeral(request)
+                || object.into_iter().chain(request.old).any(is_marked)
+        }
+        // The namespace of an object that a controller executes may be joining a tenant.
+        false => shared.trust.kind(|it| is(request, it) && (is_guarded || !holds_values(it))).is_some(),
+    };
+    (matters || is(request, &NAMESPACES))
+        && !namespaces::is_exempt(shared, request)
+        && !request.user.starts_with(TENANT_USERS)
+        && !shared.is_named_administrator(request)
 }
 
 /// Makes a request identify its object in one way. A collection delete has no name, and kube-apiserver reports a Namespace

@@ -4,7 +4,7 @@
 
 use super::components::is_part_of_the_cluster;
 use crate::api::TENANTS;
-use crate::api::labels::{CONTROLLER, MANAGED_BY, TENANT_LABELS};
+use crate::api::labels::{CONTROLLER, FORMER_TENANT, MANAGED_BY, TENANT_LABELS};
 use crate::api::matching::regex;
 use crate::api::objects::OwnerReference;
 use crate::api::subject::{is_superuser, split_account};
@@ -13,6 +13,7 @@ use crate::generated::reference;
 use crate::index::{TENANT_LABEL, is_owned_by, is_terminating};
 use crate::shared::Shared;
 use crate::tenant::owners::{is_owner, is_tenant_user};
+use crate::trust::marks;
 use client::resources::NAMESPACES;
 use object::Value;
 use parking_lot::Mutex;
@@ -33,7 +34,8 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
     let find = |name: Option<&str>| shared.tenancy.tenants.get("", name?);
     let (requested, is_administrator) = (tenant_label(namespace), shared.is_administrator(request));
     match request.old {
-        None if requested.is_none() && !is_administrator => {
+        // An owner gets a namespace in her tenant even if she has every permission, as a GitOps controller may.
+        None if requested.is_none() && !shared.is_named_administrator(request) => {
             if let Some(tenant) = choose_tenant(shared, request, namespace)? {
                 assign(namespace, Some(&tenant.object));
             }
@@ -115,6 +117,11 @@ pub(super) fn validate(
     }
     namespace.into_iter().try_for_each(|namespace| super::bookkeeping::validate(request, namespace))?;
     let is_administrator = shared.is_administrator(request);
+    let is_released =
+        |new: &Value| request.old.is_some_and(|old| old.label(FORMER_TENANT).is_some()) && !marks::has_had_tenant(new);
+    if shared.trust.namespace_decides() && namespace.is_some_and(is_released) && !is_administrator {
+        return Err(format!("only administrators can remove the label {FORMER_TENANT}"));
+    }
     let is_confined = !is_administrator && is_tenant_user(shared, request);
     let tenant = shared.tenancy.of(namespace.or(request.old).unwrap_or(&Value::Null))?;
     let owns = tenant.as_ref().is_some_and(|tenant| is_owner(shared, tenant, request));

@@ -1,5 +1,6 @@
 //! Permits, before they are written.
 
+use crate::api::labels::SIGNATURE;
 use crate::api::permit::{Permit, Template};
 use crate::index::is_terminating;
 use crate::permit::deadline::time;
@@ -21,7 +22,7 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, sub: &str, object: 
             let requester = request.old.map_or_else(|| request.actor(), stored);
             let changed = object.at(&["spec", "requester"]) != Some(&requester);
             object.set_at(&["spec", "requester"], requester);
-            Ok(changed | (!shared.is_controller(request.user) && restore_confinement(request.old, object)))
+            Ok(changed | (!shared.is_controller(request.user) && restore_marks(request.old, object)))
         }
         ("UPDATE", "status") if !shared.is_controller(request.user) => {
             let Some(old) = request.old else { return Ok(false) };
@@ -35,14 +36,17 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, sub: &str, object: 
     }
 }
 
-/// Undoes a change to the label with which the controller marks a permit that was rendered from a member's template.
+/// Undoes a change to the signature of a permit, and to the label with which the controller confines it.
 /// Returns whether the permit changed.
-fn restore_confinement(old: Option<&Value>, permit: &mut Value) -> bool {
-    let (path, stored) = (["metadata", "labels", CONFINED], old.and_then(|old| old.label(CONFINED)));
-    let changed = permit.label(CONFINED) != stored;
-    match stored {
-        Some(value) => permit.set_at(&path, value.into()),
-        None => _ = permit.remove_at(&path),
+fn restore_marks(old: Option<&Value>, permit: &mut Value) -> bool {
+    let mut changed = false;
+    for path in [["metadata", "labels", CONFINED], ["metadata", "annotations", SIGNATURE]] {
+        let stored = old.and_then(|old| old.at(&path));
+        changed |= permit.at(&path) != stored;
+        match stored {
+            Some(value) => permit.set_at(&path, value.clone()),
+            None => _ = permit.remove_at(&path),
+        }
     }
     changed
 }

@@ -10,9 +10,9 @@ use crate::index::is_terminating;
 use crate::permit::record::phase;
 use crate::permit::{Phase, controller as permit_controller};
 use crate::resources::boundary::is_restricted;
-use crate::resources::executor::{Executor, TENANT_USERS, is_tenant_executor};
 use crate::resources::identity::Account;
 use crate::resources::pages;
+use crate::resources::principal::{TENANT_USERS, is_tenant_principal, principal_of};
 use crate::shared::{REPLICATION_PREFIX, Shared};
 use client::Cache;
 use client::cache::Selection;
@@ -148,7 +148,7 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     if is_harmless(request, object) || shared.is_controller(request.user) || is_part_of_the_cluster(request.user) {
         return Ok(());
     }
-    let is_account = is_tenant_executor(request) || shared.is_account(request.user);
+    let is_account = is_tenant_principal(request) || shared.is_account(request.user);
     // A backup of a protected object has the labels.
     let is_restore = request.operation == "CREATE" && shared.is_administrator(request);
     if let Some(object) = object.filter(|_| !is_account && !is_restore) {
@@ -236,7 +236,7 @@ fn unrecorded(
     }
     let parents = most_privileged(shared.keeper.protectors(target), |parent| shared.keeper.is_restricted(parent));
     match parents.first() {
-        Some(parent) if !parents.iter().any(|parent| is_sender(request, shared.executor_of(parent))) => {
+        Some(parent) if !parents.iter().any(|parent| is_sender(request, shared.impersonated_for(parent))) => {
             let (kind, name) = described(parent);
             Err(refusal(kind, name))
         }
@@ -336,14 +336,14 @@ fn forged(old: Option<&Value>, object: &Value) -> Result<(), String> {
 /// Returns the user that writes for a parent, unless that is the manager.
 fn account(shared: &Shared, parent: &Value) -> Option<String> {
     let key = (kind(parent) != PERMITS.kind).then(|| format!("{REPLICATION_PREFIX}{}", client::cache::key(parent)));
-    let current = key.and_then(|key| shared.executor_of(&key));
-    current.or_else(|| Executor::of(parent, Account::recorded(parent), &shared.tenancy).user())
+    let current = key.and_then(|key| shared.impersonated_for(&key));
+    current.or_else(|| principal_of(parent, Account::recorded(parent), &shared.tenancy).user())
 }
 
-/// Returns whether a request comes from the executor with a user name.
-fn is_sender(request: &Request<'_>, executor: Option<String>) -> bool {
-    executor
-        .is_some_and(|user| user == request.user && (!user.starts_with(TENANT_USERS) || is_tenant_executor(request)))
+/// Returns whether a request comes from the principal with a user name.
+fn is_sender(request: &Request<'_>, principal: Option<String>) -> bool {
+    principal
+        .is_some_and(|user| user == request.user && (!user.starts_with(TENANT_USERS) || is_tenant_principal(request)))
 }
 
 /// Whether a service account still works for somebody.

@@ -39,26 +39,24 @@ struct Write<'a> {
 }
 
 /// Returns the kind, the API group of its family and the description of a write, unless it cannot change a record.
-async fn describe<'a>(
+fn describe<'a>(
     shared: &Shared,
     request: &Request<'a>,
     object: &Value,
     context: &Context<'_>,
-) -> Result<Option<(Resource, &'static str, Write<'a>)>, Rejection> {
+) -> Option<(Resource, &'static str, Write<'a>)> {
     let trust = &shared.trust;
     let kind = trust.kind(|resource| is(request, resource));
-    let Some((resource, group)) = kind.filter(|_| request.subresource.is_empty() && !context.dry_run) else {
-        return Ok(None);
-    };
+    let (resource, group) = kind.filter(|_| request.subresource.is_empty() && !context.dry_run)?;
     if !trust.is_guarded(request.namespace) || is_revision(&resource) && holds_confined(object) {
-        return Ok(None);
+        return None;
     }
     let (mut new, cached) = (contents(&resource, object), trust.cached_entries(object));
     let mut old = request.old.map(|old| contents(&resource, old)).unwrap_or_default();
     if new.iter().all(|content| old.contains(content) && record::find(&cached, content).is_some()) {
-        return Ok(None);
+        return None;
     }
-    let author = match confinement::author(shared, request).await? {
+    let author = match confinement::author(shared, request) {
         Author::Controller if holds_values(&resource) && is_derived(object) => Author::Member,
         author => author,
     };
@@ -80,20 +78,20 @@ async fn describe<'a>(
     let is_review = author == Author::Administrator && is_review(&resource, request.old, object);
     let was_confined = !holds_values(&resource) && request.old.is_some_and(is_confined);
     if author == Author::Member && cached.is_empty() || was_confined && !is_review {
-        return Ok(None);
+        return None;
     }
     let write = Write { old, new, author, user: request.user, is_review, awaits_upgrade: false, now: shared.now() };
-    Ok(Some((resource, group, write)))
+    Some((resource, group, write))
 }
 
 /// Lists the keys of values that a member writes in an annotation, and removes that when an administrator reviews the object.
 /// Returns whether the object changed.
-pub(super) async fn mark_values(shared: &Shared, request: &Request<'_>, object: &mut Value) -> Result<bool, Rejection> {
+pub(super) fn mark_values(shared: &Shared, request: &Request<'_>, object: &mut Value) -> bool {
     let kind = shared.trust.kind(|resource| holds_values(resource) && is(request, resource));
     let Some((resource, _)) =
         kind.filter(|_| request.subresource.is_empty() && shared.trust.is_guarded(request.namespace))
     else {
-        return Ok(false);
+        return false;
     };
     let old = request.old.unwrap_or(&Value::Null);
     let marked = |object: &'_ Value| {
@@ -106,12 +104,14 @@ pub(super) async fn mark_values(shared: &Shared, request: &Request<'_>, object: 
     let present = BTreeSet::from_iter(contents(&resource, object).into_iter().map(|content| content.key));
     let mut keys = BTreeSet::from_iter(present.iter().filter(|key| has_changed(key)).cloned());
     if keys.is_empty() && old.annotation(UNTRUSTED_KEYS).is_none() {
-        return Ok(false);
+        return false;
     }
-    match confinement::author(shared, request).await? {
-        Author::Member => keys.extend(marked(old).into_iter().filter(|key| key == ALL_KEYS || present.contains(key))),
+    match confinement::author(shared, request) {
+        Author::Member | Author::Anyone => {
+            keys.extend(marked(old).into_iter().filter(|key| key == ALL_KEYS || present.contains(key)))
+        }
         Author::Administrator if is_review(&resource, request.old, object) => keys.clear(),
-        Author::Administrator | Author::Controller => return Ok(false),
+        Author::Administrator | Author::Controller => return false,
     }
     let (before, path) = (marked(object), ["metadata", "annotations", UNTRUSTED_KEYS]);
     match Vec::from_iter(keys).join(",") {
@@ -119,7 +119,7 @@ pub(super) async fn mark_values(shared: &Shared, request: &Request<'_>, object: 
         list if list.len() > LONGEST_MARK => object.set_at(&path, ALL_KEYS.into()),
         list => object.set_at(&path, list.into()),
     }
-    Ok(before != marked(object))
+    before != marked(object)
 }
 
 /// Records the object of a write that admission has otherwise accepted.
@@ -129,7 +129,7 @@ pub(super) async fn record(
     object: &Value,
     context: &mut Context<'_>,
 ) -> Result<(), Rejection> {
-    let Some((resource, group, mut write)) = describe(shared, request, object, context).await? else { return Ok(()) };
+    let Some((resource, group, mut write)) = describe(shared, request, object, context) else { return Ok(()) };
     let trust = &shared.trust;
     let stored = async {
         trust.join(request.namespace).await?;
@@ -176,7 +176,7 @@ pub(super) async fn await_record(
     object: &Value,
     context: &Context<'_>,
 ) -> Result<(), Rejection> {
-    let write = describe(shared, request, object, context).await?;
+    let write = describe(shared, request, object, context);
     let Some((_, group, write)) = write.filter(|(.., write)| write.author != Author::Member) else { return Ok(()) };
     let trust = &shared.trust;
     let is_recorded = async {

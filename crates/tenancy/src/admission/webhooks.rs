@@ -19,10 +19,12 @@ use kinds::read::list_mut;
 use object::go::quote;
 use object::{Value, map};
 use runtime::admission::{condition, not_the_manager, rule, webhook};
+use runtime::internal::Semantics;
 use std::collections::BTreeSet;
 
 const WRITES: &[&str] = &["CREATE", "UPDATE"];
 const ALL: &[&str] = &["CREATE", "UPDATE", "DELETE"];
+const NAMESPACE_RESOURCES: [&str; 3] = ["namespaces", "namespaces/status", "namespaces/finalize"];
 const SUPERUSER: &str = "'system:masters' in request.userInfo.groups";
 const NOT_EPHEMERAL: &str = "!(request.resource.resource == 'events' && request.resource.group in ['', 'events.k8s.io']) \
     && request.resource.group != 'authorization.k8s.io'";
@@ -38,12 +40,22 @@ const HAS_UNAPPLIED_ORPHANS: &str = "(!oldObject.?spec.?pruningOnDelete.orValue(
 /// Returns the mutating webhooks of a manager that authenticates as `user`.
 pub fn mutating(user: &str) -> Vec<Value> {
     let namespaces = |name| Hook::new(name, "", &["namespaces"], WRITES).for_users(user);
+    let is_controllers_pod = format!(
+        "request.operation == 'CREATE' && request.resource.group == '' && request.resource.resource == 'pods' && !({})",
+        not_cluster()
+    );
     let hooks = [
         Hook::new("defaults", GROUP, &["tenantresources", "globaltenantresources", "tenants"], WRITES).unless_cluster(),
         Hook::new("permits", GROUP, &["resourcepermits", "resourcepermits/status"], WRITES).with(not_the_manager(user)),
         Hook::new("pools", GROUP, &["resourcepools", "resourcepoolclaims"], WRITES).unless_cluster(),
         namespaces("namespaces").for_tenant_users_or(&in_a_tenant()),
-        tenant_objects("metadata", &["*"], user),
+        tenant_objects("metadata", &["*"], user).when("not-a-controllers-pod", format!("!({is_controllers_pod})")),
+        // Each of these calls occupies a worker that all namespaces share, and the controller retries. This webhook is the
+        // first that they reach, so a manager that hangs delays the Pods outside tenants only briefly.
+        Hook::new("controller-pods", "", &["pods"], &["CREATE"])
+            .in_namespaces(TENANT_LABEL)
+            .when("by-the-cluster", format!("!({})", not_cluster()))
+            .set("timeoutSeconds", 1_i64.into()),
         namespaces("other-namespaces").when("outside-tenants", outside_tenants()).fail_open(),
     ];
     hooks.map(|hook| hook.0).into()
@@ -65,7 +77,7 @@ pub fn validating(user: &str) -> Vec<Value> {
         "resourcepools",
     ];
     let statuses = TRUSTED_STATUSES.map(|resource| format!("{resource}/status"));
-    let namespaces = |name| Hook::new(name, "", &["namespaces", "namespaces/status", "namespaces/finalize"], ALL);
+    let namespaces = |name| Hook::new(name, "", &NAMESPACE_RESOURCES, ALL);
     let is_probe = format!("object != null && object.metadata.name == {}", quote(PROBE));
     let is_checked = format!("request.userInfo.username != {} && {} && !({SUPERUSER})", quote(user), not_cluster());
     let by_autoscaler = format!("request.userInfo.username in [{}]", AUTOSCALER_USERS.map(quote).join(", "));
@@ -114,13 +126,20 @@ pub fn validating(user: &str) -> Vec<Value> {
     hooks.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0).into()
 }
 
-/// Returns the mutating and the validating webhooks that confine members' writes in namespaces that have left their tenant.
+/// Returns the mutating and the validating webhooks for namespaces that have left their tenant. They confine members' writes,
+/// or protect the label if the namespace decides.
 #[doc(hidden)]
-pub fn in_former_tenants(admission: &super::Admission, user: &str) -> (Value, [Value; 2]) {
+pub fn in_former_tenants(admission: &super::Admission, user: &str) -> (Vec<Value>, Vec<Value>) {
+    if admission.semantics() >= Semantics::V0_5 {
+        let has_label = |object| format!("{object}.metadata.?labels[?{}].hasValue()", quote(FORMER_TENANT));
+        let hook = Hook::new("former-namespaces", "", &NAMESPACE_RESOURCES, &["UPDATE"]).for_users(user);
+        let is_released = format!("{} && !{} && !({SUPERUSER})", has_label("oldObject"), has_label("object"));
+        return (Vec::new(), vec![hook.when("is-released", is_released).set("sideEffects", "NoneOnDryRun".into()).0]);
+    }
     let kinds = executed_kinds(admission);
     let hook = |name, suffix| Hook::of_kinds(name, &kinds, suffix).for_users(user).in_namespaces(FORMER_TENANT);
     let validating = [hook("former-tenants", ""), hook("former-statuses", "/status")];
-    (hook("former-tenants", "").0, validating.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0))
+    (vec![hook("former-tenants", "").0], validating.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0).into())
 }
 
 /// Returns the validating webhooks that rely on the sender. Their path must be a secret, so that members cannot forge a review.
@@ -128,7 +147,15 @@ pub fn in_former_tenants(admission: &super::Admission, user: &str) -> (Value, [V
 /// They fail open, because the API server would otherwise show that path to the client when a call fails. A write that
 /// they miss is not trusted, so the webhooks that fail closed wait for its record.
 #[doc(hidden)]
-pub fn for_trust(admission: &super::Admission, user: &str) -> [Value; 4] {
+pub fn for_trust(admission: &super::Admission, user: &str) -> Vec<Value> {
+    let inquiry = Hook::new("inquiry", "", &["namespaces"], &["CREATE"]).when(
+        "is-an-inquiry",
+        format!("has(object.metadata.name) && object.metadata.name == {}", quote(super::inquiry::NAME)),
+    );
+    let inquiry = inquiry.set("failurePolicy", "Ignore".into()).0;
+    if admission.semantics() >= Semantics::V0_5 {
+        return vec![inquiry];
+    }
     let can_hold_values = "has(object.data) && !(has(object.type) && object.type.matches('^(kubernetes.io|helm.sh)/'))";
     let [current, former] = [("trust", TENANT_LABEL), ("former-trust", FORMER_TENANT)].map(|(name, label)| {
         let hook = Hook::of_kinds(name, &recorded_kinds(admission), "").in_namespaces(label);
@@ -140,11 +167,7 @@ pub fn for_trust(admission: &super::Admission, user: &str) -> [Value; 4] {
     let other = Hook::of_kinds("other-trust", &executed_kinds(admission), "").for_users(user);
     let other = other.namespaced().fail_open();
     let other = other.set("sideEffects", "NoneOnDryRun".into()).0;
-    let inquiry = Hook::new("inquiry", "", &["namespaces"], &["CREATE"]).when(
-        "is-an-inquiry",
-        format!("has(object.metadata.name) && object.metadata.name == {}", quote(super::inquiry::NAME)),
-    );
-    [current, former, other, inquiry.set("failurePolicy", "Ignore".into()).0]
+    vec![current, former, other, inquiry]
 }
 
 /// Returns the recorded kinds other than ConfigMaps and Secrets.

@@ -45,8 +45,12 @@ pub const PROTECT_LIMITS: &str = "tenancy.stanchion.dev/protect-limits";
 pub const UNRECORDED: &str = "tenancy.stanchion.dev/unrecorded-metadata";
 /// The annotation of a namespace whose objects may still have the labels of its previous tenant.
 pub const RELABEL: &str = "tenancy.stanchion.dev/relabel";
+/// The annotation of a namespace that is in a tenant, with `--semantics 0.5`. It stays until [`FORMER_TENANT`] replaces it.
+pub const HAS_TENANT: &str = "tenancy.stanchion.dev/has-tenant";
 /// The annotations of a namespace that only the manager and admission set.
-pub const BOOKKEEPING: [&str; 2] = [UNRECORDED, RELABEL];
+pub const BOOKKEEPING: [&str; 3] = [UNRECORDED, RELABEL, HAS_TENANT];
+/// The annotation of a permit with the manager's signature of its snapshot.
+pub const SIGNATURE: &str = "permit.stanchion.dev/signature";
 
 /// Returns whether Capsule or the manager defines a label or annotation. Metadata rules skip these keys.
 pub fn is_reserved(key: &str) -> bool {

@@ -1,14 +1,16 @@
 //! Lists what is trusted with the manager's permissions in namespaces that are or were a tenant's.
 
 use crate::api::TRUST_RECORDS;
+use crate::api::labels::HAS_TENANT;
 use crate::index::TENANT_LABEL;
 use crate::trust::content::{UNTRUSTED_KEYS, contents, holds_values, is_revision};
 use crate::trust::family::{self, Family};
+use crate::trust::marks::has_had_tenant;
 use crate::trust::record::{self, Basis, Entry, UPGRADE_PREFIX};
 use client::resources::NAMESPACES;
 use client::{Client, Error, Resource};
 use object::{Value, map};
-use runtime::internal::confinement::{CONFINED_BECAUSE, UNRECORDED, is_confined};
+use runtime::internal::confinement::{BY_NAMESPACE, CONFINED_BECAUSE, UNRECORDED, is_confined};
 use std::collections::{BTreeSet, HashMap};
 
 /// One input of the manager.
@@ -62,21 +64,25 @@ pub async fn trusted_inputs(client: &Client, applications: Family, namespace: &s
     if !namespace.is_empty() {
         client.api(&NAMESPACES).get("", namespace).await?;
     }
-    let records = family::list(client, &TRUST_RECORDS, "", |_| true).await?;
+    let mut guarded = family::list(client, &NAMESPACES, "", |_| true).await?;
+    // Only a manager with `--semantics 0.5` leaves this annotation, and it ignores all records.
+    let namespace_decides = guarded.iter().any(|it| it.annotation(HAS_TENANT).is_some());
+    let records = family::list(client, &TRUST_RECORDS, "", |_| !namespace_decides).await?;
     let records: HashMap<&str, &Value> = records.iter().map(|record| (record.name(), record)).collect();
-    let is_recorded = |family: &Family| records.contains_key(format!("{UPGRADE_PREFIX}{}", family.group).as_str());
+    let is_recorded = |family: &Family| {
+        namespace_decides || records.contains_key(format!("{UPGRADE_PREFIX}{}", family.group).as_str())
+    };
     let (families, omitted): (Vec<_>, Vec<_>) = [applications, Family::tenancy()].into_iter().partition(is_recorded);
     if families.is_empty() {
         return Err(Error::Content(
-            "no manager has recorded trust in this cluster yet; it needs release 0.4.0 or later".to_owned(),
+            "no manager has recorded trust in this cluster yet; it needs release 0.4.0 or later, and with --semantics 0.5 nothing in a tenant is trusted".to_owned(),
         ));
     }
     let is_guarded = |it: &Value| {
         let record = records.get(record::name_of_namespace(it.name()).as_str());
-        it.label(TENANT_LABEL).is_some() || record.is_some_and(|record| record::is_about(record, it))
+        has_had_tenant(it) || record.is_some_and(|record| record::is_about(record, it))
     };
-    let guarded =
-        family::list(client, &NAMESPACES, "", |it| ["", it.name()].contains(&namespace) && is_guarded(it)).await?;
+    guarded.retain(|it| ["", it.name()].contains(&namespace) && is_guarded(it));
     let tenants: HashMap<&str, Option<&str>> = guarded.iter().map(|it| (it.name(), it.label(TENANT_LABEL))).collect();
     let describe = |resource: &Resource, object: &Value, key: Option<&str>| {
         let entries = Entry::all(records.get(object.meta_str("uid")).copied());
@@ -93,7 +99,7 @@ pub async fn trusted_inputs(client: &Client, applications: Family, namespace: &s
                 None => runtime::status::generation(object).to_string(),
             },
             basis: entry.map(|entry| entry.basis.name()),
-            reason: reason(resource, object, entry),
+            reason: if namespace_decides { BY_NAMESPACE.to_owned() } else { reason(resource, object, entry) },
         }
     };
     let mut all = Vec::new();

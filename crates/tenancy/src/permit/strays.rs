@@ -8,7 +8,7 @@ use crate::api::PERMITS;
 use crate::api::permit::Permit;
 use crate::api::subject::RBAC;
 use crate::replication::surroundings::Neighbourhood;
-use crate::resources::executor::Executor;
+use crate::resources::principal::Principal;
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
@@ -119,7 +119,7 @@ impl Strays {
         let inventory = vec![Item { identity, state, ..Item::default() }];
         let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
         let guard = shared.keeper.guard(&Value::Null);
-        let surroundings = Neighbourhood::new(shared, live, parent, None, &Executor::Manager);
+        let surroundings = Neighbourhood::new(shared, live, parent, None, &Principal::Manager);
         let slice = Slice::releasing(&guard, &surroundings, &shared.client);
         let released = shared.keeper.reconcile_slice(&shared.client, run, &NoJournal, &slice).await;
         shared.keeper.forget(&parent.key);

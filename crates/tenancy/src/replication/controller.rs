@@ -10,9 +10,9 @@ use crate::api::replication::Stored;
 use crate::api::resources::{Metadata, condition};
 use crate::api::subject::split_account;
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
-use crate::resources::executor::Executor;
 use crate::resources::identity::Account;
 use crate::resources::inventory::{declaring_block, late_orphans};
+use crate::resources::principal::{Principal, client_of, principal_of, releaser_of};
 use crate::resources::{boundary, conditions, inventory, pages};
 use crate::shared::pending::Request;
 use crate::shared::{REPLICATION_PREFIX, Shared};
@@ -24,7 +24,7 @@ use keeper::{Deletion, Extent, Family, Item, Naming, Outcome, Parent, Policy, Ru
 use object::{Map, Value, map};
 use parking_lot::Mutex;
 use runtime::internal::controller::{Controller, Error, Handle, Live, ignore_gone};
-use runtime::internal::{resync_after, typed};
+use runtime::internal::{Semantics, resync_after, typed};
 use runtime::status::{self, Condition, is_deleted};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock};
@@ -163,7 +163,7 @@ impl Replications {
     /// Forgets a parent that is gone, and deletes its pages.
     async fn discard(&self, key: &str) -> Result<(), Error> {
         let parent = format!("{REPLICATION_PREFIX}{key}");
-        self.shared.acts_as(&parent, &Executor::Manager);
+        self.shared.acts_as(&parent, &Principal::Manager);
         self.shared.keeper.forget(&parent);
         self.shared.gaps.lock().remove(key);
         let retained = self.paged.lock().remove(key);
@@ -266,20 +266,20 @@ impl Replications {
     /// Reconciles the objects of a parent, and writes its status. Returns when to retry before the next resync.
     async fn work(&self, job: &Job<'_>, declared: &Replication, request: Request) -> Result<Option<Duration>, Error> {
         let (shared, handle, object) = (job.shared, &job.handle, job.handle.seen());
-        let executor = Executor::of(object, declared.account.clone(), &shared.tenancy);
+        let principal = principal_of(object, declared.account.clone(), &shared.tenancy);
         // Admission in other replicas lets only a recorded account write protected objects.
-        write_status(handle, map! { "serviceAccount" => account_value(shared, &executor) }).await?;
+        write_status(handle, map! { "serviceAccount" => account_value(shared, &principal) }).await?;
         let inventory = self.inventory(job, request.is_whole).await?;
         let selected =
             if declared.namespace.is_empty() { shared.tenancy.select(&declared.tenants) } else { Vec::new() };
         let tenants: Vec<String> = selected.iter().map(|tenant| tenant.name().to_owned()).collect();
         let store = Store::new(handle, &job.stored, job.obstacle, inventory, self.limits, &tenants);
         let departed = select(&store, &request, |item| has_departed(&shared.tenancy, object, item));
-        let mut again = Box::pin(job.withdraw(&executor, &store, departed)).await?;
+        let mut again = Box::pin(job.withdraw(&principal, &store, departed)).await?;
         // The pass gets the first chance to hand these over. It may not know of a namespace that moves later.
         let is_moved = |item: &Item| has_moved(&shared.tenancy, &job.stored, item);
         let mut moved: BTreeSet<_> = select(&store, &request, is_moved).iter().map(key).collect();
-        let retry = match job.apply(declared, request, &executor, &store, tenants).await {
+        let retry = match job.apply(declared, request, &principal, &store, tenants).await {
             Ok(retry) => retry,
             Err(Stop::Failed { message, retry }) => {
                 job.fail(message).await?;
@@ -294,7 +294,7 @@ impl Replications {
         if !moved.is_empty() {
             let size = store.inventory.lock().len();
             let rest = select(&store, &Request::whole(), |item| moved.contains(&key(item)) && is_moved(item));
-            let waiting = Box::pin(job.withdraw(&executor, &store, rest)).await?;
+            let waiting = Box::pin(job.withdraw(&principal, &store, rest)).await?;
             // The conditions may still report the items that were released.
             let refresh = (store.inventory.lock().len() < size).then_some(Duration::from_secs(1));
             again = [again, waiting, refresh].into_iter().flatten().min();
@@ -313,7 +313,7 @@ impl Replications {
         let tenancy = &job.shared.tenancy;
         let is_withdrawn = |item: &Item| has_departed(tenancy, handle.seen(), item) || has_moved(tenancy, stored, item);
         let items = select(&store, &Request::whole(), is_withdrawn);
-        let retry = job.withdraw(&job.recorded_executor(), &store, items).await?;
+        let retry = job.withdraw(&job.recorded_principal(), &store, items).await?;
         self.retain(handle.seen(), stored, store.inventory.into_inner());
         Ok(retry)
     }
@@ -324,16 +324,16 @@ impl Replications {
         let inventory = self.inventory(job, true).await?;
         let store =
             Store::new(handle, &job.stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
-        let executor = job.recorded_executor();
+        let principal = job.recorded_principal();
         let has_left = |item: &Item| standing(&shared.tenancy, object, stored.scope(), false, item) != Standing::Own;
         let withdrawn = select(&store, &Request::whole(), has_left);
-        Box::pin(job.withdraw(&executor, &store, withdrawn)).await?;
+        Box::pin(job.withdraw(&principal, &store, withdrawn)).await?;
         let items: Vec<Item> = store.inventory.lock().items().cloned().collect();
         let mut outcome = Outcome::default();
         if !items.is_empty() {
-            outcome = job.release(&executor, false, &store, items).await?;
+            outcome = job.release(&principal, false, &store, items).await?;
             let mut condition = verdict(&outcome, None);
-            if outcome.release_failures > 0 && matches!(executor, Executor::Account(_)) {
+            if outcome.release_failures > 0 && principal.is_account() {
                 condition.message +=
                     "; if the ServiceAccount lacks a permission, grant it or change spec.serviceAccount";
             }
@@ -347,8 +347,8 @@ impl Replications {
         // If it lacks permissions, the user can unblock the deletion by specifying another account.
         let own = Account::of(&stored.spec.service_account, object.namespace());
         let account = shared.defaults().resolve(own.as_ref(), object.namespace());
-        let current = account_value(shared, &Executor::of(object, account, &shared.tenancy));
-        if outcome.release_failures > 0 && current != account_value(shared, &executor) {
+        let current = account_value(shared, &principal_of(object, account, &shared.tenancy));
+        if outcome.release_failures > 0 && current != account_value(shared, &principal) {
             return write_status(handle, map! { "serviceAccount" => current }).await.map(|()| Some(Duration::ZERO));
         }
         Ok(Some(outcome.retry_after.unwrap_or(Duration::from_secs(10))))
@@ -360,19 +360,19 @@ impl Job<'_> {
         &self,
         declared: &Replication,
         Request { is_whole, is_change, namespaces: mut urgent }: Request,
-        executor: &Executor,
+        principal: &Principal,
         store: &Store<'_>,
         tenants: Vec<String>,
     ) -> Result<Option<Duration>, Stop> {
         let (shared, Job { stored, parent, .. }, object) = (self.shared, self, &**self.handle.seen());
         let (key, obstacle) = (self.handle.key(), self.obstacle.get());
         let awaited = dependencies::awaited(shared, declared)?;
-        shared.acts_as(&parent.key, executor);
+        shared.acts_as(&parent.key, principal);
         let limit = if declared.namespace.is_empty() { store.limits.global_items } else { store.limits.tenant_items };
         let (capacity, verify) =
             (if obstacle.is_some() { 0 } else { limit }, object.annotation(REQUESTED_AT).is_some());
         let mut pass =
-            Pass::new(Inputs { shared, declared, object, stored, parent, executor, store, capacity, verify })?;
+            Pass::new(Inputs { shared, declared, object, stored, parent, principal, store, capacity, verify })?;
         pass.collector.awaited = awaited;
         let size = store.inventory.lock().len();
         if is_whole {
@@ -389,14 +389,22 @@ impl Job<'_> {
                 shared.enqueue(&key);
             }
         }
-        let Totals { outcome, rejected, is_newly_granted } = &pass.totals;
+        let Totals { outcome, rejected, missing_namespaces, is_newly_granted } = &pass.totals;
         let overflow = (*rejected > 0).then(|| match obstacle {
             Some(reason) => format!("{rejected} new resources were not applied: {reason}"),
             None => {
                 format!("{rejected} new resources were not applied, because the inventory would exceed {limit} objects")
             }
         });
-        let condition = pass.collector.failures.report(verdict(outcome, overflow));
+        let mut skipped = missing_namespaces.first().map(|first| match missing_namespaces.len() - 1 {
+            0 => format!("namespace {first} does not exist or is being deleted"),
+            more => format!("namespace {first} and {more} more do not exist or are being deleted"),
+        });
+        // Capsule skips such targets without an error.
+        if let Some(message) = skipped.take_if(|_| shared.semantics < Semantics::V0_5) {
+            shared.warn(object, "NamespaceMissing", &format!("skipping resources, because {message}"));
+        }
+        let condition = pass.collector.failures.report(verdict(outcome, overflow.into_iter().chain(skipped)));
         self.report(&condition);
         for target in &outcome.fought_over {
             shared.warn(object, "FoughtOver", &format!("another actor keeps reverting {target}"));
@@ -426,11 +434,11 @@ impl Job<'_> {
         Ok(outcome.retry_after.into_iter().chain(retry).chain(pass.collector.retry_after()).min())
     }
 
-    /// Returns the executor that has applied the objects, whatever the spec says now.
-    fn recorded_executor(&self) -> Executor {
+    /// Returns the principal that has applied the objects, whatever the spec says now.
+    fn recorded_principal(&self) -> Principal {
         let account = Account::of(&self.stored.status.service_account, "");
         let account = account.filter(|it| !self.shared.is_controller(&it.user()));
-        Executor::of(self.handle.seen(), account, &self.shared.tenancy)
+        principal_of(self.handle.seen(), account, &self.shared.tenancy)
     }
 
     /// Drops the items of deleted namespaces when no pass does. They would protect the objects of a new namespace of that name.
@@ -449,17 +457,17 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// Releases items of a former tenant, whatever the spec and the executor's permissions are. Returns when to retry.
+    /// Releases items of a former tenant, whatever the spec and the principal's permissions are. Returns when to retry.
     async fn withdraw(
         &self,
-        executor: &Executor,
+        principal: &Principal,
         store: &Store<'_>,
         items: Vec<Item>,
     ) -> Result<Option<Duration>, Error> {
         if items.is_empty() {
             return Ok(None);
         }
-        let outcome = self.release(executor, true, store, items).await?;
+        let outcome = self.release(principal, true, store, items).await?;
         store.save(Map::new()).await?;
         Ok(outcome.retry_after)
     }
@@ -467,7 +475,7 @@ impl Job<'_> {
     /// Releases items without rendering anything. `has_left` is set for those of a former tenant. The caller saves the inventory.
     async fn release(
         &self,
-        executor: &Executor,
+        principal: &Principal,
         has_left: bool,
         store: &Store<'_>,
         items: Vec<Item>,
@@ -476,14 +484,14 @@ impl Job<'_> {
         let journal = store.journal(&items);
         let mut inventory = inventory::without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
         inventory::honor_orphans(&stored.spec, &mut inventory);
-        shared.acts_as(&parent.key, executor);
+        shared.acts_as(&parent.key, principal);
         let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
-        let surroundings = Neighbourhood::new(shared, object, parent, Some(stored), executor);
+        let surroundings = Neighbourhood::new(shared, object, parent, Some(stored), principal);
         let surroundings = if has_left { surroundings.withdrawing() } else { surroundings };
-        let (guard, releaser) = (shared.keeper.guard(object), executor.releaser(&shared.client, has_left));
+        let (guard, releaser) = (shared.keeper.guard(object), releaser_of(principal, &shared.client, has_left));
         let slice = Slice { releaser: releaser.as_deref(), ..Slice::releasing(&guard, &surroundings, &shared.client) };
         let (outcome, remainder) =
-            shared.keeper.reconcile_slice(&executor.client(&shared.client), run, &journal, &slice).await?;
+            shared.keeper.reconcile_slice(&client_of(principal, &shared.client), run, &journal, &slice).await?;
         journal.replace(&outcome.items, &remainder.holds);
         Ok(outcome)
     }
@@ -520,9 +528,9 @@ fn select(store: &Store<'_>, request: &Request, matches: impl Fn(&Item) -> bool)
     request.namespaces.iter().flat_map(|name| inventory.in_namespace(name)).filter(|it| matches(it)).cloned().collect()
 }
 
-/// Returns the Ready condition for an outcome and a further problem.
-fn verdict(outcome: &Outcome, problem: Option<String>) -> Condition {
-    let mut problems = Vec::from_iter(problem);
+/// Returns the Ready condition for an outcome and further problems.
+fn verdict(outcome: &Outcome, problems: impl IntoIterator<Item = String>) -> Condition {
+    let mut problems = Vec::from_iter(problems);
     if outcome.apply_failures > 0 {
         problems.push(format!("applying of {} resources failed", outcome.apply_failures));
     }
@@ -532,9 +540,9 @@ fn verdict(outcome: &Outcome, problem: Option<String>) -> Condition {
     if problems.is_empty() { Condition::ready() } else { Condition::failed(problems.join("; ")) }
 }
 
-/// Returns `status.serviceAccount`, which is null unless the executor is a ServiceAccount.
-fn account_value(shared: &Shared, executor: &Executor) -> Value {
-    let user = executor.user().unwrap_or_else(|| shared.user.clone());
+/// Returns `status.serviceAccount`, which is null unless the principal is a ServiceAccount.
+fn account_value(shared: &Shared, principal: &Principal) -> Value {
+    let user = principal.user().unwrap_or_else(|| shared.user.clone());
     split_account(&user).map(|(namespace, name)| map! { "name" => name, "namespace" => namespace }).into()
 }
 

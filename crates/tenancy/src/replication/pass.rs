@@ -12,13 +12,13 @@ use super::{Replication, Scope, is_global, spare};
 use crate::api::metadata::Uid;
 use crate::api::replication::Stored;
 use crate::resources::boundary::declares;
-use crate::resources::executor::Executor;
 use crate::resources::inventory::without_deleted_namespaces;
+use crate::resources::principal::{Principal, client_of, releaser_of};
 use crate::shared::{REPLICATION_PREFIX, Shared};
 use crate::tenant::identity;
 use client::Client;
 use keeper::internal::removal::Cause;
-use keeper::internal::{Remainder, Slice};
+use keeper::internal::{Remainder, Slice, namespace_of};
 use keeper::{Desired, Extent, Identity, Item, Kind, Outcome, Parent, Run, tracking};
 use object::{Map, Value, json};
 use runtime::internal::controller::Error;
@@ -66,7 +66,7 @@ pub struct Inputs<'a> {
     pub object: &'a Value,
     pub stored: &'a Stored,
     pub parent: &'a Parent,
-    pub executor: &'a Executor,
+    pub principal: &'a Principal,
     pub store: &'a Store<'a>,
     /// The number of items above which no new target is applied.
     pub capacity: usize,
@@ -81,6 +81,8 @@ pub struct Totals {
     pub outcome: Outcome,
     /// The number of new targets that exceeded the capacity.
     pub rejected: usize,
+    /// The namespaces that targets name, and that do not exist or are being deleted.
+    pub missing_namespaces: BTreeSet<String>,
     /// Whether the tenant's user received RoleBindings, which the API server may not honor yet.
     pub is_newly_granted: bool,
 }
@@ -109,8 +111,8 @@ struct Batch {
 impl<'a> Pass<'a> {
     /// Starts a pass. Fails for a TenantResource outside all tenants.
     pub fn new(inputs: Inputs<'a>) -> Result<Self, Unrenderable> {
-        let Inputs { shared, declared, object, stored, executor, store, .. } = inputs;
-        let client = executor.client(&shared.client);
+        let Inputs { shared, declared, object, stored, principal, store, .. } = inputs;
+        let client = client_of(principal, &shared.client);
         let collector = Collector::of_stored(declared, object, &stored.spec, shared, client.clone())?;
         let cluster_kinds = store.inventory.lock().in_namespace("").map(|item| item.identity.kind.clone()).collect();
         let (totals, applied, deferred) = Default::default();
@@ -164,8 +166,8 @@ impl<'a> Pass<'a> {
 
     /// Takes namespaces from the front, and renders them until the batch is full.
     async fn render(&mut self, namespaces: &mut VecDeque<String>) -> Result<Batch, Stop> {
-        let Inputs { shared, executor, store, .. } = self.inputs;
-        self.totals.is_newly_granted |= identity::prepare(shared, executor).await?;
+        let Inputs { shared, principal, store, .. } = self.inputs;
+        self.totals.is_newly_granted |= identity::prepare(shared, principal).await?;
         self.collector.reload();
         let most = if self.is_paged() { store.limits.batch } else { MOST_TARGETS + 1 };
         let (mut batch, start) = (Batch::default(), self.collector.bytes());
@@ -249,7 +251,7 @@ impl<'a> Pass<'a> {
         extent: Extent,
         total: usize,
     ) -> Result<Vec<Item>, Stop> {
-        let Inputs { shared, declared, object, stored, parent, executor, store, capacity, verify } = self.inputs;
+        let Inputs { shared, declared, object, stored, parent, principal, store, capacity, verify } = self.inputs;
         if object.label(tracking::MANAGED_BY).is_some() && desired.iter().any(|target| declares(&target.object)) {
             return Err(Unrenderable(
                 "a generated replication cannot create further replications or permits".to_owned(),
@@ -262,24 +264,28 @@ impl<'a> Pass<'a> {
         }
         let (journal, guard, failures) = (store.journal(&items), shared.keeper.guard(object), &self.collector.failures);
         let inventory = without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
-        let releaser = executor.releaser(&shared.client, false);
+        let releaser = releaser_of(principal, &shared.client, false);
         let room = capacity.saturating_sub(store.inventory.lock().len());
         let slice = Slice {
             is_retained: &|item: &Item| failures.covers(item),
             guard: &guard,
             cause: Cause::Edit,
             holds: &journal.holds,
-            surroundings: &Neighbourhood::new(shared, object, parent, Some(stored), executor),
+            surroundings: &Neighbourhood::new(shared, object, parent, Some(stored), principal),
             total,
             room,
             releaser: releaser.as_deref(),
             manager: &shared.client,
         };
         let run = Run { parent, inventory, desired, extent, verify };
-        let (outcome, Remainder { unwanted, rejected, holds }) =
+        let (outcome, Remainder { unwanted, rejected, homeless, holds }) =
             shared.keeper.reconcile_slice(&self.client, run, &journal, &slice).await?;
         journal.replace(&outcome.items, &holds);
         self.totals.rejected += rejected;
+        // With the scope Namespace, only a namespace that has just gone is missing.
+        if declared.scope != Scope::Namespace {
+            self.totals.missing_namespaces.extend(homeless.iter().map(|id| namespace_of(id).to_owned()));
+        }
         let sum = &mut self.totals.outcome;
         sum.apply_failures += outcome.apply_failures;
         sum.release_failures += outcome.release_failures;

@@ -8,7 +8,7 @@ use crate::api::metadata::Uid;
 use crate::api::replication::{Block, Stored};
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
 use crate::index::{TENANT_LABEL, resource_version};
-use crate::resources::executor::Executor;
+use crate::resources::principal::{client_of, principal_of};
 use crate::resources::render::Moment;
 use crate::shared::Shared;
 use client::{Error, ListParams};
@@ -165,7 +165,7 @@ impl<'a> Declarations<'a> {
             return known;
         }
         declared.account = shared.defaults().resolve(declared.account.as_ref(), object.namespace());
-        let client = Executor::of(object, declared.account.clone(), &shared.tenancy).client(&shared.client);
+        let client = client_of(&principal_of(object, declared.account.clone(), &shared.tenancy), &shared.client);
         let (only, moment) = (BTreeSet::from([namespace.to_owned()]), Moment::at(shared.now()));
         let only = (!namespace.is_empty()).then_some(&only);
         let collected = targets::collect(&declared, object, &shared.tenancy, client, &shared.clock, moment, only).await;

@@ -6,8 +6,8 @@ use super::successors::Declarations;
 use crate::api::metadata::Field;
 use crate::api::replication::Stored;
 use crate::index::{TENANT_LABEL, resource_version};
-use crate::resources::executor::Executor;
 use crate::resources::inventory::declaring_block;
+use crate::resources::principal::Principal;
 use crate::resources::territory::is_cordoned;
 use crate::shared::Shared;
 use client::{Cache, Change, Error};
@@ -29,7 +29,7 @@ pub struct Neighbourhood<'a> {
     parent: &'a Parent,
     /// The parsed `object`, if it is a replication.
     stored: Option<&'a Stored>,
-    executor: &'a Executor,
+    principal: &'a Principal,
     /// Whether the items were selected because their namespaces have left the tenant.
     is_withdrawal: bool,
     declarations: Declarations<'a>,
@@ -93,7 +93,7 @@ impl<'a> Neighbourhood<'a> {
         object: &'a Value,
         parent: &'a Parent,
         stored: Option<&'a Stored>,
-        executor: &'a Executor,
+        principal: &'a Principal,
     ) -> Self {
         let declarations = Declarations::new(shared, object);
         Neighbourhood {
@@ -101,7 +101,7 @@ impl<'a> Neighbourhood<'a> {
             object,
             parent,
             stored,
-            executor,
+            principal,
             is_withdrawal: false,
             declarations,
             confirmed: Mutex::default(),
@@ -115,12 +115,12 @@ impl<'a> Neighbourhood<'a> {
 
     /// Returns whether the parent is a TenantResource without the manager's permissions.
     fn acts_for_tenant(&self) -> bool {
-        self.stored.is_some() && !self.object.namespace().is_empty() && *self.executor != Executor::Manager
+        self.stored.is_some() && !self.object.namespace().is_empty() && *self.principal != Principal::Manager
     }
 
     fn standing(&self, item: &Item) -> Standing {
         let scope = self.stored.map_or(Scope::None, Stored::scope);
-        match standing(&self.shared.tenancy, self.object, scope, matches!(self.executor, Executor::Tenant(_)), item) {
+        match standing(&self.shared.tenancy, self.object, scope, self.principal.is_confined(), item) {
             Standing::Own if self.is_withdrawal => Standing::Departed,
             standing => standing,
         }

@@ -67,7 +67,13 @@ fn on_namespace(shared: &Shared, change: &Change) {
                 shared.enqueue_namespaces(&key(&global), BTreeSet::from([name.to_owned()]), false);
             }
         }
-        // The namespace may have left the tenant of its own TenantResources, or changed their executor.
+        // The other scopes can name a namespace outside all tenants.
+        if change.old.is_none() && change.object().label(TENANT_LABEL).is_none() {
+            let mut globals = shared.global_tenant_resources.list();
+            globals.retain(|global| matches!(global.str_at(&["spec", "scope"]), Some("None" | "Tenant")));
+            globals.iter().for_each(|global| shared.enqueue(&key(global)));
+        }
+        // The namespace may have left the tenant of its own TenantResources, or changed their principal.
         shared.tenant_resources.in_namespace(name).iter().for_each(|own| shared.enqueue(&key(own)));
     }
 }

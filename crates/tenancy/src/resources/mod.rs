@@ -3,11 +3,11 @@
 pub mod block;
 pub(crate) mod boundary;
 pub mod condition;
-pub(crate) mod executor;
 pub mod identity;
 pub(crate) mod inventory;
 pub mod load;
 pub(crate) mod pages;
+pub(crate) mod principal;
 pub mod render;
 pub(crate) mod territory;
 

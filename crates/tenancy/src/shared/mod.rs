@@ -1,5 +1,6 @@
 //! State shared by the controllers and admission.
 
+pub(crate) mod administrators;
 pub(crate) mod classes;
 pub(crate) mod custom_quotas;
 pub(crate) mod limits;
@@ -13,9 +14,10 @@ use crate::api::configuration::{self, Configuration};
 use crate::api::subject::is_superuser;
 use crate::index::Tenancy;
 use crate::replication::failures::Failures;
-use crate::resources::executor::Executor;
 use crate::resources::identity::Defaults;
+use crate::resources::principal::Principal;
 use crate::trust::Trust;
+use administrators::Administrators;
 use classes::Classes;
 use client::events::{EventType, Marks, Recorder};
 use client::internal::Priority;
@@ -54,6 +56,7 @@ pub(crate) struct Shared {
     pub metrics: Metrics,
     pub tenancy: Tenancy,
     pub trust: Arc<Trust>,
+    pub administrators: Administrators,
     pub quotas: Quotas,
     pub configurations: Arc<Cache>,
     /// The configuration that was parsed last, with its source.
@@ -95,7 +98,7 @@ pub(crate) struct Shared {
     /// The user as whom the client works.
     pub user: String,
     /// The users that are impersonated for parents, by the parents' keys.
-    pub executors: Mutex<HashMap<String, String>>,
+    pub impersonated: Mutex<HashMap<String, String>>,
     /// The ClusterRoles whose bindings to the tenant's user have been awaited, by the UID of the namespace.
     pub granted: Mutex<HashMap<String, BTreeSet<String>>>,
     /// Set once the managed objects have been listed after the start.
@@ -129,11 +132,11 @@ impl Shared {
     }
 
     /// Records the identity that is about to write for a parent.
-    pub fn acts_as(&self, parent: &str, executor: &Executor) {
-        let mut executors = self.executors.lock();
-        match executor.user() {
-            Some(user) => drop(executors.insert(parent.to_owned(), user)),
-            None => drop(executors.remove(parent)),
+    pub fn acts_as(&self, parent: &str, principal: &Principal) {
+        let mut impersonated = self.impersonated.lock();
+        match principal.user() {
+            Some(user) => drop(impersonated.insert(parent.to_owned(), user)),
+            None => drop(impersonated.remove(parent)),
         }
     }
 
@@ -160,7 +163,7 @@ impl Shared {
             return false;
         }
         // If another replica runs the controllers, only the statuses name the account.
-        self.executors.lock().values().any(|executor| executor == user)
+        self.impersonated.lock().values().any(|principal| principal == user)
             || self.parents().into_iter().any(|cache| !cache.indexed(BY_ACCOUNT, user).is_empty())
     }
 
@@ -196,12 +199,19 @@ impl Shared {
     }
 
     /// Returns the user that this process impersonates for the parent with a key.
-    pub fn executor_of(&self, parent: &str) -> Option<String> {
-        self.executors.lock().get(parent).cloned()
+    pub fn impersonated_for(&self, parent: &str) -> Option<String> {
+        self.impersonated.lock().get(parent).cloned()
     }
 
-    /// Whether whoever writes is an administrator: by the configuration, or of the cluster.
+    /// Returns whether the sender of a request is an administrator: a named one, or one with every permission in the cluster.
+    /// Before 0.5, the latter is one only for Namespaces and as an author.
     pub fn is_administrator(&self, request: &Request<'_>) -> bool {
+        let counts = self.semantics >= Semantics::V0_5 || (request.group, request.resource) == ("", "namespaces");
+        self.is_named_administrator(request) || counts && self.administrators.includes(request, self.now())
+    }
+
+    /// Returns whether the sender of a request is in `system:masters`, or the configuration lists it.
+    pub fn is_named_administrator(&self, request: &Request<'_>) -> bool {
         is_superuser(request) || self.configuration().administrators.iter().any(|it| it.includes(request))
     }
 }

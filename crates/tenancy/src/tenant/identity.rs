@@ -9,7 +9,7 @@ use crate::api::labels::ROLE_BINDING;
 use crate::api::objects::RoleBinding;
 use crate::api::subject::Subject;
 use crate::api::tenant::Tenant;
-use crate::resources::executor::Executor;
+use crate::resources::principal::Principal;
 use crate::shared::Shared;
 use client::cache::Selection;
 use client::resources::ROLE_BINDINGS;
@@ -20,7 +20,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use crate::resources::executor::TENANT_USERS as PREFIX;
+pub use crate::resources::principal::TENANT_USERS as PREFIX;
 
 /// The annotation of a Tenant that requests the RoleBindings. Its value is the user name.
 const REQUESTED: &str = "tenancy.stanchion.dev/user";
@@ -44,9 +44,9 @@ pub fn roles(tenant: &Tenant, owners: &Owners, namespace: &Value) -> BTreeSet<St
     owners.values().flatten().chain(bindings.map(|binding| &binding.cluster_role_name)).cloned().collect()
 }
 
-/// Ensures that an executor has its RoleBindings if it is a tenant's user. Returns whether any had to be awaited.
-pub async fn prepare(shared: &Shared, executor: &Executor) -> Result<bool, Error> {
-    let Executor::Tenant(name) = executor else { return Ok(false) };
+/// Ensures that a principal has its RoleBindings if it is a tenant's user. Returns whether any had to be awaited.
+pub async fn prepare(shared: &Shared, principal: &Principal) -> Result<bool, Error> {
+    let Principal::Tenant(name) = principal else { return Ok(false) };
     let mut is_new = false;
     for namespace in shared.tenancy.namespaces(name) {
         let Some(tenant) = shared.tenancy.tenant(name) else { break };

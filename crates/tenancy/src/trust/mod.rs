@@ -2,16 +2,19 @@
 //!
 //! Admission adds the record before an administrator's write is stored. A write that admission has not seen has none, so
 //! it fails closed. A cached record can grant trust, but only a live read denies it.
+//!
+//! With `--semantics 0.5`, the namespace decides: nothing in such a namespace is trusted, so nothing is recorded.
 
 pub(crate) mod content;
 pub(crate) mod family;
+pub(crate) mod marks;
 pub(crate) mod record;
 pub(crate) mod upkeep;
 
-use crate::api::TRUST_RECORDS;
-use crate::api::labels::{FORMER_TENANT, RECORDED_UID};
+use crate::api::labels::{FORMER_TENANT, HAS_TENANT, RECORDED_UID};
 use crate::api::metadata::Uid;
 use crate::api::trust::RecordSpec;
+use crate::api::{PERMITS, TRUST_RECORDS};
 use crate::index::{TENANT_LABEL, Tenancy};
 use client::resources::NAMESPACES;
 use client::{Api, Cache, Client, Clock, Error, ListParams, Patch, PatchParams, Resource};
@@ -20,7 +23,8 @@ use family::Family;
 use object::{Status, Value};
 use parking_lot::Mutex;
 use record::{Basis, Entry, UPGRADE_PREFIX};
-use runtime::internal::confinement::{UNRECORDED, confining_patch, is_confined};
+use runtime::internal::Semantics;
+use runtime::internal::confinement::{BY_NAMESPACE, UNRECORDED, confining_patch, is_confined};
 use runtime::internal::controller::{Live, WriteError, retry_on_conflict};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -43,6 +47,7 @@ pub(crate) struct Trust {
     records: Arc<Cache>,
     families: Vec<Family>,
     clock: Clock,
+    semantics: Semantics,
     /// By the UID of the namespace.
     memberships: Arc<Mutex<HashMap<String, Membership>>>,
     /// Held while existing objects are recorded.
@@ -50,15 +55,24 @@ pub(crate) struct Trust {
 }
 
 impl Trust {
-    /// `records` is a cache of all TrustRecords.
-    pub fn new(client: &Client, tenancy: Tenancy, records: Arc<Cache>, families: Vec<Family>, clock: Clock) -> Self {
+    /// `records` is a cache of all TrustRecords, or an empty one if the namespace decides.
+    pub fn new(
+        client: &Client,
+        tenancy: Tenancy,
+        records: Arc<Cache>,
+        families: Vec<Family>,
+        clock: Clock,
+        semantics: Semantics,
+    ) -> Self {
         let memberships: Arc<Mutex<HashMap<String, Membership>>> = Arc::default();
         let observed = memberships.clone();
         tenancy.namespaces.subscribe(move |change| {
             let (uid, mut observed) = (change.object().uid(), observed.lock());
             let membership = match (change.object().label(TENANT_LABEL), observed.remove(uid)) {
                 _ if change.is_deletion() => return,
-                _ if is_restored(change.object()) => Membership::Inside,
+                _ if is_restored(change.object()) || change.object().annotation(HAS_TENANT).is_some() => {
+                    Membership::Inside
+                }
                 (Some(_), Some(Membership::Outside)) => Membership::Joining,
                 (_, Some(known)) => known,
                 (Some(_), None) => Membership::Inside,
@@ -73,16 +87,31 @@ impl Trust {
                 observed.lock().remove(&RecordSpec::of(change.object()).subject.uid);
             }
         });
-        Trust { client: client.clone(), tenancy, records, families, clock, memberships, snapshot: Default::default() }
+        Trust {
+            client: client.clone(),
+            tenancy,
+            records,
+            families,
+            clock,
+            semantics,
+            memberships,
+            snapshot: Default::default(),
+        }
+    }
+
+    /// Returns whether everything in a namespace that is or was a tenant's is confined, whoever wrote it.
+    pub fn namespace_decides(&self) -> bool {
+        self.semantics >= Semantics::V0_5
     }
 
     pub fn records(&self) -> &Cache {
         &self.records
     }
 
-    /// Returns the recorded kind that a predicate selects, and the API group of its family.
+    /// Returns the recorded kind that a predicate selects, and the API group of its family. If the namespace decides, no kind is.
     pub fn kind(&self, is_meant: impl Fn(&Resource) -> bool) -> Option<(Resource, &'static str)> {
-        self.families.iter().find_map(|family| Some((family.recorded().find(&is_meant)?, family.group)))
+        let families = if self.namespace_decides() { &[] } else { self.families.as_slice() };
+        families.iter().find_map(|family| Some((family.recorded().find(&is_meant)?, family.group)))
     }
 
     /// Returns whether a cached namespace is or was a tenant's.
@@ -99,8 +128,12 @@ impl Trust {
     }
 
     fn has_had_tenant(&self, namespace: &Value) -> bool {
+        if self.namespace_decides() {
+            return marks::has_had_tenant(namespace);
+        }
         let record = || self.records.get("", &record::name_of_namespace(namespace.name()));
         namespace.label(TENANT_LABEL).is_some()
+            || namespace.annotation(HAS_TENANT).is_some()
             || is_restored(namespace)
             || record().is_some_and(|record| record::is_about(&record, namespace))
             || self.membership(namespace).is_some_and(|it| it != Membership::Outside)
@@ -121,6 +154,9 @@ impl Trust {
             return Ok(true);
         }
         let Some(content) = contents(resource, object).into_iter().find(|it| it.covers(key)) else { return Ok(false) };
+        if self.namespace_decides() {
+            return Ok(*resource == PERMITS && self.was_recorded(object, &content).await?);
+        }
         if record::find(&self.cached_entries(object), &content).is_some() {
             return Ok(true);
         }
@@ -138,13 +174,22 @@ impl Trust {
         Err(Status::new(409, "Conflict", message).into())
     }
 
+    /// Returns whether the snapshot of a permit was recorded before the namespace decided. The records may have been uninstalled.
+    async fn was_recorded(&self, permit: &Value, snapshot: &Content) -> Result<bool, Error> {
+        match self.entries(permit).await {
+            Err(error) if error.is_unserved() || error.is_forbidden() => Ok(false),
+            entries => Ok(record::find(&entries?, snapshot).is_some()),
+        }
+    }
+
     /// Returns an object as it is if it is trusted or confined. Otherwise confines it first.
     pub async fn enforce(&self, resource: &Resource, object: Value) -> Result<Value, Error> {
         if is_confined(&object) || self.verify(resource, &object, "").await? {
             return Ok(object);
         }
-        tracing::warn!(kind = %resource.kind, object = client::cache::key(&object), "confined, because {UNRECORDED}");
-        let mut patch = confining_patch(UNRECORDED);
+        let reason = if self.namespace_decides() { BY_NAMESPACE } else { UNRECORDED };
+        tracing::warn!(kind = %resource.kind, object = client::cache::key(&object), "confined, because {reason}");
+        let mut patch = confining_patch(reason);
         patch.set_at(&["metadata", "resourceVersion"], object.meta_str("resourceVersion").into());
         let api = self.client.api(resource);
         api.patch(object.namespace(), object.name(), &Patch::Merge(patch), &PatchParams::default()).await

@@ -3,8 +3,8 @@
 use super::content::contents;
 use super::family::Family;
 use super::record::{self, Entry, GRACE, NAMESPACE_PREFIX, UPGRADE_PREFIX};
-use super::{Membership, Trust};
-use crate::api::labels::{FORMER_TENANT, RECORDED_UID};
+use super::{Membership, Trust, marks};
+use crate::api::labels::{FORMER_TENANT, HAS_TENANT, RECORDED_UID};
 use crate::api::metadata::Uid;
 use crate::api::trust::RecordSpec;
 use crate::index::{TENANT_LABEL, is_terminating};
@@ -31,6 +31,9 @@ struct Upkeep {
 /// Starts the controller.
 pub fn start(tasks: &mut JoinSet<()>, trust: &Arc<Trust>, metrics: &Metrics) {
     let (queue, namespaces) = (Queue::default(), &trust.tenancy.namespaces);
+    if trust.namespace_decides() {
+        return marks::start(tasks, namespaces, metrics);
+    }
     queue.add(UPGRADE_PREFIX.to_owned());
     let own = queue.clone();
     namespaces.subscribe(move |change| own.add(record::name_of_namespace(change.object().name())));
@@ -96,9 +99,13 @@ impl Trust {
             let is_former = is_guarded && latest.label(TENANT_LABEL).is_none();
             let labels = map! { FORMER_TENANT => is_former.then_some("true") };
             let uid = is_former.then(|| latest.uid());
-            (is_former != latest.label(FORMER_TENANT).is_some() || uid != latest.annotation(RECORDED_UID)).then(|| {
-                map! { "metadata" => map! { "labels" => labels, "annotations" => map! { RECORDED_UID => uid } } }.into()
-            })
+            // The record replaces the annotation of a manager with other semantics.
+            let is_marked = is_former == latest.label(FORMER_TENANT).is_some()
+                && uid == latest.annotation(RECORDED_UID)
+                && latest.annotation(HAS_TENANT).is_none();
+            let annotations = map! { RECORDED_UID => uid, HAS_TENANT => Value::Null };
+            (!is_marked)
+                .then(|| map! { "metadata" => map! { "labels" => labels, "annotations" => annotations } }.into())
         };
         ignore_gone(Handle::new(&api, namespace).patch(relabel).await)
     }

@@ -1,7 +1,7 @@
 //! What a deletion would take with it, and what a restore or a GitOps tool changes about it.
 
 use application::api::kinds;
-use client::resources::{CONFIG_MAPS, NAMESPACES, SECRETS};
+use client::resources::{CONFIG_MAPS, NAMESPACES};
 use keeper::internal::prune::Rules;
 use object::Value;
 use runtime::internal::Semantics;
@@ -86,19 +86,4 @@ async fn objects_lose_the_label_by_which_a_gitops_tool_prunes_the_application() 
     hub.deploy("{}", &spec(&[component("new", "new", "{}")])).await;
     let new = hub.f.get(&CONFIG_MAPS, "new").await.unwrap();
     assert_eq!((new.label("team"), new.label(APPLY_SET)), (Some("a"), None));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_deletion_leaves_a_secret_that_was_held_for_remaining_claims() {
-    let database = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {selector: {matchLabels: {app: db}},
-        template: {metadata: {labels: {app: db}}, spec: {containers: [{name: db, image: db}]}},
-        volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]}},
-        {apiVersion: v1, kind: Secret, metadata: {name: password}}";
-    let hub = Hub::new(&[], Rules { semantics: Semantics::V0_5, ..Rules::default() }).await;
-    hub.deploy("{}", &spec(&[objects("db", database), component("a", "a", "{}")])).await;
-    hub.deploy("{}", &spec(&[component("a", "a", "{}")])).await;
-    hub.expect("; held /default/password ClaimsRemain").await;
-    hub.f.delete(&kinds::APPLICATIONS, "app").await;
-    hub.f.gone(&kinds::APPLICATIONS, "app").await;
-    assert!(hub.f.get(&SECRETS, "password").await.is_some());
 }

@@ -12,6 +12,7 @@ mod library;
 mod life;
 mod migration;
 mod model;
+mod passwords;
 mod placement;
 mod policy_definitions;
 mod races;

@@ -6,6 +6,7 @@ use client::{Client, DeleteParams, Patch, PatchParams, Resource};
 use controllers::InProcess;
 use manager::admission::in_server::Managed;
 use object::{Value, json, yaml};
+use runtime::internal::Semantics;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
@@ -67,9 +68,13 @@ impl Drop for Fixture {
 impl Fixture {
     /// A server, a tenant `solar` with the namespaces `solar-a` and `solar-b`, and a tenant `wind` with `wind-a`.
     pub async fn new() -> Self {
+        Fixture::with_semantics(Semantics::default()).await
+    }
+
+    pub async fn with_semantics(semantics: Semantics) -> Self {
         let store = test_kit::store();
         let authorizer = apiserver::rbac::Rbac::open(store.clone()).await.unwrap();
-        let admission = manager::Admission::default();
+        let admission = manager::Admission::default().with_semantics(semantics);
         let gate = Arc::new(Gate { is_open: watch::Sender::new(true), held: Mutex::default() });
         let managed: Arc<dyn apiserver::admission::Admission> = Arc::new(managed(&admission).with(Slow(gate.clone())));
         let options = apiserver::Options { authorizer, admission: managed, ..apiserver::Options::default() };

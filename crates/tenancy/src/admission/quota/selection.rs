@@ -1,6 +1,5 @@
 //! Keeps a tenant's members from choosing, by the labels of a namespace, which quotas and pools apply to it.
 
-use super::super::confinement::is_allowed;
 use super::super::rejection::Rejection;
 use super::super::{Context, namespaces};
 use crate::api::labels::{NAME, PROTECT_LIMITS};
@@ -11,6 +10,7 @@ use crate::api::{GROUP, TENANTS_CRD};
 use crate::index::TENANT_LABEL;
 use crate::limits::{Kind, Limit};
 use crate::quota;
+use crate::shared::administrators::is_allowed;
 use crate::shared::{Shared, rules};
 use crate::tenant::metadata;
 use crate::tenant::owners::{is_owner, is_tenant_user};
@@ -45,7 +45,7 @@ pub(in crate::admission) async fn validate(
             true => map! { "verb" => "patch", "group" => GROUP, "resource" => &*limit.kind.resource().plural },
             false => map! { "verb" => "patch", "resource" => "namespaces" },
         };
-        if is_allowed(shared, request, permission).await? {
+        if is_allowed(&shared.client, request, permission).await? {
             continue;
         }
         let change = format!("these labels move the namespace {direction} {limit}");

@@ -1,12 +1,12 @@
 //! Validation of CustomQuotas and GlobalCustomQuotas.
 
 use super::super::Context;
-use super::super::confinement::is_allowed;
 use super::super::rejection::Rejection;
 use crate::api::custom_quota::{Declaration, Kind, Spec, Total};
 use crate::api::discovery;
 use crate::quota::custom::in_turn;
 use crate::shared::Shared;
+use crate::shared::administrators::is_allowed;
 use client::{Error, Resource};
 use object::{Value, map};
 use runtime::admission::Request;
@@ -49,7 +49,7 @@ pub(super) async fn review(
         let plural = resource.as_ref().map_or("*", |resource| &resource.plural);
         let list =
             map! { "verb" => "list", "group" => kind.group.as_str(), "resource" => plural, "namespace" => namespace };
-        if !is_allowed(shared, request, list).await? {
+        if !is_allowed(&shared.client, request, list).await? {
             return Err(format!(
                 "spec.sources: user {:?} cannot list {kind}, which the quota would disclose",
                 request.user

@@ -1,6 +1,7 @@
 //! The controller of ResourcePermit.
 
 mod prepare;
+mod proof;
 mod sealing;
 mod status;
 mod targets;
@@ -12,8 +13,8 @@ use crate::api::labels::FINALIZER;
 use crate::api::permit::{Actor, Failure, Permit, Phase, Stage, Transition};
 use crate::index::{TENANT_LABEL, is_terminating};
 use crate::resources::boundary;
-use crate::resources::executor::Executor;
 use crate::resources::identity::Account;
+use crate::resources::principal::Principal;
 use crate::shared::Shared;
 use client::{Cache, DeleteParams, Queue};
 use jiff::Timestamp;
@@ -105,7 +106,7 @@ impl Controller for Permits {
 
     fn forget(&self, key: &str) {
         let key = format!("{PREFIX}{key}");
-        self.shared.acts_as(&key, &Executor::Manager);
+        self.shared.acts_as(&key, &Principal::Manager);
         self.shared.keeper.forget(&key);
     }
 }

@@ -3,7 +3,7 @@
 use super::targets::desired;
 use super::{Step, Trouble, parent};
 use crate::api::permit::{Actor, Phase, RenderedBlock, Transition};
-use crate::api::{GLOBAL_PERMIT_TEMPLATES, PERMIT_TEMPLATES, PERMITS};
+use crate::api::{GLOBAL_PERMIT_TEMPLATES, PERMIT_TEMPLATES};
 use crate::permit::approval;
 use crate::permit::record::system;
 use crate::permit::render::{Params, render};
@@ -11,9 +11,9 @@ use crate::permit::template::PermitTemplate;
 use crate::replication::{is_global, spare};
 use crate::resources::block::parse;
 use crate::resources::boundary::{Reach, declares, is_restricted};
-use crate::resources::executor::Executor;
 use crate::resources::identity::Account;
 use crate::resources::load::{Loader, redactor_of};
+use crate::resources::principal::{client_of, principal_of};
 use crate::resources::render::Moment;
 use crate::tenant::identity;
 use client::Client;
@@ -45,7 +45,7 @@ impl Step<'_> {
         {
             return Err(unresolved(format!("template {name:?} is not available in namespace {home:?}")));
         }
-        // The tenant of the namespace decides on the executor and its reach.
+        // The tenant of the namespace decides on the principal and its reach.
         if self.shared.tenancy.namespace(home).is_none() {
             return Err(Trouble::Error(super::Error::transient(format!("namespace {home} is not cached yet"))));
         }
@@ -64,17 +64,17 @@ impl Step<'_> {
 
         let is_global = object.namespace().is_empty();
         let account = shared.defaults().resolve(template.account.as_ref(), object.namespace());
-        let mut executor = Executor::of(self.object, account.clone(), &shared.tenancy);
-        if executor == Executor::Manager && !is_global && is_confined(&object) {
+        // A permit is confined if its template is.
+        if account.is_none() && !is_global && is_confined(&object) {
             let patch: Value = map! { "metadata" => map! { "labels" => map! { CONFINED => "true" } } }.into();
             self.handle.patch(|latest| (!is_confined(latest)).then(|| patch.clone())).await?;
-            executor = Executor::tenant(&shared.tenancy, namespace);
         }
-        if identity::prepare(shared, &executor).await? {
+        let principal = &principal_of(&self.handle.latest(), account.clone(), &shared.tenancy);
+        if identity::prepare(shared, principal).await? {
             // A failed dry run is final, so the API server gets time to honor the new RoleBindings.
             return Ok(Some(Duration::from_millis(200)));
         }
-        shared.acts_as(&parent(self.object).key, &executor);
+        shared.acts_as(&parent(self.object).key, principal);
         let impersonation: Value =
             account.as_ref().map(|it| map! { "name" => it.name.as_str(), "namespace" => it.namespace.as_str() }).into();
         if Account::recorded(self.object) != account {
@@ -82,7 +82,7 @@ impl Step<'_> {
             self.set_status(map! { "request" => map! { "impersonation" => impersonation.clone() } }).await?;
         }
 
-        let client = executor.client(&shared.client);
+        let client = client_of(principal, &shared.client);
         let mut loader = Loader::new(client.clone());
         let reach = (!is_global && account.is_none()).then(|| Reach::from(&shared.tenancy, namespace));
         let may_read = |place: &str| reach.is_none_or(|reach| reach.includes(place));
@@ -132,11 +132,7 @@ impl Step<'_> {
             }
             other => other?,
         }
-        // The record is bound to the stored form, which has the defaults of the CRD.
-        if shared.trust.guards(namespace).await? {
-            self.set_status(fields.clone()).await?;
-            shared.trust.vouch(&PERMITS, &self.handle.latest()).await?;
-        }
+        self.vouch(fields).await?;
         self.submit(&template, fields.clone()).await.map(|()| None)
     }
 

@@ -2,18 +2,13 @@
 
 use super::{Step, Trouble};
 use crate::api::permit::RenderedBlock;
-use client::Error;
 use confidential::{Redactor, Scope, has_sealed_values};
 use object::Value;
-use runtime::internal::sealing;
 
 impl Step<'_> {
     /// Seals the Secrets in the blocks of a snapshot.
     pub(super) async fn seal(&self, blocks: &mut [Value], sources: &Redactor) -> Result<(), Trouble> {
-        let key = match sealing::key(&self.shared.client).await {
-            Err(Error::Content(why)) => return Err(Trouble::wait("SealingFailed", why)),
-            key => key?,
-        };
+        let key = self.key(|why| Trouble::wait("SealingFailed", why)).await?;
         for target in blocks.iter_mut().filter_map(|block| block.get_mut("targets")?.as_array_mut()).flatten() {
             key.seal_secret(self.scope(), target, sources);
         }
@@ -26,10 +21,7 @@ impl Step<'_> {
         if !blocks.iter().flat_map(|block| &block.targets).any(|target| has_sealed_values(target)) {
             return Ok(blocks);
         }
-        let key = match sealing::key(&self.shared.client).await {
-            Err(Error::Content(why)) => return Err(Trouble::unapplied(why)),
-            key => key?,
-        };
+        let key = self.key(Trouble::unapplied).await?;
         for target in blocks.iter_mut().flat_map(|block| &mut block.targets) {
             target.0 = key.unseal_secret(self.scope(), target).map_err(|error| {
                 Trouble::unapplied(format!("failed to read Secret {}: {error}; request a new permit", target.name()))

@@ -1,13 +1,12 @@
 //! Applies and releases the objects of a permit.
 
 use super::{Step, Trouble, parent};
-use crate::api::PERMITS;
 use crate::api::permit::{Permit, RenderedBlock};
 use crate::replication::surroundings::Neighbourhood;
 use crate::replication::{is_global, spare};
 use crate::resources::boundary::Reach;
-use crate::resources::executor::Executor;
 use crate::resources::identity::Account;
+use crate::resources::principal::{Principal, client_of, principal_of};
 use crate::resources::{block, boundary, inventory};
 use crate::tenant::identity;
 use client::{Client, Clock};
@@ -25,8 +24,8 @@ impl Step<'_> {
     /// Applies the recorded snapshot, and stores the inventory. With `Extent::Part`, it only heals the objects that were
     /// applied before, and releases those whose namespace has left the tenant.
     pub(super) async fn apply(&self, end: Option<Timestamp>, extent: Extent) -> Result<Outcome, Trouble> {
-        let (shared, parent, executor) = (self.shared, parent(self.object), self.executor());
-        if !shared.trust.verify(&PERMITS, self.object, "").await? {
+        let (shared, parent, principal) = (self.shared, parent(self.object), self.principal());
+        if !self.is_authentic().await? {
             return Err(Trouble::unapplied(
                 "the snapshot is not the one that the manager rendered; request a new permit",
             ));
@@ -35,23 +34,23 @@ impl Step<'_> {
         let applied = (extent == Extent::Part).then_some(stored.as_slice());
         let mut desired = desired(&self.unsealed_blocks().await?, &shared.clock, end, applied)?;
         if !desired.is_empty() {
-            identity::prepare(shared, &executor).await?;
+            identity::prepare(shared, &principal).await?;
         }
-        if boundary::is_restricted(self.object) && !matches!(executor, Executor::Account(_)) {
+        if boundary::is_restricted(self.object) && !principal.is_account() {
             desired.iter_mut().for_each(|desired| spare(&shared.keeper, desired, is_global));
         }
-        let departed = self.out_of_tenant(&executor, &desired).await?;
+        let departed = self.out_of_tenant(&principal, &desired).await?;
         if let Some(namespace) = departed.first().filter(|_| extent == Extent::Whole) {
             return Err(Trouble::unapplied(format!("namespace {namespace} is no longer in the permit's tenant")));
         }
         desired.retain(|target| !departed.contains(target.object.namespace()));
-        let inventory = self.begin(&executor).await?;
+        let inventory = self.begin(&principal).await?;
         let run = Run { parent: &parent, inventory, desired, extent, verify: extent == Extent::Whole };
-        let mut outcome = shared.keeper.reconcile(&executor.client(&shared.client), run, self).await?;
+        let mut outcome = shared.keeper.reconcile(&client_of(&principal, &shared.client), run, self).await?;
         let has_left = |item: &mut Item| departed.contains(item.identity.namespace.as_str());
         let withdrawn = Vec::from_iter(outcome.items.extract_if(.., has_left));
         if !withdrawn.is_empty() {
-            let rest = self.release_items(&executor, withdrawn).await?;
+            let rest = self.release_items(&principal, withdrawn).await?;
             outcome.items.extend(rest.items);
             outcome.retry_after = outcome.retry_after.into_iter().chain(rest.retry_after).min();
             Item::sort(&mut outcome.items);
@@ -62,28 +61,28 @@ impl Step<'_> {
 
     /// Deletes or orphans all targets.
     pub(super) async fn release(&self) -> Result<Outcome, Error> {
-        let executor = self.executor();
-        self.release_items(&executor, self.begin(&executor).await?).await
+        let principal = self.principal();
+        self.release_items(&principal, self.begin(&principal).await?).await
     }
 
-    async fn release_items(&self, executor: &Executor, items: Vec<Item>) -> Result<Outcome, Error> {
-        let outcome = self.release_through(&executor.client(&self.shared.client), executor, items).await?;
-        if outcome.release_failures == 0 || *executor == Executor::Manager {
+    async fn release_items(&self, principal: &Principal, items: Vec<Item>) -> Result<Outcome, Error> {
+        let outcome = self.release_through(&client_of(principal, &self.shared.client), principal, items).await?;
+        if outcome.release_failures == 0 || *principal == Principal::Manager {
             return Ok(outcome);
         }
         // Revoking the execution account's permissions must not extend the permit.
-        self.release_through(&self.shared.client, executor, outcome.items).await
+        self.release_through(&self.shared.client, principal, outcome.items).await
     }
 
     async fn release_through(
         &self,
         client: &Client,
-        executor: &Executor,
+        principal: &Principal,
         inventory: Vec<Item>,
     ) -> Result<Outcome, Error> {
         let (shared, parent) = (self.shared, &parent(self.object));
         let (guard, surroundings) =
-            (shared.keeper.guard(self.object), Neighbourhood::new(shared, self.object, parent, None, executor));
+            (shared.keeper.guard(self.object), Neighbourhood::new(shared, self.object, parent, None, principal));
         let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
         let slice = Slice::releasing(&guard, &surroundings, &shared.client);
         Ok(shared.keeper.reconcile_slice(client, run, self, &slice).await?.0)
@@ -91,11 +90,11 @@ impl Step<'_> {
 
     /// Returns the namespaces of the targets that a permit may no longer write, because they are not in its tenant. The
     /// rendering has checked that too, but a namespace can move at any time.
-    async fn out_of_tenant(&self, executor: &Executor, desired: &[Desired]) -> Result<BTreeSet<String>, Error> {
+    async fn out_of_tenant(&self, principal: &Principal, desired: &[Desired]) -> Result<BTreeSet<String>, Error> {
         let (tenancy, home) = (&self.shared.tenancy, self.object.namespace());
         let mut others = BTreeSet::from_iter(desired.iter().map(|target| target.object.namespace().to_owned()));
         others.retain(|name| !["", home].contains(&name.as_str()));
-        if others.is_empty() || !boundary::is_restricted(self.object) || matches!(executor, Executor::Account(_)) {
+        if others.is_empty() || !boundary::is_restricted(self.object) || principal.is_account() {
             return Ok(BTreeSet::new());
         }
         for name in others.iter().map(String::as_str).chain([home]) {
@@ -106,15 +105,15 @@ impl Step<'_> {
     }
 
     /// Announces a run to the keeper and to admission, and returns its inventory.
-    async fn begin(&self, executor: &Executor) -> Result<Vec<Item>, Error> {
+    async fn begin(&self, principal: &Principal) -> Result<Vec<Item>, Error> {
         let (shared, key) = (self.shared, parent(self.object).key);
         shared.keeper.set_restricted(&key, boundary::is_restricted(self.object));
-        shared.acts_as(&key, executor);
+        shared.acts_as(&key, principal);
         Ok(inventory::without_deleted_namespaces(&shared.client, &shared.tenancy, stored_items(self.permit)).await?)
     }
 
-    fn executor(&self) -> Executor {
-        Executor::of(self.object, Account::of(&self.permit.status.request.impersonation, ""), &self.shared.tenancy)
+    fn principal(&self) -> Principal {
+        principal_of(self.object, Account::of(&self.permit.status.request.impersonation, ""), &self.shared.tenancy)
     }
 
     /// Returns the problems of a run. A failed permit needs a manual retry, so a brief outage is an error instead.

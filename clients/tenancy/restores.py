@@ -1,0 +1,112 @@
+"""A backup that is restored in any order has the same data and permissions, except that temporary access has ended."""
+
+import os
+import random
+from typing import Any
+
+from applications import application, deploy, is_confined, objects, outcome
+from cluster import TENANT, Cluster, Json, binding, eventually, new, path, replication, user
+from trust import label, outside, volume, with_parents
+
+ORDERS = 2
+PASSWORD = "{apiVersion: v1, kind: Secret, metadata: {name: password}, stringData: {value: {{ randAlphaNum 20 | quote }} }}"
+# A backup tool creates these first, because nothing else can exist without them.
+FIRST = ["Tenant", "Namespace", "PersistentVolume"]
+OTHERS = """ClusterRole RoleBinding ConfigMap Secret PersistentVolumeClaim GlobalTenantResource ResourcePermitTemplate ResourcePermit
+    ApplicationRevision ResourceTracker""".split()  # noqa: SIM905
+JOB = {
+    "apiVersion": "batch/v1",
+    "kind": "Job",
+    "metadata": {"name": "migrate"},
+    "spec": {"ttlSecondsAfterFinished": 0, "template": {"spec": {"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]}}},
+}
+SHOP = application("solar-1/shop", objects(volume("shop-data"), JOB))
+REQUESTS = [(actor, "get", "secrets", f"solar-{i}") for actor in ("solar", "guest", "system:stanchion:tenant:solar") for i in (1, 2)]
+
+
+def start(c: Cluster, semantics: str) -> None:
+    c.start_server("--in-memory", "--manager", f"--semantics={semantics}", "--workloads=simulated", "--simulated-pod-run=10ms")
+    eventually(lambda: c.can("nobody", "create", "namespaces") and bool(c.get("ClusterRole", "stanchion-application-editor")))
+
+
+def populate(c: Cluster) -> None:
+    with_parents(c, "solar", 2)
+    label(c, "solar-2", {TENANT: None})
+    c.reconcile(replication("data", "solar", {"rawItems": [volume("data")]}, {"generators": [{"template": PASSWORD}], "policy": {"condition": "object == null"}}))
+    deploy(c, SHOP, "solar")
+    c.apply(binding("solar-1/granter", "cluster-admin", user("system:serviceaccount:solar-1:granter")), new("ServiceAccount", "solar-1/granter"))
+    resources = [{"targets": [binding("solar-1/guest", "admin", user("guest"))]}]
+    template = {"impersonation": {"name": "granter"}, "approvals": {"auto": True}, "defaultDuration": "1h", "resources": resources}
+    c.reconcile(new("ResourcePermitTemplate", "solar-1/access", spec=template))
+    permit = new("ResourcePermit", "solar-1/access", spec={"template": {"kind": "ResourcePermitTemplate", "name": "access"}})
+    eventually(lambda: c.create(permit, "solar").message, "")
+    eventually(lambda: c.can("guest", "get", "secrets", "solar-1") and not jobs(c))
+
+
+def jobs(c: Cluster) -> list[Json]:
+    return list(c.send("GET", "/apis/batch/v1/namespaces/solar-1/jobs").body["items"])
+
+
+def back_up(c: Cluster, kind: str) -> list[Json]:
+    """Returns the objects of the tenant, as a backup has them: without UID, owners and status."""
+    saved = []
+    for obj in c.get(kind)["items"]:
+        metadata = {field: value for field, value in obj["metadata"].items() if field in ("name", "namespace", "labels", "annotations", "managedFields")}
+        obj.get("spec", {}).get("claimRef", {}).pop("uid", None)
+        if kind == "PersistentVolume" or "solar" in metadata.get("namespace", metadata["name"]) or metadata["name"] in ("data", "parents"):
+            saved.append({field: value for field, value in obj.items() if field != "status"} | new(kind, "") | {"metadata": metadata})
+    return saved
+
+
+def restore(c: Cluster, obj: Json) -> None:
+    """Creates an object, and overwrites the values of one that a controller has generated in the meantime."""
+    response = c.create(obj)
+    if response.code == 409 and obj["kind"] == "Secret":
+        response = c.patch("Secret", f"{obj['metadata']['namespace']}/{obj['metadata']['name']}", {"data": obj["data"]})
+    # A permit whose template is still missing is rejected, which ends its access as well.
+    assert response.ok or response.code == 409 or obj["kind"] == "ResourcePermit", response
+
+
+def state(c: Cluster) -> dict[str, Any]:
+    return {
+        "password": c.get("Secret", "solar-1/password")["data"],
+        "claims": sorted(it["metadata"]["name"] for it in c.get("PersistentVolumeClaim", "solar-1/")["items"]),
+        "allowed": [request for request in REQUESTS if c.can(*request)],
+        "confined": is_confined(c, "solar-1/shop"),
+        "outcome": outcome(c, SHOP),
+    }
+
+
+def check_restores(semantics: str) -> None:
+    with Cluster() as c:
+        start(c, semantics)
+        populate(c)
+        expected = state(c)
+        expected["allowed"] = [request for request in expected["allowed"] if request[0] != "guest"]
+        first, others, applications = ([obj for kind in kinds for obj in back_up(c, kind)] for kinds in (FIRST, OTHERS, ["Application"]))
+    for seed in range(base := int(os.environ.get("STANCHION_SEED", "0")), base + ORDERS):
+        order = random.Random(seed).sample(others, len(others))
+        # An Application needs its revisions, but not its trackers, which Velero restores after it.
+        position = 1 + max(i for i, obj in enumerate(order) if obj["kind"] == "ApplicationRevision")
+        trackers = [obj for obj in order if obj["kind"] == "ResourceTracker" and seed % 2]
+        order = [obj for obj in order[:position] + applications + order[position:] if obj not in trackers] + trackers
+        with Cluster() as c:
+            start(c, semantics)
+            for obj in first + order:
+                restore(c, obj)
+            eventually(lambda: state(c), expected)
+            events = c.send("GET", "/api/v1/namespaces/solar-1/events").body["items"]
+            assert not jobs(c) and not [it for it in events if it["involvedObject"]["kind"] == "Job"], f"seed {seed}: the Job ran again"
+            c.apply(binding("solar-2/leftover", "cluster-admin", user("solar")))
+            eventually(lambda: c.can("solar", "get", "secrets", "solar-2"))
+            deploy(c, application("solar-2/escape", outside("escape")), "solar", "knows no tenant")
+            assert c.send("DELETE", path(SHOP), actor="solar").ok
+            eventually(lambda: c.get("Application", "solar-1/shop") or c.get("PersistentVolumeClaim", "solar-1/shop-data"), {})
+
+
+def test_restores_when_the_author_decides(_: Cluster) -> None:
+    check_restores("0.4")
+
+
+def test_restores_when_the_namespace_decides(_: Cluster) -> None:
+    check_restores("0.5")

@@ -1,0 +1,159 @@
+//! Relates Secrets to the volumes of the workloads that leave an Application, in the same cluster and namespace.
+//!
+//! The relation is stored on each Secret that stays, so that a later prune still knows it.
+
+use std::collections::HashMap;
+
+use client::Patch;
+use keeper::internal::removal::links::{self, NEEDED_BY, Volume, Volumes};
+use keeper::internal::removal::{Cause, Role, Verdict};
+use object::map;
+use runtime::internal::Semantics;
+
+use super::garbage::{Found, Garbage, Item};
+use super::needs::Remainder;
+use crate::dispatch::Error;
+use crate::dispatch::write::{Writer, patching};
+use crate::tracker::{Entry, ResourceKey};
+
+/// A Secret that outlives a sweep, and the volumes that it has to name before they or their workloads leave.
+pub(super) struct Link<'a> {
+    pub secret: &'a Entry,
+    pub volumes: Volumes,
+    /// The positions of the items that supply the volumes.
+    pub sources: Vec<usize>,
+}
+
+/// An item that is a volume, creates some, or mounts some.
+struct Source<'a> {
+    position: usize,
+    item: &'a Item,
+    volumes: Volumes,
+}
+
+impl Source<'_> {
+    /// Returns whether the item uses a Secret, or shares one of its `units`. One of an unknown unit may share any.
+    fn concerns(&self, secret: &Entry, units: &[String]) -> bool {
+        let own = &self.item.part.units;
+        is_near(&self.item.entry, secret)
+            && (own.is_empty() || own.iter().any(|unit| units.contains(unit)) || uses(self.item, secret))
+    }
+}
+
+/// Adds each Secret to the units of the workloads that use it, and of the volumes that it is linked with. Its volumes that are
+/// neither garbage nor deployed become its `outside_volumes`.
+pub(super) fn join(items: &mut [Item], remainder: &Remainder, semantics: Semantics) {
+    let (sources, mut joined) = (sources(items, remainder, semantics), Vec::new());
+    let by_key: HashMap<ResourceKey, &Item> = leaving(items).map(|(_, item)| (item.entry.key(), item)).collect();
+    let workloads = Vec::from_iter(items.iter().filter(|item| !links::used_secrets(item.object()).is_empty()));
+    for (position, secret) in items.iter().enumerate().filter(|(_, item)| item.part.role == Role::Secret) {
+        let users = workloads.iter().filter(|item| uses(item, &secret.entry));
+        let mut units = Vec::from_iter(users.flat_map(|item| item.part.units.iter().cloned()));
+        let mut volumes = links::recorded(secret.object());
+        for source in sources.iter().filter(|source| source.concerns(&secret.entry, &secret.part.units)) {
+            volumes.extend(source.volumes.iter().cloned());
+        }
+        volumes.retain(|volume| {
+            let key = key_of(volume, &secret.entry);
+            units.extend(by_key.get(&key).into_iter().flat_map(|item| item.part.units.iter().cloned()));
+            !by_key.contains_key(&key) && !remainder.deploys(&key)
+        });
+        joined.push((position, units, volumes));
+    }
+    for (position, units, volumes) in joined {
+        if let Some(secret) = items.get_mut(position) {
+            secret.part.units.extend(units);
+            secret.outside_volumes = volumes;
+        }
+    }
+}
+
+/// Finds out whether any claim of a Secret's `outside_volumes` remains.
+pub(super) async fn look_outside(writer: Writer<'_>, secret: &mut Item) {
+    let (entry, volumes) = (&secret.entry, secret.outside_volumes.clone());
+    let read = async {
+        let client = writer.fleet.client_as(&entry.cluster, None).map_err(Error::Cluster)?;
+        let remaining = links::remaining(&client, &entry.identity.namespace, volumes).await;
+        remaining.map_err(|error| Error::request(&entry.identity, error))
+    };
+    match read.await {
+        Ok(remaining) => secret.part.is_beside_data |= !remaining.is_empty(),
+        Err(error) => secret.found = Found::failed(writer, &entry.cluster, error.into()),
+    }
+}
+
+impl Garbage {
+    /// Returns the links to store before the `verdicts` are executed.
+    pub(super) fn links(&self, verdicts: &[Verdict]) -> Vec<Link<'_>> {
+        let mut sources = sources(&self.items, &self.remainder, self.semantics);
+        sources.retain(|source| match (verdicts.get(source.position), &source.item.found) {
+            (_, Found::Failed(_) | Found::Unreachable(_)) | (None | Some(Verdict::Hold(_) | Verdict::Wait(_)), _) => {
+                false
+            }
+            (Some(Verdict::Delete(_)), _) => !source.item.is_data(),
+            (Some(_), Found::Gone) => !source.item.is_data(),
+            (Some(_), Found::Present(_)) => true,
+        });
+        let outlives = |(item, verdict): &(&Item, &Verdict)| {
+            item.part.role == Role::Secret && matches!(verdict, Verdict::Hold(_) | Verdict::Wait(_) | Verdict::HandOver)
+        };
+        let undeleted =
+            self.items.iter().zip(verdicts).filter(outlives).map(|(item, _)| (&item.entry, &item.part.units));
+        let wanted = self.remainder.secrets.iter().map(|(entry, units)| (entry, units));
+        let mut all = Vec::new();
+        for (secret, units) in wanted.chain(undeleted) {
+            let related = Vec::from_iter(sources.iter().filter(|source| source.concerns(secret, units)));
+            if !related.is_empty() {
+                let volumes = related.iter().flat_map(|source| source.volumes.iter().cloned()).collect();
+                all.push(Link { secret, volumes, sources: related.iter().map(|source| source.position).collect() });
+            }
+        }
+        all
+    }
+}
+
+impl Link<'_> {
+    /// Stores the link, if the Secret exists and is the Application's.
+    pub async fn store(&self, writer: Writer<'_>) -> Result<(), Error> {
+        let Entry { cluster, identity, .. } = self.secret;
+        let Some(live) = writer.owned(self.secret).await.map_err(Error::Cluster)? else { return Ok(()) };
+        let failed = |error| Error::request(identity, error);
+        let client = writer.fleet.client_as(cluster, None).map_err(Error::Cluster)?;
+        let Some(annotation) = links::extended(&client, &live, &self.volumes).await.map_err(failed)? else {
+            return Ok(());
+        };
+        let metadata = map! { "uid" => live.meta_str("uid"), "annotations" => map! { NEEDED_BY => annotation } };
+        let patch = Patch::Merge(map! { "metadata" => metadata }.into());
+        let cluster = writer.finalizer_cluster(cluster).map_err(Error::Cluster)?;
+        cluster.patch(identity, &patch, &patching(false)).await.map(drop).map_err(failed)
+    }
+}
+
+/// Returns the items with their positions, except the held ones that are gone or are rendered again.
+fn leaving(items: &[Item]) -> impl Iterator<Item = (usize, &Item)> {
+    items.iter().enumerate().filter(|(_, item)| !matches!((&item.found, item.cause), (Found::Gone, Cause::Held(_))))
+}
+
+/// Returns the items that have volumes. Before 0.5, a mounted claim counts only if it is the Application's.
+fn sources<'a>(items: &'a [Item], remainder: &Remainder, semantics: Semantics) -> Vec<Source<'a>> {
+    let is_listed = |key: ResourceKey| remainder.lists(&key) || items.iter().any(|item| item.entry.key() == key);
+    let source = |(position, item): (usize, &'a Item)| {
+        let counts = |volume: &Volume| semantics >= Semantics::V0_5 || is_listed(key_of(volume, &item.entry));
+        let own = Volume::of(&item.entry.identity.object(), item.object());
+        let volumes: Volumes = own.into_iter().chain(links::mounted(item.object()).filter(counts)).collect();
+        (!volumes.is_empty()).then_some(Source { position, item, volumes })
+    };
+    leaving(items).filter_map(source).collect()
+}
+
+fn uses(workload: &Item, secret: &Entry) -> bool {
+    is_near(&workload.entry, secret) && links::used_secrets(workload.object()).contains(&secret.identity.name.as_str())
+}
+
+fn is_near(a: &Entry, b: &Entry) -> bool {
+    (&a.cluster, &a.identity.namespace) == (&b.cluster, &b.identity.namespace)
+}
+
+fn key_of(volume: &Volume, neighbour: &Entry) -> ResourceKey {
+    ResourceKey { cluster: neighbour.cluster.clone(), object: volume.key(&neighbour.identity.namespace) }
+}

@@ -1,0 +1,103 @@
+//! Ties the generated values of a replication to its volumes in the same namespace, whose data may need them.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use client::{Client, Error};
+use compact_str::CompactString;
+use object::Value;
+use runtime::internal::Semantics;
+
+use crate::cluster::Cluster;
+use crate::identity::{Identity, Kind, ObjectKey};
+use crate::item::Item;
+use crate::names::Family;
+use crate::prune::{Guard, holds_values, is_generated};
+use crate::removal::Need;
+use crate::removal::links::{self, NEEDED_BY, Volume, Volumes};
+use crate::run::Work;
+use crate::{managed, tracking};
+
+/// The objects of one prune that can be linked, by namespace.
+#[derive(Default)]
+pub(crate) struct Linkable {
+    /// The parent's Secrets and ConfigMaps, where it releases anything, each with the parent's field manager.
+    values: HashMap<CompactString, Vec<(ObjectKey, Arc<str>)>>,
+    /// The volumes that it releases.
+    leaving: HashMap<CompactString, Volumes>,
+    /// The objects whose release is held or has not finished. The values are released last, so they know all of them.
+    unreleased: HashMap<ObjectKey, Need>,
+}
+
+impl Linkable {
+    /// Notes that an item stays in the inventory for now.
+    pub fn note_unreleased(&mut self, item: &Item, is_held: bool) {
+        self.unreleased.insert(item.identity.object(), if is_held { Need::HeldData } else { Need::WaitingData });
+    }
+}
+
+impl Work<'_> {
+    /// Collects the objects that can be linked when `unwanted` are released. A permit has none, because its access must end.
+    pub fn linkable(&self, unwanted: &[Item]) -> Linkable {
+        let mut linkable = Linkable::default();
+        if self.parent.family != Family::Replications || unwanted.is_empty() {
+            return linkable;
+        }
+        for key in unwanted.iter().map(|item| item.identity.object()) {
+            linkable.leaving.entry(key.namespace.clone()).or_default().extend(Volume::of(&key, &Value::Null));
+        }
+        for (key, manager) in self.keeper.shared.index.lock().claimed(&self.parent.key) {
+            if holds_values(key) && linkable.leaving.contains_key(&key.namespace) {
+                linkable.values.entry(key.namespace.clone()).or_default().push((key.clone(), manager.clone()));
+            }
+        }
+        linkable.values.values_mut().for_each(|keys| keys.sort());
+        linkable
+    }
+
+    /// Records the volumes of an item on the parent's generated values, before the item leaves the inventory. `live` is null
+    /// if its object is gone. Returns the number of writes.
+    pub async fn link(&self, item: &Item, live: &Value, linkable: &Linkable, guard: &Guard) -> Result<usize, Error> {
+        let (Some(client), key) = (self.privileged, item.identity.object()) else { return Ok(0) };
+        let counts = |volume: &Volume| {
+            let claimants = self.keeper.claimants(&volume.key(&key.namespace));
+            guard.rules.semantics >= Semantics::V0_5 || claimants.iter().any(|parent| **parent == *self.parent.key)
+        };
+        let volumes: Volumes = Volume::of(&key, live).into_iter().chain(links::mounted(live).filter(counts)).collect();
+        let Some(candidates) = linkable.values.get(&key.namespace).filter(|_| !volumes.is_empty()) else {
+            return Ok(0);
+        };
+        let mut writes = 0;
+        for (ObjectKey { kind, namespace, name, .. }, manager) in candidates {
+            let id = Identity { kind: Kind::new("v1", kind), namespace: namespace.clone(), name: name.clone() };
+            let Some(values) = Cluster::get(client, &id).await? else { continue };
+            // The manager writes, so the object must provably be the parent's.
+            if is_generated(&id.object(), &values)
+                && managed::applied(&values, manager).is_some()
+                && let Some(annotation) = links::extended(client, &values, &volumes).await?
+            {
+                let mut operations = Vec::new();
+                tracking::add(&values, "annotations", NEEDED_BY, &annotation, &mut operations);
+                Work { cluster: client, ..*self }.patch_tracking(&id, tracking::guarded(&values, operations)).await?;
+                writes += 1;
+            }
+        }
+        Ok(writes)
+    }
+
+    /// Returns the data that needs the generated values in `live`.
+    pub async fn need(&self, client: &Client, live: &Value, linkable: &Linkable) -> Result<Need, Error> {
+        let namespace = live.namespace();
+        let mut volumes = links::recorded(live);
+        volumes.extend(linkable.leaving.get(namespace).into_iter().flatten().cloned());
+        let need_of = |key: ObjectKey| match linkable.unreleased.get(&key) {
+            Some(need) => *need,
+            None if self.keeper.shared.index.lock().is_wanted_by(&key, &self.parent.key) => Need::None,
+            None => Need::RemainingClaims,
+        };
+        let remaining = links::remaining(client, namespace, volumes).await?;
+        let needs = Vec::from_iter(remaining.iter().map(|volume| need_of(volume.key(namespace))));
+        let by_precedence = [Need::RemainingClaims, Need::HeldData, Need::WaitingData];
+        Ok(by_precedence.into_iter().find(|need| needs.contains(need)).unwrap_or(Need::None))
+    }
+}
