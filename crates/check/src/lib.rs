@@ -29,6 +29,7 @@ mod repository;
 mod review;
 mod sandbox;
 mod schemas;
+mod secrets;
 mod settings;
 mod summary;
 mod unknown;

@@ -12,6 +12,8 @@ use tenancy::replication::Replication;
 
 const CAPSULE: &str = tenancy::api::GROUP;
 const KUBEVELA: &str = "core.oam.dev";
+/// The end of the note that an Application's preview has for a `helmchart` component.
+pub(crate) const CHART_OMISSION: &str = "is a Helm chart, which only the workflow renders";
 
 /// Installs the manager's CRDs for the groups that `objects` use, except those that the files define themselves.
 pub(crate) fn install_crds(sandbox: &Sandbox, objects: &[&Value], previous: &[&Value]) {
@@ -34,13 +36,7 @@ pub(crate) struct Rendering {
 
 /// Returns a rendering for each object; it is empty for other kinds.
 pub(crate) fn render(sandbox: &Sandbox, objects: &[&Value], context: &[&Value], namespace: &str) -> Vec<Rendering> {
-    let placed = |object: &Value| {
-        let mut object = object.clone();
-        if object.namespace().is_empty() {
-            object.metadata_mut().insert("namespace", namespace);
-        }
-        object
-    };
+    let placed = |object: &Value| in_namespace(object, namespace);
     let definitions: Vec<Value> =
         context.iter().chain(objects).copied().filter(|object| is_definition(object)).map(placed).collect();
     crate::parallel::map(objects, |object| {
@@ -57,6 +53,28 @@ pub(crate) fn render(sandbox: &Sandbox, objects: &[&Value], context: &[&Value], 
         };
         compiled.map_or_else(|cause| failure(&cause), |()| Rendering::default())
     })
+}
+
+/// Returns all objects that an Application applies, apart from those of its charts, or `None` if some are unknown.
+pub(crate) fn preview(application: &Value, definitions: &[&Value], namespace: &str) -> Option<Vec<Value>> {
+    let definitions: Vec<Value> = definitions.iter().map(|definition| in_namespace(definition, namespace)).collect();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().ok()?;
+    let preview =
+        runtime.block_on(Review::offline(&in_namespace(application, namespace), &definitions)).preview.ok()?;
+    preview.omissions.iter().all(|omission| omission.message.ends_with(CHART_OMISSION)).then_some(preview.objects)
+}
+
+fn in_namespace(object: &Value, default: &str) -> Value {
+    let mut object = object.clone();
+    if object.namespace().is_empty() {
+        object.metadata_mut().insert("namespace", default);
+    }
+    object
+}
+
+/// Returns whether an object is one of the manager's Applications.
+pub(crate) fn is_application(object: &Value) -> bool {
+    matches!(type_of(object), (KUBEVELA, _, "Application"))
 }
 
 /// Returns whether Applications can refer to an object, as to a ComponentDefinition.

@@ -6,10 +6,12 @@ use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::servers::{Planner, Server, defined_type};
 use crate::inventory::{self, Deployer, Entry, Extent, Inventory, Request, Site, Tool, Update};
 use crate::pipeline::{self, Job, Target};
+use crate::platform::CHART_OMISSION;
 use crate::proof::{self, Facts, Judgement};
 use crate::review::{self, Effects, Review};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
+use crate::secrets::Secrets;
 use crate::settings::Settings;
 use crate::versions::Report;
 use crate::{baseline, parallel, references};
@@ -17,9 +19,6 @@ use object::Value;
 use object::internal::version::{self, Version};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-
-/// The end of the note that an Application's preview has for a `helmchart` component.
-const CHART_OMISSION: &str = "is a Helm chart, which only the workflow renders";
 
 /// Settings of a check.
 #[derive(Clone, Debug)]
@@ -153,11 +152,7 @@ impl<'a> Check<'a> {
             entries.iter().zip(old_keys).filter(|(_, is_old)| *is_old).map(|(entry, _)| entry.index).collect();
         findings.extend(locate(&entries, judged, &old_keys));
         if !findings.is_empty() {
-            let secrets = review::diff::Secrets::of(entries.iter().chain(&old_entries).map(|entry| entry.manifest));
-            for finding in &mut findings {
-                secrets.redact(&mut finding.message);
-                secrets.redact(&mut finding.excerpt);
-            }
+            Secrets::of(entries.iter().chain(&old_entries).map(|entry| entry.manifest)).redact(&mut findings);
         }
         let definitions = input.manifests.iter().filter(|manifest| is_crd(&manifest.value)).count();
         let outcome = Outcome {

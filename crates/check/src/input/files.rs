@@ -19,9 +19,18 @@ pub(crate) struct Selection {
     pub charts: Vec<PathBuf>,
     /// `.gotmpl` files, which can be helmfiles.
     pub templates: Vec<PathBuf>,
+    /// Jsonnet programs and libraries.
     pub jsonnet: Vec<PathBuf>,
     /// Directories that cannot be read, and links that are not followed.
     pub findings: Vec<Finding>,
+}
+
+impl Selection {
+    /// Returns the kustomizations, the directories of the charts, and the other files.
+    pub fn paths(&self) -> Vec<PathBuf> {
+        let charts = self.charts.iter().map(|file| Path::new(".").join(file).with_file_name(""));
+        self.kustomizations.iter().cloned().chain(charts).chain(self.files.iter().map(|it| it.path.clone())).collect()
+    }
 }
 
 /// A file to read; `-` is standard input.
@@ -133,7 +142,7 @@ impl Walk<'_> {
                 _ if is_directory && file_type.is_symlink() => self.links.push_back(path),
                 _ if is_directory => self.directory(&path),
                 name if is_data || KUSTOMIZATIONS.contains(&name) => self.file(path, true),
-                _ if extension == "jsonnet" => self.found.jsonnet.push(path),
+                _ if extension == "jsonnet" || extension == "libsonnet" => self.found.jsonnet.push(path),
                 _ if extension == "gotmpl" => self.found.templates.push(path),
                 _ => {}
             }

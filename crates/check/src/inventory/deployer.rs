@@ -1,11 +1,13 @@
 //! Deployers: the request that each one sends, and the objects that it deletes.
 
-use super::Listing;
+use super::{Listing, OpaqueInput};
 use crate::input::place::Place;
 use crate::input::{Manifest, is_crd, type_of};
 use crate::proof::Doubt;
-use crate::repository::fields::{is_true, list, text};
+use crate::repository::fields::{given, is_true, list, text};
 use object::Value;
+use object::selector::Labels;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The program that applies objects.
@@ -47,9 +49,9 @@ pub(crate) struct Site {
 pub(crate) enum Extent {
     #[default]
     Whole,
-    /// The build succeeded without this many parts, such as remote bases.
-    Partial(usize),
-    /// A build failed or did not run, so the absence of an object means nothing.
+    /// The build succeeded without some parts, such as remote bases.
+    Partial,
+    /// A build failed or did not run.
     Failed,
 }
 
@@ -106,6 +108,12 @@ pub(crate) struct Deployer {
     pub parent: Option<Arc<Deployer>>,
     pub doubt: Option<Doubt>,
     pub extent: Extent,
+    /// The inputs on which its unknown objects depend. They are recorded only for a review.
+    pub opaque: BTreeSet<OpaqueInput>,
+    /// The name in the `Chart.yaml` of a HelmRelease's chart, if that is available.
+    pub chart: Option<String>,
+    /// The labels of the clusters for which an ApplicationSet generates it.
+    pub cluster_selector: Labels,
     /// Whether it fails on a namespaced object without a namespace.
     pub requires_namespace: bool,
 }
@@ -185,15 +193,18 @@ impl Deployer {
             Tool::Flux if self.is_set(&["spec", "force"]) || has_flux_option(object, "force", "enabled") => {
                 Update::Force
             }
+            // Argo CD replaces a CRD or a Namespace with an ordinary update, because of the objects in it.
+            Tool::Argo if method == Method::Create && (is_crd(object) || type_of(object).2 == "Namespace") => {
+                Update::Patch
+            }
             Tool::Argo if has_option("Force=true") && method != Method::ServerSide => Update::Force,
             _ => Update::Patch,
         };
         Request { method, update }
     }
 
-    /// Returns why it deletes an object and creates it again when that changes from `old` to `new`, even if the update is valid.
+    /// Returns why a sync deletes an object and creates it again, even if the update from `old` to `new` is valid or empty.
     pub fn recreation(&self, old: &Value, new: &Value) -> Option<&'static str> {
-        let has_option = |option| self.has_sync_option(option) || has_argo_option(new, option);
         let is_hook = |object: &Value| {
             let is_of_argo = object.annotation("argocd.argoproj.io/hook").is_some_and(|hook| hook != "Skip");
             let is_of_helm = object.annotation("helm.sh/hook").is_some();
@@ -203,24 +214,39 @@ impl Deployer {
         if is_hook(new) && !is_hook(old) {
             return Some("it becomes a hook, so it is deleted and created again");
         }
-        (self.tool == Tool::Argo && has_option("Replace=true") && has_option("Force=true") && old != new)
-            .then_some("Replace=true with Force=true deletes it and creates it again")
+        let is_replaced = self.request_for(new) == Request { method: Method::Create, update: Update::Force };
+        let is_synced = old != new || !self.has_sync_option("ApplyOutOfSyncOnly=true");
+        (is_replaced && is_synced)
+            .then_some("Replace=true with Force=true deletes it and creates it again in each sync")
     }
 
-    /// Returns the name, the namespace and the storage namespace of a HelmRelease's release, and the name of a chart from a
-    /// Helm repository. Flux uninstalls the release when one of them changes.
-    pub fn release(&self) -> Option<[String; 4]> {
-        let field = |key| self.object.str_at(&["spec", key]).filter(|text| !text.is_empty());
-        let (name, namespace) = (self.object.name(), self.object.namespace());
-        let default_name =
-            field("targetNamespace").map_or_else(|| name.to_owned(), |target| format!("{target}-{name}"));
-        let [target, storage] =
-            ["targetNamespace", "storageNamespace"].map(|key| field(key).unwrap_or(namespace).to_owned());
-        let chart = text(&self.object, &["spec", "chart", "spec", "chart"]);
-        let is_named = text(&self.object, &["spec", "chart", "spec", "sourceRef", "kind"]) == "HelmRepository";
-        let chart = if is_named { chart.to_owned() } else { String::new() };
-        (type_of(&self.object).2 == "HelmRelease")
-            .then(|| [field("releaseName").map_or(default_name, str::to_owned), target, storage, chart])
+    /// Returns whether Flux uninstalls the release of a HelmRelease when that becomes `new`.
+    pub fn is_uninstalled_by(&self, new: &Deployer) -> bool {
+        let is_renamed = self.chart.as_ref().zip(new.chart.as_ref()).is_some_and(|(before, after)| before != after);
+        let is_updated = text(&new.object, &["spec", "upgrade", "chartNameChangeStrategy"]) == "InPlaceUpdate";
+        type_of(&self.object).2 == "HelmRelease" && (self.release() != new.release() || is_renamed && !is_updated)
+    }
+
+    /// Returns the name, the namespace and the storage namespace of a HelmRelease's release.
+    fn release(&self) -> [String; 3] {
+        let field = |key| given(&self.object, &["spec", key]);
+        let name = match (field("releaseName"), field("targetNamespace")) {
+            (Some(name), _) => name.to_owned(),
+            (None, Some(target)) => format!("{target}-{}", self.object.name()),
+            (None, None) => self.object.name().to_owned(),
+        };
+        let namespace = |key| field(key).unwrap_or(self.object.namespace()).to_owned();
+        [name, namespace("targetNamespace"), namespace("storageNamespace")]
+    }
+
+    /// Returns whether it deletes the objects that leave its source, apart from marked ones.
+    pub fn prunes(&self) -> bool {
+        self.deletes(&Value::Null, Removal::Prune)
+    }
+
+    /// Returns whether a change to its source can delete objects, by pruning or by recreating them.
+    pub fn may_delete(&self) -> bool {
+        self.prunes() || self.request_for(&Value::Null).update == Update::Force
     }
 
     /// Returns whether it drops the unknown fields of an object before it sends it. Flux converts the kinds of
@@ -248,7 +274,8 @@ impl Deployer {
                 policy => policy != "Orphan",
             },
             (Tool::Argo, Removal::Prune) => {
-                self.is_set(&["spec", "syncPolicy", "automated", "prune"]) && !is_prevented("Prune=false")
+                let automated = |key| self.object.at(&["spec", "syncPolicy", "automated", key])?.as_bool();
+                automated("prune") == Some(true) && automated("enabled") != Some(false) && !is_prevented("Prune=false")
             }
             (Tool::Argo, Removal::Cascade) => {
                 let finalizers = self.object.meta_list("finalizers");
@@ -292,7 +319,7 @@ impl Deployer {
                 Method::ServerSide => "server-side apply",
             },
             force: request.update == Update::Force,
-            prune: self.tool != Tool::User && self.deletes(&Value::Null, Removal::Prune),
+            prune: self.tool != Tool::User && self.prunes(),
             is_incomplete: self.extent != Extent::Whole,
             doubt: self.doubt.map(Doubt::reason),
             objects: Vec::new(),

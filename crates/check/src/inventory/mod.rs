@@ -1,13 +1,17 @@
 //! The inventory: which deployer applies which object to which cluster.
 
 mod deployer;
+mod opaque;
 pub(crate) mod pairing;
 pub(crate) mod servers;
 
 pub(crate) use deployer::{Deployer, Extent, Method, Removal, Request, Site, Tool, Update, has_flux_option};
+pub(crate) use opaque::{Opaque, OpaqueInput};
 
 use crate::coverage::Coverage;
+use crate::finding::Finding;
 use crate::input::{Input, Manifest, is_namespaced, type_of};
+use crate::secrets::Secrets;
 use object::Value;
 use object::internal::version::Version;
 use std::collections::BTreeMap;
@@ -48,6 +52,13 @@ pub struct Listing<'a> {
 }
 
 impl Inventory {
+    /// Returns the findings of reading and building the objects, without the values of Secrets.
+    pub fn findings(&self) -> Vec<Finding> {
+        let mut findings = self.input.findings.clone();
+        Secrets::of(self.input.manifests.iter()).redact(&mut findings);
+        findings
+    }
+
     /// Returns the deployers by cluster and name, followed by those without a cluster.
     pub fn listings(&self) -> Vec<Listing<'_>> {
         fn key(deployer: &Deployer) -> (bool, &str, &str, bool) {

@@ -1,15 +1,16 @@
 //! The result of building kustomizations and rendering charts.
 
-use super::RemoteChart;
 use super::paths::Names;
 use super::source_paths::SourcePath;
+use super::{RemoteChart, cache};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
 use crate::input::files::File;
 use crate::input::place::Place;
-use crate::inventory::Extent;
+use crate::inventory::{Extent, Opaque, OpaqueInput};
 use crate::proof::Doubt;
+use object::Value;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
@@ -34,6 +35,22 @@ pub(super) struct Build {
     pub uses_repository: bool,
     /// What reading a deployer's declaration has left unknown.
     pub doubt: Option<Doubt>,
+    /// What the unknown objects depend on.
+    pub unevaluated: Vec<Unevaluated>,
+}
+
+/// The content of an [`OpaqueInput`].
+pub(super) struct Unevaluated {
+    pub kind: Opaque,
+    settings: Vec<Value>,
+    /// Files and directories. Their own paths do not count, because those differ between two copies of a repository.
+    pub files: Vec<PathBuf>,
+}
+
+impl Unevaluated {
+    pub fn digest(&self) -> OpaqueInput {
+        OpaqueInput { kind: self.kind, digest: cache::digest_inputs(&self.settings, &self.files) }
+    }
 }
 
 /// The file, the line, the object's name and the message.
@@ -50,6 +67,11 @@ impl Build {
         self.findings.push(finding);
     }
 
+    /// Records the settings and the files on which some unknown objects depend.
+    pub fn opaque(&mut self, kind: Opaque, settings: Vec<Value>, files: Vec<PathBuf>) {
+        self.unevaluated.push(Unevaluated { kind, settings, files });
+    }
+
     /// Adds the note about a file that is not validated.
     pub fn skip(&mut self, names: &Names, file: &Path, reason: &str) {
         self.findings.push(Finding::in_file(Severity::Note, &names.of(file), 0, format!("skipped: {reason}")));
@@ -58,14 +80,14 @@ impl Build {
 
     /// Returns how many of the objects of one deployer it has. Those of an ApplicationSet are its children.
     pub fn extent(&self, has_children: bool) -> Extent {
-        let gaps = self.gaps.values().filter(|gap| **gap != Gap::PartialValues).count();
+        let has_gaps = self.gaps.values().any(|gap| *gap != Gap::PartialValues);
         let has_failed = self.findings.iter().any(|it| matches!(it.severity, Severity::Unreadable | Severity::Error))
             || self.source_paths.iter().any(|path| path.missing.is_some())
             || self.releases.values().any(|is_rendered| !is_rendered);
-        match gaps {
-            _ if has_failed || gaps > 0 && self.manifests.is_empty() && !has_children => Extent::Failed,
-            0 => Extent::Whole,
-            _ => Extent::Partial(gaps),
+        match has_gaps {
+            _ if has_failed || has_gaps && self.manifests.is_empty() && !has_children => Extent::Failed,
+            true => Extent::Partial,
+            false => Extent::Whole,
         }
     }
 
@@ -80,6 +102,7 @@ impl Build {
         self.remote_charts.extend(other.remote_charts);
         self.configured_charts.extend(other.configured_charts);
         self.source_paths.extend(other.source_paths);
+        self.unevaluated.extend(other.unevaluated);
     }
 
     pub fn covers(&self, file: &File) -> bool {

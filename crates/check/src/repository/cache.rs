@@ -2,6 +2,7 @@
 
 use super::process::{self, RunError};
 use crate::input::files;
+use object::{Value, json};
 use ring::digest::{Context, SHA256};
 use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
@@ -97,6 +98,19 @@ pub(super) fn digest(bytes: &[u8]) -> String {
     hexadecimal(ring::digest::digest(&SHA256, bytes).as_ref())
 }
 
+/// Returns the digest of settings, and of the content of files and directories.
+pub(super) fn digest_inputs(settings: &[Value], paths: &[PathBuf]) -> String {
+    let (mut key, mut budget) = (Context::new(&SHA256), MAX_INPUT);
+    settings.iter().for_each(|value| add(&mut key, &json::to_vec(value)));
+    for path in paths.iter().filter(|path| path.exists()) {
+        // Content that cannot be read counts as different in each copy of the repository.
+        if add_tree(&mut key, path, &mut budget).is_none() {
+            add(&mut key, std::path::absolute(path).unwrap_or_default().as_os_str().as_encoded_bytes());
+        }
+    }
+    hexadecimal(key.finish().as_ref())
+}
+
 /// Replaces a file atomically. Only the user can read it, because it may contain Secrets.
 pub(super) fn write(path: &Path, content: &[u8]) -> io::Result<()> {
     let directory = path.parent().ok_or(io::ErrorKind::InvalidInput)?;
@@ -129,6 +143,7 @@ fn add_tree(key: &mut Context, path: &Path, budget: &mut u64) -> Option<()> {
         return Some(());
     }
     let mut names: Vec<_> = fs::read_dir(path).ok()?.map(|it| Some(it.ok()?.file_name())).collect::<Option<_>>()?;
+    names.retain(|name| name != ".git");
     names.sort();
     for name in names {
         add(key, name.as_encoded_bytes());

@@ -1,5 +1,6 @@
 //! Decides which roots are deployed and to which cluster, and assembles the result.
 
+use super::build::Unevaluated;
 use super::deployments::{Deployments, Node, site_below};
 use super::plan::kustomization_file;
 use super::roots::Root;
@@ -82,9 +83,13 @@ pub(super) fn assemble(
         };
         deployer.site = site;
         deployer.doubt = deployer.doubt.max(doubt);
+        source_paths::report(&mut node.build, &paths, &context.names);
+        let unevaluated = std::mem::take(&mut node.build.unevaluated);
+        if context.sources.reviews {
+            deployer.opaque = unevaluated.iter().map(Unevaluated::digest).collect();
+        }
         let deployer = Arc::new(deployer);
 
-        source_paths::report(&mut node.build, &paths, &context.names);
         node.build
             .findings
             .extend(restriction.iter().flat_map(|it| argo::report_restriction(&node.build.unrestricted, *it)));
@@ -136,7 +141,7 @@ impl<'a> Trees<'a> {
     fn placements(&self, files: &[Written]) -> HashMap<usize, (Site, Option<Doubt>)> {
         let entry_points = self.entry_points();
         let clusters = self.cluster_names(&entry_points);
-        let managed = self.managed_paths();
+        let managed = self.managed_directories();
         let cluster = |root: &Root| Site { name: clusters[&root.node].clone(), is_cluster: true };
         // Flux's bootstrap applies the whole directory of the Kustomizations that use its source.
         let uses_bootstrap = |root: &&&Root| {
@@ -218,11 +223,26 @@ impl<'a> Trees<'a> {
         entry_points.iter().map(|root| (root.node, name(root))).collect()
     }
 
-    /// Returns the user's paths in which Flux or Argo CD decides what is deployed. Any other path is a root.
-    fn managed_paths(&self) -> Vec<&'a PathBuf> {
-        let deployers = self.below.values().flatten().filter(|node| node.build.uses_repository);
-        let files: Vec<&PathBuf> =
-            deployers.flat_map(|node| node.build.covered.iter().chain([&self.nodes[node.root].file])).collect();
-        self.context.names.checked().iter().filter(|path| files.iter().any(|file| file.starts_with(path))).collect()
+    /// Returns the directories in which Flux or Argo CD decides what is deployed. Within each of the user's paths, that is
+    /// the smallest one with all roots of such deployers and all that they deploy, so an example affects nothing else.
+    fn managed_directories(&self) -> Vec<PathBuf> {
+        let checked = self.context.names.checked();
+        let mut files: Vec<&PathBuf> = Vec::new();
+        for Node { root, build, .. } in self.below.values().flatten().filter(|node| node.build.uses_repository) {
+            let root = &self.nodes[*root].file;
+            files.extend(build.covered.iter().chain(&build.configured_charts).chain([root]));
+            if build.covered.is_empty() && build.configured_charts.is_empty() {
+                // The path is unknown, so it can be anywhere.
+                files.extend(checked.iter().filter(|path| root.starts_with(path)));
+            }
+        }
+        let smallest = |path: &PathBuf| {
+            let inside: Vec<&&PathBuf> = files.iter().filter(|file| file.starts_with(path)).collect();
+            let has_all = |directory: &&Path| inside.iter().all(|file| file.starts_with(directory));
+            // A named directory that holds only one side of a deployment is managed as a whole.
+            let directory = inside.first()?.ancestors().find(has_all).filter(|_| inside.len() == files.len());
+            Some(directory.unwrap_or(path).to_owned())
+        };
+        checked.iter().filter_map(smallest).collect()
     }
 }

@@ -18,6 +18,8 @@ pub(super) struct Inflation {
     pub home: PathBuf,
     /// The kustomization's namespace.
     pub namespace: String,
+    /// The namespaces, prefixes and suffixes that kustomize applies to its objects.
+    pub naming: Vec<Value>,
     pub entry: Fragment,
 }
 

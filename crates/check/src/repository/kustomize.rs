@@ -7,10 +7,12 @@ use super::process::{self, RunError};
 use super::{Build, Context};
 use crate::finding::{Finding, Severity};
 use crate::input::files::{self, is_excluded};
-use crate::input::origin::Origin;
+use crate::input::origin::{Origin, Patch};
 use crate::input::place::{Fragment, Place};
 use crate::input::{Manifest, file};
-use object::{Value, map, yaml};
+use crate::inventory::Opaque;
+use crate::secrets;
+use object::{Value, json, map, yaml};
 use std::collections::HashMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -27,33 +29,36 @@ pub(super) fn program() -> Option<PathBuf> {
     process::find("kustomize").or_else(|| process::find("kubectl"))
 }
 
-/// Removes the literals of a generator from an error, because they may be those of a Secret.
-fn without_literals(error: RunError) -> RunError {
-    match error {
-        RunError::Failed(cause) if cause.contains("literal source") => {
-            RunError::Failed("a literal of a generator is not of the form key=value".to_owned())
-        }
-        error => error,
-    }
-}
-
 /// Builds `directory`. `place` is the kustomization or the Flux object that findings about the whole build point to.
 pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, plan: &Plan, place: &Place) -> Build {
     let mut build = Build { covered: plan.inputs.clone(), ..Build::default() };
     if !plan.errors.is_empty() {
+        plan.record_inputs(&mut build);
         return Build { findings: plan.errors.clone(), ..build };
     }
     plan.omissions.iter().for_each(|(gap, finding)| build.gap(*gap, finding.clone()));
+    plan.omitted.iter().for_each(|settings| build.opaque(Opaque::Omission, settings.clone(), Vec::new()));
     let (mut is_partial, mut rendered) = (!plan.omissions.is_empty(), Rendered::default());
     for chart in &plan.charts {
         match chart.render(context, &mut build) {
             Some(manifests) => rendered.add(&chart.directory, manifests),
-            None => is_partial = true,
+            None => {
+                let settings = chart.naming.iter().chain([&chart.entry.value]).cloned().collect();
+                build.opaque(Opaque::Release, settings, Vec::new());
+                is_partial = true;
+            }
         }
     }
-    let output = run(context, program, directory, plan, &rendered).map_err(without_literals);
+    if is_partial {
+        build.opaque(Opaque::Omission, removing_patches(plan), Vec::new());
+    }
+    let output = run(context, program, directory, plan, &rendered);
+    let output = output.map(|output| file::output("the output", &output));
+    if !matches!(output, Ok(Ok(_))) {
+        plan.record_inputs(&mut build);
+    }
     let failure = |severity, cause: &str| place.finding(severity, format!("{} failed: {cause}", files::name(program)));
-    match output.map(|output| file::output("the output", &output)) {
+    match output {
         Ok(Ok(manifests)) => {
             let mut bases = Bases { context, directory, files: HashMap::new() };
             let layers = Arc::new(plan.layers.clone());
@@ -72,6 +77,7 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
         }
         Ok(Err(finding)) => build.findings.push(failure(Severity::Unreadable, &finding.message)),
         Err(RunError::Failed(cause)) if is_partial => {
+            let cause = secrets::mask_input(&cause, &plan.text());
             let message = format!("not checked: the build fails without the entries that were left out: {cause}");
             build.findings.push(place.finding(Severity::Warning, message));
         }
@@ -80,11 +86,22 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
             let named = plan.files.iter().filter(|path| cause.contains(files::name(path)));
             let mut faults = named.filter_map(|path| file::fragments(path, &context.names.of(path)).err());
             let fault: Option<Finding> = faults.next().filter(|_| cause.contains("yaml: "));
-            build.findings.push(fault.unwrap_or_else(|| failure(Severity::Error, &cause)));
+            build
+                .findings
+                .push(fault.unwrap_or_else(|| failure(Severity::Error, &secrets::mask_input(&cause, &plan.text()))));
         }
         Err(error) => build.findings.push(failure(Severity::Unreadable, &error.to_string())),
     }
     build
+}
+
+/// Returns the patches that delete or rename objects, which may be among those that were left out.
+fn removing_patches(plan: &Plan) -> Vec<Value> {
+    let removes = |patch: &&Patch| {
+        let text = json::to_string(&patch.content.value);
+        text.contains("$patch") || text.contains("/metadata/name")
+    };
+    plan.layers.patches.iter().filter(removes).flat_map(|it| [&it.target, &it.content.value]).cloned().collect()
 }
 
 /// Applies the patches and images of a Flux post-renderer to the objects of a release.
@@ -169,7 +186,7 @@ fn run(
         true => process::run(&mut command, context.sources.timeout),
         false => context.cache.run(&mut command, &root),
     };
-    output.map_err(|error| error.replace(&root.to_string_lossy(), ""))
+    output.map_err(|error| error.edit(|message| message.replace(&*root.to_string_lossy(), "")))
 }
 
 /// Recreates the planned part of the file system below `root`.

@@ -27,6 +27,7 @@ mod vela;
 mod wildcard;
 
 pub use helm::RemoteChart;
+pub(crate) use other_tools::is_generator;
 pub use pull::{PullError, PullOptions, Pulled, pull};
 pub(crate) use references::{data, is_stub};
 pub use variables::is_variable_name;
@@ -36,7 +37,7 @@ use crate::finding::{Finding, Severity};
 use crate::input::files::{self, File, Selection};
 use crate::input::origin::Origin;
 use crate::input::{Input, Manifest, Pattern, file};
-use crate::inventory::{Deployer, Inventory};
+use crate::inventory::{Deployer, Inventory, Opaque};
 use crate::parallel;
 use build::Build;
 use object::internal::version::Version;
@@ -82,6 +83,8 @@ pub struct Sources {
     pub caches_builds: bool,
     /// Whether missing coverage is an error.
     pub require_coverage: bool,
+    /// Whether the result is compared with another revision in a review.
+    pub reviews: bool,
 }
 
 /// A chart and the settings of one release.
@@ -143,7 +146,7 @@ pub fn read(sources: &Sources) -> Inventory {
     };
     let selection = select(sources);
     let parsed = parallel::map(&selection.files, file::manifests);
-    let (mut build, deployers) = build(&mut context, &selection, &parsed);
+    let (mut build, mut deployers) = build(&mut context, &selection, &parsed);
     let mut input = Input { findings: selection.findings, ..Input::default() };
     for (file, mut parsed) in selection.files.iter().zip(parsed).filter(|(file, _)| !build.covers(file)) {
         parsed.iter_mut().for_each(|manifests| prepare_file(&context, manifests));
@@ -191,6 +194,11 @@ pub fn read(sources: &Sources) -> Inventory {
         clusters,
         unproven,
     };
+    // An input that belongs to no deployer, such as a helmfile, is a root of its own.
+    for unevaluated in build.unevaluated.iter().filter(|_| sources.reviews) {
+        let name = unevaluated.files.first().map(|file| file.display().to_string()).unwrap_or_default();
+        deployers.push(Arc::new(Deployer { opaque: [unevaluated.digest()].into(), ..Deployer::root(&name) }));
+    }
     Inventory { input, coverage, deployers }
 }
 
@@ -246,7 +254,12 @@ fn build(
     other_tools::report_jsonnet(&selection.jsonnet, &mut build);
     other_tools::report_helmfiles(&helmfiles.cloned().collect::<Vec<_>>(), &mut build);
     let written: Vec<&Manifest> = files().flat_map(|(_, manifests)| manifests.iter().flatten()).collect();
+    let may_deploy = |it: &&Manifest| flux::is_flux(it) || tool_of(it).is_some();
+    if selection.charts.is_empty() && selection.kustomizations.is_empty() && !written.iter().any(may_deploy) {
+        return (build, Vec::new());
+    }
     if !context.sources.build {
+        build.opaque(Opaque::Build, Vec::new(), selection.paths());
         selection
             .charts
             .iter()
@@ -256,10 +269,6 @@ fn build(
         {
             helm::Owner::new(manifest, "").skip(Gap::NotBuilt, "", "--no-build is set", &mut build);
         }
-        return (build, Vec::new());
-    }
-    let may_deploy = |it: &&Manifest| flux::is_flux(it) || tool_of(it).is_some();
-    if selection.charts.is_empty() && selection.kustomizations.is_empty() && !written.iter().any(may_deploy) {
         return (build, Vec::new());
     }
     context.custom_types = helm::custom_types(&written);

@@ -5,12 +5,14 @@ use super::{Build, paths};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, type_of};
+use crate::inventory::Opaque;
+use object::Value;
 use std::path::{Path, PathBuf};
 
 /// Returns whether a controller creates further objects from the chart or the templates in an object.
-fn is_generator(manifest: &Manifest) -> bool {
+pub(crate) fn is_generator(object: &Value) -> bool {
     matches!(
-        type_of(&manifest.value),
+        type_of(object),
         ("fluxcd.controlplane.io", _, "ResourceSet")
             | ("helm.cattle.io", _, "HelmChart")
             | ("helm.fluxcd.io", _, "HelmRelease")
@@ -20,13 +22,18 @@ fn is_generator(manifest: &Manifest) -> bool {
 }
 
 pub(super) fn report_generators(manifests: &[Manifest], build: &mut Build) {
-    for manifest in manifests.iter().filter(|manifest| is_generator(manifest)) {
+    for manifest in manifests.iter().filter(|manifest| is_generator(&manifest.value)) {
         Owner::new(manifest, "").skip(Gap::OtherTool, "", "the objects that this kind deploys", build);
     }
 }
 
+/// Reports the Jsonnet programs. Any of them can import any of the libraries among `files`.
 pub(super) fn report_jsonnet(files: &[PathBuf], build: &mut Build) {
-    for file in files {
+    let is_program = |file: &PathBuf| file.extension().is_some_and(|it| it.eq_ignore_ascii_case("jsonnet"));
+    if files.iter().any(is_program) {
+        build.opaque(Opaque::OtherTool, Vec::new(), files.to_vec());
+    }
+    for file in files.iter().filter(|file| is_program(file)) {
         build.gap(
             Gap::OtherTool,
             Finding::in_file(Severity::Note, &file.display().to_string(), 0, "not checked: Jsonnet is not evaluated"),
@@ -39,6 +46,7 @@ pub(super) fn report_helmfiles(helmfiles: &[PathBuf], build: &mut Build) {
     for file in helmfiles {
         let message = "not checked: a helmfile; run `helmfile template | stanchion check -`";
         build.gap(Gap::OtherTool, Finding::in_file(Severity::Note, &file.display().to_string(), 0, message));
+        build.opaque(Opaque::OtherTool, Vec::new(), vec![file.clone(), paths::canonical(file).with_file_name("")]);
         build.covered.insert(paths::canonical(file));
         let text = std::fs::read_to_string(file).unwrap_or_default();
         let charts = text.lines().filter_map(|line| line.trim_start_matches([' ', '-']).strip_prefix("chart:"));

@@ -3,6 +3,7 @@
 //! kustomize has no option that forbids remote bases. It therefore gets edited copies of the kustomizations, without
 //! the entries that need the network or a plugin, and links to the files that they name.
 
+use super::Build;
 use super::fields::{given, text};
 use super::inflation::Inflation;
 use super::paths::{self, Names};
@@ -12,6 +13,7 @@ use crate::input::files::KUSTOMIZATIONS;
 use crate::input::origin::{Layers, Patch};
 use crate::input::place::{Fragment, Place};
 use crate::input::{file, type_of};
+use crate::inventory::Opaque;
 use object::{Map, Value, map, yaml};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
@@ -36,6 +38,8 @@ pub(super) struct Plan {
     pub layers: Layers,
     /// The entries that were left out.
     pub omissions: Vec<(Gap, Finding)>,
+    /// The settings on which the objects of each of them depend.
+    pub omitted: Vec<Vec<Value>>,
     /// Whether one of them could have changed the other objects.
     pub lacks_transformer: bool,
     /// The charts to render first.
@@ -44,6 +48,20 @@ pub(super) struct Plan {
     pub unrestricted: Vec<Place>,
     /// The reasons why the build would fail.
     pub errors: Vec<Finding>,
+}
+
+impl Plan {
+    /// Records that all objects are unknown, because the build has failed or cannot run.
+    pub fn record_inputs(&self, build: &mut Build) {
+        let files = self.files.iter().cloned().collect();
+        build.opaque(Opaque::Build, self.kustomizations.values().cloned().collect(), files);
+    }
+
+    /// Returns the text of the kustomizations and their files, as one stream of documents.
+    pub fn text(&self) -> String {
+        let files = self.files.iter().flat_map(std::fs::read_to_string);
+        self.kustomizations.values().map(yaml::to_string_unfolded).chain(files).collect::<Vec<_>>().join("\n---\n")
+    }
 }
 
 /// Returns the kustomization file of a directory.
@@ -56,12 +74,14 @@ pub(super) struct Planner<'a> {
     names: &'a Names,
     allows_remote: bool,
     depth: usize,
+    /// The namespaces, prefixes and suffixes of the kustomizations that include the current entry.
+    naming: Vec<Value>,
     plan: Plan,
 }
 
 impl<'a> Planner<'a> {
     pub fn new(names: &'a Names, allows_remote: bool) -> Self {
-        Planner { names, allows_remote, depth: 0, plan: Plan::default() }
+        Planner { names, allows_remote, depth: 0, naming: Vec::new(), plan: Plan::default() }
     }
 
     /// Plans the build of a directory. `additions` are kustomizations whose fields are added to the directory's own,
@@ -87,7 +107,9 @@ impl<'a> Planner<'a> {
             return;
         }
         self.plan.kustomizations.insert(directory.to_owned(), Value::Null);
+        let inherited = self.naming.len();
         let content = self.read(&path).into_iter().next().map(|fragment| self.edit(directory, fragment));
+        self.naming.truncate(inherited);
         self.plan.kustomizations.insert(directory.to_owned(), content.unwrap_or_default().into());
     }
 
@@ -104,6 +126,8 @@ impl<'a> Planner<'a> {
         let patches = self.patches(directory, &kustomization);
         self.plan.layers.patches.extend(patches.into_iter().rev());
         self.plan.layers.settings.push(kustomization.clone());
+        let naming = ["namespace", "namePrefix", "nameSuffix"].iter().filter_map(|key| kustomization.value.get(key));
+        self.naming.extend(naming.cloned());
         let home = directory.join(given(&kustomization.value, &["helmGlobals", "chartHome"]).unwrap_or("charts"));
         let namespace = text(&kustomization.value, &["namespace"]).to_owned();
         let Fragment { value: Value::Object(mut fields), place } = kustomization else {
@@ -124,10 +148,11 @@ impl<'a> Planner<'a> {
                 "helmcharts" => retain(value, &place, |chart, at| {
                     let entry = Fragment { value: chart.clone(), place: at.clone() };
                     let (directory, home, namespace) = (directory.to_owned(), home.clone(), namespace.clone());
-                    self.plan.charts.push(Inflation { directory, home, namespace, entry });
+                    self.plan.charts.push(Inflation { directory, home, namespace, naming: self.naming.clone(), entry });
                     false
                 }),
                 "helmchartinflationgenerator" => retain(value, &place, |chart, at| {
+                    self.plan.omitted.push(vec![chart.clone()]);
                     let name = text(chart, &["chartName"]);
                     self.omit(Gap::OtherTool, at, format!("the chart {name} needs kustomize's Helm plugin"))
                 }),
@@ -193,6 +218,7 @@ impl<'a> Planner<'a> {
         configurations.into_iter().all(|Fragment { mut value, place: at }| {
             let kind = type_of(&value).2;
             if value.str_at(&["apiVersion"]) != Some("builtin") || kind == "HelmChartInflationGenerator" {
+                self.plan.omitted.push(vec![value.clone()]);
                 return self.omit(
                     Gap::OtherTool,
                     place,
@@ -263,6 +289,7 @@ impl<'a> Planner<'a> {
     }
 
     fn omit(&mut self, gap: Gap, place: &Place, reason: String) -> bool {
+        self.plan.omitted.push([&self.naming[..], &[reason.as_str().into()]].concat());
         self.plan.omissions.push((gap, place.finding(Severity::Warning, format!("not checked: {reason}"))));
         false
     }

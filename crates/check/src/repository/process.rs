@@ -28,10 +28,10 @@ pub(super) enum RunError {
 }
 
 impl RunError {
-    /// Replaces a temporary path in the program's message.
-    pub fn replace(self, path: &str, name: &str) -> Self {
+    /// Rewrites the program's message.
+    pub fn edit(self, rewrite: impl FnOnce(&str) -> String) -> Self {
         match self {
-            RunError::Failed(message) => RunError::Failed(message.replace(path, name)),
+            RunError::Failed(message) => RunError::Failed(rewrite(&message)),
             other => other,
         }
     }

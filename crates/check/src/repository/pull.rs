@@ -3,7 +3,6 @@
 use super::fields::{list, text};
 use super::process::{self, RunError};
 use super::{RemoteChart, Sources, cache};
-use crate::inventory::Inventory;
 use crate::{Finding, Severity, parallel};
 use application::egress::ProxyHint;
 use object::{Value, json};
@@ -59,8 +58,8 @@ pub fn pull(
     let repositories = listed.ok().and_then(|output| json::parse(&output).ok()).unwrap_or_default();
     let (puller, mut seen) = (Puller { sources, options, helm, repositories }, BTreeSet::new());
     loop {
-        let Inventory { mut input, coverage, .. } = super::read(sources);
-        let charts: Vec<_> = coverage.charts.into_iter().filter(|chart| seen.insert(chart.clone())).collect();
+        let inventory = super::read(sources);
+        let charts: Vec<_> = inventory.coverage.charts.iter().filter(|chart| seen.insert((*chart).clone())).collect();
         let is_new = parallel::map(&charts, |chart| {
             let result = puller.pull(chart, &chart.archive(cache));
             let is_new = matches!(result, Pulled::Downloaded);
@@ -68,8 +67,9 @@ pub fn pull(
             is_new
         });
         if !is_new.contains(&true) {
-            input.findings.retain(|finding| matches!(finding.severity, Severity::Unreadable | Severity::Error));
-            return Ok(input.findings);
+            let mut findings = inventory.findings();
+            findings.retain(|finding| matches!(finding.severity, Severity::Unreadable | Severity::Error));
+            return Ok(findings);
         }
     }
 }

@@ -7,6 +7,7 @@ use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::place::Place;
 use crate::input::{Manifest, type_of};
+use crate::inventory::Opaque;
 use crate::unknown;
 use base64::Engine;
 use object::Value;
@@ -40,6 +41,7 @@ impl References {
         for manifest in manifests {
             let name = match type_of(&manifest.value) {
                 ("", _, "ConfigMap" | "Secret") | ("source.toolkit.fluxcd.io", ..) => manifest.name(),
+                ("bitnami.com", _, "SealedSecret") => manifest.name(),
                 ("source.extensions.fluxcd.io", _, "ArtifactGenerator") => "",
                 _ => continue,
             };
@@ -65,6 +67,27 @@ impl References {
         let ranked: Vec<_> = ranked.collect();
         let best = ranked.iter().map(|(_, rank)| *rank).max();
         ranked.into_iter().filter(|(_, rank)| Some(*rank) == best).map(|(copy, _)| copy).collect()
+    }
+
+    /// Returns the content of the closest copies of an object. That of a Secret includes its SealedSecret.
+    pub fn content(&self, wanted @ [kind, namespace, name]: Reference<'_>, user: &Manifest) -> Vec<Value> {
+        let mut copies = self.closest(wanted, user);
+        if kind == "Secret" {
+            copies.extend(self.closest(["SealedSecret", namespace, name], user));
+        }
+        let fields = copies.iter().flat_map(|copy| ["spec", "data", "stringData"].map(|key| copy.value.get(key)));
+        let mut content: Vec<Value> = fields.flatten().cloned().collect();
+        content.dedup();
+        content
+    }
+
+    /// Returns the content of the sources, values and variables that a Flux object refers to.
+    pub fn content_used_by(&self, user: &Manifest) -> Vec<Value> {
+        let spec = user.value.get("spec").unwrap_or(&Value::Null);
+        let sources = [spec.get("sourceRef"), spec.get("chartRef"), spec.at(&["chart", "spec", "sourceRef"])];
+        let values = list(spec, &["valuesFrom"]).iter().chain(list(spec, &["postBuild", "substituteFrom"]));
+        let used = sources.into_iter().flatten().chain(values);
+        used.flat_map(|fields| self.content(reference(fields, user.value.namespace()), user)).collect()
     }
 
     /// Returns the severity and a hint for a required object that is not among the files. A near miss is a warning.
@@ -131,6 +154,9 @@ impl References {
                 build.gap(Gap::PartialValues, owner.finding(severity, &source.field, message + &hint));
             }
         }
+        let mut content = self.content(source.object, &owner.manifest);
+        content.extend([kind, name, key].map(Value::from));
+        build.opaque(Opaque::Values, content, Vec::new());
         release.values.push(Values::Unknown);
         None
     }

@@ -9,7 +9,7 @@ use super::sources::{Overlay, Source, Written, tool_of};
 use super::{Build, Context, clusters, standalone};
 use crate::finding::Severity;
 use crate::input::files::Selection;
-use crate::inventory::{Deployer, Site, Tool};
+use crate::inventory::{Deployer, Opaque, Site, Tool};
 use crate::parallel;
 use crate::proof::Doubt;
 use std::collections::{HashMap, HashSet};
@@ -52,6 +52,7 @@ pub(super) fn follow<'a>(
         );
     } else if !selection.kustomizations.is_empty() {
         search.rest.append(context.lacks_kustomize());
+        search.rest.opaque(Opaque::Build, Vec::new(), selection.paths());
     }
     let included: HashSet<PathBuf> = overlays.iter().flat_map(|overlay| &overlay.plan.inputs).cloned().collect();
     let patches = unused_patches(files, &overlays, &included);

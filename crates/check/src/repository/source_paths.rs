@@ -9,6 +9,7 @@ use super::paths::{self, Names};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::files;
+use crate::inventory::Opaque;
 use object::internal::spelling::nearest;
 use std::collections::HashSet;
 use std::path::Path;
@@ -18,6 +19,8 @@ use std::path::Path;
 pub(super) struct GitSource {
     /// The normalized URL, or the name of a Flux source.
     pub name: String,
+    /// The normalized URL.
+    pub url: String,
     /// Empty for the default branch.
     pub revision: String,
     /// Whether it is this repository by its name or by a remote of the checkout.
@@ -62,6 +65,7 @@ impl GitSource {
             false => (is_commit || is_tag).then_some("the source is pinned to a tag or a commit"),
         };
         GitSource {
+            url: name.clone(),
             name,
             revision: if is_default { "" } else { revision }.to_owned(),
             is_own,
@@ -87,10 +91,18 @@ pub(super) fn normalize(url: &str) -> String {
     address.trim_end_matches('/').trim_end_matches(".git").replace(':', "/").to_lowercase()
 }
 
-/// Adds a finding for each path of a build that was not found. `all` are the paths of all builds.
+/// Adds a finding for each path of a build that was not found, and records the sources of the others. `all` are the
+/// paths of all builds.
 pub(super) fn report(build: &mut Build, all: &[SourcePath], names: &Names) {
     for SourcePath { source, path, missing } in &std::mem::take(&mut build.source_paths) {
-        let Some(finding) = missing else { continue };
+        let Some(finding) = missing else {
+            build.opaque(
+                Opaque::Revision,
+                vec![source.url.as_str().into(), source.revision.as_str().into()],
+                Vec::new(),
+            );
+            continue;
+        };
         let [found, absent] = [false, true].map(|is_missing| {
             let same = all.iter().filter(|it| it.source == *source && it.missing.is_some() == is_missing);
             same.map(|it| &it.path).collect::<HashSet<_>>().len()

@@ -12,8 +12,9 @@ use crate::finding::{Finding, Severity};
 use crate::input::files::File;
 use crate::input::place::{self, Fragment, Place};
 use crate::input::{Manifest, type_of};
-use crate::inventory::{Deployer, Tool};
+use crate::inventory::{Deployer, Opaque, Tool};
 use crate::proof::Doubt;
+use crate::unknown::has_placeholder;
 use object::{Value, map};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -111,7 +112,12 @@ fn read(context: &Context<'_>, files: &[&Written]) -> Build {
                 build.manifests.extend_from_slice(manifests);
                 super::prepare_file(context, &mut build.manifests[start..]);
             }
-            Err(finding) => build.findings.push(finding.clone()),
+            Err(finding) => {
+                if finding.severity != Severity::Note {
+                    build.opaque(Opaque::Build, Vec::new(), vec![path.clone()]);
+                }
+                build.findings.push(finding.clone());
+            }
         }
         build.covered.insert(path.clone());
     }
@@ -143,7 +149,11 @@ impl Overlay {
     fn build(&self, context: &Context<'_>) -> Build {
         match &context.kustomize {
             Some(program) => kustomize::build(context, program, &self.directory, &self.plan, &self.place),
-            None => context.lacks_kustomize(),
+            None => {
+                let mut build = context.lacks_kustomize();
+                self.plan.record_inputs(&mut build);
+                build
+            }
         }
     }
 }
@@ -172,6 +182,9 @@ impl<'a> Declared<'a> {
             }
             Tool::Helm | Tool::User if flux::is_flux(manifest) => {
                 let release = flux::release(context, references, manifest, &mut declared.build);
+                if context.sources.reviews {
+                    declared.deployer.chart = release.as_ref().and_then(|release| release.name_of_chart(context));
+                }
                 declared.add_releases(context, release);
             }
             Tool::Helm | Tool::User => {
@@ -186,6 +199,11 @@ impl<'a> Declared<'a> {
             let message = format!("not checked: {}", Doubt::GuessedSource.reason());
             declared.build.gap(Gap::OtherRepository, Owner::new(manifest, "spec").finding(Severity::Note, "", message));
             declared.sources.clear();
+        }
+        if declared.sources.is_empty() && flux::is_flux(manifest) {
+            let mut settings = references.content_used_by(manifest);
+            settings.extend(manifest.value.get("spec").cloned());
+            declared.build.opaque(Opaque::Source, settings, Vec::new());
         }
         declared
     }
@@ -245,6 +263,7 @@ impl<'a> Declared<'a> {
         let namespace = namespace.unwrap_or_default();
         let targets = argo::targets(context, manifest, application, &mut self.build);
         self.deployer.doubt = self.deployer.doubt.max(application.doubt).max(self.build.doubt);
+        self.deployer.cluster_selector = application.cluster_selector.clone();
         for target in targets {
             match target {
                 Target::Release(release) => self.add_releases(context, [*release]),
@@ -277,7 +296,12 @@ impl<'a> Declared<'a> {
         }
         let source = flux.source(references, &context.names);
         let Some((directory, ignore)) = flux.directory(&context.names, references) else {
-            self.build.uses_repository = source.is_own || crate::unknown::has_placeholder(flux.path());
+            self.build.uses_repository = source.is_own || has_placeholder(flux.path());
+            if has_placeholder(flux.path()) {
+                let known: PathBuf = flux.path().split('/').take_while(|step| !has_placeholder(step)).collect();
+                let directory = context.names.top(flux.manifest.file()).map(|top| top.join(known));
+                self.build.opaque(Opaque::Source, Vec::new(), Vec::from_iter(directory));
+            }
             let severity = if flux.has_repository_files(references) { Severity::Error } else { Severity::Warning };
             let path = flux.paths(references).pop().filter(|path| *path != paths::within(flux.path()));
             let path = path.map_or(flux.path().to_owned(), |path| path.display().to_string());

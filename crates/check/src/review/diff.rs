@@ -1,16 +1,11 @@
 //! The fields in which two versions of an object differ.
 
 use crate::field;
+use crate::input::origin::scalar_text;
 use crate::input::{Manifest, type_of};
-use crate::repository::data;
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use object::{Value, json, yaml};
+use crate::secrets::{MASK, Secrets};
+use object::{Value, json};
 use std::collections::HashSet;
-
-const MASK: &str = "(masked)";
-/// A shorter value of a Secret, such as a port or `true`, would mask unrelated fields.
-const MIN_SECRET_LENGTH: usize = 6;
 
 /// A field that is added, changed or removed. The values are JSON, or `(masked)`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,7 +35,7 @@ pub(crate) fn differences<'a>(path: &str, old: &'a Value, new: &'a Value) -> Vec
             continue;
         }
         let sides = [parent.old, parent.new];
-        let is_in_secret = parent.is_in_secret || sides.iter().flatten().any(|side| type_of(side).2 == "Secret");
+        let is_in_secret = parent.is_in_secret || sides.iter().flatten().any(|side| is_secret(side));
         let children = children(&parent.field, sides);
         if children.is_empty() {
             found.push(Difference { is_in_secret, ..parent });
@@ -53,6 +48,11 @@ pub(crate) fn differences<'a>(path: &str, old: &'a Value, new: &'a Value) -> Vec
         }));
     }
     found
+}
+
+/// Returns whether a value is a Secret, or a patch of Secrets.
+fn is_secret(value: &Value) -> bool {
+    type_of(value).2 == "Secret" || value.str_at(&["target", "kind"]) == Some("Secret")
 }
 
 type Sides<'a> = [Option<&'a Value>; 2];
@@ -80,63 +80,25 @@ fn children<'a>(path: &str, sides: Sides<'a>) -> Vec<(String, Sides<'a>)> {
     (0..length).map(|index| (format!("{path}[{index}]"), lists.map(|list| list.get(index)))).collect()
 }
 
-/// The plain values of a repository's Secrets. Variables and Helm values can copy them to other objects.
-pub(crate) struct Secrets(HashSet<String>);
-
-impl Secrets {
-    pub fn of<'a>(manifests: impl Iterator<Item = &'a Manifest>) -> Self {
-        let mut values = HashSet::new();
-        for secret in manifests.filter(|manifest| manifest.kind() == "Secret") {
-            for text in data(&secret.value).filter_map(|(_, text)| text) {
-                let nested = yaml::parse(text.as_bytes()).unwrap_or_default();
-                let leaves = field::leaves("", &nested);
-                values.extend(leaves.into_iter().filter_map(|(_, leaf)| crate::input::origin::scalar_text(leaf)));
-                values.insert(text.replace('\n', ""));
-                values.extend(text.lines().map(|line| line.trim().to_owned()));
+/// Returns the changed fields of an object, without the content of any Secret.
+pub(super) fn compare(old: &Manifest, new: &Manifest, secrets: &Secrets) -> Vec<FieldChange> {
+    let reveals = |value: &Value| scalar_text(value).is_some_and(|text| secrets.are_revealed_by(&text));
+    let change = |difference: Difference| {
+        let sides = [difference.old, difference.new];
+        let [before, after] = match sides.map(|side| side.and_then(Value::as_str)) {
+            _ if difference.is_in_secret || sides.into_iter().flatten().any(reveals) => {
+                sides.map(|side| side.map(|_| MASK.to_owned()))
             }
-        }
-        values.retain(|value| value.len() >= MIN_SECRET_LENGTH);
-        let encoded = Vec::from_iter(values.iter().map(|value| STANDARD.encode(value)));
-        let escaped = Vec::from_iter(values.iter().map(|value| value.replace('\\', "\\\\").replace('"', "\\\"")));
-        values.extend(encoded.into_iter().chain(escaped));
-        Secrets(values)
-    }
-
-    /// Masks the values in a message.
-    pub fn redact(&self, message: &mut String) {
-        let mut found = Vec::from_iter(self.0.iter().filter(|secret| message.contains(secret.as_str())));
-        found.sort_by_key(|secret| std::cmp::Reverse((secret.len(), *secret)));
-        for secret in found {
-            *message = message.replace(secret.as_str(), MASK);
-        }
-    }
-
-    /// Returns the changed fields of an object, without the content of any Secret.
-    pub fn compare(&self, old: &Manifest, new: &Manifest) -> Vec<FieldChange> {
-        let change = |difference: Difference| {
-            let sides = [difference.old, difference.new];
-            let reveals = |value: &Value| {
-                let text = crate::input::origin::scalar_text(value).unwrap_or_default();
-                text.contains("kind: Secret")
-                    || self.0.iter().any(|secret| {
-                        text.contains(secret) || text.len() >= MIN_SECRET_LENGTH && secret.contains(&*text)
-                    })
-            };
-            let [before, after] = match sides.map(|side| side.and_then(Value::as_str)) {
-                _ if difference.is_in_secret || sides.into_iter().flatten().any(reveals) => {
-                    sides.map(|side| side.map(|_| MASK.to_owned()))
-                }
-                [Some(before), Some(after)] => changed_lines(before, after).map(|it| Some(json::to_string(&it.into()))),
-                _ => sides.map(|side| side.map(json::to_string)),
-            };
-            FieldChange {
-                field: new.unknowns.restore(&difference.field),
-                old: before.map(|text| old.unknowns.restore(&text)),
-                new: after.map(|text| new.unknowns.restore(&text)),
-            }
+            [Some(before), Some(after)] => changed_lines(before, after).map(|it| Some(json::to_string(&it.into()))),
+            _ => sides.map(|side| side.map(json::to_string)),
         };
-        differences("", &old.value, &new.value).into_iter().map(change).collect()
-    }
+        FieldChange {
+            field: new.unknowns.restore(&difference.field),
+            old: before.map(|text| old.unknowns.restore(&text)),
+            new: after.map(|text| new.unknowns.restore(&text)),
+        }
+    };
+    differences("", &old.value, &new.value).into_iter().map(change).collect()
 }
 
 /// Returns two texts without the lines that they have in common at the start and at the end.

@@ -2,21 +2,22 @@
 
 pub(crate) mod diff;
 mod fate;
+pub(crate) mod loss;
+mod uncompared;
 
 pub use diff::FieldChange;
 
 use crate::finding::{Diagnostic, Finding, Severity};
-use crate::input::{Manifest, is_crd, type_of};
+use crate::input::{Manifest, is_crd};
 use crate::inventory::pairing::{Pairing, Revision};
-use crate::inventory::{Deployer, Entry, Extent, Identity, Removal, Site, Tool, Update, identity};
-use crate::repository::fields::{list, text};
+use crate::inventory::{Deployer, Entry, Extent, Identity, Site, Tool, Update, identity};
+use crate::secrets::Secrets;
 use crate::settings::Settings;
-use diff::Secrets;
-use fate::{Fate, Successors};
-use object::{Map, Value, map};
+use fate::{Fate, Successors, Trigger};
+use loss::{Loss, Losses};
+use object::{Map, map};
 use std::collections::HashSet;
-
-const UNBUILT: &str = "its objects could not all be built";
+use uncompared::Uncompared;
 
 /// What happens to an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,7 +32,7 @@ pub enum Action {
     Change,
     /// It is created.
     Add,
-    /// It is a deployer whose objects could not be built in one of the revisions.
+    /// It deploys objects that the change affects, but that are unknown.
     Unknown,
 }
 
@@ -112,224 +113,268 @@ pub(crate) struct Effects<'a> {
     pub deleted: Vec<(&'a Site, Entry<'a>)>,
 }
 
+/// The site and the name of a deployer.
+type DeployerKey<'a> = (&'a Site, &'a str);
+
 impl<'a> Review<'a> {
     pub fn effects(&self) -> Effects<'a> {
-        let successors = Successors::new(self.pairing, self.new);
-        let secrets = Secrets::of(self.old.entries.iter().chain(self.new.entries).map(|entry| entry.manifest));
-        let mut effects = Effects::default();
-        let unbuilt = self.report_unbuilt(&successors, &mut effects);
-        for (position, entry) in self.new.entries.iter().enumerate() {
-            let site = &entry.deployer.site;
-            let Some(before) = self.pairing.previous[position].map(|previous| &self.old.entries[previous]) else {
-                if !unbuilt.contains(&(site, &entry.deployer.name)) {
-                    self.record(entry, site, Action::Add, Vec::new(), "", &mut effects);
-                }
-                continue;
-            };
-            let fields = secrets.compare(before.manifest, entry.manifest);
-            let is_retained = fate::is_same(before.deployer, entry.deployer) || self.is_shared(before);
-            if self.recreated.contains(&position) {
-                // The previous version is the one that is deleted.
-                let entry = if data_in(&entry.manifest.value).is_none() && data_in(&before.manifest.value).is_some() {
-                    before
-                } else {
-                    entry
-                };
-                let cause = "its update is rejected, so it is deleted and created again";
-                self.record(entry, site, Action::Recreate, fields, cause, &mut effects);
-            } else if self.fate(&successors, before, is_retained) == Fate::Deleted {
-                let cause =
-                    format!("{} deletes it before or after {} applies it", before.deployer.name, entry.deployer.name);
-                let cause = if is_retained { "a parent is renamed or replaced, which deletes it" } else { &cause };
-                self.record(entry, site, Action::Recreate, fields, cause, &mut effects);
-            } else if !fields.is_empty() && entry.deployer.request(entry.manifest).update != Update::Skip {
-                let (old, new) = (&before.manifest.value, &entry.manifest.value);
-                let (action, cause) = match entry.deployer.recreation(old, new) {
-                    Some(cause) => (Action::Recreate, cause),
-                    None if scales_claims_away(old, new) => (Action::Change, "it is scaled down, which deletes Pods"),
-                    None => (Action::Change, ""),
-                };
-                self.record(entry, site, action, fields, cause, &mut effects);
-            }
-        }
-        let paired: HashSet<usize> = self.pairing.previous.iter().flatten().copied().collect();
-        let surviving: HashSet<_> = paired.iter().map(|position| self.key(&self.old.entries[*position])).collect();
-        for (_, entry) in self.old.entries.iter().enumerate().filter(|(position, _)| !paired.contains(position)) {
-            let site = self.pairing.site(entry.deployer);
-            let name = &entry.deployer.name;
-            match self.fate(&successors, entry, false) {
-                _ if entry.manifest.value.name().is_empty() => {}
-                Fate::Deleted if surviving.contains(&self.key(entry)) && entry.deployer.tool != Tool::User => {
-                    let cause = format!("{name} deletes it, although another deployer applies it too");
-                    self.record(entry, site, Action::Recreate, Vec::new(), &cause, &mut effects);
-                }
-                _ if surviving.contains(&self.key(entry)) => {}
-                Fate::Deleted => {
-                    let cause = match entry.deployer.tool {
-                        Tool::User => "it is no longer in the files".to_owned(),
-                        _ => format!("{name} deletes it"),
-                    };
-                    self.record(entry, site, Action::Delete, Vec::new(), &cause, &mut effects);
-                    effects.deleted.push((site, *entry));
-                }
-                Fate::Orphaned => self.record(entry, site, Action::Orphan, Vec::new(), "", &mut effects),
-                Fate::Unknown => {
-                    let mut ancestors = std::iter::successors(Some(entry.deployer), |it| it.parent.as_deref());
-                    if let Some(failed) = ancestors.find_map(|old| successors.of(old)) {
-                        self.report_unknown(failed, &failed.site, Severity::Warning, UNBUILT, &mut effects);
-                    }
-                }
-                Fate::Kept => {}
-            }
-        }
+        let mut comparison = Comparison {
+            review: self,
+            successors: Successors::new(self.pairing, self.old, self.new),
+            losses: Losses::new(self.old, self.new, &self.settings.options.namespace),
+            paired: self.pairing.previous.iter().flatten().copied().collect(),
+            uncompared: HashSet::new(),
+            effects: Effects::default(),
+        };
+        comparison.compare_deployers();
+        comparison.compare_current_objects();
+        comparison.compare_removed_objects();
+        let mut effects = comparison.effects;
         effects.changes.sort_by(|a, b| (&a.cluster, a.action, &a.object).cmp(&(&b.cluster, b.action, &b.object)));
         effects.changes.dedup();
         effects
     }
 
-    fn key(&self, old: &Entry<'a>) -> (&'a Site, Identity<'a>) {
-        (self.pairing.site(old.deployer), identity(&old.manifest.value, &self.settings.options.namespace))
+    fn previous(&self, position: usize) -> Option<&'a Entry<'a>> {
+        self.pairing.previous[position].map(|previous| &self.old.entries[previous])
     }
 
-    /// Returns whether the previous deployer of an object still applies it, beside a new one.
-    fn is_shared(&self, old: &Entry<'a>) -> bool {
-        let namespace = &self.settings.options.namespace;
-        let same_deployer = self.new.entries.iter().filter(|entry| entry.deployer.name == old.deployer.name);
-        same_deployer
-            .map(|entry| (&entry.deployer.site, identity(&entry.manifest.value, namespace)))
-            .any(|key| key == self.key(old))
+    fn identity(&self, entry: &Entry<'a>) -> Identity<'a> {
+        identity(&entry.manifest.value, &self.settings.options.namespace)
     }
 
-    fn fate(&self, successors: &Successors<'a>, old: &Entry<'a>, is_retained: bool) -> Fate {
-        match successors.fate(old.deployer, &old.manifest.value, is_retained) {
+    fn key_of_previous(&self, old: &'a Deployer) -> DeployerKey<'a> {
+        (self.pairing.site(old), &old.name)
+    }
+}
+
+fn key(deployer: &Deployer) -> DeployerKey<'_> {
+    (&deployer.site, &deployer.name)
+}
+
+/// A review in progress.
+struct Comparison<'a, 'r> {
+    review: &'r Review<'a>,
+    successors: Successors<'a>,
+    losses: Losses<'a>,
+    /// The positions of the previous entries that have a current version.
+    paired: HashSet<usize>,
+    /// The sites and the names of the changes with [`Action::Unknown`].
+    uncompared: HashSet<(&'a Site, String)>,
+    effects: Effects<'a>,
+}
+
+impl<'a> Comparison<'a, '_> {
+    /// Reports the deployers whose unknown objects the change affects.
+    fn compare_deployers(&mut self) {
+        let Review { old, new, pairing, .. } = *self.review;
+        for deployer in old.deployers {
+            if let Some(uncompared) = uncompared::of_previous(&self.successors, deployer) {
+                let current = self.successors.of(deployer).filter(|new| new.name == deployer.name);
+                self.report_deployer(current.unwrap_or(deployer), pairing.site(deployer), uncompared);
+            }
+        }
+        for deployer in new.deployers {
+            if let Some(uncompared) = uncompared::of_current(&self.successors, deployer) {
+                self.report_deployer(deployer, &deployer.site, uncompared);
+            }
+        }
+    }
+
+    /// Lists the objects that are added, changed or recreated.
+    fn compare_current_objects(&mut self) {
+        let review = self.review;
+        let secrets = Secrets::of(review.old.entries.iter().chain(review.new.entries).map(|entry| entry.manifest));
+        let applied: HashSet<_> = review.new.entries.iter().map(|it| (key(it.deployer), review.identity(it))).collect();
+        let synced = self.synced_deployers();
+        // Their objects may have been in the previous input that could not be built.
+        let failed = review.old.deployers.iter().filter(|old| old.extent == Extent::Failed);
+        let repaired = failed.filter(|old| !self.successors.lost_inputs(old).is_empty());
+        let repaired: HashSet<_> = repaired.map(|old| review.key_of_previous(old)).collect();
+
+        for (position, entry) in review.new.entries.iter().enumerate() {
+            let site = &entry.deployer.site;
+            let Some(before) = review.previous(position) else {
+                if !repaired.contains(&key(entry.deployer)) {
+                    self.record(entry, site, Action::Add, Vec::new(), None);
+                }
+                continue;
+            };
+            let (old, new) = (&before.manifest.value, &entry.manifest.value);
+            let is_retained = fate::is_same(before.deployer, entry.deployer)
+                || applied.contains(&(review.key_of_previous(before.deployer), review.identity(before)));
+            let fate = self.fate(before, is_retained);
+            if fate == Fate::Deleted(Trigger::Selector) {
+                let cause = "its ApplicationSet deletes it in each cluster that the selector no longer matches";
+                self.record(entry, site, Action::Delete, Vec::new(), self.losses.of_deletion(old, cause));
+            }
+            let is_sent =
+                synced.contains(&key(entry.deployer)) && entry.deployer.request(entry.manifest).update != Update::Skip;
+            let handover;
+            let recreation = match fate {
+                _ if review.recreated.contains(&position) => {
+                    Some("its update is rejected, so it is deleted and created again")
+                }
+                Fate::Deleted(Trigger::Reinstallation) => {
+                    Some("its Helm release gets another name, namespace or chart, so Flux uninstalls it")
+                }
+                Fate::Deleted(Trigger::Removal) if is_retained => {
+                    Some("a parent is renamed or replaced, which deletes it")
+                }
+                Fate::Deleted(Trigger::Removal) => {
+                    handover = format!(
+                        "{} deletes it before or after {} applies it",
+                        before.deployer.name, entry.deployer.name
+                    );
+                    Some(handover.as_str())
+                }
+                _ if is_sent => entry.deployer.recreation(old, new),
+                _ => None,
+            };
+            let fields = diff::compare(before.manifest, entry.manifest, &secrets);
+            if let Some(cause) = recreation {
+                self.record(entry, site, Action::Recreate, fields, self.losses.of_deletion(old, cause));
+            } else if is_sent && !fields.is_empty() {
+                self.record(entry, site, Action::Change, fields, self.losses.of_update(old, new));
+            }
+        }
+    }
+
+    /// Returns the deployers that have something to do, because they gain, change or lose an object.
+    fn synced_deployers(&self) -> HashSet<DeployerKey<'a>> {
+        let review = self.review;
+        let is_changed = |(position, entry): &(usize, &Entry<'a>)| {
+            review.previous(*position).is_none_or(|before| {
+                before.manifest.value != entry.manifest.value || !fate::is_same(before.deployer, entry.deployer)
+            })
+        };
+        let changed = review.new.entries.iter().enumerate().filter(is_changed).map(|(_, entry)| key(entry.deployer));
+        changed.chain(self.removed_entries().iter().map(|entry| review.key_of_previous(entry.deployer))).collect()
+    }
+
+    fn removed_entries(&self) -> Vec<&'a Entry<'a>> {
+        let entries = self.review.old.entries.iter().enumerate();
+        entries.filter(|(position, _)| !self.paired.contains(position)).map(|(_, entry)| entry).collect()
+    }
+
+    /// Lists the objects that are deleted or orphaned.
+    fn compare_removed_objects(&mut self) {
+        let review = self.review;
+        let location = |entry: &Entry<'a>| (review.pairing.site(entry.deployer), review.identity(entry));
+        let surviving: HashSet<_> =
+            self.paired.iter().map(|position| location(&review.old.entries[*position])).collect();
+        let added = review.new.entries.iter().enumerate().filter(|(position, _)| review.previous(*position).is_none());
+        let added: HashSet<_> = added.map(|(_, entry)| (entry.manifest.kind(), entry.manifest.name())).collect();
+        for entry in self.removed_entries() {
+            let Entry { manifest, deployer, .. } = *entry;
+            let site = review.pairing.site(deployer);
+            let survives = surviving.contains(&location(entry));
+            let (action, cause) = match self.fate(entry, false) {
+                _ if manifest.value.name().is_empty() => continue,
+                // A file that nothing deployed is now in use.
+                _ if is_unused(deployer) && added.contains(&(manifest.kind(), manifest.name())) => continue,
+                Fate::Deleted(_) if survives && deployer.tool != Tool::User => (
+                    Action::Recreate,
+                    format!("{} deletes it, although another deployer applies it too", deployer.name),
+                ),
+                _ if survives => continue,
+                Fate::Deleted(_) if deployer.tool == Tool::User => {
+                    (Action::Delete, "it is no longer in the files".to_owned())
+                }
+                Fate::Deleted(_) => (Action::Delete, format!("{} deletes it", deployer.name)),
+                Fate::Orphaned => {
+                    self.record(entry, site, Action::Orphan, Vec::new(), None);
+                    continue;
+                }
+                // The deployer that could not be built has been reported.
+                Fate::Unknown | Fate::Kept => continue,
+            };
+            self.record(entry, site, action, Vec::new(), self.losses.of_deletion(&manifest.value, &cause));
+            self.effects.deleted.extend((action == Action::Delete).then_some((site, *entry)));
+        }
+    }
+
+    fn fate(&self, old: &Entry<'a>, is_retained: bool) -> Fate {
+        match self.successors.fate(old.deployer, &old.manifest.value, is_retained) {
             // Helm never deletes the files of a chart's `crds` directory.
-            Fate::Deleted if old.manifest.is_chart_crd && old.deployer.tool == Tool::Helm => Fate::Orphaned,
+            Fate::Deleted(_) if old.manifest.is_chart_crd && old.deployer.tool == Tool::Helm => Fate::Orphaned,
             fate => fate,
         }
     }
 
-    /// Lists a change, and warns if it destroys data. `cause` says why the object, or a part of it, is deleted.
-    fn record(
-        &self,
-        entry: &Entry,
-        site: &Site,
-        action: Action,
-        fields: Vec<FieldChange>,
-        cause: &str,
-        effects: &mut Effects,
-    ) {
+    /// Lists a change, and warns if it destroys data or may do so.
+    fn record(&mut self, entry: &Entry, site: &'a Site, action: Action, fields: Vec<FieldChange>, loss: Option<Loss>) {
         let Entry { manifest, deployer, .. } = *entry;
-        let is_accepted = is_accepted(self.settings, manifest, site);
-        let loss = match action {
-            Action::Delete | Action::Recreate => data_in(&manifest.value),
-            _ => (!cause.is_empty()).then_some("their claims"),
-        };
+        let settings = self.review.settings;
+        let is_accepted = is_accepted(settings, manifest, site);
         // Without a review, only a deployer is known to prune, but a removed CRD is always reported.
-        let is_reported =
-            deployer.tool != Tool::User || is_crd(&manifest.value) || self.settings.reviews && !deployer.is_unreached();
-        if let Some(loss) = loss.filter(|_| is_reported) {
-            let cluster = if site.is_cluster { format!(" in the cluster {}", site.name) } else { String::new() };
-            let mut message = match deployer.tool {
-                Tool::User if is_crd(&manifest.value) && action == Action::Delete => {
-                    "the CRD is no longer in the files; deleting it deletes its custom resources".to_owned()
-                }
-                _ => format!("data loss{cluster}: {cause}, together with {loss}"),
-            };
-            message.extend(deployer.doubt.map(|doubt| format!("; {}", doubt.reason())));
-            let severity = if is_accepted { Severity::Note } else { Severity::Warning };
-            effects.findings.push(manifest.finding(Diagnostic::new(severity, "", message)));
+        let is_reported = settings.reviews || deployer.tool != Tool::User || is_crd(&manifest.value);
+        let loses_data = matches!(loss, Some(Loss::Data(_)));
+        match loss.filter(|_| is_reported) {
+            Some(Loss::Data(sentence)) => {
+                let mut message = match site {
+                    _ if deployer.tool == Tool::User && is_crd(&manifest.value) && action == Action::Delete => {
+                        "the CRD is no longer in the files; deleting it deletes its custom resources".to_owned()
+                    }
+                    Site { name, is_cluster: true } => format!("data loss in the cluster {name}: {sentence}"),
+                    _ => format!("data loss: {sentence}"),
+                };
+                message.extend(deployer.doubt.map(|doubt| format!("; {}", doubt.reason())));
+                let severity = if is_accepted { Severity::Note } else { Severity::Warning };
+                self.effects.findings.push(manifest.finding(Diagnostic::new(severity, "", message)));
+            }
+            Some(Loss::Unknown) if !is_unused(deployer) => {
+                let uncompared = Uncompared::input("the objects that a controller creates from it", true);
+                let finding = manifest.place.finding(uncompared.severity, uncompared.reason);
+                self.report_uncompared(manifest.qualified_name(), site, finding);
+            }
+            Some(Loss::Unknown) | None => {}
         }
-        if !deployer.is_unreached() || loss.is_some() && is_reported {
-            effects.changes.push(Change {
+        if !deployer.is_unreached() || loses_data {
+            self.effects.changes.push(Change {
                 cluster: site.name.clone(),
                 deployer: deployer.name.clone(),
                 object: manifest.qualified_name(),
                 action,
                 fields,
-                loses_data: loss.is_some(),
+                loses_data,
                 is_accepted,
             });
         }
     }
 
-    /// Reports the deployers that the change may affect, but whose objects are unknown in a revision. Returns those whose
-    /// previous objects are unknown.
-    fn report_unbuilt(&self, successors: &Successors<'a>, effects: &mut Effects) -> HashSet<(&'a Site, &'a String)> {
-        let mut unbuilt = HashSet::new();
-        let mut known = HashSet::new();
-        for old in self.old.deployers.iter().filter(|old| !old.is_unreached()) {
-            let has_failed = old.extent == Extent::Failed;
-            let successor = successors.of(old);
-            if old.extent != Extent::Whole
-                && old.tool != Tool::User
-                && successors.fate(old, &Value::Null, successor.is_some()) == Fate::Deleted
-            {
-                let message = "this change deletes its objects, some of which are unknown and may hold data";
-                self.report_unknown(old, self.pairing.site(old), Severity::Warning, message, effects);
-            }
-            let Some(new) = successor else { continue };
-            known.insert((&new.site, &new.name));
-            unbuilt.extend(has_failed.then_some((&new.site, &new.name)));
-            let prunes = new.tool != Tool::User && new.deletes(&Value::Null, Removal::Prune);
-            let has_lost_part = match (old.extent, new.extent) {
-                (Extent::Partial(before), Extent::Partial(after)) => after < before,
-                (Extent::Partial(_), Extent::Whole) => true,
-                _ => false,
-            };
-            let (severity, message) = match (has_failed, new.extent == Extent::Failed) {
-                // Another root of the site has failed.
-                (false, true) if old.name != new.name => continue,
-                (false, true) => (Severity::Warning, UNBUILT),
-                (false, false) if has_lost_part && prunes => {
-                    (Severity::Warning, "a part that could not be built is gone, and its objects may hold data")
-                }
-                (true, false) if prunes => (
-                    Severity::Warning,
-                    "its previous objects could not be built, and those that are gone may hold data; `stanchion charts pull --base` fetches missing charts",
-                ),
-                (true, false) => (Severity::Note, "its previous objects could not be built"),
-                (true, true) if prunes && old.object.get("spec") != new.object.get("spec") => (
-                    Severity::Warning,
-                    "its objects are unknown in both revisions, and those that are gone may hold data",
-                ),
-                (true, true) if old.object != new.object => {
-                    (Severity::Note, "its objects are unknown in both revisions")
-                }
-                _ => continue,
-            };
-            self.report_unknown(new, &new.site, severity, message, effects);
-        }
-        for new in self.new.deployers.iter().filter(|new| new.extent == Extent::Failed && !new.is_unreached()) {
-            if !known.contains(&(&new.site, &new.name)) {
-                self.report_unknown(new, &new.site, Severity::Note, UNBUILT, effects);
-            }
-        }
-        unbuilt
+    fn report_deployer(
+        &mut self,
+        deployer: &Deployer,
+        site: &'a Site,
+        Uncompared { severity, mut reason }: Uncompared,
+    ) {
+        reason.extend(deployer.is_unreached().then_some("; no root is known to deploy it"));
+        let finding = match &deployer.place {
+            _ if is_unused(deployer) => return,
+            Some(place) => place.finding(severity, reason),
+            None => Finding::in_file(severity, &deployer.name, 0, reason),
+        };
+        self.report_uncompared(deployer.name.clone(), site, finding);
     }
 
-    fn report_unknown(
-        &self,
-        deployer: &Deployer,
-        site: &Site,
-        severity: Severity,
-        message: &str,
-        effects: &mut Effects,
-    ) {
-        if deployer.is_unreached() {
+    /// Lists an object whose effects are unknown, unless it is listed already. The finding has the reason.
+    fn report_uncompared(&mut self, name: String, site: &'a Site, mut finding: Finding) {
+        let settings = self.review.settings;
+        if !settings.reviews || !self.uncompared.insert((site, name.clone())) {
             return;
         }
-        let is_accepted = self.settings.accepted.iter().any(|accepted| names(accepted, &deployer.name, &site.name));
-        let severity = if is_accepted { Severity::Note } else { severity };
-        let message = format!("not compared: {}: {message}", deployer.name);
-        let finding = match &deployer.place {
-            Some(place) => place.finding(severity, message),
-            None => Finding::in_file(severity, &deployer.name, 0, message),
-        };
-        effects.findings.extend((self.settings.reviews && !effects.findings.contains(&finding)).then_some(finding));
-        effects.changes.push(Change {
+        let is_accepted = settings.accepted.iter().any(|accepted| names(accepted, &name, &site.name));
+        if is_accepted {
+            finding.severity = Severity::Note;
+        }
+        let cluster = if site.is_cluster { format!(" in the cluster {}", site.name) } else { String::new() };
+        finding.message = format!("not compared: {name}{cluster}: {}", finding.message);
+        self.effects.findings.push(finding);
+        self.effects.changes.push(Change {
             cluster: site.name.clone(),
-            deployer: deployer.name.clone(),
-            object: deployer.name.clone(),
+            deployer: name.clone(),
+            object: name,
             action: Action::Unknown,
             fields: Vec::new(),
             loses_data: false,
@@ -338,30 +383,7 @@ impl<'a> Review<'a> {
     }
 }
 
-/// Returns whether an update of a StatefulSet deletes claims.
-fn scales_claims_away(old: &Value, new: &Value) -> bool {
-    let [before, after] = [old, new].map(|object| {
-        let start = object.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
-        start..start.saturating_add(object.at(&["spec", "replicas"]).and_then(Value::as_int).unwrap_or(1))
-    });
-    text(new, &["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"]) == "Delete"
-        && !list(new, &["spec", "volumeClaimTemplates"]).is_empty()
-        && !before.is_empty()
-        && (after.start > before.start || after.end < before.end)
-}
-
-/// Returns the data that is lost when an object is deleted.
-fn data_in(object: &Value) -> Option<&'static str> {
-    let deletes_claims = text(object, &["spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted"]) == "Delete"
-        && !list(object, &["spec", "volumeClaimTemplates"]).is_empty();
-    let has_storage =
-        ["storage", "volumeClaimTemplate", "persistence"].iter().any(|key| object.at(&["spec", key]).is_some());
-    match type_of(object) {
-        ("", _, "PersistentVolumeClaim") => Some("the content of its volume"),
-        ("", _, "PersistentVolume") => Some("its content, unless the reclaim policy retains it"),
-        ("", _, "Namespace") => Some("every object in it"),
-        ("apps", _, "StatefulSet") => deletes_claims.then_some("its claims"),
-        _ if is_crd(object) => Some("its custom resources"),
-        _ => has_storage.then_some("the storage that its operator may delete"),
-    }
+/// Returns whether a deployer is a file, a kustomization or a chart that nothing is known to deploy.
+fn is_unused(deployer: &Deployer) -> bool {
+    deployer.tool == Tool::User && deployer.is_unreached()
 }

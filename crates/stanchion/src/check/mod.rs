@@ -286,7 +286,7 @@ fn print_inventory(current: &Inventory, output: Output) -> ExitCode {
         Output::Json => print(&inventory::json(&current.listings())),
         _ => return unusable("--inventory supports only the text and json output formats"),
     }
-    let mut findings = current.input.findings.clone();
+    let mut findings = current.findings();
     findings.retain(|finding| finding.severity != Severity::Note);
     print_error(&text(&findings, false));
     Outcome { findings, failing: vec![Severity::Error], ..Outcome::default() }.exit_code().into()

@@ -1,6 +1,7 @@
 //! Reads a repository as it was at a Git revision.
 
 use ::check::internal::Sources;
+use object::yaml;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -50,9 +51,8 @@ impl Revision {
         let directory = tempfile::Builder::new().prefix("stanchion-").tempdir()?;
         let (copy, index) = (directory.path().canonicalize()?.join("base"), directory.path().join("index"));
         std::fs::create_dir_all(copy.join(".git"))?;
-        git(&top, &["read-tree", "--no-sparse-checkout", &commit], Some(&index))?.map_err(Error::Git)?;
-        git(&top, &["checkout-index", "--all", &format!("--prefix={}/", copy.display())], Some(&index))?
-            .map_err(Error::Git)?;
+        copy_commit(&top, &commit, &copy, &index)?;
+        copy_built_dependencies(&top, &copy)?;
         // The remotes decide which sources are this repository.
         if top.join(".git/config").is_file() {
             std::fs::copy(top.join(".git/config"), copy.join(".git/config"))?;
@@ -96,6 +96,44 @@ impl Revision {
         std::env::set_current_dir(working_directory)?;
         Ok(result)
     }
+}
+
+/// Writes the files of a commit to `copy`, with the submodules whose commits the work tree at `top` has.
+fn copy_commit(top: &Path, commit: &str, copy: &Path, index: &Path) -> Result<(), Error> {
+    let run = |arguments: &[&str]| git(top, arguments, Some(index))?.map_err(Error::Git);
+    run(&["read-tree", "--no-sparse-checkout", commit])?;
+    run(&["checkout-index", "--all", &format!("--prefix={}/", copy.display())])?;
+    let entries = run(&["ls-files", "-z", "--stage"])?;
+    for (commit, path) in entries.split('\0').filter_map(|entry| entry.strip_prefix("160000 ")?.split_once(" 0\t")) {
+        let submodule = top.join(path);
+        if submodule.join(".git").exists() && git(&submodule, &["cat-file", "-e", commit], None)?.is_ok() {
+            copy_commit(&submodule, commit, &copy.join(path), index)?;
+        }
+    }
+    Ok(())
+}
+
+/// Copies the archives of `helm dependency build`, which Git does not track, for each chart whose dependencies are the
+/// same in both revisions.
+fn copy_built_dependencies(top: &Path, copy: &Path) -> Result<(), Error> {
+    let dependencies = |file: PathBuf| yaml::parse(&std::fs::read(file).ok()?).ok()?.remove_at(&["dependencies"]);
+    let is_missing = |archive: &&Path| {
+        let Some(chart) = archive.ancestors().nth(2) else { return false };
+        let [before, after] = [copy, top].map(|top| {
+            ["Chart.yaml", "requirements.yaml", "Chart.lock"].map(|name| dependencies(top.join(chart).join(name)))
+        });
+        // The lock file is often untracked too.
+        let is_same = before[..2] == after[..2] && (before[2].is_none() || before[2] == after[2]);
+        is_same && before.iter().any(Option::is_some) && !copy.join(chart).join("charts").exists()
+    };
+    let untracked =
+        git(top, &["ls-files", "-z", "--others", "--", ":(glob)**/charts/*.tgz"], None)?.map_err(Error::Git)?;
+    let archives: Vec<&Path> = untracked.split('\0').map(Path::new).filter(is_missing).collect();
+    for archive in archives {
+        std::fs::create_dir_all(copy.join(archive).with_file_name(""))?;
+        std::fs::copy(top.join(archive), copy.join(archive))?;
+    }
+    Ok(())
 }
 
 /// Returns what Git prints, or its error message.

@@ -110,6 +110,7 @@ impl SourceArgs {
             cache: self.cache_dir.or_else(default_cache).and_then(|path| std::path::absolute(path).ok()),
             caches_builds: !self.no_build_cache,
             require_coverage: settings.require_coverage,
+            reviews: settings.reviews,
             timeout: Duration::from_secs(seconds.into()),
         }
     }

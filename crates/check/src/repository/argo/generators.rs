@@ -14,6 +14,8 @@ use std::path::{Path, PathBuf};
 use template::MissingKey;
 
 const MAX_APPLICATIONS: usize = 10_000;
+/// The parameter with the selector of a `clusters` generator. No template uses this name.
+pub(super) const CLUSTER_SELECTOR: &str = "<selector>";
 
 /// Why the parameters are unknown.
 #[derive(Debug, thiserror::Error)]
@@ -43,8 +45,8 @@ pub(super) struct Generators<'a> {
     pub file: &'a str,
     /// Whether one cluster of unknown name stands for those that Argo CD has.
     pub assumes_cluster: bool,
-    /// Whether that cluster must have labels, so that there may be none.
-    pub selects_clusters: bool,
+    /// The files that the parameters come from.
+    pub read: Vec<PathBuf>,
     /// Receives the parameter files that are not manifests.
     pub inputs: &'a mut HashSet<PathBuf>,
 }
@@ -85,17 +87,16 @@ impl Generators<'_> {
     }
 
     fn cluster(&mut self, options: &Value) -> Value {
-        let selector = options.get("selector").and_then(|selector| Labels::from_object(selector).ok());
-        self.selects_clusters |= selector.is_some_and(|selector| !selector.is_empty());
         self.assumes_cluster = true;
         // A template must not proceed without the cluster's labels and annotations.
         if let Syntax::Go(missing_key) = &mut self.syntax {
             *missing_key = MissingKey::Error;
         }
         let name = cluster_name(&mut Unknowns::default());
-        Value::Object(
-            ["name", "nameNormalized", "server", "project"].into_iter().map(|key| (key, name.as_str())).collect(),
-        )
+        let mut parameters: Map =
+            ["name", "nameNormalized", "server", "project"].into_iter().map(|key| (key, name.as_str())).collect();
+        parameters.insert(CLUSTER_SELECTOR, options.get("selector").cloned());
+        parameters.into()
     }
 
     fn matrix(&mut self, first: &Value, second: &Value) -> Parameters {
@@ -148,6 +149,7 @@ impl Generators<'_> {
         for file in select(&top, list(options, &["files"]), |pattern| matching_files(&top, pattern)) {
             let content = std::fs::read(top.join(&file)).ok().and_then(|text| yaml::parse(&text).ok());
             let content = content.ok_or_else(|| Unavailable::Unreadable(file.display().to_string()))?;
+            self.read.push(top.join(&file));
             self.inputs.extend(content.get("kind").is_none().then(|| top.join(&file)));
             for entry in content.as_array().unwrap_or(std::slice::from_ref(&content)) {
                 let mut parameters = self.shape(entry.clone());

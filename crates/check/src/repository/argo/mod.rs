@@ -15,7 +15,9 @@ use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
 use crate::input::place::{Fragment, Place};
+use crate::inventory::Opaque;
 use crate::proof::Doubt;
+use object::selector::Labels;
 use object::{Map, Value, json};
 use std::path::{Path, PathBuf};
 
@@ -44,6 +46,8 @@ pub(super) struct Application {
     is_open: bool,
     /// Why the ApplicationSet may not generate it in this form.
     pub doubt: Option<Doubt>,
+    /// The labels of the clusters for which it is generated.
+    pub cluster_selector: Labels,
 }
 
 /// One source of an Application.
@@ -72,7 +76,14 @@ pub(super) fn targets(
             let name = owner.manifest.unknowns.restore(application.value.name());
             owner.title = format!("Application {name} of {}", owner.title);
         }
-        targets.extend(Source { context, application, value, owner }.target(build));
+        let source = Source { context, application, value, owner };
+        let has_only_values =
+            ["path", "chart"].iter().all(|key| given(value, &[key]).is_none()) && value.get("ref").is_some();
+        match source.target(build) {
+            Some(target) => targets.push(target),
+            None if has_only_values => {}
+            None => source.record_inputs(build),
+        }
     }
     targets
 }
@@ -98,7 +109,7 @@ pub(super) fn report_restriction(entries: &[Place], severity: Severity) -> Vec<F
 
 impl Application {
     pub fn written(manifest: &Manifest) -> Self {
-        Application { value: manifest.value.clone(), is_open: false, doubt: None }
+        Application { value: manifest.value.clone(), is_open: false, doubt: None, cluster_selector: Labels::default() }
     }
 
     /// Returns each source with its field in the spec.
@@ -119,7 +130,7 @@ impl Source<'_> {
             self.skip(Gap::OtherTool, "plugin", &format!("the source {written:?} needs a plugin"), build);
         }
         if has_plugin || self.has_parameters() {
-            let directories = if written.is_empty() { Vec::new() } else { self.possible_directories(written) };
+            let directories = if written.is_empty() { Vec::new() } else { self.possible_paths(written) };
             build.uses_repository |= !directories.is_empty();
             build.configured_charts.extend(directories);
             return None;
@@ -142,6 +153,29 @@ impl Source<'_> {
         let (root, path) = self.find(self.value, written, "path", Path::is_dir, build)?;
         let value = &self.with_overrides(&path, build);
         Source { value, owner: self.owner.clone(), ..*self }.local_target(&root, path, build)
+    }
+
+    /// Records what the objects of a source that cannot be followed depend on.
+    fn record_inputs(&self, build: &mut Build) {
+        let (application, written) = (&self.application.value, text(self.value, &["path"]));
+        let git = self.git(self.value);
+        // Every repository has a root.
+        let is_local = git.mismatch.is_none() && (git.is_own || paths::within(written) != Path::new(""));
+        let directory = Some(written).filter(|written| is_local && !written.is_empty());
+        let values = list(self.value, &["helm", "valueFiles"]).iter().filter_map(Value::as_str).filter_map(|name| {
+            match name.split_once('/') {
+                Some((alias, path)) if alias.is_empty() || alias.starts_with('$') => Some(path.to_owned()),
+                _ => Some(format!("{}/{name}", directory?)),
+            }
+        });
+        let patterns = directory.map(str::to_owned).into_iter().chain(values);
+        let files: Vec<PathBuf> = patterns.flat_map(|pattern| self.possible_paths(&pattern)).collect();
+        let referenced = list(application, &["spec", "sources"]).iter().filter(|source| source.get("ref").is_some());
+        let declared = referenced.chain([self.value]).chain(application.at(&["spec", "destination"])).cloned();
+        // An ApplicationSet names its Applications after the paths.
+        let top = self.context.names.top(self.owner.manifest.file()).unwrap_or_default();
+        let names = files.iter().map(|file| paths::relative(&top, file).display().to_string().into());
+        build.opaque(Opaque::Source, declared.chain(names).collect(), files);
     }
 
     /// Returns the source with the override files of its directory, which Argo CD Image Updater writes.
@@ -204,8 +238,8 @@ impl Source<'_> {
         self.application.is_open && keys.iter().any(is_templated)
     }
 
-    /// Returns the directories that a path with `{{parameters}}` may stand for.
-    fn possible_directories(&self, written: &str) -> Vec<PathBuf> {
+    /// Returns the files and directories that a path with `{{parameters}}` may stand for.
+    fn possible_paths(&self, written: &str) -> Vec<PathBuf> {
         let pattern = template::fast::render(written, &|_: &str| Some("*".to_owned()));
         let top = self.context.names.top(self.owner.manifest.file());
         top.iter().flat_map(|top| paths::expand(top, &pattern)).collect()

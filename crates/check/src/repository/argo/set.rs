@@ -1,15 +1,17 @@
 //! Generates the Applications of an ApplicationSet.
 
 use super::Application;
-use super::generators::{Generators, Unavailable};
+use super::generators::{CLUSTER_SELECTOR, Generators, Unavailable};
 use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::Manifest;
+use crate::inventory::Opaque;
 use crate::proof::Doubt;
 use crate::repository::fields::{given, is_true, list, merge, scalar};
 use crate::repository::helm::Owner;
 use crate::repository::{Build, Context};
 use crate::unknown::Unknowns;
+use object::selector::Labels;
 use object::{Map, Value, yaml};
 use template::{Data, Functions, MissingKey, Settings, Template};
 
@@ -49,25 +51,52 @@ pub(in crate::repository) fn generate(
             names: &context.names,
             file: manifest.file(),
             assumes_cluster: false,
-            selects_clusters: false,
+            read: Vec::new(),
             inputs: &mut build.covered,
         };
         let parameters = generators.evaluate(generator);
-        let (syntax, is_open) = (generators.syntax, generators.assumes_cluster);
-        let doubt = generators.selects_clusters.then_some(Doubt::ClusterSelector);
-        let instantiate =
-            |it: &Value| Ok(Application { value: instantiate(spec, &template, it, syntax)?, is_open, doubt });
+        let Generators { syntax, assumes_cluster: is_open, read, .. } = generators;
+        let instantiate = |parameters: &Value| {
+            let selector = parameters.get(CLUSTER_SELECTOR).and_then(|selector| Labels::from_object(selector).ok());
+            let cluster_selector = selector.unwrap_or_default();
+            let doubt = (!cluster_selector.is_empty()).then_some(Doubt::ClusterSelector);
+            Ok(Application {
+                value: instantiate(spec, &template, parameters, syntax)?,
+                is_open,
+                doubt,
+                cluster_selector,
+            })
+        };
         match parameters.and_then(|all| all.iter().map(instantiate).collect::<Result<Vec<_>, Unavailable>>()) {
-            Ok(generated) => applications.extend(generated),
-            Err(error) if !is_open && is_mistake(&error) => {
-                owner.fail("template", &format!("failed to generate Applications: {error}"), build);
+            Ok(generated) => {
+                // A filter can test the labels of the clusters, which are unknown.
+                if is_open && generator.get("selector").is_some() {
+                    build.opaque(Opaque::Generator, vec![generator.clone()], read);
+                }
+                applications.extend(generated);
             }
             Err(cause) => {
+                let naming = [
+                    template.at(&["metadata", "name"]),
+                    template.at(&["spec", "destination"]),
+                    spec.get("templatePatch"),
+                ];
+                build.opaque(
+                    Opaque::Generator,
+                    naming.into_iter().flatten().chain([generator]).cloned().collect(),
+                    read,
+                );
+                if !is_open && is_mistake(&cause) {
+                    owner.fail("template", &format!("failed to generate Applications: {cause}"), build);
+                    continue;
+                }
                 obstacle = Some(cause);
+                let doubt = Some(Doubt::UnknownParameters);
                 applications.push(Application {
                     value: template.clone(),
                     is_open: true,
-                    doubt: Some(Doubt::UnknownParameters),
+                    doubt,
+                    cluster_selector: Labels::default(),
                 });
             }
         }

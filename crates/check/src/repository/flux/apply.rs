@@ -5,13 +5,16 @@ use crate::coverage::Gap;
 use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::Manifest;
-use crate::inventory::has_flux_option;
+use crate::inventory::{Opaque, has_flux_option};
 use crate::repository::Build;
 use crate::repository::envsubst::Variables;
 use crate::repository::fields::{is_true, list};
 use crate::repository::helm::Owner;
 use crate::repository::references::{References, reference};
 use crate::repository::variables::{self, PostBuild, is_variable_name};
+use crate::review::loss::is_data;
+use crate::unknown::has_placeholder;
+use object::Value;
 use std::collections::HashSet;
 
 /// A variable that no source had set when an object was built.
@@ -42,6 +45,7 @@ pub(in crate::repository) fn finish(
             *known = known.take().or(value.clone());
         }
     }
+    let mut failed = Vec::new();
     build.manifests.retain_mut(|manifest| {
         if is_encrypted_secret(manifest) && flux.manifest.value.at(&["spec", "decryption"]).is_none() {
             let message = "the Secret is SOPS encrypted, but the Kustomization has no spec.decryption";
@@ -66,6 +70,7 @@ pub(in crate::repository) fn finish(
             Err(mut error) => {
                 error.severity = if post_build.is_certain { severity } else { Severity::Note };
                 let is_fatal = error.severity == Severity::Error;
+                failed.extend(is_fatal.then(|| manifest.value.clone()));
                 build.findings.push(manifest.finding(error));
                 variables::substitute_cautiously(manifest, &post_build.variables);
                 manifest.unknowns.is_unexpected = false;
@@ -73,6 +78,12 @@ pub(in crate::repository) fn finish(
             }
         }
     });
+    failed.into_iter().for_each(|object| build.opaque(Opaque::Build, vec![object], Vec::new()));
+    // A new value of an encrypted variable would replace such an object.
+    let has_unknown_name = |object: &Value| has_placeholder(object.name()) || has_placeholder(object.namespace());
+    if build.manifests.iter().any(|manifest| has_unknown_name(&manifest.value) && is_data(&manifest.value)) {
+        build.opaque(Opaque::Values, references.content_used_by(&flux.manifest), Vec::new());
+    }
     unset
 }
 

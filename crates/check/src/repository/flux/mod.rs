@@ -15,7 +15,7 @@ pub(super) use release::release;
 pub(super) use scan::Scan;
 
 use super::envsubst::Variables;
-use super::fields::{entries, is_true, list, text};
+use super::fields::{given, is_true, list, text};
 use super::paths::{self, Names};
 use super::references::{self, References, reference};
 use super::source_paths::{GitSource, normalize};
@@ -49,7 +49,8 @@ pub(super) fn uses_own_source(manifest: &Manifest) -> bool {
 fn git_source(source_ref: &Value, user: &Manifest, references: &References, names: &Names) -> GitSource {
     let wanted @ [_, _, name] = reference(source_ref, user.value.namespace());
     let source = references.closest(wanted, user).pop().map_or(&Value::Null, |source| &source.value);
-    let revision = entries(source, &["spec", "ref"]).find_map(|(_, it)| it.as_str()).unwrap_or_default();
+    let precedence = ["commit", "digest", "name", "semver", "tag", "branch"];
+    let revision = precedence.iter().find_map(|key| given(source, &["spec", "ref", key])).unwrap_or_default();
     let git = GitSource::new(text(source, &["spec", "url"]), revision, user.file(), names);
     let mismatch = git.mismatch.filter(|_| name != OWN_SOURCE);
     GitSource { name: name.to_owned(), is_own: git.is_own || name == OWN_SOURCE, mismatch, ..git }

@@ -3,7 +3,7 @@
 use super::{Release, Values, remote};
 use crate::coverage::Gap;
 use crate::repository::Context;
-use crate::{field, unknown};
+use crate::{field, secrets, unknown};
 use object::Value;
 use std::path::Path;
 
@@ -51,6 +51,20 @@ pub(super) fn unknown_input(
     }
 }
 
+/// Masks what an error quotes from the output of a template that renders a Secret, or that is not available.
+pub(super) fn mask_secret(chart: &Path, cause: &str) -> String {
+    let position = cause.strip_prefix("YAML parse error on ").and_then(|rest| rest.split(':').next()?.split_once('/'));
+    let is_secret =
+        position.is_some_and(|(_, name)| template(chart, name).is_none_or(|text| secrets::declares_secret(&text)));
+    secrets::mask_quotations(cause, |_| is_secret)
+}
+
+/// Returns the text of a file in a chart's directory or archive.
+fn template(chart: &Path, name: &str) -> Option<String> {
+    let bytes = if chart.is_dir() { std::fs::read(chart.join(name)).ok() } else { remote::packed_file(chart, name) }?;
+    Some(String::from_utf8_lossy(&bytes).into_owned())
+}
+
 fn has_null_default(chart: &Path) -> bool {
     field::leaves("", &super::read(&chart.join("values.yaml"))).iter().any(|(_, value)| value.is_null())
 }
@@ -82,9 +96,7 @@ fn reads(chart: &Path, cause: &str, expression: &str) -> bool {
     let inspects = |position: &str| {
         let mut parts = position.split_once('/')?.1.split(':');
         let (name, line): (_, usize) = (parts.next()?, parts.next()?.parse().ok()?);
-        let text =
-            if chart.is_dir() { std::fs::read(chart.join(name)).ok() } else { remote::packed_file(chart, name) }?;
-        let text = String::from_utf8_lossy(&text);
+        let text = template(chart, name)?;
         let mut lines = text.lines().take(line).skip(line.saturating_sub(PRECEDING_LINES));
         Some(lines.any(|line| line.contains(expression)))
     };

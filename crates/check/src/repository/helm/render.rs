@@ -31,6 +31,12 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
     let manifests = rendering.run();
     let Rendering { mut build, missing, .. } = rendering;
     build.covered.extend(release.files().filter_map(|file| file.canonicalize().ok()));
+    let is_library = release.directory().is_some_and(|chart| is_library(chart));
+    // The defaults only stand in for releases that are counted elsewhere.
+    let is_stand_in = release.owner.is_none() && release.lacks_values() && !release.is_inferred;
+    if (manifests.is_none() || !build.gaps.is_empty()) && !is_library && !is_stand_in {
+        release.record_inputs(&mut build);
+    }
     if let Some(owner) = &release.owner {
         build.releases.insert(owner.identity(), manifests.is_some() && missing.is_empty());
         if manifests.is_some() || build.gaps.is_empty() {
@@ -38,10 +44,9 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
         } else {
             build.configured_charts.extend(release.directory().cloned());
         }
-    } else if release.lacks_values() && !release.is_inferred {
-        // The defaults only stand in for releases that are counted elsewhere.
+    } else if is_stand_in {
         build.gaps.clear();
-    } else if !release.directory().is_some_and(|chart| is_library(chart)) {
+    } else if !is_library {
         build.releases.insert(release.title(context), manifests.is_some() && missing.is_empty());
     }
     if let Some(manifests) = manifests {
@@ -71,7 +76,7 @@ impl Rendering<'_> {
             self.gap(Gap::NotBuilt, "helm is not on PATH");
             return None;
         };
-        let output = self.template(&helm, &chart);
+        let output = self.template(&helm, &chart).map_err(|error| error.edit(|it| failure::mask_secret(&chart, it)));
         if !self.missing.is_empty() {
             let names = self.missing.join(", ");
             let remedy = "run `helm dependency build` or `stanchion charts pull`";
@@ -137,7 +142,7 @@ impl Rendering<'_> {
             self.report(release.gap_severity(), "not checked: values.schema.json refers to a remote schema");
             result = context.cache.run(command.arg("--skip-schema-validation"), root);
         }
-        result.map_err(|error| copies.iter().fold(error, |error, (copy, name)| error.replace(copy, name)))
+        result.map_err(|error| copies.iter().fold(error, |error, (copy, name)| error.edit(|it| it.replace(copy, name))))
     }
 
     /// Links the chart into `root`, and returns its path there.

@@ -112,6 +112,17 @@ fn an_application_beside_the_kustomization_that_it_deploys_is_a_root() {
 }
 
 #[test]
+fn an_example_application_excuses_nothing_outside_its_directory() {
+    let repository = Repository::isolated(&[
+        ("examples/shop.yaml", &argo("shop", "source: {path: examples/apps}")),
+        ("examples/apps/a.yaml", &config_map("a")),
+        ("examples/unused/b.yaml", &config_map("B")),
+        ("deploy/c.yaml", &config_map("C")),
+    ]);
+    repository.reports(".", &["error: ConfigMap C", "warning: ConfigMap B"]);
+}
+
+#[test]
 fn a_scaffold_and_a_selector_of_clusters_prove_nothing() {
     let repository = Repository::isolated(&[
         (".git/HEAD", ""),

@@ -1,8 +1,8 @@
 //! `stanchion check --base`, and `--previous` for several clusters.
 
-use super::deployments::{argo, object, settings};
+use super::deployments::{argo, object, release, settings};
 use super::proofs::web;
-use super::{PROGRAM, Repository, config_map, flux};
+use super::{CHART, ENCRYPTED, PROGRAM, Repository, config_map, flux};
 
 const PRUNE: &str = "  prune: true\n";
 
@@ -184,6 +184,7 @@ fn a_deletion_follows_the_rules_of_its_deployer() {
         (prunes.clone(), claim("1Gi"), deleted),
         (prunes, marked("argocd.argoproj.io/sync-options: Prune=false"), orphaned),
         (application("shop", ""), claim("1Gi"), orphaned),
+        (application("shop", "automated: {prune: true, enabled: false}"), claim("1Gi"), orphaned),
     ] {
         let repository = Repository::new(&[
             ("cluster/shop.yaml", &deployer),
@@ -290,29 +291,236 @@ fn a_valid_change_can_still_lose_data() {
 }
 
 #[test]
-#[ignore = "needs kubectl"]
-fn a_change_of_what_could_not_be_built_is_a_warning() {
-    let release = |rest: &str| {
-        let chart = "chart: {spec: {chart: db, version: 1.0.0, sourceRef: {kind: HelmRepository, name: charts}}}";
-        object("helm.toolkit.fluxcd.io/v2", "HelmRelease", "db", &format!("spec: {{interval: 1h, {chart}, {rest}}}"))
-    };
-    let remote = "resources: [a.yaml, 'https://git.example/db//deploy?ref=v1']";
-    for (file, before, after) in [
-        ("apps/kustomization.yaml", remote.to_owned(), "resources: [a.yaml]".to_owned()),
-        ("apps/a.yaml", release("releaseName: one"), release("releaseName: two")),
-        ("apps/a.yaml", release("values: {persistence: true}"), release("values: {persistence: false}")),
-        ("apps/a.yaml", release(""), release("").replace("chart: db", "chart: other")),
-    ] {
+#[ignore = "needs git"]
+fn a_sync_replaces_unchanged_objects_too() {
+    let changed = ["recreate ConfigMap/a/settings", "  data.a: \"b\" -> \"c\""];
+    let with_claim = [&changed[..], &["recreate PersistentVolumeClaim/a/data (data loss)"]].concat();
+    for (option, expected) in [("", &with_claim[..]), ("ApplyOutOfSyncOnly=true", &changed)] {
         let repository = Repository::new(&[
-            ("cluster/shop.yaml", &flux("shop", "apps", PRUNE)),
-            ("apps/kustomization.yaml", "resources: [a.yaml]"),
-            ("apps/a.yaml", &settings("a: b")),
+            ("shop.yaml", &application("shop", &format!("syncOptions: [Replace=true, Force=true, {option}]"))),
+            ("apps/claim.yaml", &(claim("1Gi") + &object("v1", "Namespace", "a", ""))),
+            ("apps/map.yaml", &settings("a: b")),
         ]);
-        repository.write(file, &before);
         repository.commit();
-        repository.write(file, &after);
-        let output = repository.failed_review("--strict --ignore-missing-schemas");
-        assert!(output.contains("warning: ") && output.contains("may hold data"), "{output}");
+        repository.review("", 0, &[]);
+        repository.write("apps/map.yaml", &settings("a: c"));
+        repository.review("", 0, expected);
+    }
+}
+
+#[test]
+#[ignore = "needs git"]
+fn a_narrower_cluster_selector_deletes_objects() {
+    let set = |labels: &str| {
+        let template = "{metadata: {name: '{{name}}'}, spec: {source: {path: apps}, destination: {name: '{{name}}'}}}";
+        let generator = format!("{{clusters: {{selector: {{matchLabels: {{{labels}}}}}}}}}");
+        object(
+            "argoproj.io/v1alpha1",
+            "ApplicationSet",
+            "all",
+            &format!("spec: {{generators: [{generator}], template: {template}}}"),
+        )
+    };
+    let repository = Repository::new(&[("set.yaml", &set("stage: prod, zone: a")), ("apps/claim.yaml", &claim("1Gi"))]);
+    repository.commit();
+    repository.write("set.yaml", &set("stage: prod"));
+    repository.reports("--base HEAD .", &[]);
+    repository.write("set.yaml", &set("stage: production, zone: a"));
+    let output = repository.reports("--base HEAD .", &["in each cluster that the selector no longer matches"]);
+    assert!(output.contains("delete PersistentVolumeClaim/a/data (data loss)"), "{output}");
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_renamed_chart_is_installed_again() {
+    let chart = "chart: {spec: {chart: shop, sourceRef: {kind: GitRepository, name: flux-system}}}";
+    for (upgrade, expected) in [
+        ("", &["recreate PersistentVolumeClaim/a/data (data loss)"][..]),
+        ("chartNameChangeStrategy: InPlaceUpdate", &[]),
+    ] {
+        let release = release(&format!("{chart}, upgrade: {{{upgrade}}}"));
+        let repository = Repository::new(&[CHART, ("shop/templates/a.yaml", &claim("1Gi")), ("web.yaml", &release)]);
+        repository.commit();
+        repository.write(CHART.0, &CHART.1.replace("shop", "store"));
+        repository.review("", 0, expected);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn built_dependencies_belong_to_both_revisions() {
+    let dependency =
+        "dependencies: [{name: db, version: 1.0.0, repository: 'https://charts.example', condition: db.use}]";
+    let repository = Repository::new(&[
+        ("db/Chart.yaml", &CHART.1.replace("shop", "db")),
+        ("db/templates/claim.yaml", &claim("1Gi")),
+        (CHART.0, &format!("{}{dependency}", CHART.1)),
+        ("shop.yaml", &argo("shop", "source: {path: shop}, syncPolicy: {automated: {prune: true}}")),
+        (".gitignore", "*.tgz"),
+    ]);
+    assert!(repository.command("helm").args(["package", "db", "-d", "shop/charts"]).output().unwrap().status.success());
+    std::fs::remove_dir_all(repository.root.path().join("db")).unwrap();
+    repository.commit();
+    repository.review("--strict", 0, &[]);
+    repository.write("shop/values.yaml", "db: {use: false}");
+    repository.review("--strict", 1, &["delete PersistentVolumeClaim/a/data (data loss)"]);
+    // The archive remains in the work tree, but the deployer will not have it.
+    repository.write(CHART.0, CHART.1);
+    repository.review("--strict", 1, &["unknown Application/a/shop"]);
+}
+
+#[test]
+#[ignore = "needs git"]
+fn a_submodule_is_compared_at_its_recorded_commit() {
+    let repository = Repository::new(&[("shop.yaml", &application("shop", "automated: {prune: true}"))]);
+    let submodule = Repository::new(&[("claim.yaml", &claim("1Gi")), ("map.yaml", &config_map("a"))]);
+    submodule.commit();
+    std::fs::rename(submodule.root.path(), repository.root.path().join("apps")).unwrap();
+    repository.commit();
+    repository.review("--strict", 0, &[]);
+    std::fs::remove_file(repository.root.path().join("apps/claim.yaml")).unwrap();
+    repository.review("--strict", 1, &["delete PersistentVolumeClaim/a/data (data loss)"]);
+}
+
+#[test]
+#[ignore = "needs git"]
+fn an_edited_application_can_delete_its_claim() {
+    let shop = |name: &str| {
+        let objects = claim("1Gi").replace("name: data", &format!("name: {name}"));
+        let claim = object::json::to_string(&object::yaml::parse(objects.as_bytes()).unwrap());
+        let component = format!("{{name: db, type: k8s-objects, properties: {{objects: [{claim}]}}}}");
+        object("core.oam.dev/v1beta1", "Application", "shop", &format!("spec: {{components: [{component}]}}"))
+    };
+    let repository = Repository::new(&[("shop.yaml", &shop("data")), ("map.yaml", &config_map("a"))]);
+    repository.commit();
+    repository.write("shop.yaml", &shop("data").replace("1Gi", "2Gi"));
+    repository.reports("--base HEAD .", &[]);
+    repository.write("shop.yaml", &shop("orders"));
+    repository.reports("--base HEAD .", &["data loss: the update deletes PersistentVolumeClaim/a/data"]);
+    std::fs::remove_file(repository.root.path().join("shop.yaml")).unwrap();
+    repository.reports("--base HEAD .", &["no longer in the files, together with PersistentVolumeClaim/a/data"]);
+}
+
+/// Asserts that a review warns about `name` when `ONE` becomes `TWO` in the files, and not after an unrelated change.
+#[track_caller]
+fn assert_not_compared(files: &[(&str, &str)], name: &str) {
+    let repository = Repository::new(files);
+    repository.write("apps/unrelated.yaml", &config_map("a"));
+    repository.commit();
+    repository.write("apps/unrelated.yaml", &config_map("b"));
+    assert!(!repository.reports("--base HEAD .", &[]).contains("not compared"), "{files:?}");
+    files.iter().for_each(|(file, text)| repository.write(file, &text.replace("ONE", "TWO")));
+    let output = repository.failed_review("--strict --ignore-missing-schemas");
+    let is_about_data = |line: &str| line.contains("may hold data") && line.contains(": warning: not compared: ");
+    assert!(output.lines().any(|line| is_about_data(line) && line.contains(name)), "{files:?}\n{output}");
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_change_to_the_unknown_objects_of_flux_is_a_warning() {
+    let source = |kind, spec: &str| object("source.toolkit.fluxcd.io/v1", kind, "charts", &format!("spec: {{{spec}}}"));
+    let remote = "chart: {spec: {chart: db, version: 1.0.0, sourceRef: {kind: HelmRepository, name: charts}}}";
+    let index = source("HelmRepository", "url: 'https://charts.example'");
+    let from_map = format!("{remote}, valuesFrom: [{{kind: ConfigMap, name: settings}}]");
+    let local = "chart: {spec: {chart: shop, sourceRef: {kind: GitRepository, name: flux-system}}}";
+    let secret = format!("stringData: {{values.yaml: '{}'}}\nsops: {{mac: a}}", ENCRYPTED.replacen("AAAA", "ONE", 1));
+    let shop = flux("shop", "apps", &format!("{PRUNE}  decryption: {{provider: sops}}"));
+    for (objects, name) in [
+        (release(&format!("{remote}, releaseName: ONE")), "HelmRelease/a/web"),
+        (release(&format!("{remote}, values: {{size: ONE}}")) + &index, "HelmRelease/a/web"),
+        (release(&remote.replace("db", "ONE")) + &index, "HelmRelease/a/web"),
+        (release(&from_map) + &index + &settings("values.yaml: 'size: ONE'"), "HelmRelease/a/web"),
+        (release(&from_map) + &settings("values.yaml: 'size: ONE'"), "HelmRelease/a/web"),
+        (
+            release("chartRef: {kind: OCIRepository, name: charts}")
+                + &source("OCIRepository", "url: 'oci://registry.example/db', ref: {tag: ONE}"),
+            "HelmRelease/a/web",
+        ),
+        (
+            release(&format!("{local}, valuesFrom: [{{kind: Secret, name: s}}]"))
+                + &object("v1", "Secret", "s", &secret),
+            "HelmRelease/a/web",
+        ),
+        (object("helm.cattle.io/v1", "HelmChart", "db", "spec: {version: ONE}"), "HelmChart/a/db"),
+    ] {
+        assert_not_compared(&[CHART, ("cluster/shop.yaml", &shop), ("apps/a.yaml", &objects)], name);
+    }
+    for kustomization in [
+        "resources: ['https://git.example/db//deploy?ref=ONE']",
+        "{namespace: ONE, resources: ['https://git.example/db//deploy']}",
+        "helmCharts: [{name: db, repo: 'https://charts.example', valuesInline: {size: ONE}}]",
+    ] {
+        let files = [("cluster/shop.yaml", shop.as_str()), ("apps/db/kustomization.yaml", kustomization)];
+        assert_not_compared(&files, "Kustomization/a/shop");
+    }
+    let own = source("GitRepository", "ref: {branch: main, tag: ONE}").replace("charts", "flux-system");
+    assert_not_compared(&[("cluster/shop.yaml", &shop), ("cluster/source.yaml", &own)], "Kustomization/a/shop");
+}
+
+#[test]
+#[ignore = "needs git"]
+fn a_change_to_the_unknown_objects_of_other_tools_is_a_warning() {
+    let prunes = "syncPolicy: {automated: {prune: true}}";
+    let chart = "{repoURL: 'https://charts.example', chart: db, helm: {valueFiles: [$own/db/values.yaml]}}";
+    let pinned = "{path: chart, targetRevision: v1.0.0, helm: {valueFiles: [$own/db/values.yaml]}}";
+    for sources in [
+        format!("sources: [{chart}, {{ref: own}}, {{path: apps}}]"),
+        format!("sources: [{pinned}, {{ref: own}}]"),
+        "source: {path: db, plugin: {name: other}}".to_owned(),
+        "source: {path: apps, targetRevision: ONE}".to_owned(),
+    ] {
+        let application = argo("shop", &format!("{sources}, {prunes}"));
+        assert_not_compared(&[("shop.yaml", &application), ("db/values.yaml", "size: ONE")], "Application/a/shop");
+    }
+    let spec =
+        "spec: {generators: [{scmProvider: {github: {organization: ONE}}}], template: {spec: {source: {path: apps}}}}";
+    let set = object("argoproj.io/v1alpha1", "ApplicationSet", "all", spec);
+    assert_not_compared(&[("set.yaml", &set)], "ApplicationSet/a/all");
+    assert_not_compared(
+        &[("a/main.jsonnet", "import '../b/db.libsonnet'"), ("b/db.libsonnet", "'ONE'")],
+        "main.jsonnet",
+    );
+    assert_not_compared(
+        &[("db/helmfile.yaml", "releases:\n- name: db"), ("db/values.yaml", "a: ONE")],
+        "helmfile.yaml",
+    );
+}
+
+#[test]
+#[ignore = "needs git"]
+fn a_review_names_the_deletions_beside_an_unknown_source() {
+    let sources = "sources: [{repoURL: 'https://charts.example', chart: db}, {path: apps}]";
+    let shop = |prune: bool| argo("shop", &format!("{sources}, syncPolicy: {{automated: {{prune: {prune}}}}}"));
+    let repository = Repository::new(&[("shop.yaml", &shop(false)), ("apps/a.yaml", &claim("1Gi"))]);
+    repository.commit();
+    repository.write("shop.yaml", &shop(true));
+    repository
+        .reports("--base HEAD .", &["not compared: Application/a/shop in the cluster in-cluster: the change enables"]);
+    repository.reports("--base HEAD --accept Application/a/shop .", &[]);
+    repository.commit();
+    repository.write("apps/a.yaml", &config_map("a"));
+    repository.review("", 0, &["delete PersistentVolumeClaim/a/data (data loss)", "add ConfigMap/a/a"]);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_failed_build_does_not_quote_a_secret() {
+    let secret = |value: &str| object("v1", "Secret", "s", &format!("stringData:\n  pin: {value}"));
+    let patch = "patches: [{target: {kind: Secret}, patch: '[{op: add, path: /data, value: {pin: Xy9zq}}]'}]";
+    for files in [
+        &[("a.yaml", secret("*Xy9zq").as_str())][..],
+        &[("a.yaml", &secret("*Xy9zq")), ("kustomization.yaml", "resources: [a.yaml]")],
+        &[("a.yaml", &secret("{{Xy9zq}}")), ("kustomization.yaml", "resources: [a.yaml]")],
+        &[("kustomization.yaml", "secretGenerator: [{name: s, literals: ['pin:Xy9zq']}]")],
+        &[("kustomization.yaml", patch)],
+        &[CHART, ("shop/values.yaml", "pin: '*Xy9zq'"), ("shop/templates/a.yaml", &secret("{{ .Values.pin }}"))],
+    ] {
+        let repository = Repository::new(files);
+        for flag in ["--strict", "--inventory"] {
+            let output = repository.command(PROGRAM).args(["check", flag, "."]).output().unwrap();
+            let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+            assert!(text.contains(": error: ") && !text.contains("Xy9zq"), "{text}");
+        }
     }
 }
 

@@ -1,0 +1,118 @@
+//! Decides whether deleting or updating an object destroys data.
+
+use crate::input::{qualified_name, type_of};
+use crate::inventory::pairing::Revision;
+use crate::repository::fields::text;
+use crate::repository::is_generator;
+use crate::{parallel, platform};
+use keeper::Identity;
+use keeper::prune::{Rules, has_claims};
+use object::Value;
+
+/// The effect on data of deleting or updating an object.
+pub(super) enum Loss {
+    /// Data is destroyed, as the sentence explains.
+    Data(String),
+    /// A controller creates objects from it, and those are unknown.
+    Unknown,
+}
+
+/// What the objects of Applications depend on.
+pub(super) struct Losses<'a> {
+    /// The definitions of the previous and the current revision.
+    definitions: [Vec<&'a Value>; 2],
+    namespace: &'a str,
+}
+
+impl<'a> Losses<'a> {
+    pub fn new(old: Revision<'a>, new: Revision<'a>, namespace: &'a str) -> Self {
+        let definitions = [old, new].map(|revision| {
+            let objects = revision.entries.iter().map(|entry| &entry.manifest.value);
+            objects.filter(|object| platform::is_definition(object)).collect()
+        });
+        Losses { definitions, namespace }
+    }
+
+    /// Returns the loss from deleting an object. `cause` says why it is deleted.
+    pub fn of_deletion(&self, object: &Value, cause: &str) -> Option<Loss> {
+        let data = match () {
+            () if is_generator(object) => return Some(Loss::Unknown),
+            () if platform::is_application(object) => match self.lost_objects(object, None) {
+                Some(names) if names.is_empty() => return None,
+                Some(names) => names.join(", "),
+                None => return Some(Loss::Unknown),
+            },
+            () => data_in(object)?.to_owned(),
+        };
+        Some(Loss::Data(format!("{cause}, together with {data}")))
+    }
+
+    /// Returns the loss from an update that the server accepts.
+    pub fn of_update(&self, old: &Value, new: &Value) -> Option<Loss> {
+        let sentence = match () {
+            () if old.get("spec") == new.get("spec") => return None,
+            () if is_generator(old) => return Some(Loss::Unknown),
+            () if platform::is_application(old) => match self.lost_objects(old, Some(new)) {
+                Some(names) if names.is_empty() => return None,
+                Some(names) => format!("the update deletes {}", names.join(", ")),
+                None => return Some(Loss::Unknown),
+            },
+            () if scales_claims_away(old, new) => {
+                "it is scaled down, which deletes Pods, together with their claims".to_owned()
+            }
+            () => return None,
+        };
+        Some(Loss::Data(sentence))
+    }
+
+    /// Returns the data that an Application has before an update or its deletion but not after it, if that is known.
+    fn lost_objects(&self, old: &Value, new: Option<&Value>) -> Option<Vec<String>> {
+        let versions: Vec<_> = [Some(old), new].into_iter().flatten().zip(&self.definitions).collect();
+        let previews =
+            parallel::map(&versions, |(application, known)| platform::preview(application, known, self.namespace));
+        let previews: Vec<Vec<Value>> = previews.into_iter().collect::<Option<_>>()?;
+        let (before, after) = previews.split_first()?;
+        let lost = |object: &Value| {
+            let name = qualified_name(object);
+            match after.iter().flatten().find(|other| qualified_name(other) == name) {
+                Some(successor) => scales_claims_away(object, successor).then(|| format!("claims of {name}")),
+                None => data_in(object).map(|_| name),
+            }
+        };
+        Some(before.iter().filter_map(lost).collect())
+    }
+}
+
+/// Returns whether an object is data for the manager's deletion guard.
+pub(crate) fn is_data(object: &Value) -> bool {
+    Identity::of(object).is_some_and(|identity| Rules::default().is_data(&identity.object(), object))
+}
+
+/// Describes the data that is lost when an object is deleted.
+fn data_in(object: &Value) -> Option<&'static str> {
+    if !is_data(object) {
+        // The claims that an operator creates for a custom resource usually have it as their owner.
+        let requests_storage =
+            ["storage", "volumeClaimTemplate", "persistence"].iter().any(|key| object.at(&["spec", key]).is_some());
+        return requests_storage.then_some("the storage that its operator may delete");
+    }
+    Some(match type_of(object).2 {
+        "PersistentVolumeClaim" => "the content of its volume",
+        "PersistentVolume" => "its content, unless the reclaim policy retains it",
+        "StatefulSet" => "its claims",
+        "CustomResourceDefinition" => "its custom resources",
+        _ => "everything in it",
+    })
+}
+
+/// Returns whether an update of a StatefulSet deletes claims.
+fn scales_claims_away(old: &Value, new: &Value) -> bool {
+    let [before, after] = [old, new].map(|object| {
+        let start = object.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
+        start..start.saturating_add(object.at(&["spec", "replicas"]).and_then(Value::as_int).unwrap_or(1))
+    });
+    text(new, &["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"]) == "Delete"
+        && Identity::of(old).is_some_and(|identity| has_claims(&identity.object(), old))
+        && !before.is_empty()
+        && (after.start > before.start || after.end < before.end)
+}
