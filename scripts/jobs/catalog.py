@@ -190,7 +190,7 @@ class Catalog:
             commands = "\n".join(re.findall(r"(?m)^(?:\$|>|<!-- run:) (.*)", self.tree.text(page)))
             if not re.search(r"(?m)^(\$|<!-- run:) ", self.tree.text(page)):
                 continue
-            programs = " ".join(sorted(set(re.findall(r"\b(?:curl|etcd|helm|node|openssl|venv)\b", commands)))).replace("venv", "python3-venv")
+            programs = " ".join(sorted(set(re.findall(r"\b(?:curl|etcd|helm|mvn|node|openssl|venv)\b", commands)))).replace("venv", "python3-venv")
             borrowed = " ".join(re.findall(r"\$BOOK\"?/\.\./([\w./-]+)", commands))
             name = os.path.basename(page)
             yield self.client(f"docs/{name}", f"docs/run {name}", f"{page} {tools} {borrowed}", needs=f"{CLIENTS} {programs}")

@@ -42,9 +42,13 @@ pub use server::{MoreMetrics, Options, Server, StartError};
 pub mod internal {
     /// The labels and annotations of simulated workloads.
     pub mod simulated {
-        pub use crate::api::simulated::{DOMAIN, LOG, NODE_LABEL, PREVIOUS_LOG, is_simulated};
+        pub use crate::api::simulated::{
+            DOMAIN, LOG, NODE_LABEL, NODE_NETWORK, POD_NETWORK, PREVIOUS_LOG, RUNTIME, USAGE, Usage, annotation,
+            is_simulated,
+        };
     }
     pub use crate::api::tracer::{IsEncrypted, Tracer};
+    pub use crate::api::webhooks::{Destination, Route, Routing};
     pub use crate::auth::bootstrap_token::BootstrapToken;
     pub use crate::auth::node::NodeAuthorizer;
     pub use crate::filters::faults::{Faults, InvalidFaults};

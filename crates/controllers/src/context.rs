@@ -1,5 +1,6 @@
 //! What controllers are given.
 
+use crate::autoscaler::AutoscalerSettings;
 use crate::caches::Caches;
 use crate::certificates::Authority;
 use crate::in_process::InProcess;
@@ -9,6 +10,7 @@ use apiserver::{Clock, Server};
 use client::cache::Selection;
 use client::events::Recorder;
 use client::{Api, Cache, Client, ListParams, Queues, Resource, Transport};
+use runtime::internal::Semantics;
 use std::sync::Arc;
 
 /// Returns the parameters of a live list that is too long to decode at once.
@@ -54,6 +56,8 @@ pub struct Context {
     kubelet_mode: KubeletMode,
     kubelet_events: KubeletEvents,
     node_settings: Option<Arc<NodeSettings>>,
+    autoscaler_settings: Option<AutoscalerSettings>,
+    semantics: Semantics,
 }
 
 impl std::fmt::Debug for Context {
@@ -75,6 +79,8 @@ impl Context {
             kubelet_mode: KubeletMode::default(),
             kubelet_events: KubeletEvents::default(),
             node_settings: None,
+            autoscaler_settings: None,
+            semantics: Semantics::default(),
         }
     }
 
@@ -96,6 +102,18 @@ impl Context {
         Context { node_settings: Some(Arc::new(settings)), ..self }
     }
 
+    /// Returns a context in which the controllers for add-ons can be started too.
+    #[doc(hidden)]
+    pub fn with_add_ons(self, autoscaler: AutoscalerSettings) -> Self {
+        Context { autoscaler_settings: Some(autoscaler), ..self }
+    }
+
+    /// Returns the context with the rules of another release.
+    #[doc(hidden)]
+    pub fn with_semantics(self, semantics: Semantics) -> Self {
+        Context { semantics, ..self }
+    }
+
     /// Returns the context with a wrapper around the transport of its requests. Call this before any cache is opened.
     #[doc(hidden)]
     pub fn wrap_transport(self, wrap: impl FnOnce(Arc<dyn Transport>) -> Arc<dyn Transport>) -> Self {
@@ -108,6 +126,22 @@ impl Context {
 
     pub(crate) fn kubelet_mode(&self) -> KubeletMode {
         self.kubelet_mode
+    }
+
+    pub(crate) fn autoscaler_settings(&self) -> Option<AutoscalerSettings> {
+        self.autoscaler_settings
+    }
+
+    /// Returns how the simulation treats the constraints that release 0.4 ignores, or `None` if it ignores them too.
+    pub(crate) fn constraint_mode(&self) -> Option<KubeletMode> {
+        (self.semantics >= Semantics::V0_5).then_some(self.kubelet_mode)
+    }
+
+    /// Returns the preferred version of a kind, if the server serves any.
+    pub(crate) fn preferred(&self, group: &str, kind: &str) -> Option<Resource> {
+        let catalogue = self.server.catalogue();
+        let mut resources = catalogue.group(group)?.versions.iter().flat_map(|version| &version.resources);
+        resources.find(|it| it.kind == kind).map(|it| resource(it))
     }
 
     pub(crate) fn kubelet_events(&self) -> KubeletEvents {

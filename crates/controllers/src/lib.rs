@@ -22,6 +22,7 @@
 //! The rules of a controller (what to create, what to delete, which status) are functions without I/O.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
+mod autoscaler;
 mod batch;
 mod bootstrap_tokens;
 mod caches;
@@ -66,7 +67,8 @@ pub use simulated::Simulated;
 /// Items that only the other crates of Stanchion use. They can change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::autoscaler::AutoscalerSettings;
     pub use crate::nodes::{NodeSettings, PodRange, PodRangeError};
-    pub use crate::registry::NODE_CONTROLLERS;
+    pub use crate::registry::{ADD_ON_CONTROLLERS, NODE_CONTROLLERS, SIMULATED_METRICS};
     pub use crate::simulated::{KubeletEvents, KubeletMode};
 }

@@ -53,7 +53,19 @@ pub static NODE_CONTROLLERS: &[Entry] = &[
     keyed::<crate::nodes::TaintEviction<false>>(Area::Workloads),
 ];
 
-/// All controllers, except those for real nodes.
+/// The name of the simulation's metrics API, which the API server serves.
+pub const SIMULATED_METRICS: &str = "simulated-metrics";
+
+/// The controllers that stand in for the add-ons of a cluster. They would disturb tests that write the same statuses, so
+/// they start only after [`Context::with_add_ons`].
+pub static ADD_ON_CONTROLLERS: &[Entry] = &[
+    keyed::<crate::autoscaler::Autoscalers>(Area::Simulated),
+    keyed::<crate::simulated::Expansion>(Area::Simulated),
+    keyed::<crate::simulated::Ingresses>(Area::Simulated),
+    Entry { name: SIMULATED_METRICS, area: Area::Simulated, start: None },
+];
+
+/// All controllers, except those for real nodes and for add-ons.
 pub const REGISTRY: &[Entry] = ENTRIES;
 
 /// A static is compiled here once. The value of a constant, and so every controller, is compiled in each crate that uses it.

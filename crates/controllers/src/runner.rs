@@ -2,7 +2,7 @@
 
 use crate::context::Context;
 use crate::controller::{Controller, Wiring};
-use crate::registry::{NODE_CONTROLLERS, REGISTRY};
+use crate::registry::{ADD_ON_CONTROLLERS, NODE_CONTROLLERS, REGISTRY};
 use client::internal::in_current_term;
 use futures_util::future::{BoxFuture, FutureExt};
 use runtime::runner::{namespace_lane, work};
@@ -29,7 +29,8 @@ impl Running {
 /// Starts the controllers whose names are wanted. Must be called inside a runtime.
 pub fn start(context: &Context, wanted: impl Fn(&str) -> bool) -> Vec<Running> {
     let for_nodes = context.node_settings().map_or(&[][..], |_| NODE_CONTROLLERS);
-    let chosen = REGISTRY.iter().chain(for_nodes).filter(|entry| wanted(entry.name));
+    let add_ons = context.autoscaler_settings().map_or(&[][..], |_| ADD_ON_CONTROLLERS);
+    let chosen = REGISTRY.iter().chain(for_nodes).chain(add_ons).filter(|entry| wanted(entry.name));
     chosen.filter_map(|entry| entry.start.map(|start| start(&context.for_controller(entry.name)))).collect()
 }
 

@@ -39,12 +39,15 @@ HEADER = """\
 # NUMBER=FIELD, or NUMBER+MESSAGE if JSON inlines the fields of an embedded message.
 """
 
-# Alpha and beta APIs are left out, except for these, which can be enabled.
-OPTIONAL = {
-    f"io.k8s.api.admissionregistration.{version}.{kind}List"
-    for version in ("v1alpha1", "v1beta1")
-    for kind in ("MutatingAdmissionPolicy", "MutatingAdmissionPolicyBinding")
-}
+# Alpha and beta APIs are left out, except for these, which can be enabled: the group, its versions and its kinds.
+OPTIONAL = (
+    ("admissionregistration", "v1alpha1 v1beta1", "MutatingAdmissionPolicy MutatingAdmissionPolicyBinding"),
+    ("certificates", "v1beta1", "ClusterTrustBundle"),
+    ("resource", "v1beta1 v1beta2", "DeviceClass DeviceTaintRule ResourceClaim ResourceClaimTemplate ResourceSlice"),
+    ("scheduling", "v1alpha1 v1alpha2 v1alpha3 v1beta1", "PodGroup Workload"),
+)
+# The last minor release in which the optional versions of a group are served.
+OPTIONAL_UNTIL = {"resource": 36}
 UNSTABLE = re.compile(r"\.v\d+(alpha|beta)\d+\.")
 SCALARS = {"Quantity", "Time", "MicroTime", "RawExtension", "IntOrString", "FieldsV1", "JSON"}
 SCALARS |= {"JSONSchemaPropsOrBool", "JSONSchemaPropsOrArray", "JSONSchemaPropsOrStringArray"}
@@ -65,10 +68,17 @@ def references(value: object) -> Iterator[str]:
             yield from references(inner)
 
 
-def served(schemas: dict[str, Schema]) -> list[str]:
+def served(schemas: dict[str, Schema], minor: int) -> list[str]:
     """Returns the names of the stable and optional definitions, and of those that they refer to."""
+    optional = {
+        f"io.k8s.api.{group}.{version}.{kind}List"
+        for group, versions, kinds in OPTIONAL
+        for version in versions.split()
+        for kind in kinds.split()
+        if minor <= OPTIONAL_UNTIL.get(group, minor)
+    }
     found: set[str] = set()
-    pending = [name for name in schemas if name in OPTIONAL or not UNSTABLE.search(name)]
+    pending = [name for name in schemas if name in optional or not UNSTABLE.search(name)]
     while pending:
         if (name := pending.pop()) not in found:
             found.add(name)
@@ -186,7 +196,7 @@ class Release:
             words.append(f"gate={','.join(gates)}")
         for key, _, value in markers:
             if key == "default":
-                words.append("=" + self.constant(owner, re.sub(r"^ref\((.*)\)$", r"\1", value)))
+                words.append("=" + self.constant(owner, re.sub(r"^ref\((.*)\)$", r"\1", value)).replace('": ', '":'))
         # The decoder knows the name of a map of quantities.
         if (name := self.go_name(owner, member)) not in ("", "v1.ResourceList"):
             words.append(f"go={name}")
@@ -196,7 +206,7 @@ class Release:
 
     def lines(self) -> Iterator[tuple[tuple[str, str], str]]:
         """Yields the line of each definition and field, keyed by their names."""
-        for name in served(self.schemas):
+        for name in served(self.schemas, self.minor):
             schema = self.schemas[name]
             required = schema.get("required", [])
             words = [name] if "properties" in schema else [name, type_of(schema, name)]
@@ -216,7 +226,7 @@ class Release:
 
     def messages(self) -> Iterator[tuple[tuple[str, str], str]]:
         """Yields the line of each protobuf message, keyed by its name."""
-        pending = [name for name in served(self.schemas) if "properties" in self.schemas[name]]
+        pending = [name for name in served(self.schemas, self.minor) if "properties" in self.schemas[name]]
         for name in pending:
             words = []
             owner, members = self.struct(name) or (name, [])

@@ -8,6 +8,10 @@ use std::sync::LazyLock;
 /// The kind of `serviceaccounts/token`, which is no resource of its own.
 pub static TOKEN_REQUEST: Resource = authentication::TOKEN_REQUEST;
 
+/// A group that some versions lack, and the one that follows it in discovery, which sorts by priority and then by name.
+const DEVICES: &str = "resource.k8s.io";
+const AFTER_DEVICES: &str = "flowcontrol.apiserver.k8s.io";
+
 /// The resources of each group. A version serves an added resource if the table of types has its definition.
 static SERVED: LazyLock<Vec<Cow<'static, [Resource]>>> = LazyLock::new(|| {
     let mut groups: Vec<Cow<[Resource]>> = GROUPS.into_iter().map(Cow::Borrowed).collect();
@@ -17,8 +21,7 @@ static SERVED: LazyLock<Vec<Cow<'static, [Resource]>>> = LazyLock::new(|| {
             let group = groups[index].to_mut();
             group.insert(group.partition_point(|resource| resource.plural < added.plural), *added);
         } else {
-            // Discovery sorts groups by priority, and then by name.
-            let next = (added.group == "resource.k8s.io").then(|| position("flowcontrol.apiserver.k8s.io")).flatten();
+            let next = (added.group == DEVICES).then(|| position(AFTER_DEVICES)).flatten();
             groups.insert(next.unwrap_or(groups.len()), Cow::Owned(vec![*added]));
         }
     }
@@ -43,6 +46,14 @@ pub fn groups() -> impl Iterator<Item = &'static str> {
     SERVED.iter().filter_map(|group| Some(group.first()?.group))
 }
 
+/// Like [`groups`], but includes a group that has only alpha and beta resources.
+pub fn all_groups() -> impl Iterator<Item = &'static str> {
+    groups().filter(|group| *group != DEVICES).flat_map(|group| {
+        let before = (group == AFTER_DEVICES).then_some(DEVICES);
+        before.into_iter().chain([group])
+    })
+}
+
 /// Returns the served versions of a group, the preferred one first. An unknown group has none.
 pub fn group_versions(group: &str) -> Vec<&'static str> {
     let mut versions: Vec<&'static str> = Vec::new();
@@ -59,9 +70,10 @@ pub fn in_group(group: &str) -> &'static [Resource] {
     SERVED.iter().find(|g| g.first().is_some_and(|r| r.group == group)).map_or(&[], |g| &**g)
 }
 
-/// Returns the resources of a group, followed by its optional ones.
+/// Returns the resources of a group, followed by its alpha and beta ones.
 fn known(group: &str) -> impl Iterator<Item = &'static Resource> {
-    in_group(group).iter().chain(optional().iter().filter(move |r| r.group == group))
+    let others = optional().iter().chain(crate::prerelease::resources());
+    in_group(group).iter().chain(others.filter(move |r| r.group == group))
 }
 
 /// Returns the resource with this group and plural, and the requested version of it.

@@ -48,7 +48,7 @@ mod tests {
     #[test]
     fn every_row_has_a_cell_for_each_column() {
         let now = "2025-01-01T00:00:00Z".parse().unwrap();
-        for resource in crate::resources().chain(crate::optional()) {
+        for resource in crate::resources().chain(crate::optional()).chain(crate::prerelease::resources()) {
             let object = object::Value::Object(resource.stored_definition().map(|d| d.zero()).unwrap_or_default());
             // The columns of addresses lack the age.
             let more = usize::from(resource.plural == "ipaddresses");

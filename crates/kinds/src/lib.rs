@@ -44,6 +44,7 @@ mod other_versions;
 mod patch_schema;
 pub mod pem;
 mod pod;
+mod prerelease;
 pub mod protobuf;
 pub mod quantity;
 pub mod read;
@@ -72,6 +73,12 @@ pub mod internal {
     /// The rules that compare the resize of a Pod with its Node.
     pub mod node_fit {
         pub use crate::admission::node_fit::{Misfit, misfit, required_features};
+    }
+
+    /// The alpha and beta resources that `--runtime-config` enables.
+    pub mod prerelease {
+        pub use crate::catalogue::all_groups;
+        pub use crate::prerelease::{passes_gate, resources};
     }
 
     /// The Kubernetes versions that have what the selected one lacks.

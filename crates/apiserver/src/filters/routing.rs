@@ -20,9 +20,13 @@ pub(super) async fn route(
 ) -> (Outcome<Response>, Warnings) {
     let (Head { parts, query, info, .. }, rest) = (head, &*context.rest);
     let result = if let Some(backend) = rest.backends.route(&info.path) {
-        // The backend calls back to authorize the request, which needs a seat too.
-        drop(seat);
-        Box::pin(apiservice::forward(&rest.backends, backend, parts, body, user)).await
+        if backend.is_usage() {
+            Box::pin(apiservice::usage::respond(&rest.registry, info, query)).await
+        } else {
+            // The backend calls back to authorize the request, which needs a seat too.
+            drop(seat);
+            Box::pin(apiservice::forward(&rest.backends, backend, parts, body, user)).await
+        }
     } else if info.is_resource {
         return endpoints::handle(rest, host, parts, body, query, info, user).await;
     } else if info.path == export::PATH {

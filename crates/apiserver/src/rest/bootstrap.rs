@@ -20,7 +20,7 @@ const PRODUCER: &str = "api-priority-and-fairness-config-producer-v1";
 const AUTOMANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
 
 /// How the specifications of local APIServices order groups and versions: group, version, the two numbers.
-const PRIORITIES: [(&str, &str, i64, i64); 24] = [
+const PRIORITIES: [(&str, &str, i64, i64); 31] = [
     ("", "v1", 18_000, 1),
     ("admissionregistration.k8s.io", "v1", 16_700, 15),
     ("admissionregistration.k8s.io", "v1beta1", 16_700, 12),
@@ -33,6 +33,7 @@ const PRIORITIES: [(&str, &str, i64, i64); 24] = [
     ("autoscaling", "v2", 17_500, 30),
     ("batch", "v1", 17_400, 15),
     ("certificates.k8s.io", "v1", 17_300, 15),
+    ("certificates.k8s.io", "v1beta1", 17_300, 9),
     ("coordination.k8s.io", "v1", 16_500, 15),
     ("discovery.k8s.io", "v1", 16_200, 15),
     ("events.k8s.io", "v1", 17_750, 15),
@@ -42,7 +43,13 @@ const PRIORITIES: [(&str, &str, i64, i64); 24] = [
     ("policy", "v1", 17_100, 15),
     ("rbac.authorization.k8s.io", "v1", 17_000, 15),
     ("resource.k8s.io", "v1", 16_200, 21),
+    ("resource.k8s.io", "v1beta2", 16_200, 15),
+    ("resource.k8s.io", "v1beta1", 16_200, 9),
     ("scheduling.k8s.io", "v1", 16_600, 15),
+    ("scheduling.k8s.io", "v1beta1", 16_600, 12),
+    ("scheduling.k8s.io", "v1alpha3", 16_600, 9),
+    ("scheduling.k8s.io", "v1alpha2", 16_600, 9),
+    ("scheduling.k8s.io", "v1alpha1", 16_600, 9),
     ("storage.k8s.io", "v1", 16_800, 15),
     ("storagemigration.k8s.io", "v1", 15_800, 15),
 ];

@@ -22,13 +22,19 @@ pub struct RuntimeConfig(pub BTreeMap<String, bool>);
 impl RuntimeConfig {
     /// Returns whether a resource stays enabled. The most specific entry takes precedence.
     pub fn serves(&self, group: &str, version: &str, resource: &str) -> bool {
+        self.entry(group, version, resource).unwrap_or(true)
+    }
+
+    /// Returns the value of the most specific entry that covers a resource.
+    #[doc(hidden)]
+    pub fn entry(&self, group: &str, version: &str, resource: &str) -> Option<bool> {
         let stage = match version {
             _ if version.contains("alpha") => "api/alpha",
             _ if version.contains("beta") => "api/beta",
             _ => "api/ga",
         };
         let keys = [&format!("{group}/{version}/{resource}"), &format!("{group}/{version}"), stage, "api/all"];
-        keys.into_iter().find_map(|key| self.0.get(key).copied()).unwrap_or(true)
+        keys.into_iter().find_map(|key| self.0.get(key).copied())
     }
 }
 

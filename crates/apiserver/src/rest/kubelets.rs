@@ -3,7 +3,7 @@
 use super::Request;
 use crate::api::relay;
 use crate::api::response::{Outcome, Response};
-use crate::api::webhooks::{Peer, Resolver, Transport};
+use crate::api::webhooks::{Peer, Transport};
 use bytes::Bytes;
 use http::{HeaderValue, StatusCode, header};
 use http_body_util::Full;
@@ -114,11 +114,10 @@ impl Kubelets {
         let (method, body) = (&request.parts.method, Full::<Bytes>::new(request.body.clone()));
         let mut outgoing = http::Request::builder().method(method).uri(path).body(body)?;
         *outgoing.headers_mut() = headers;
-        let (peer, resolver) =
-            (Peer::Host(target.host.clone(), target.port), Resolver::new(request.registry.store.clone()));
+        let (peer, resolver) = (Peer::Host(target.host.clone(), target.port), &request.rest.backends.resolver);
         let mut stop = request.registry.shutdown.signal();
         tokio::select! {
-            sent = transport.send(&peer, &resolver, &outgoing) => Ok(sent.map_err(Unreachable::Connection)?.0),
+            sent = transport.send(&peer, resolver, &outgoing) => Ok(sent.map_err(Unreachable::Connection)?.0),
             () = tokio::time::sleep(WRITE_TIMEOUT), if !method.is_safe() => Err(Unreachable::Timeout),
             _ = stop.wait_for(|stop| *stop) => Err(Unreachable::Shutdown),
         }

@@ -28,6 +28,7 @@ pub(crate) use generic::request::Request;
 
 use crate::admission;
 use crate::api::response::Outcome;
+use crate::api::webhooks::Routing;
 use crate::auth::Tokens;
 use crate::auth::authorize::Authorizer;
 use crate::registry::Registry;
@@ -46,6 +47,8 @@ pub(crate) struct RestOptions {
     pub front_proxy: FrontProxy,
     pub kubelets: Option<Kubelets>,
     pub role_aggregation: bool,
+    pub routing: Arc<Routing>,
+    pub serves_usage: bool,
 }
 
 /// The state of the kinds.
@@ -63,11 +66,20 @@ pub(crate) struct Rest {
 
 impl Rest {
     pub fn new(admission: admission::Context, options: RestOptions) -> Self {
-        let RestOptions { tokens, service_cidrs, node_ports, front_proxy, kubelets, role_aggregation } = options;
+        let RestOptions {
+            tokens,
+            service_cidrs,
+            node_ports,
+            front_proxy,
+            kubelets,
+            role_aggregation,
+            routing,
+            serves_usage,
+        } = options;
         let (registry, loopback) = (admission.registry.clone(), admission.loopback.clone());
         Rest {
             crds: Arc::new(crd::Controller::new(registry.clone())),
-            backends: Arc::new(Backends::new(registry.clone(), front_proxy)),
+            backends: Arc::new(Backends::new(registry.clone(), front_proxy, routing, serves_usage)),
             services: Arc::new(service::Services::new(registry.clone(), loopback, service_cidrs, node_ports)),
             cluster_roles: rbac::ClusterRoles::new(role_aggregation),
             authorizer: admission.authorizer.clone(),

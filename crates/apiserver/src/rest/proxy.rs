@@ -91,6 +91,7 @@ impl<'a> Id<'a> {
 
 async fn node(request: &Request<'_>, id: Id<'_>) -> Outcome<Target> {
     let kubelet = Target::kubelet(request, &find(request, "nodes", id.name).await?)?;
+    check_real(request, &kubelet.host, id.name)?;
     Ok(match id.port_number()? {
         Some(port) if port != kubelet.port => Target { channel: id.channel, port, ..kubelet },
         _ => kubelet,
@@ -101,6 +102,7 @@ async fn pod(request: &Request<'_>, id: Id<'_>) -> Outcome<Target> {
     let pod = find(request, "pods", id.name).await?;
     let host = pod.sub("status").text("podIP");
     check_address(request, host.parse().ok())?;
+    check_real(request, host, pod.sub("spec").text("nodeName"))?;
     let first = pod.sub("spec").list("containers").iter().find_map(|container| container.list("ports").first());
     let port = id.port_number()?.or_else(|| first?.int("containerPort").try_into().ok());
     let port = port.unwrap_or(if id.channel == Channel::Https { 443 } else { 80 });
@@ -131,18 +133,27 @@ async fn service(request: &Request<'_>, id: Id<'_>) -> Outcome<Target> {
     let start = getrandom::u32().unwrap_or_default() as usize % candidates.len().max(1);
     candidates.rotate_left(start);
     for (address, port) in candidates {
-        if belongs_to_pod(request, address).await {
+        if let Some(pod) = pod_of(request, address).await {
+            check_real(request, address.text("ip"), pod.sub("spec").text("nodeName"))?;
             return Ok(Target { channel: id.channel, host: address.text("ip").to_owned(), port });
         }
     }
     Err(no_endpoints(&request.info.name))
 }
 
-/// Returns whether an endpoint has the address of the Pod that it names. Otherwise anyone who can write Endpoints could
+/// Returns the Pod that an endpoint names, if it has the same address. Otherwise anyone who can write Endpoints could
 /// reach any host through this server.
-async fn belongs_to_pod(request: &Request<'_>, endpoint: &Value) -> bool {
-    let Ok(pod) = find(request, "pods", endpoint.sub("targetRef").text("name")).await else { return false };
-    pod.sub("status").list("podIPs").iter().any(|address| address.text("ip") == endpoint.text("ip"))
+async fn pod_of(request: &Request<'_>, endpoint: &Value) -> Option<Value> {
+    let pod = find(request, "pods", endpoint.sub("targetRef").text("name")).await.ok()?;
+    pod.sub("status").list("podIPs").iter().any(|address| address.text("ip") == endpoint.text("ip")).then_some(pod)
+}
+
+/// Rejects the invented address of a simulated Pod or node.
+fn check_real(request: &Request<'_>, host: &str, node: &str) -> Outcome<()> {
+    if request.rest.backends.resolver.is_invented(host, node).map_err(Status::internal)? {
+        return Err(unreachable("proxying to pods and nodes is not supported when they are simulated"));
+    }
+    Ok(())
 }
 
 /// Reads a core object in the request's namespace, or returns 404.

@@ -11,7 +11,7 @@ use object::{Value, map};
 pub fn respond(server: &Server, info: &RequestInfo, parts: &Parts) -> Option<Response> {
     let path = info.path.trim_end_matches('/');
     if path == "/version" {
-        return Some(json_value(200, &version()));
+        return Some(json_value(200, &version(server.facts.plain_version)));
     }
     let mut steps = path.strip_prefix('/')?.split('/');
     let page = steps.next().filter(|p| matches!(*p, "healthz" | "livez" | "readyz"))?;
@@ -103,8 +103,10 @@ pub(crate) fn platform() -> String {
     format!("{}/{}", std::env::consts::OS, architecture())
 }
 
-/// `/version`
-fn version() -> Value {
+/// Returns `/version`. If `gitVersion` is plain, `gitCommit` names the product instead.
+fn version(is_plain: bool) -> Value {
+    let full = git_version();
+    let (release, product) = full.split_once('+').filter(|_| is_plain).unwrap_or((&full, ""));
     let minor = version::selected().minor();
     Value::Object(map! {
         "major" => "1",
@@ -113,8 +115,8 @@ fn version() -> Value {
         "emulationMinor" => minor.to_string(),
         "minCompatibilityMajor" => "1",
         "minCompatibilityMinor" => (minor - 1).to_string(),
-        "gitVersion" => git_version(),
-        "gitCommit" => "",
+        "gitVersion" => release,
+        "gitCommit" => product,
         "gitTreeState" => "clean",
         "buildDate" => "1970-01-01T00:00:00Z",
         "goVersion" => "",

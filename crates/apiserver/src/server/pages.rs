@@ -18,6 +18,8 @@ const DEPRECATED: &str = "v1alpha1";
 pub(super) struct Facts {
     pub started: Timestamp,
     pub flags: BTreeMap<String, String>,
+    /// Whether `gitVersion` has no build metadata.
+    pub plain_version: bool,
 }
 
 /// A page in both of its forms.

@@ -1,9 +1,11 @@
 //! Cluster settings that correspond to kube-apiserver flags.
 
 use crate::admission::plugins;
+use crate::api::webhooks::Routing;
 use crate::rest::config::{FrontProxy, PortRange, RuntimeConfig, ServiceCidrs};
 use crate::rest::kubelets::Kubelets;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Settings for [`Server::with_settings`](super::Server::with_settings). Start from the default and assign fields.
@@ -35,6 +37,15 @@ pub struct Settings {
     /// Whether bootstrap tokens are accepted.
     #[doc(hidden)]
     pub bootstrap_tokens: bool,
+    /// How the Services of APIServices are reached. Pass the same value to the webhook client.
+    #[doc(hidden)]
+    pub routing: Arc<Routing>,
+    /// Whether the server serves `metrics.k8s.io` for simulated Pods and nodes.
+    #[doc(hidden)]
+    pub simulated_metrics: bool,
+    /// Whether `gitVersion` is the Kubernetes release alone, which is valid as a label value and an image tag.
+    #[doc(hidden)]
+    pub plain_version: bool,
 }
 
 /// The default size of the cache of encoded list items, in MiB.

@@ -76,7 +76,7 @@ impl Server {
         if settings.bootstrap_tokens {
             options.tokens.fixed.accept_bootstrap_tokens(store.clone());
         }
-        let catalogue = builtin::restrict(builtin::catalogue(&options.optional), &settings.apis);
+        let catalogue = builtin::configured(&options.optional, &settings.apis);
         let registry_options = RegistryOptions {
             clock: options.clock.clone(),
             converter: options.converter.clone(),
@@ -103,6 +103,8 @@ impl Server {
             front_proxy: settings.front_proxy,
             kubelets: settings.kubelets,
             role_aggregation: options.role_aggregation,
+            routing: settings.routing,
+            serves_usage: settings.simulated_metrics,
         };
         let rest = Arc::new(Rest::new(admission, rest_options));
         let external_address = settings.external_address.unwrap_or_else(|| options.advertised.clone());
@@ -113,7 +115,11 @@ impl Server {
             authorizer: options.authorizer.clone(),
             endpoints: endpoints::Context { rest: rest.clone(), external_address },
         };
-        let facts = super::pages::Facts { started: (options.clock)(), flags: settings.flags };
+        let facts = super::pages::Facts {
+            started: (options.clock)(),
+            flags: settings.flags,
+            plain_version: settings.plain_version,
+        };
         Server { options, facts, registry, rest, filters }
     }
 

@@ -1,13 +1,18 @@
-//! Simulated nodes, with a scheduler, kubelets, a volume provisioner and load balancers. No container runs, but the
+//! Simulated nodes, with a scheduler, kubelets, volumes, load balancers and Ingresses. No container runs, but the
 //! objects go through the same states as in a cluster.
 
 mod balancers;
+mod expansion;
+mod ingresses;
 mod kubelet;
 mod nodes;
 mod provisioner;
+mod requests;
 mod scheduler;
 
 pub(crate) use balancers::Balancers;
+pub(crate) use expansion::Expansion;
+pub(crate) use ingresses::Ingresses;
 pub(crate) use kubelet::Kubelet;
 pub(crate) use nodes::Nodes;
 pub(crate) use provisioner::Provisioner;
@@ -58,7 +63,12 @@ pub enum KubeletEvents {
 
 /// Returns the reason and message of the warning for a Pod that runs only because the kubelet is lenient.
 pub(crate) fn would_fail(cause: &str) -> (&'static str, String) {
-    ("WouldFail", format!("This Pod would fail in a cluster, and with --simulated-kubelet strict: {cause}"))
+    kind_would_fail("Pod", cause)
+}
+
+/// Like [`would_fail`], for an object of any kind.
+fn kind_would_fail(kind: &str, cause: &str) -> (&'static str, String) {
+    ("WouldFail", format!("This {kind} would fail in a cluster, and with --simulated-kubelet strict: {cause}"))
 }
 
 /// Queues the Pods that an index has under a value.

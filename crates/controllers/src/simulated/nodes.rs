@@ -3,7 +3,7 @@
 use super::node_health::{self, Health, NOT_READY};
 use super::{KubeletMode, is_simulated};
 use crate::{Context, Controller, Wiring, pods};
-use apiserver::internal::simulated::NODE_LABEL;
+use apiserver::internal::simulated::{NODE_LABEL, NODE_NETWORK, RUNTIME};
 use client::resources::NODES;
 use client::{Cache, DeleteParams, Queue, Result};
 use kinds::read::Read;
@@ -169,7 +169,8 @@ fn node(number: usize) -> Value {
 /// Returns the address of a node, from the range that is reserved for documentation.
 pub(super) fn address(name: &str) -> String {
     let number: usize = name.rsplit_once('-').and_then(|(_, n)| n.parse().ok()).unwrap_or_default();
-    format!("198.51.{}.{}", 100 + number / 250 % 100, number % 250 + 1)
+    let [first, second] = NODE_NETWORK;
+    format!("{first}.{second}.{}.{}", 100 + number / 250 % 100, number % 250 + 1)
 }
 
 /// Returns the status of a ready node. The resources that a user has given it override the default size.
@@ -201,7 +202,7 @@ fn status(node: &Value, time: &str) -> Map {
         "capacity" => capacity, "allocatable" => allocatable, "conditions" => conditions, "addresses" => addresses,
         "nodeInfo" => map! {
             "architecture" => "amd64", "operatingSystem" => "linux", "kernelVersion" => "simulated",
-            "osImage" => "simulated", "containerRuntimeVersion" => "simulated://1",
+            "osImage" => "simulated", "containerRuntimeVersion" => RUNTIME,
             "kubeProxyVersion" => "", "machineID" => "", "systemUUID" => "", "bootID" => "",
         },
     }

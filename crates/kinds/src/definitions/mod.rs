@@ -9,9 +9,9 @@ pub(crate) mod table;
 
 use object::internal::version::{self, Version};
 use object::{Map, Value, json};
-use std::collections::HashMap;
-use std::sync::OnceLock;
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{LazyLock, OnceLock};
 use table::Line;
 
 pub use openapi::Dialect;
@@ -128,9 +128,14 @@ impl Definition {
         self.required.split(',').filter(|r| !r.is_empty())
     }
 
-    /// Returns whether only [optional resources](crate::optional) use this definition.
+    /// Returns whether only alpha and beta resources use this definition.
     pub fn is_optional(&self) -> bool {
-        self.name.contains(".v1alpha1.") || self.name.contains(".admissionregistration.v1beta1.")
+        static USED: LazyLock<HashSet<&str>> = LazyLock::new(used_by_stable_types);
+        self.is_prerelease() && !USED.contains(self.name)
+    }
+
+    fn is_prerelease(&self) -> bool {
+        self.name.rsplit('.').nth(1).is_some_and(|version| version.contains("alpha") || version.contains("beta"))
     }
 
     /// The name of the Go type: the last part of [`Definition::name`].
@@ -192,6 +197,20 @@ pub struct Field {
     pub omit_empty: bool,
     /// The name of its type in Go where that is a type of its own, `v1.PullPolicy`; empty otherwise.
     pub go_type: &'static str,
+}
+
+/// Returns the names of the alpha and beta definitions that stable ones refer to, directly or not.
+fn used_by_stable_types() -> HashSet<&'static str> {
+    let mut used = HashSet::new();
+    let mut pending: Vec<&Definition> = definitions().iter().filter(|it| !it.is_prerelease()).collect();
+    while let Some(definition) = pending.pop() {
+        let inner = definition.fields.iter().filter_map(|field| match &field.schema.ty {
+            Type::List(element) | Type::Map(element) => element.ty.definition(),
+            ty => ty.definition(),
+        });
+        pending.extend(inner.filter(|inner| inner.is_prerelease() && used.insert(inner.name)));
+    }
+    used
 }
 
 impl Field {

@@ -2,8 +2,11 @@
 
 use super::certificates::signer_name;
 use crate::check::{self, Errors};
+use crate::prerelease::{first_defined, in_version, set_version};
 use crate::read::{Read, default_to, object_mut};
-use crate::resource::{Column, Generation, MetadataChecks, Resource, SelectableField, Strategy, Subresource, Version};
+use crate::resource::{
+    Column, Conversion, Generation, MetadataChecks, Resource, SelectableField, Strategy, Subresource, Version,
+};
 use crate::{conditions, gostruct, table};
 use object::field::{FieldError, Path};
 use object::{Map, Value, names};
@@ -90,6 +93,16 @@ pub(crate) const POD_CERTIFICATE_REQUESTS: Resource = Resource {
         })],
     )
 };
+
+/// Returns the beta version of ClusterTrustBundles, which has the fields of the stable one.
+pub(crate) fn prerelease() -> Vec<Resource> {
+    let stored = first_defined(GROUP, CLUSTER_TRUST_BUNDLES.kind, &["v1"]).unwrap_or("v1beta1");
+    let conversion = Conversion {
+        to_stored: |object| set_version(object, GROUP, "v1"),
+        from_stored: |object| set_version(object, GROUP, "v1beta1"),
+    };
+    Vec::from_iter(in_version(CLUSTER_TRUST_BUNDLES, ("v1beta1", stored), |_| {}, conversion))
+}
 
 fn validate_bundle(bundle: &Value) -> Errors {
     let mut out = Errors::new();

@@ -21,8 +21,9 @@ mod networking;
 mod node;
 mod policy;
 mod rbac;
-mod resource;
+pub(crate) mod resource;
 pub(crate) mod scheduling;
+pub(crate) mod scheduling_groups;
 mod storage;
 mod storagemigration;
 

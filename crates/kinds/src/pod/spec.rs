@@ -37,6 +37,7 @@ fn validate_spec(spec: &Value, pod: Option<&str>, path: &Path<'_>, out: &mut Err
     let volumes = volumes::volumes(spec.list("volumes"), pod.unwrap_or_default(), &path.child("volumes"), out);
     containers::containers(&Shared { spec, volumes }, path, out);
     super::gated::resource_claims(spec, path, out);
+    crate::groups::scheduling_groups::validate_membership(spec, path, out);
     super::level::validate(spec, path, out);
     containers::host_network_ports(spec, pod.is_some(), path, out);
     check::required_one_of(spec, "restartPolicy", &["Always", "OnFailure", "Never"], path, out);

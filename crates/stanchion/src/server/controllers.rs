@@ -1,8 +1,9 @@
 //! Which controllers run.
 
-use ::controllers::internal::{KubeletEvents, KubeletMode, NODE_CONTROLLERS};
+use ::controllers::internal::{ADD_ON_CONTROLLERS, KubeletEvents, KubeletMode, NODE_CONTROLLERS};
 use ::controllers::{Area, REGISTRY};
 use clap::ValueEnum;
+use runtime::internal::Semantics;
 
 /// Whether workloads do something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -48,6 +49,7 @@ pub struct Controllers {
     words: Vec<String>,
     workloads: Workloads,
     has_manager: bool,
+    pub semantics: Semantics,
     pub kubelet_mode: KubeletMode,
     pub kubelet_events: KubeletEvents,
 }
@@ -55,7 +57,8 @@ pub struct Controllers {
 impl Controllers {
     /// Parses a selection. An unknown name is an error that lists the supported ones.
     pub fn new(words: &[String], workloads: Workloads) -> Result<Self, String> {
-        let names: Vec<&str> = REGISTRY.iter().chain(NODE_CONTROLLERS).map(|entry| entry.name).collect();
+        let names: Vec<&str> =
+            REGISTRY.iter().chain(NODE_CONTROLLERS).chain(ADD_ON_CONTROLLERS).map(|entry| entry.name).collect();
         for word in words {
             let name = word.strip_prefix('-').unwrap_or(word);
             if name != "*" && !names.contains(&name) {
@@ -65,13 +68,25 @@ impl Controllers {
                 ));
             }
         }
-        let (kubelet_mode, kubelet_events) = Default::default();
-        Ok(Controllers { words: words.to_vec(), workloads, has_manager: false, kubelet_mode, kubelet_events })
+        let (semantics, kubelet_mode, kubelet_events) = Default::default();
+        Ok(Controllers {
+            words: words.to_vec(),
+            workloads,
+            has_manager: false,
+            semantics,
+            kubelet_mode,
+            kubelet_events,
+        })
     }
 
     /// Adds storage protection to the defaults if the manager runs, which waits until the objects that it deletes are gone.
     pub fn with_manager(self, has_manager: bool) -> Self {
         Controllers { has_manager, ..self }
+    }
+
+    /// Selects the release whose defaults and rules apply.
+    pub fn with_semantics(self, semantics: Semantics) -> Self {
+        Controllers { semantics, ..self }
     }
 
     /// Selects the mode of the simulated kubelet. Strict mode without that controller is an error.
@@ -110,6 +125,9 @@ impl Controllers {
             Some(Area::Workloads) if self.has_manager && STORAGE_PROTECTION.contains(&name) => true,
             Some(Area::Workloads) => self.workloads != Workloads::Off,
             Some(Area::Simulated) => self.workloads == Workloads::Simulated,
+            None if ADD_ON_CONTROLLERS.iter().any(|entry| entry.name == name) => {
+                self.workloads == Workloads::Simulated && self.semantics >= Semantics::V0_5
+            }
             None => self.workloads == Workloads::Real && NODE_CONTROLLERS.iter().any(|entry| entry.name == name),
         };
         given(name) || !given(&format!("-{name}")) && given("*") && is_default

@@ -1,6 +1,7 @@
 //! The effective values of the server's flags, which `/flagz` shows.
 
 use clap::{ArgMatches, Args, Command, FromArgMatches};
+use runtime::internal::Semantics;
 use std::collections::BTreeMap;
 
 /// The parsed command line. It must be the first field of the arguments, because each later one removes its values.
@@ -8,6 +9,11 @@ use std::collections::BTreeMap;
 pub struct Effective(ArgMatches);
 
 impl Effective {
+    /// Returns the value of `--semantics`, which the server shares with the manager.
+    pub fn semantics(&self) -> Semantics {
+        self.0.try_get_one("semantics").ok().flatten().copied().unwrap_or_default()
+    }
+
     /// Returns the value of each flag of `A`, whether it is a default or comes from a flag, a variable or a file.
     pub fn values<A: Args>(&self) -> BTreeMap<String, String> {
         let value = |id: &str| {

@@ -13,11 +13,13 @@ pub(super) const MUTATING_POLICIES: &str = "MutatingAdmissionPolicy";
 const IMPLEMENTED: &str = "\
     AllowInsecureKubeletCertificateSigningRequests AuthorizeNodeWithSelectors \
     AuthorizePodWebsocketUpgradeCreatePermission CRDObservedGenerationTracking CSIServiceAccountTokenSecrets \
-    ClearingNominatedNodeNameAfterBinding ComponentFlagz ComponentStatusz ConstrainedImpersonation \
-    ContainerRestartRules DRAAdminAccess DRAConsumableCapacity DRADeviceBindingConditions DRADeviceTaints \
+    ClearingNominatedNodeNameAfterBinding ClusterTrustBundle ComponentFlagz ComponentStatusz ConstrainedImpersonation \
+    ContainerRestartRules DRAAdminAccess DRAConsumableCapacity DRADeviceBindingConditions DRADeviceTaintRules \
+    DRADeviceTaints \
     DRAExtendedResource DRAPartitionableDevices DRAPrioritizedList DRAResourceClaimDeviceStatus \
     DRAResourceClaimGranularStatusAuthorization DeploymentReplicaSetTerminatingReplicas EnvFiles \
-    ExcludeAdmissionWebhookVirtualResources HPAConfigurableTolerance HPAGeneration HPAScaleToZero HostnameOverride \
+    ExcludeAdmissionWebhookVirtualResources GenericWorkload \
+    HPAConfigurableTolerance HPAGeneration HPAScaleToZero HostnameOverride \
     InPlacePodLevelResourcesVerticalScaling InPlacePodVerticalScalingInitContainers \
     MatchLabelKeysInPodTopologySpreadSelectorMerge MaxUnavailableStatefulSet MutableCSINodeAllocatableCount \
     MutablePodResourcesForSuspendedJobs MutableSchedulingDirectivesForSuspendedJobs MutatingAdmissionPolicy \

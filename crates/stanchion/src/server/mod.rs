@@ -1,5 +1,6 @@
 //! `stanchion server`: flags, wiring, start and end.
 
+mod add_ons;
 mod admission;
 mod audit;
 mod authorization;
@@ -36,6 +37,7 @@ use self::reload::Reload;
 use self::restart::Restart;
 use crate::storage;
 use crate::terminal::say;
+use ::controllers::internal::SIMULATED_METRICS;
 use ::controllers::{Authority, Settings, Simulated};
 use apiserver::MoreMetrics;
 use apiserver::admission::plugins::Plugins;
@@ -47,6 +49,7 @@ use apiserver::webhooks::WebhookClient;
 use apiserver::webhooks::conversion::WebhookConverter;
 use clap::Args as ClapArgs;
 use object::internal::version::{self, Version};
+use runtime::internal::Semantics;
 use std::net::SocketAddr;
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
@@ -168,6 +171,9 @@ pub struct Args {
     /// Time a simulated pod takes to complete, for example in a Job
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = object::duration::go, env = "STANCHION_SIMULATED_POD_RUN")]
     simulated_pod_run: std::time::Duration,
+
+    #[command(flatten)]
+    add_ons: add_ons::Args,
 
     #[command(flatten)]
     nodes: nodes::Args,
@@ -327,7 +333,16 @@ async fn serve(
     let files = tls_files(&args, &pki);
     let loaded = reload::Digests::read(&pki, &files, args.token_auth_file.as_ref());
     let tls = Arc::new(Tls::new(server_config(&files)?));
-    let webhooks = Arc::new(WebhookClient::new(store.clone()));
+    let controllers = controllers::Controllers::new(&args.controllers, args.workloads)?
+        .with_semantics(args.effective.semantics())
+        .with_manager(args.manager)
+        .with_kubelet(args.simulated_kubelet)?
+        .with_events(args.simulated_events)?;
+    let autoscaler = args.add_ons.autoscaler(&controllers)?;
+    args.add_ons.local_routes().iter().try_for_each(|route| pki.ensure_route(route))?;
+    cluster.routing = Arc::new(args.add_ons.routing(&controllers, &pki)?);
+    cluster.simulated_metrics = controllers.has(SIMULATED_METRICS);
+    let webhooks = Arc::new(WebhookClient::new(store.clone()).with_routing(cluster.routing.clone()));
     let tokens = Tokens { oidc: args.oidc.open(&webhooks)?, ..tokens(&args, &store, &pki)? };
     let tokens = Arc::new(tokens);
     let authorizers = args.authorization.read()?;
@@ -335,10 +350,6 @@ async fn serve(
     let authenticator = Authenticator { tokens: tokens.clone(), anonymous };
     let listener = Listener::over(socket, Some(tls.clone()), authenticator);
     let authorizer = authorization::open(authorizers, &store, &webhooks).await?;
-    let controllers = controllers::Controllers::new(&args.controllers, args.workloads)?
-        .with_manager(args.manager)
-        .with_kubelet(args.simulated_kubelet)?
-        .with_events(args.simulated_events)?;
     let managed = args.applications.admission();
     let measured = ::manager::Metrics::default();
     let unmanaged = manager::Unmanaged::default();
@@ -414,7 +425,8 @@ async fn serve(
     });
     let (stop, stopped) = watch::channel(false);
     let access = real::Access { url: url.clone(), pki: pki.clone(), serving: files.certificate.clone() };
-    let work = work::Work { server: server.clone(), settings, controllers, nodes, programs, access, managed };
+    let work =
+        work::Work { server: server.clone(), settings, controllers, nodes, autoscaler, programs, access, managed };
     let mut working = work.start(args.storage.is_shared(), stopped.clone());
     let serving = tokio::spawn(listener.serve(server.clone(), stopped, DRAIN));
 
@@ -484,6 +496,7 @@ fn cluster_settings(args: &Args) -> Result<(Plugins, apiserver::settings::Settin
     settings.front_proxy = args.front_proxy.read()?;
     settings.list_cache_bytes = Some(args.list_cache_size.saturating_mul(1 << 20));
     settings.event_ttl = Some(args.event_ttl);
+    settings.plain_version = args.effective.semantics() >= Semantics::V0_5;
     settings.flags = args.effective.values::<Args>();
     Ok((plugins, settings))
 }

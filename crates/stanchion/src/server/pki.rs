@@ -1,6 +1,7 @@
 //! The server's own certificates: an authority, the server's certificate and the administrator's, written once to the
 //! data directory and renewed before they end.
 
+use apiserver::internal::Route;
 use manager::certificates::{authority_params, names_of, params, server_params};
 use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyPair, KeyUsagePurpose};
 use std::fs;
@@ -144,6 +145,18 @@ impl Pki {
             return Ok(());
         }
         self.issue(name, client_params(&format!("system:{name}"), None, now), &self.authority()?)
+    }
+
+    /// Issues `routes/NAMESPACE/NAME/tls.crt` for the local process that serves a Service, if it is missing or expires soon.
+    pub fn ensure_route(&self, route: &Route) -> Result<(), PkiError> {
+        let directory = format!("routes/{}/{}", route.namespace, route.name);
+        let (name, hosts, now) = (format!("{directory}/tls"), [route.host_name()], OffsetDateTime::now_utc());
+        if self.is_fresh(&name, now, &hosts) {
+            return Ok(());
+        }
+        let directory = self.file(&directory);
+        durable::create_dir(&directory).map_err(io_at(&directory))?;
+        self.issue(&name, server_params(&route.name, now, LIFE, &hosts).map_err(at(&directory))?, &self.authority()?)
     }
 
     fn authority(&self) -> Result<Issuer<'static, KeyPair>, PkiError> {

@@ -1,8 +1,8 @@
-//! `--runtime-config`: disables built-in API versions and resources.
+//! `--runtime-config`: enables and disables built-in API versions and resources.
 
 use super::flag_values::{FlagError, parse_bool};
 use apiserver::settings::RuntimeConfig;
-use kinds::internal::other_versions;
+use kinds::internal::{other_versions, prerelease};
 use object::internal::version::Span;
 
 /// Parses `KEY[=BOOL]` entries. Logs a warning for each entry that names an API that this server does not implement.
@@ -20,10 +20,7 @@ pub fn parse(entries: &[String]) -> Result<RuntimeConfig, FlagError> {
         };
         if matches!(key.as_str(), "api/all" | "api/beta" | "api/alpha") {
             if enabled {
-                tracing::warn!(
-                    key,
-                    "--runtime-config: the only alpha or beta APIs are those of MutatingAdmissionPolicy"
-                );
+                tracing::warn!(key, "--runtime-config: this server implements only some of the alpha and beta APIs");
             }
         } else if let Some(span) = other_versions_of(&key) {
             tracing::warn!(key, "ignoring --runtime-config entry for an API of Kubernetes {span}");
@@ -31,6 +28,13 @@ pub fn parse(entries: &[String]) -> Result<RuntimeConfig, FlagError> {
             tracing::warn!(key, "ignoring --runtime-config entry for an unsupported API");
         }
         config.0.insert(key, enabled);
+    }
+    for resource in prerelease::resources().iter().filter(|resource| !prerelease::passes_gate(resource)) {
+        let version = format!("{}/{}", resource.group, resource.versions[0].name);
+        let is_named = config.0.keys().any(|key| key.starts_with(&version));
+        if is_named && config.entry(resource.group, resource.versions[0].name, resource.plural) == Some(true) {
+            tracing::warn!(version, "not serving {}: their feature gate is disabled", resource.plural);
+        }
     }
     Ok(config)
 }
@@ -45,7 +49,8 @@ fn other_versions_of(key: &str) -> Option<Span> {
 }
 
 fn is_implemented(key: &str) -> bool {
-    let mut resources = kinds::groups().flat_map(kinds::in_group).chain(kinds::optional());
+    let mut resources =
+        kinds::groups().flat_map(kinds::in_group).chain(kinds::optional()).chain(prerelease::resources());
     match key.split('/').collect::<Vec<_>>()[..] {
         ["api", "ga"] => true,
         [group, version] => resources.any(|r| r.group == group && r.version(version).is_some()),

@@ -3,7 +3,7 @@
 
 use super::controllers::Controllers;
 use super::{manager, real};
-use ::controllers::internal::NodeSettings;
+use ::controllers::internal::{AutoscalerSettings, NodeSettings};
 use ::controllers::{Context, InProcess, Settings, start};
 use ::manager::Manager;
 use ::manager::election::identity;
@@ -27,6 +27,7 @@ pub(super) struct Work {
     pub(super) settings: Settings,
     pub(super) controllers: Controllers,
     pub(super) nodes: NodeSettings,
+    pub(super) autoscaler: AutoscalerSettings,
     pub(super) programs: Vec<real::Program>,
     pub(super) access: real::Access,
     /// What the manager works with, if there is one.
@@ -81,6 +82,8 @@ impl Work {
         let context = Context::new(self.server.clone(), self.settings.clone())
             .with_kubelet_mode(self.controllers.kubelet_mode)
             .with_kubelet_events(self.controllers.kubelet_events)
+            .with_semantics(self.controllers.semantics)
+            .with_add_ons(self.autoscaler)
             .with_nodes(self.nodes.clone());
         let programs = self.programs.iter().map(|program| program.clone().supervise(self.access.clone()));
         (start(&context, |name| self.controllers.has(name)), programs.collect())

@@ -45,6 +45,16 @@ impl Call<'_> {
                     .to_owned(),
             )
         })?;
+        match client.simulated(&hook.client) {
+            Some((why, true)) => {
+                warnings.push(format!("skipped webhook {}: {why}", go::quote(&hook.name)));
+                return Ok(Admitted { patch: None });
+            }
+            Some((why, false)) => {
+                return Err(failed(format!("{why}; to skip it, use --simulated-kubelet lenient with --semantics 0.5")));
+            }
+            None => {}
+        }
         client.check(&hook.client).map_err(|why| failed(format!("could not get REST client: {why}")))?;
         let uid = uid()?;
         let body = self.body(review, &uid);

@@ -1,6 +1,7 @@
 //! Webhook calls. Errors use the messages of Go's HTTP client and upstream's REST client.
 
-use super::resolve::Resolver;
+use super::resolve::{Resolver, Unresolved};
+use super::routing::Routing;
 use super::transport::{Peer, Repeatable, Transport, text};
 use super::{Review, review, tls};
 use bytes::{Bytes, BytesMut};
@@ -98,7 +99,22 @@ type Exchange = Box<dyn Fn(Uri, Bytes) -> store::BoxFuture<'static, Option<Respo
 impl WebhookClient {
     /// A client that finds services in a store.
     pub fn new(store: Arc<dyn Store>) -> Self {
-        WebhookClient { resolver: Resolver::new(store), transports: Mutex::default(), exchange: None }
+        WebhookClient { resolver: Resolver::new(store, Arc::default()), transports: Mutex::default(), exchange: None }
+    }
+
+    /// Returns a client that applies routes to Services.
+    #[doc(hidden)]
+    pub fn with_routing(mut self, routing: Arc<Routing>) -> Self {
+        self.resolver.routing = routing;
+        self
+    }
+
+    /// Returns why a webhook is not called, and whether it is skipped, if its Pods are simulated.
+    pub(crate) fn simulated(&self, config: &ClientConfig) -> Option<(Unresolved, bool)> {
+        let routing = &self.resolver.routing;
+        let Target::Service { namespace, name, port, .. } = &config.target else { return None };
+        let why = routing.simulates.then(|| self.resolver.resolve(namespace, name, *port))?.err()?;
+        matches!(why, Unresolved::Simulated(_)).then_some((why, routing.skips_simulated))
     }
 
     /// Returns a client whose reviews go through `exchange` instead of the network.
@@ -109,7 +125,7 @@ impl WebhookClient {
 
     /// Whether the `caBundle` can be used at all; the error is upstream's text.
     pub(crate) fn check(&self, config: &ClientConfig) -> Result<(), String> {
-        self.transport(&config.bundle).map(drop)
+        self.transport_of(config).map(drop)
     }
 
     /// Sends a review and returns the response, whose field types are checked. The error is upstream's message.
@@ -121,7 +137,7 @@ impl WebhookClient {
         timeout: Duration,
     ) -> Result<Value, String> {
         let timeout = crate::api::request::deadline::remaining().map_or(timeout, |left| left.min(timeout));
-        let transport = self.transport(&config.bundle)?;
+        let transport = self.transport_of(config)?;
         let call = self.within(&transport, timeout);
         let url = config.url();
         let (uri, shown) = address(&url, timeout).ok_or_else(|| format!("parse {}: invalid URL", go::quote(&url)))?;
@@ -176,6 +192,15 @@ impl WebhookClient {
     /// Returns the Service resolver.
     pub(super) fn resolver(&self) -> &Resolver {
         &self.resolver
+    }
+
+    fn transport_of(&self, config: &ClientConfig) -> Result<Arc<Transport>, String> {
+        match &config.target {
+            Target::Url(_) => self.transport(&config.bundle),
+            Target::Service { namespace, name, port, .. } => {
+                self.transport(&self.resolver.bundle(namespace, name, *port, &config.bundle))
+            }
+        }
     }
 
     fn transport(&self, bundle: &str) -> Result<Arc<Transport>, String> {

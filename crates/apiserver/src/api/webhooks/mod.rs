@@ -6,12 +6,14 @@ mod client;
 mod endpoint;
 mod resolve;
 mod review;
+mod routing;
 mod tls;
 mod transport;
 
 pub use client::{ClientConfig, Target, WebhookClient};
 pub use endpoint::Endpoint;
-pub(crate) use resolve::Resolver;
+pub(crate) use resolve::{Resolver, Unresolved};
 pub(crate) use review::Review;
+pub use routing::{Destination, Route, Routing};
 pub(crate) use tls::trust;
 pub(crate) use transport::{Connection, Peer, Transport};

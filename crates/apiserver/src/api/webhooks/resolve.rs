@@ -1,53 +1,122 @@
-//! Resolves a Service to the addresses of its endpoints.
+//! Resolves a Service to the addresses that the server may connect to.
 
+use super::routing::{Destination, Routing};
 use crate::api::codec::Stored;
+use crate::api::simulated;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use kinds::read::Read;
 use object::{Value, go};
+use std::borrow::Cow;
+use std::net::IpAddr;
 use std::sync::Arc;
 use store::{ListOptions, Range, Store};
 
 const SERVICES: &str = "/registry/services/";
 const ENDPOINTS: &str = "/registry/endpoints/";
 const SLICES: &str = "/registry/endpointslices/";
-/// The label of slices that names their service.
+const NODES: &str = "/registry/nodes/";
+/// The label of an EndpointSlice that names its Service.
 const SERVICE_NAME: &str = "kubernetes.io/service-name";
 
 /// A host and a port.
 pub(crate) type Address = (String, u16);
 
-/// Looks services up. Their traffic is not balanced by anything else here, so the addresses of their endpoints are
-/// used, as upstream does with `--enable-aggregator-routing`.
+/// Looks up Services. Nothing else balances their traffic here, so the addresses of their endpoints are used, as upstream
+/// does with `--enable-aggregator-routing`.
+#[derive(Clone)]
 pub(crate) struct Resolver {
     store: Arc<dyn Store>,
+    pub routing: Arc<Routing>,
+}
+
+/// Why a Service has no address.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Unresolved {
+    /// The addresses of its Pods are invented, and can belong to another host. The value is `NAMESPACE/NAME`.
+    #[error(
+        "the Pods of Service {0} are simulated and run no program; to serve it from a local port, use --service-route {0}=PORT"
+    )]
+    Simulated(String),
+    /// The message is upstream's.
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+/// A ready endpoint of a Service.
+#[derive(Debug, PartialEq, Eq)]
+struct Candidate {
+    address: Address,
+    node: String,
 }
 
 impl Resolver {
-    pub fn new(store: Arc<dyn Store>) -> Self {
-        Resolver { store }
+    pub fn new(store: Arc<dyn Store>, routing: Arc<Routing>) -> Self {
+        Resolver { store, routing }
     }
 
-    /// Returns the ready addresses of a Service port, starting at a random one. Errors use upstream's wording.
-    pub fn resolve(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<Address>, String> {
+    /// Returns the ready addresses of a Service port, starting at a random one.
+    pub fn resolve(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<Address>, Unresolved> {
+        let destination = self.routing.destination(namespace, name, port);
+        if let Some(Destination::Address(host, port)) = destination {
+            return Ok(vec![(host.clone(), *port)]);
+        }
+        let mut addresses = Vec::new();
+        for Candidate { address, node } in self.candidates(namespace, name, port).map_err(Unresolved::Unavailable)? {
+            if destination.is_some() || !self.is_invented(&address.0, &node).map_err(Unresolved::Unavailable)? {
+                addresses.push(address);
+            }
+        }
+        let first = (getrandom::u32().unwrap_or(0) as usize).checked_rem(addresses.len());
+        addresses.rotate_left(first.ok_or_else(|| Unresolved::Simulated(format!("{namespace}/{name}")))?);
+        Ok(addresses)
+    }
+
+    /// Returns whether an address on a node is one that the simulation has invented.
+    pub fn is_invented(&self, host: &str, node: &str) -> Result<bool, String> {
+        let Ok(address) = host.parse::<IpAddr>() else { return Ok(false) };
+        if node.is_empty() || !simulated::can_be_invented(address) {
+            return Ok(false);
+        }
+        let node = self.get(&format!("{NODES}{node}"))?;
+        Ok(node.map_or(self.routing.simulates, |node| simulated::was_simulated(&node)))
+    }
+
+    /// Returns the `caBundle` to use for a Service. With a local route, it includes the CA of the routes.
+    pub fn bundle<'b>(&self, namespace: &str, name: &str, port: u16, bundle: &'b str) -> Cow<'b, str> {
+        let is_local = matches!(self.routing.destination(namespace, name, port), Some(Destination::Address(..)));
+        if !is_local || self.routing.ca.is_empty() {
+            return bundle.into();
+        }
+        // Manifests often have a placeholder, which an injector replaces in a cluster.
+        let own = super::trust(bundle).ok().and_then(|_| STANDARD.decode(bundle).ok()).unwrap_or_default();
+        STANDARD.encode([self.routing.ca.as_bytes(), b"\n", &own].concat()).into()
+    }
+
+    /// Returns at least one endpoint, or upstream's error.
+    fn candidates(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<Candidate>, String> {
         let quoted = go::quote(name);
         let service = self.get(&format!("{SERVICES}{namespace}/{name}"))?;
         let Some(service) = service else { return Err(format!("service {quoted} not found")) };
-        match service.str_at(&["spec", "type"]).unwrap_or("ClusterIP") {
+        let spec = service.sub("spec");
+        match spec.text("type") {
             "ExternalName" => {
-                let host = service.str_at(&["spec", "externalName"]).unwrap_or_default();
-                return Ok(vec![(host.to_owned(), port)]);
+                return Ok(vec![Candidate {
+                    address: (spec.text("externalName").to_owned(), port),
+                    node: String::new(),
+                }]);
             }
-            "ClusterIP" if service.str_at(&["spec", "clusterIP"]) == Some("None") => {
+            "" | "ClusterIP" if spec.text("clusterIP") == "None" => {
                 return Err("cannot route to service with ClusterIP \"None\"".to_owned());
             }
-            "ClusterIP" | "LoadBalancer" | "NodePort" => {}
+            "" | "ClusterIP" | "LoadBalancer" | "NodePort" => {}
             other => return Err(format!("unsupported service type {}", go::quote(other))),
         }
-        let ports = service.at(&["spec", "ports"]).and_then(Value::as_array).unwrap_or_default();
-        let found = ports.iter().find(|p| p.get("port").and_then(Value::as_int) == Some(i64::from(port)));
-        let Some(found) = found else { return Err(format!("no service port {port} found for service {quoted}")) };
-        let port_name = found.str_at(&["name"]).unwrap_or_default();
+        let found = spec.list("ports").iter().find(|it| it.int("port") == i64::from(port));
+        let port_name = found.ok_or_else(|| format!("no service port {port} found for service {quoted}"))?.text("name");
         let endpoints = self.get(&format!("{ENDPOINTS}{namespace}/{name}"))?;
-        let mut addresses = endpoints.map(|endpoints| of_endpoints(&endpoints, port_name)).unwrap_or_default();
-        if addresses.is_empty() {
+        let mut candidates = endpoints.map(|endpoints| of_endpoints(&endpoints, port_name)).unwrap_or_default();
+        if candidates.is_empty() {
             let page =
                 self.store.replica().list(&Range::prefix(format!("{SLICES}{namespace}/")), &ListOptions::default());
             let slices = page.map_err(|e| e.to_string())?.entries;
@@ -55,11 +124,9 @@ impl Resolver {
             let of_service = |slice: &Stored| {
                 slice.labels().is_some_and(|l| l.get(SERVICE_NAME).and_then(Value::as_str) == Some(name))
             };
-            addresses = slices.filter(of_service).flat_map(|slice| of_slice(&slice.value(0), port_name)).collect();
+            candidates = slices.filter(of_service).flat_map(|slice| of_slice(&slice.value(0), port_name)).collect();
         }
-        let first = (getrandom::u32().unwrap_or(0) as usize).checked_rem(addresses.len());
-        addresses.rotate_left(first.ok_or_else(|| format!("no endpoints available for service {quoted}"))?);
-        Ok(addresses)
+        if candidates.is_empty() { Err(format!("no endpoints available for service {quoted}")) } else { Ok(candidates) }
     }
 
     fn get(&self, key: &str) -> Result<Option<Value>, String> {
@@ -69,29 +136,26 @@ impl Resolver {
     }
 }
 
-fn port_of(ports: Option<&Value>, name: &str) -> Option<u16> {
-    let ports = ports.and_then(Value::as_array)?;
-    let port = ports.iter().find(|p| p.str_at(&["name"]).unwrap_or_default() == name)?;
-    u16::try_from(port.get("port")?.as_int()?).ok()
+fn port_of(parent: &Value, name: &str) -> Option<u16> {
+    u16::try_from(parent.list("ports").iter().find(|port| port.text("name") == name)?.opt_int("port")?).ok()
 }
 
-fn items<'v>(value: &'v Value, field: &str) -> &'v [Value] {
-    value.get(field).and_then(Value::as_array).unwrap_or_default()
+fn candidate(endpoint: &Value, host: Option<&Value>, port: Option<u16>) -> Option<Candidate> {
+    Some(Candidate { address: (host?.as_str()?.to_owned(), port?), node: endpoint.text("nodeName").to_owned() })
 }
 
-fn of_endpoints(endpoints: &Value, port_name: &str) -> Vec<Address> {
-    let subsets = items(endpoints, "subsets").iter().flat_map(|subset| {
-        let port = port_of(subset.get("ports"), port_name);
-        items(subset, "addresses").iter().filter_map(move |address| Some((address.str_at(&["ip"])?.to_owned(), port?)))
+fn of_endpoints(endpoints: &Value, port_name: &str) -> Vec<Candidate> {
+    let subsets = endpoints.list("subsets").iter().flat_map(|subset| {
+        let port = port_of(subset, port_name);
+        subset.list("addresses").iter().filter_map(move |address| candidate(address, address.get("ip"), port))
     });
     subsets.collect()
 }
 
-fn of_slice(slice: &Value, port_name: &str) -> Vec<Address> {
-    let port = port_of(slice.get("ports"), port_name);
-    let ready = |endpoint: &&Value| endpoint.at(&["conditions", "ready"]).and_then(Value::as_bool) != Some(false);
-    let address = |endpoint| Some((items(endpoint, "addresses").first()?.as_str()?.to_owned(), port?));
-    items(slice, "endpoints").iter().filter(ready).filter_map(address).collect()
+fn of_slice(slice: &Value, port_name: &str) -> Vec<Candidate> {
+    let port = port_of(slice, port_name);
+    let ready = slice.list("endpoints").iter().filter(|it| it.sub("conditions").sub("ready").as_bool() != Some(false));
+    ready.filter_map(|endpoint| candidate(endpoint, endpoint.list("addresses").first(), port)).collect()
 }
 
 #[cfg(test)]
@@ -107,7 +171,7 @@ mod tests {
             store.write(store::Write::put(format!("{prefix}n/s"), store::Expect::Any, value))
         };
         put(SERVICES, r#"{"spec":{"ports":[{"port":443}]}}"#).await.unwrap();
-        let resolver = Resolver::new(store.clone());
+        let resolver = Resolver::new(store.clone(), Arc::default());
         for [a, b] in [["10.0.0.1", "10.0.0.2"], ["10.0.0.2", "10.0.0.3"]] {
             let endpoints =
                 format!(r#"{{"subsets":[{{"ports":[{{"port":1}}],"addresses":[{{"ip":"{a}"}},{{"ip":"{b}"}}]}}]}}"#);
@@ -117,16 +181,51 @@ mod tests {
         }
     }
 
+    #[tokio::test]
+    async fn the_address_of_a_simulated_pod_needs_a_route() {
+        let store: Arc<dyn Store> = Arc::new(store::Embedded::in_memory(store::Options::default()));
+        let put = |key: &str, text: &str| {
+            let value = Stored::new(&object::yaml::parse(text.as_bytes()).unwrap(), 1).raw().clone();
+            store.write(store::Write::put(format!("/registry/{key}"), store::Expect::Any, value))
+        };
+        put("services/n/s", "spec: {ports: [{port: 443}]}").await.unwrap();
+        put("nodes/simulated", "metadata: {labels: {simulated.stanchion.dev/node: 'true'}}").await.unwrap();
+        put("nodes/unlabeled", "status: {nodeInfo: {containerRuntimeVersion: 'simulated://1'}}").await.unwrap();
+        put("nodes/real", "metadata: {name: real}").await.unwrap();
+        for (ip, node, route, expected) in [
+            ("10.244.0.2", "simulated", None, None),
+            ("198.51.100.2", "simulated", None, None),
+            ("10.244.0.2", "unlabeled", None, None),
+            ("10.244.0.2", "deleted", None, None),
+            ("10.244.0.2", "real", None, Some(("10.244.0.2", 1))),
+            ("10.244.0.2", "", None, Some(("10.244.0.2", 1))),
+            ("127.0.0.1", "simulated", None, Some(("127.0.0.1", 1))),
+            ("10.244.0.2", "simulated", Some("n/s=endpoints"), Some(("10.244.0.2", 1))),
+            ("10.244.0.2", "simulated", Some("n/s=9443"), Some(("127.0.0.1", 9443))),
+        ] {
+            let endpoints =
+                format!("subsets: [{{ports: [{{port: 1}}], addresses: [{{ip: {ip}, nodeName: '{node}'}}]}}]");
+            put("endpoints/n/s", &endpoints).await.unwrap();
+            let routes = route.iter().map(|text: &&str| text.parse().unwrap()).collect();
+            let resolver =
+                Resolver::new(store.clone(), Routing { routes, simulates: true, ..Routing::default() }.into());
+            let expected = expected.map(|(host, port)| vec![(host.to_owned(), port)]);
+            let expected = expected.ok_or(Unresolved::Simulated("n/s".to_owned()));
+            assert_eq!(resolver.resolve("n", "s", 443), expected, "{ip} on {node}");
+        }
+    }
+
     #[test]
     fn the_port_of_a_name_is_taken() {
+        let at = |host: &str, port| Candidate { address: (host.to_owned(), port), node: String::new() };
         let endpoints = br#"{"subsets":[{"ports":[{"name":"a","port":1}],"addresses":[{"ip":"10.0.0.1"}]},
             {"ports":[{"name":"b","port":2}],"addresses":[{"ip":"10.0.0.2"}]}]}"#;
         let endpoints = json::parse(endpoints).unwrap();
-        assert_eq!(of_endpoints(&endpoints, "b"), [("10.0.0.2".to_owned(), 2)]);
+        assert_eq!(of_endpoints(&endpoints, "b"), [at("10.0.0.2", 2)]);
         assert_eq!(of_endpoints(&endpoints, "c"), []);
         let slice = br#"{"ports":[{"name":"","port":8}],"endpoints":[
             {"addresses":["10.0.0.3"],"conditions":{"ready":false}},{"addresses":["10.0.0.4"]}]}"#;
         let slice = json::parse(slice).unwrap();
-        assert_eq!(of_slice(&slice, ""), [("10.0.0.4".to_owned(), 8)]);
+        assert_eq!(of_slice(&slice, ""), [at("10.0.0.4", 8)]);
     }
 }

@@ -92,7 +92,9 @@ impl Transport {
     ) -> Result<(Response<Incoming>, Connection), String> {
         let addresses = match peer {
             Peer::Host(host, port) => vec![(host.clone(), *port)],
-            Peer::Service(namespace, name, port) => resolver.resolve(namespace, name, *port)?,
+            Peer::Service(namespace, name, port) => {
+                resolver.resolve(namespace, name, *port).map_err(|it| it.to_string())?
+            }
         };
         let mut failure = String::new();
         for address in addresses {

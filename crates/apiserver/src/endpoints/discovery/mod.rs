@@ -13,6 +13,7 @@ use crate::registry::discovery_cache::Page;
 use bytes::Bytes;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
+use kinds::internal::prerelease::all_groups;
 use object::{Status, Value};
 use ring::digest::{SHA512, digest};
 use std::fmt::Write;
@@ -25,7 +26,7 @@ const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGrou
 pub(crate) fn respond(context: &Context, info: &RequestInfo, parts: &Parts) -> Option<Response> {
     let path = info.path.trim_end_matches('/');
     let steps: Vec<&str> = path.strip_prefix('/')?.split('/').collect();
-    let (catalogue, backends) = (context.rest.registry.catalogue(), context.rest.backends.all());
+    let (catalogue, backends) = (context.rest.registry.catalogue(), context.rest.backends.listed());
     let groups = || merged::groups(&catalogue, &backends);
     // The catalogue's cache does not cover extension API servers.
     let uncached = OnceLock::new();
@@ -127,8 +128,8 @@ fn negotiate(headers: &HeaderMap) -> Result<Format, Status> {
 
 /// Returns the groups in discovery order: built-in ones by priority, then those of CRDs by name.
 fn in_order(catalogue: &Catalogue) -> impl Iterator<Item = &Arc<Group>> {
-    let built_in = kinds::groups().filter(|g| !g.is_empty()).filter_map(|g| catalogue.group(g));
-    let custom = catalogue.groups().filter(|g| g.custom && !kinds::groups().any(|b| b == g.name));
+    let built_in = all_groups().filter(|g| !g.is_empty()).filter_map(|g| catalogue.group(g));
+    let custom = catalogue.groups().filter(|g| g.custom && !all_groups().any(|b| b == g.name));
     built_in.chain(custom)
 }
 

@@ -52,7 +52,7 @@ fn index(context: &Context, catalogue: &Catalogue) -> Value {
             paths.insert(place, value);
         }
     }
-    for backend in context.rest.backends.all().iter() {
+    for backend in context.rest.backends.listed() {
         match backend.observed.load().openapi.clone() {
             Some(entry) => paths.insert(backend.path(), entry),
             None => paths.remove(&backend.path()),

@@ -24,9 +24,14 @@ const TYPES: [&str; 10] = [
 pub(super) fn document(catalogue: &Catalogue, pages: impl Iterator<Item = &'static str>) -> Value {
     let mut all = Map::new();
     let texts = descriptions::read();
-    let is_served = |r: &&kinds::Resource| catalogue.resource(r.group, r.versions[0].name, r.plural).is_some();
-    let served: Vec<_> = kinds::optional().iter().filter(is_served).map(|r| r.versions[0].name).collect();
-    let is_published = |d: &&Definition| !d.is_optional() || d.name.split('.').any(|part| served.contains(&part));
+    // The names of these definitions end in `GROUP.VERSION.TYPE`, with the first part of the group's name.
+    let is_served = |name: &str| match name.rsplit('.').collect::<Vec<_>>()[..] {
+        [_, version, group, ..] => {
+            catalogue.group(&format!("{group}.k8s.io")).is_some_and(|it| it.version(version).is_some())
+        }
+        _ => false,
+    };
+    let is_published = |d: &&Definition| !d.is_optional() || is_served(d.name);
     let described = definitions().iter().filter(is_published).map(|d| {
         let mut schema = d.to_openapi(Dialect::V2);
         texts.describe(d.name, &mut schema);

@@ -105,7 +105,8 @@ impl Converter {
             (other.group, other.plural) == (resource.group, resource.plural)
                 && other.versions.iter().all(|version| resource.version(version.name).is_none())
         };
-        let others = kinds::in_group(resource.group).iter().chain(kinds::optional()).filter(is_other_version);
+        let optional = kinds::optional().iter().chain(kinds::internal::prerelease::resources());
+        let others = kinds::in_group(resource.group).iter().chain(optional).filter(is_other_version);
         let versions = resource.versions.iter().chain(others.flat_map(|other| other.versions));
         Converter { group: resource.group, versions: versions.collect() }
     }

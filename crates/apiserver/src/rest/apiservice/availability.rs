@@ -2,7 +2,7 @@
 
 use super::{Backend, Backends, Observed, PREFIX, proxy};
 use crate::api::conditions::set_condition;
-use crate::api::webhooks::Resolver;
+use crate::api::webhooks::Unresolved;
 use crate::auth::{MASTERS, UserInfo};
 use crate::registry::Stored;
 use http::{Request, header};
@@ -21,8 +21,14 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum size of a discovery document, in bytes.
 const MAX_DOCUMENT: usize = 4 << 20;
 
-/// The reason and message of a false condition.
-type Unavailable = (&'static str, String);
+/// Why a backend cannot be called.
+#[derive(Clone, PartialEq, Eq)]
+enum Unavailable {
+    /// Its Pods are simulated. The value is the message.
+    Simulated(String),
+    /// The reason and message of the condition.
+    Failed(&'static str, String),
+}
 
 /// Monitors a backend until it is replaced or the server shuts down.
 pub(super) async fn monitor(backends: Weak<Backends>, backend: Weak<Backend>) {
@@ -51,13 +57,13 @@ pub(super) async fn monitor(backends: Weak<Backends>, backend: Weak<Backend>) {
 /// Returns the sorted addresses of a Service reference.
 fn endpoints(backends: &Backends, reference: &Value) -> Result<Vec<(String, u16)>, Unavailable> {
     let (namespace, name, port) = (reference.text("namespace"), reference.text("name"), reference.int("port"));
-    let resolver = Resolver::new(backends.registry.store.clone());
-    let why = match resolver.resolve(namespace, name, u16::try_from(port).unwrap_or(443)) {
+    let why = match backends.resolver.resolve(namespace, name, u16::try_from(port).unwrap_or(443)) {
         Ok(mut addresses) => {
             addresses.sort_unstable();
             return Ok(addresses);
         }
-        Err(why) => why,
+        Err(why @ Unresolved::Simulated(_)) => return Err(Unavailable::Simulated(why.to_string())),
+        Err(Unresolved::Unavailable(why)) => why,
     };
     let get = |resource: &str| {
         let entry =
@@ -65,16 +71,21 @@ fn endpoints(backends: &Backends, reference: &Value) -> Result<Vec<(String, u16)
         Some(Stored::read(entry.value)?.value(0))
     };
     let subject = format!("service/{name} in {namespace:?}");
-    let service = get("services").ok_or_else(|| ("ServiceNotFound", format!("{subject} is not present")))?;
-    Err(match service.sub("spec").list("ports").iter().find(|candidate| candidate.int("port") == port) {
-        None => ("ServicePortError", format!("{subject} is not listening on port {port}")),
-        Some(_) if get("endpoints").is_none() => ("EndpointsNotFound", format!("cannot find endpoints for {subject}")),
-        Some(_) if service.sub("spec").text("clusterIP") == "None" => ("FailedDiscoveryCheck", why),
-        Some(port) => {
-            let name = port.text("name");
-            ("MissingEndpoints", format!("endpoints for {subject} have no addresses with port name {name:?}"))
-        }
-    })
+    let service =
+        get("services").ok_or_else(|| Unavailable::Failed("ServiceNotFound", format!("{subject} is not present")))?;
+    let (reason, message) =
+        match service.sub("spec").list("ports").iter().find(|candidate| candidate.int("port") == port) {
+            None => ("ServicePortError", format!("{subject} is not listening on port {port}")),
+            Some(_) if get("endpoints").is_none() => {
+                ("EndpointsNotFound", format!("cannot find endpoints for {subject}"))
+            }
+            Some(_) if service.sub("spec").text("clusterIP") == "None" => ("FailedDiscoveryCheck", why),
+            Some(port) => {
+                let name = port.text("name");
+                ("MissingEndpoints", format!("endpoints for {subject} have no addresses with port name {name:?}"))
+            }
+        };
+    Err(Unavailable::Failed(reason, message))
 }
 
 async fn probe(backends: &Backends, backend: &Backend) -> Result<Observed, Unavailable> {
@@ -88,7 +99,7 @@ async fn probe(backends: &Backends, backend: &Backend) -> Result<Observed, Unava
     }
     let resources = resources.map_err(|why| {
         let message = format!("failing or missing response from https://{}/{path}: {why}", backend.authority());
-        ("FailedDiscoveryCheck", message)
+        Unavailable::Failed("FailedDiscoveryCheck", message)
     })?;
     let index = fetch(backends, backend, "openapi/v3").await.unwrap_or_default();
     let url = index.str_at(&["paths", &path, "serverRelativeURL"]);
@@ -96,7 +107,7 @@ async fn probe(backends: &Backends, backend: &Backend) -> Result<Observed, Unava
     let query = url.map(|url| url.find('?').map_or("", |start| &url[start..]));
     let openapi =
         query.map(|query| object::map! { "serverRelativeURL" => format!("/openapi/v3/{path}{query}") }.into());
-    Ok(Observed { available: true, resources, openapi })
+    Ok(Observed { available: true, simulated: None, resources, openapi })
 }
 
 /// Returns the body of a successful response, or null if it is not JSON.
@@ -124,7 +135,14 @@ async fn fetch(backends: &Backends, backend: &Backend, path: &str) -> Result<Val
 async fn record(backends: &Backends, backend: &Backend, outcome: Result<Observed, Unavailable>) {
     let (observed, status, (reason, message)) = match outcome {
         Ok(observed) => (observed, "True", ("Passed", "all checks passed".to_owned())),
-        Err(why) => (Observed { available: false, ..Observed::clone(&backend.observed.load()) }, "False", why),
+        Err(Unavailable::Simulated(why)) => {
+            let observed = Observed { simulated: Some(why.clone()), ..Observed::default() };
+            (observed, if backends.can_skip(backend) { "True" } else { "False" }, ("Simulated", why))
+        }
+        Err(Unavailable::Failed(reason, message)) => {
+            let observed = Observed { available: false, simulated: None, ..Observed::clone(&backend.observed.load()) };
+            (observed, "False", (reason, message))
+        }
     };
     backend.observed.store(Arc::new(observed));
     let now = crate::api::generated::time((backends.registry.clock)());

@@ -3,7 +3,7 @@
 use super::{Backend, Backends};
 use crate::api::relay;
 use crate::api::response::{Failure, Outcome, Response};
-use crate::api::webhooks::{Connection, Resolver};
+use crate::api::webhooks::Connection;
 use crate::auth::UserInfo;
 use crate::rest::config::FrontProxy;
 use bytes::Bytes;
@@ -30,7 +30,11 @@ pub(crate) async fn forward(
     body: Bytes,
     user: &UserInfo,
 ) -> Outcome<Response> {
-    if !backend.observed.load().available {
+    let observed = backend.observed.load_full();
+    if let Some(why) = &observed.simulated {
+        return Err(Status::new(503, "ServiceUnavailable", format!("error trying to reach service: {why}")).into());
+    }
+    if !observed.available {
         return Err(Failure::Text(503, "service unavailable\n".to_owned()));
     }
     let target = parts.uri.path_and_query().map_or("/", |target| target.as_str());
@@ -62,7 +66,7 @@ pub(super) async fn send(
     user: &UserInfo,
 ) -> Result<(http::Response<Incoming>, Connection), String> {
     identify(request.headers_mut(), backend, user).map_err(|error| format!("failed to encode the user: {error}"))?;
-    backend.transport.as_ref()?.send(&backend.peer, &Resolver::new(backends.registry.store.clone()), &request).await
+    backend.transport.as_ref()?.send(&backend.peer, &backends.resolver, &request).await
 }
 
 fn identify(headers: &mut HeaderMap, backend: &Backend, user: &UserInfo) -> Result<(), http::Error> {

@@ -12,35 +12,28 @@ use crate::registry::catalogue::{Catalogue, Group, Resource, Storage, Subresourc
 use crate::registry::strategy::Strategy;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use kinds::internal::prerelease;
 use object::internal::version;
 use ring::digest::{SHA256, digest};
 use std::sync::Arc;
 
-/// Returns the catalogue without CRDs. `optional` names additional resources to serve, by plural or by version.
+#[cfg(test)]
 pub(crate) fn catalogue(optional: &[&str]) -> Catalogue {
-    let is_named = |r: &&kinds::Resource| optional.iter().any(|name| *name == r.plural || r.version(name).is_some());
-    let chosen: Vec<_> = kinds::optional().iter().filter(is_named).collect();
-    Catalogue::new(kinds::groups().map(|name| group(name, &chosen)))
+    configured(optional, &RuntimeConfig::default())
 }
 
-/// Removes the resources that `--runtime-config` disables.
-pub(crate) fn restrict(catalogue: Catalogue, config: &RuntimeConfig) -> Catalogue {
-    if config.0.values().all(|enabled| *enabled) {
-        return catalogue;
-    }
-    let restricted = |version: &Version| {
-        let served = version.resources.iter().filter(|r| config.serves(&r.group, &r.version, &r.plural));
-        Some(Version::new(&version.name, served.cloned().collect())).filter(|version| !version.resources.is_empty())
-    };
-    let groups = catalogue.groups().map(|group| Group {
-        name: group.name.clone(),
-        custom: false,
-        versions: group.versions.iter().filter_map(restricted).collect(),
-    });
+/// Returns the catalogue without CRDs, as `--runtime-config` selects it. `optional` names the alpha and beta admission
+/// policies to serve, by plural or by version.
+pub(crate) fn configured(optional: &[&str], config: &RuntimeConfig) -> Catalogue {
+    let is_enabled = |r: &&kinds::Resource| config.entry(r.group, r.versions[0].name, r.plural) == Some(true);
+    let is_named = |r: &&kinds::Resource| optional.iter().any(|name| *name == r.plural || r.version(name).is_some());
+    let enabled = prerelease::resources().iter().filter(is_enabled);
+    let chosen: Vec<_> = kinds::optional().iter().filter(is_named).chain(enabled).collect();
+    let groups = prerelease::all_groups().map(|name| group(name, &chosen, config));
     Catalogue::new(groups.filter(|group| !group.versions.is_empty()))
 }
 
-fn group(name: &'static str, optional: &[&'static kinds::Resource]) -> Group {
+fn group(name: &'static str, optional: &[&'static kinds::Resource], config: &RuntimeConfig) -> Group {
     let optional = || optional.iter().copied().filter(|r| r.group == name);
     let mut names = kinds::group_versions(name);
     for version in optional().flat_map(|r| r.versions).map(|v| v.name) {
@@ -50,8 +43,10 @@ fn group(name: &'static str, optional: &[&'static kinds::Resource]) -> Group {
     }
     let versions = names.into_iter().map(|version| {
         let resources = kinds::in_group(name).iter().chain(optional()).filter_map(|r| Some((r, r.version(version)?)));
-        Version::new(version, resources.map(|(r, v)| Arc::new(resource(r, v))).collect())
+        let served = resources.filter(|(r, _)| prerelease::passes_gate(r) && config.serves(name, version, r.plural));
+        Version::new(version, served.map(|(r, v)| Arc::new(resource(r, v))).collect())
     });
+    let versions = versions.filter(|version| !version.resources.is_empty());
     Group { name: name.to_owned(), custom: false, versions: versions.collect() }
 }
 

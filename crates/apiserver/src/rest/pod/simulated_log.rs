@@ -1,7 +1,8 @@
 //! The log of a container on a simulated node, which is the text of an annotation.
 
 use super::log_options::LogOptions;
-use crate::api::response::{Body, Outcome, Response, with_body};
+use super::streams::log_response;
+use crate::api::response::{Body, Outcome, Response};
 use crate::api::simulated::{LOG, PREVIOUS_LOG, annotation};
 use crate::registry::Stored;
 use crate::rest::Request;
@@ -27,7 +28,7 @@ pub(super) async fn respond(
     let mut log = Log::new(pod, container, run, options);
     let first = log.existing();
     if !follows {
-        return Ok(with_body(200, "text/plain", Body::Whole(first)));
+        return Ok(log_response(Body::Whole(first)));
     }
     let revision = pod.meta_str("resourceVersion").parse().unwrap_or_default();
     let (store, key) = (&request.registry.store, Range::key(request.key()));
@@ -43,7 +44,7 @@ pub(super) async fn respond(
     let chunks =
         stream::iter([first]).chain(later).take_until(async move { stop.wait_for(|stop| *stop).await.is_ok() });
     let frames = chunks.map(|chunk| Ok::<_, Infallible>(Frame::data(chunk)));
-    Ok(with_body(200, "text/plain", Body::stream(StreamBody::new(frames))))
+    Ok(log_response(Body::stream(StreamBody::new(frames))))
 }
 
 /// One run of a container.

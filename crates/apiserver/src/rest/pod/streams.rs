@@ -16,7 +16,7 @@ use crate::rest::generic::read::read;
 use crate::rest::kubelets::{Channel, Kubelets, Target};
 use crate::rest::{Request, connect};
 use bytes::Bytes;
-use http::{HeaderMap, HeaderValue, header};
+use http::{HeaderMap, header};
 use http_body_util::{BodyExt, Limited};
 use object::internal::version::gate_enabled;
 use object::status::Qualified;
@@ -74,12 +74,12 @@ async fn log(request: &Request<'_>, kubelets: &Kubelets, mut target: Target, pat
     if response.status().is_informational() || response.status().is_redirection() {
         return Err(relay::forbidden_redirect());
     }
-    let mut response = target.respond(request, response)?;
+    let response = target.respond(request, response)?;
     let status = response.status();
     if status.is_success() {
-        *response.headers_mut() =
-            HeaderMap::from_iter([(header::CONTENT_TYPE, HeaderValue::from_static("text/plain"))]);
-        response.extensions_mut().insert(Messages::Chunks);
+        let (head, body) = response.into_parts();
+        let mut response = log_response(body);
+        response.extensions_mut().extend(head.extensions);
         return Ok(response);
     }
     let body = Limited::new(response.into_body(), MAX_MESSAGE).collect().await.map(|body| body.to_bytes());
@@ -90,6 +90,13 @@ async fn log(request: &Request<'_>, kubelets: &Kubelets, mut target: Target, pat
         500 => Status::internal(message),
         _ => Status::unknown(format!("the kubelet at {target} responded with {status}: {message}")),
     }))
+}
+
+/// Returns the response for a log, which a WebSocket client receives as messages.
+pub(super) fn log_response(body: Body) -> Response {
+    let mut response = crate::api::response::with_body(200, "text/plain", body);
+    response.extensions_mut().insert(Messages::Chunks);
+    response
 }
 
 async fn stream(request: &Request<'_>, kubelets: &Kubelets, target: &Target, path: &str) -> Outcome<Response> {

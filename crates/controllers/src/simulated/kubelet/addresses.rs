@@ -2,14 +2,16 @@
 
 use super::status::SANDBOX;
 use crate::simulated::nodes;
+use apiserver::internal::simulated::POD_NETWORK;
 use kinds::read::Read;
 use object::{Value, map};
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::net::Ipv4Addr;
 
-const FIRST: Ipv4Addr = Ipv4Addr::new(10, 244, 0, 2);
-const COUNT: u32 = 1 << 18;
+/// The first two addresses stand for the network and its gateway.
+const FIRST: Ipv4Addr = Ipv4Addr::from_bits(POD_NETWORK.0.to_bits() + 2);
+const COUNT: u32 = POD_NETWORK.1 - 2;
 
 /// The addresses in use.
 #[derive(Debug, Default)]

@@ -1,5 +1,6 @@
 //! The next step in the life cycle of a Pod, as a pure function.
 
+use super::admission::Rejection;
 use super::container::Container;
 use super::input::Input;
 use super::plan::{Plan, Write};
@@ -17,6 +18,9 @@ use std::time::Duration;
 
 const DEADLINE_REASON: &str = "DeadlineExceeded";
 const DEADLINE_MESSAGE: &str = "Pod was active on the node longer than the specified deadline";
+
+/// The shortest time before a rejection. A controller replaces a rejected Pod at once, and would otherwise fill the memory.
+const REJECTION_DELAY: Duration = Duration::from_secs(1);
 
 /// Decides what happens to a Pod on a simulated node.
 pub(super) fn decide(input: &Input<'_>) -> Plan {
@@ -43,6 +47,11 @@ impl Decision<'_> {
         self.plan.warnings.extend(script.warnings.iter().map(|message| ("InvalidAnnotation", message.clone())));
         let deadline = pod.sub("spec").opt_int("activeDeadlineSeconds").map(seconds);
         let start_time = self.start_time();
+        match (&self.input.rejection, mode) {
+            (Some(rejection), KubeletMode::Strict) => return self.reject(rejection),
+            (Some(rejection), KubeletMode::Lenient) => self.plan.warnings.push(would_fail(&rejection.message)),
+            (None, _) => {}
+        }
         if deadline.is_some_and(|deadline| self.plan.is_due(start_time, deadline, *now)) {
             match mode {
                 KubeletMode::Strict => return self.exceed_deadline(),
@@ -77,13 +86,28 @@ impl Decision<'_> {
             return is_mounted;
         }
         problems.extend(self.containers.iter().filter_map(|container| {
-            let obstacle = preflight::check(pod, container.spec, script.behavior(container).image_user, sources)?;
+            let obstacle = preflight::check(self.input, container.spec, script.behavior(container).image_user)?;
             Some(format!("container {}: {}", container.name(), obstacle.message()))
         }));
         if !problems.is_empty() {
             self.plan.warnings.push(would_fail(&problems.join("; ")));
         }
         true
+    }
+
+    fn reject(&mut self, Rejection { reason, message }: &Rejection) {
+        let start_time = self.start_time();
+        // A stored time is rounded down to the second.
+        if !self.plan.is_due(start_time, REJECTION_DELAY * 2, self.input.now) {
+            return;
+        }
+        self.plan.pod_event(EventType::Warning, reason.clone(), message);
+        let mut status = self.input.pod.sub("status").clone();
+        status.set_at(&["phase"], "Failed".into());
+        status.set_at(&["reason"], reason.as_str().into());
+        status.set_at(&["message"], format!("Pod was rejected: {message}").into());
+        status.set_at(&["startTime"], pods::seconds(start_time).into());
+        self.write(status);
     }
 
     fn exceed_deadline(&mut self) {

@@ -1,5 +1,6 @@
 //! Everything that a decision about a Pod depends on.
 
+use super::admission::Rejection;
 use super::script::Script;
 use super::sources::Sources;
 use crate::simulated::KubeletMode;
@@ -14,5 +15,9 @@ pub(super) struct Input<'p> {
     pub sources: Sources<'p>,
     pub node: Health,
     pub mode: KubeletMode,
+    /// Why the node rejects the Pod, if it has not accepted it yet.
+    pub rejection: Option<Rejection>,
+    /// Whether `subPathExpr` is validated, which release 0.4 did not do.
+    pub checks_sub_paths: bool,
     pub now: Timestamp,
 }

@@ -1,6 +1,7 @@
 //! The kubelets of the simulated nodes. This file reads the inputs and executes the plan; [`decide`] has the rules.
 
 mod addresses;
+mod admission;
 mod container;
 mod decide;
 mod image;
@@ -11,6 +12,7 @@ mod runtime;
 mod script;
 mod sources;
 mod status;
+mod sub_paths;
 #[cfg(test)]
 mod tests;
 
@@ -89,7 +91,7 @@ impl Controller for Kubelet {
         let Some(pod) = self.pods.get_key(key) else { return Ok(None) };
         let node_name = pod.sub("spec").text("nodeName");
         let node = match self.nodes.get("", node_name) {
-            Some(node) if is_simulated(&node) => Health::of(&node),
+            Some(node) if is_simulated(&node) => node,
             // Upstream's Pod garbage collector does this.
             None if self.state.lock().deleted_nodes.contains(node_name) => {
                 return self.remove(&pod).await.map(|()| None);
@@ -98,7 +100,21 @@ impl Controller for Kubelet {
         };
         let script = Script::of(&pod, &self.context.settings().simulated);
         let (sources, mode) = (self.read_sources(&pod).await?, self.context.kubelet_mode());
-        let plan = decide::decide(&Input { pod: &pod, script, sources, node, mode, now: self.context.now() });
+        let checks_all = self.context.constraint_mode().is_some();
+        let is_new = checks_all && pods::is_active(&pod) && !pod.sub("status").has("startTime");
+        let rejection =
+            is_new.then(|| admission::check(&pod, &node, || self.pods.indexed(BY_NODE, node_name))).flatten();
+        let (node, now) = (Health::of(&node), self.context.now());
+        let plan = decide::decide(&Input {
+            pod: &pod,
+            script,
+            sources,
+            node,
+            mode,
+            rejection,
+            checks_sub_paths: checks_all,
+            now,
+        });
         self.execute(&pod, plan).await
     }
 }
@@ -193,7 +209,7 @@ impl Kubelet {
             if let Some(path) = event.field_path {
                 involved.insert("fieldPath", path);
             }
-            self.recorder.event_about(involved, event.severity, event.reason, &event.message);
+            self.recorder.event_about(involved, event.severity, &event.reason, &event.message);
         }
         Ok(plan.requeue)
     }

@@ -4,6 +4,7 @@ use super::container::Container;
 use client::events::EventType;
 use jiff::Timestamp;
 use object::Value;
+use std::borrow::Cow;
 use std::time::Duration;
 
 #[derive(Debug, Default)]
@@ -28,7 +29,7 @@ pub(super) enum Write {
 #[derive(Debug, PartialEq)]
 pub(super) struct Event {
     pub severity: EventType,
-    pub reason: &'static str,
+    pub reason: Cow<'static, str>,
     pub message: String,
     /// The container that the Event is about, such as `spec.containers{main}`.
     pub field_path: Option<String>,
@@ -44,12 +45,12 @@ impl Plan {
         left.is_zero()
     }
 
-    pub fn pod_event(&mut self, severity: EventType, reason: &'static str, message: &str) {
-        self.events.push(Event { severity, reason, message: message.to_owned(), field_path: None });
+    pub fn pod_event(&mut self, severity: EventType, reason: impl Into<Cow<'static, str>>, message: &str) {
+        self.events.push(Event { severity, reason: reason.into(), message: message.to_owned(), field_path: None });
     }
 
     pub fn event(&mut self, container: &Container<'_>, severity: EventType, reason: &'static str, message: String) {
         let field_path = Some(format!("spec.{}{{{}}}", container.list, container.name()));
-        self.events.push(Event { severity, reason, message, field_path });
+        self.events.push(Event { severity, reason: reason.into(), message, field_path });
     }
 }

@@ -1,7 +1,7 @@
 //! The checks that a kubelet makes before it creates a container.
 
-use super::image;
-use super::sources::Sources;
+use super::input::Input;
+use super::{image, sub_paths};
 use kinds::read::Read;
 use object::{Value, go};
 
@@ -28,20 +28,17 @@ impl Obstacle {
     }
 }
 
-/// Returns the first obstacle, in the kubelet's order: the image, the environment, the user.
-pub(super) fn check<'p>(
-    pod: &Value,
-    container: &'p Value,
-    image_user: Option<&str>,
-    sources: &Sources<'p>,
-) -> Option<Obstacle> {
+/// Returns the first obstacle, in the kubelet's order: the image, the environment, the user, the mounts.
+pub(super) fn check<'p>(input: &Input<'p>, container: &'p Value, image_user: Option<&str>) -> Option<Obstacle> {
+    let Input { pod, sources, checks_sub_paths, .. } = input;
     if let Err(cause) = image::validate(container.text("image")) {
         let image = go::quote(container.text("image"));
         let message = format!("Failed to apply default image tag {image}: couldn't parse image name {image}: {cause}");
         return Some(Obstacle::InvalidImage(message));
     }
     let error = sources.environment_error(pod.namespace(), container);
-    error.or_else(|| non_root_error(pod, container, image_user)).map(Obstacle::InvalidConfig)
+    let error = error.or_else(|| non_root_error(pod, container, image_user));
+    error.or_else(|| sub_paths::error(pod, container).filter(|_| *checks_sub_paths)).map(Obstacle::InvalidConfig)
 }
 
 /// Returns the name by which the kubelet's messages identify a Pod.

@@ -7,6 +7,7 @@ use super::preflight::{self, Obstacle, describe};
 use super::script::{Behavior, Ending};
 use super::status::is_initialized;
 use crate::simulated::KubeletMode;
+use apiserver::internal::simulated::{LOG, annotation};
 use client::events::EventType::{Normal, Warning};
 use jiff::Timestamp;
 use kinds::read::Read;
@@ -87,9 +88,8 @@ impl Runtime<'_> {
             }
             return;
         }
-        let Input { pod, sources, mode, .. } = self.input;
-        if *mode == KubeletMode::Strict
-            && let Some(obstacle) = preflight::check(pod, container.spec, behavior.image_user, sources)
+        if self.input.mode == KubeletMode::Strict
+            && let Some(obstacle) = preflight::check(self.input, container.spec, behavior.image_user)
         {
             if wait(container, obstacle.reason(), obstacle.message()) {
                 self.report(container, &obstacle);
@@ -129,7 +129,10 @@ impl Runtime<'_> {
 
     fn exit(&self, container: &mut Container<'_>, since: Timestamp, code: i64, reason: Option<&str>) {
         let reason = reason.unwrap_or(if code == 0 { "Completed" } else { "Error" }).to_owned();
-        let exit = Exit { code, reason, message: String::new(), started: Some(since), finished: Some(self.second()) };
+        let falls_back = code != 0 && container.spec.text("terminationMessagePolicy") == "FallbackToLogsOnError";
+        let log = annotation(self.input.pod, LOG, container.name()).filter(|_| falls_back);
+        let message = log.map(end_of_log).unwrap_or_default();
+        let exit = Exit { code, reason, message, started: Some(since), finished: Some(self.second()) };
         container.status.state = State::Terminated(exit);
         container.status.ready = container.kind == Kind::Init && code == 0;
     }
@@ -200,6 +203,13 @@ impl Runtime<'_> {
     fn second(&self) -> Timestamp {
         Timestamp::from_second(self.input.now.as_second()).unwrap_or(self.input.now)
     }
+}
+
+/// Returns the part of a log that becomes the termination message: at most 80 lines and 2048 bytes.
+fn end_of_log(log: &str) -> String {
+    let lines: Vec<&str> = log.lines().collect();
+    let text: String = lines.iter().skip(lines.len().saturating_sub(80)).flat_map(|line| [*line, "\n"]).collect();
+    text[text.ceil_char_boundary(text.len().saturating_sub(2048))..].to_owned()
 }
 
 /// Makes a container wait, and returns whether that changes its state.

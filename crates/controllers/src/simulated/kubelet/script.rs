@@ -2,14 +2,14 @@
 
 use super::container::{Container, Kind};
 use crate::simulated::Simulated;
-use apiserver::internal::simulated::{DOMAIN, LOG, PREVIOUS_LOG};
+use apiserver::internal::simulated::{DOMAIN, LOG, PREVIOUS_LOG, USAGE, Usage};
 use kinds::read::Read;
 use object::Value;
 use object::internal::spelling::nearest;
 use std::collections::HashMap;
 use std::time::Duration;
 
-const NAMES: [&str; 10] = [
+const NAMES: [&str; 11] = [
     "exit-code",
     "image-user",
     LOG,
@@ -19,6 +19,7 @@ const NAMES: [&str; 10] = [
     "start-after",
     "stop-after",
     "unready",
+    USAGE,
     "waiting",
 ];
 
@@ -172,7 +173,8 @@ impl Overrides {
                     return Err(format!("a kubelet never reports {value:?}; did you mean {usual:?}?"));
                 }
             }
-            // The API server reads the logs.
+            USAGE => _ = value.parse::<Usage>().map_err(|error| error.to_string())?,
+            // The API server reads the logs and the usage.
             _ => {}
         }
         Ok(())

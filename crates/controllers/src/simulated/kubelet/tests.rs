@@ -1,5 +1,6 @@
 //! The life cycle of Pods under a clock that the test controls. Messages are those in the source of Kubernetes 1.33.
 
+use super::admission;
 use super::decide::decide;
 use super::input::Input;
 use super::plan::Write;
@@ -13,6 +14,10 @@ use jiff::{SignedDuration, Timestamp};
 use kinds::read::Read;
 use object::{Value, yaml};
 
+const NODE: &str =
+    "{metadata: {labels: {kubernetes.io/os: linux}, annotations: {@allowed-unsafe-sysctls: 'net.core.*'}},
+    status: {allocatable: {cpu: '4', pods: '3'}}}";
+
 /// One Pod with its surroundings. It is created at second 0.
 struct World {
     pod: Value,
@@ -20,6 +25,8 @@ struct World {
     node: Health,
     /// The Secrets and ConfigMaps, by name.
     objects: Value,
+    /// The other Pods of the node.
+    neighbors: Vec<std::sync::Arc<Value>>,
     /// The Events and warnings so far, as `REASON: MESSAGE`.
     events: Vec<String>,
     requeue: Option<u64>,
@@ -38,7 +45,16 @@ impl World {
         ));
         kinds::read::default_text(pod.get_mut("spec").unwrap(), "restartPolicy", "Always");
         let objects = parse("{there: {data: {k: v}, binaryData: {bin: dg==}}}");
-        World { pod, mode, node: Health::Ready, objects, events: Vec::new(), requeue: None, removed: false }
+        World {
+            pod,
+            mode,
+            node: Health::Ready,
+            objects,
+            neighbors: Vec::new(),
+            events: Vec::new(),
+            requeue: None,
+            removed: false,
+        }
     }
 
     /// Applies decisions at a time until there is nothing to write, and returns the phase and the containers' states.
@@ -52,6 +68,9 @@ impl World {
                 sources: Sources(found.collect()),
                 node: self.node,
                 mode: self.mode,
+                rejection: admission::check(&pod, &parse(NODE), || self.neighbors.clone())
+                    .filter(|_| !pod.sub("status").has("startTime")),
+                checks_sub_paths: true,
                 now: Timestamp::UNIX_EPOCH + SignedDuration::from_secs(second),
             });
             for warning in plan.warnings.iter().map(|(reason, message)| format!("{reason}: {message}")) {
@@ -322,5 +341,70 @@ fn a_pod_is_unready_while_its_node_is() {
         world.delete();
         world.at(100);
         assert_eq!(world.removed, removed);
+    }
+}
+
+#[test]
+fn a_strict_kubelet_rejects_what_its_node_cannot_run() {
+    let with = |fields: &str| format!("containers: [{{name: c, image: i, {fields}}}]");
+    let sysctl = |name: &str| format!("{ONE}, securityContext: {{sysctls: [{{name: {name}, value: '1'}}]}}");
+    let running = with("ports: [{hostPort: 80, hostIP: 10.0.0.1}], resources: {requests: {cpu: '3'}}");
+    let running = format!("{{spec: {{{running}}}, status: {{startTime: '1970-01-01T00:00:00Z'}}}}");
+    // This Pod arrived earlier, but is rejected itself.
+    let too_large = format!("{{spec: {{{}}}}}", with("resources: {requests: {cpu: '2'}}"));
+    for (spec, reason) in [
+        (with("ports: [{hostPort: 80}]"), "NodePorts"),
+        (with("ports: [{hostPort: 80, protocol: UDP}, {hostPort: 80, hostIP: 10.0.0.2}]"), ""),
+        (with("resources: {requests: {cpu: 1001m}}"), "OutOfcpu"),
+        (with("resources: {requests: {cpu: '1'}}"), ""),
+        (with("resources: {requests: {example.com/gpu: '1'}}"), "OutOfexample.com/gpu"),
+        (format!("{ONE}, nodeSelector: {{zone: a}}"), "NodeAffinity"),
+        (format!("{ONE}, os: {{name: windows}}"), "PodOSNotSupported"),
+        (sysctl("kernel.msgmax"), "SysctlForbidden"),
+        (sysctl("net/ipv4/tcp_syncookies"), ""),
+        (sysctl("net.core.somaxconn"), ""),
+    ] {
+        for mode in [Strict, Lenient] {
+            let mut world = World::new(mode, "", &spec);
+            world.neighbors = vec![parse(&running).into(), parse(&too_large).into()];
+            let (is_rejected, is_strict) = (!reason.is_empty(), mode == Strict);
+            assert_eq!(world.at(2), if is_rejected && is_strict { "Failed:" } else { "Running: Running" }, "{spec}");
+            assert_eq!(world.pod.sub("status").text("reason"), if is_strict { reason } else { "" }, "{spec}");
+            assert_eq!(world.messages("WouldFail").len(), usize::from(is_rejected && !is_strict), "{spec}");
+        }
+    }
+}
+
+#[test]
+fn a_sub_path_expression_must_stay_inside_its_volume() {
+    for (expression, message) in [
+        ("$(B)", "error SubPath `/tmp/x` must not be an absolute path"),
+        ("a/$(UP)", "unable to provision SubPath `a/..`: must not contain '..'"),
+        ("$(ABSENT)", "missing value for ABSENT"),
+        ("$$(A)/$(SECRET)", ""),
+    ] {
+        let spec = format!(
+            r#"containers: [{{name: c, image: i, volumeMounts: [{{name: v, subPathExpr: "{expression}"}}], env: [
+            {{name: A, value: /tmp}}, {{name: B, value: $(A)/x}}, {{name: SECRET, valueFrom: {{secretKeyRef: {{name: there, key: k}}}}}},
+            {{name: UP, valueFrom: {{fieldRef: {{fieldPath: "metadata.annotations['up']"}}}}}}]}}]"#
+        );
+        let mut world = World::new(Strict, "up: '..'", &spec);
+        world.at(1);
+        assert_eq!(world.statuses().next().unwrap().sub("state").sub("waiting").text("message"), message);
+    }
+}
+
+#[test]
+fn the_termination_message_of_a_failure_falls_back_to_the_log() {
+    for (code, policy, message) in
+        [(1, "FallbackToLogsOnError", "why\n"), (0, "FallbackToLogsOnError", ""), (1, "File", "")]
+    {
+        let spec =
+            format!("restartPolicy: Never, containers: [{{name: c, image: i, terminationMessagePolicy: {policy}}}]");
+        let mut world = World::new(Strict, &format!("@exit-code: '{code}', @log: why"), &spec);
+        world.at(1);
+        world.at(2);
+        let exit = world.statuses().next().unwrap().sub("state").sub("terminated");
+        assert_eq!((exit.opt_int("exitCode"), exit.text("message")), (Some(code), message));
     }
 }

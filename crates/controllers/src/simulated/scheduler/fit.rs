@@ -1,7 +1,7 @@
 //! Whether a Pod fits on a node, and the explanation if it fits on none.
 
-use super::requests::{Amounts, of_node, of_pod};
 use crate::fit::{NODE_NAME, is_selected, tolerates};
+use crate::simulated::requests::{Amounts, Footprint, Shortage, Usage, of_node};
 use kinds::read::Read;
 use object::{Map, Value, map};
 use std::collections::BTreeMap;
@@ -13,20 +13,13 @@ use std::sync::Arc;
 pub struct Demand {
     /// The node selector, node affinity and tolerations, in the form of a Pod's spec.
     spec: Value,
-    requests: Amounts,
+    footprint: Footprint,
 }
 
 /// A node that the scheduler can choose.
 pub struct Offer {
-    node: Arc<Value>,
+    pub node: Arc<Value>,
     allocatable: Amounts,
-}
-
-/// What the Pods of a node use.
-#[derive(Default)]
-pub struct Usage {
-    pub pods: u32,
-    pub requests: Amounts,
 }
 
 /// A reason why a Pod does not fit on a node.
@@ -35,8 +28,14 @@ pub enum Obstacle {
     Taint { key: String, value: String },
     Unschedulable,
     NotSelected,
+    PortTaken,
     TooManyPods,
     Insufficient(String),
+    NoTopologyLabel,
+    Skew,
+    Affinity,
+    AntiAffinity,
+    OthersAntiAffinity,
 }
 
 /// The number of nodes that have each combination of obstacles.
@@ -50,6 +49,12 @@ impl fmt::Display for Obstacle {
             Obstacle::NotSelected => f.write_str("node(s) didn't match Pod's node affinity/selector"),
             Obstacle::TooManyPods => f.write_str("Too many pods"),
             Obstacle::Insufficient(resource) => write!(f, "Insufficient {resource}"),
+            Obstacle::PortTaken => f.write_str("node(s) didn't have free ports for the requested pod ports"),
+            Obstacle::NoTopologyLabel => write!(f, "{} (missing required label)", Obstacle::Skew),
+            Obstacle::Skew => f.write_str("node(s) didn't match pod topology spread constraints"),
+            Obstacle::Affinity => f.write_str("node(s) didn't match pod affinity rules"),
+            Obstacle::AntiAffinity => f.write_str("node(s) didn't match pod anti-affinity rules"),
+            Obstacle::OthersAntiAffinity => f.write_str("node(s) didn't satisfy existing pods anti-affinity rules"),
         }
     }
 }
@@ -65,7 +70,12 @@ impl Demand {
         let given = pod.sub("spec");
         let mut spec: Map = ["nodeSelector", "tolerations"].into_iter().map(|it| (it, given.sub(it).clone())).collect();
         spec.insert("affinity", map! { "nodeAffinity" => given.sub("affinity").sub("nodeAffinity").clone() });
-        Demand { spec: spec.into(), requests: of_pod(pod) }
+        Demand { spec: spec.into(), footprint: Footprint::of(pod) }
+    }
+
+    pub fn without_ports(mut self) -> Self {
+        self.footprint.ports.clear();
+        self
     }
 
     /// Returns the only node that the affinity admits, as in the Pod of a DaemonSet.
@@ -93,11 +103,12 @@ impl Demand {
         if !is_selected(&self.spec, node) {
             return vec![Obstacle::NotSelected];
         }
-        let is_full = allocatable.get("pods").is_some_and(|most| most / 1000 <= i128::from(usage.pods));
-        let left = |name: &str| allocatable.get(name).unwrap_or(&0) - usage.requests.get(name).unwrap_or(&0);
-        let lacking = self.requests.iter().filter(|(name, amount)| **amount > 0 && left(name) < **amount);
-        let lacking = lacking.map(|(name, _)| Obstacle::Insufficient(name.clone()));
-        is_full.then_some(Obstacle::TooManyPods).into_iter().chain(lacking).collect()
+        let obstacle = |shortage| match shortage {
+            Shortage::Port => Obstacle::PortTaken,
+            Shortage::Pods => Obstacle::TooManyPods,
+            Shortage::Resource(name) => Obstacle::Insufficient(name.to_owned()),
+        };
+        usage.shortages(&self.footprint, allocatable).into_iter().map(obstacle).collect()
     }
 }
 
@@ -107,7 +118,8 @@ pub fn explain(rejections: &Rejections) -> String {
     for (obstacles, nodes) in rejections.iter().filter(|(_, nodes)| **nodes > 0) {
         obstacles.iter().for_each(|obstacle| *counts.entry(obstacle).or_default() += nodes);
         match obstacles.first() {
-            Some(Obstacle::TooManyPods | Obstacle::Insufficient(_)) => full += nodes,
+            Some(Obstacle::TooManyPods | Obstacle::Insufficient(_) | Obstacle::PortTaken) => full += nodes,
+            Some(Obstacle::Skew | Obstacle::AntiAffinity | Obstacle::OthersAntiAffinity) => full += nodes,
             _ => other += nodes,
         }
     }

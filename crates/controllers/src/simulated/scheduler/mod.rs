@@ -2,27 +2,35 @@
 
 mod fit;
 mod placement;
-mod requests;
+mod topology;
 
-use super::enqueue_pods;
+use super::{KubeletMode, enqueue_pods, would_fail};
 use crate::volumes::{BY_CLAIM, claims_of_pod, index_by_claim};
 use crate::{Context, Controller, Wiring, batch, pods};
+use client::cache::Selection;
 use client::events::{EventType, Recorder};
-use client::resources::{NODES, PERSISTENT_VOLUME_CLAIMS, PODS, STORAGE_CLASSES};
+use client::resources::{NAMESPACES, NODES, PERSISTENT_VOLUME_CLAIMS, PODS, STORAGE_CLASSES};
 use client::{Api, Cache, Change, Queue, Result};
 use fit::Demand;
 use kinds::read::Read;
 use object::{Value, go, map};
 use parking_lot::Mutex;
-use placement::Placement;
+use placement::{Name, Placement};
 use runtime::internal::controller::is_outdated;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
+use topology::{Cluster, Topology};
 
-/// The index of the Pods that need a node. They are all under the empty text.
+/// The index of the Pods that need a node. They are under the keys that queue them again.
 const WAITING: &str = "unassigned";
 /// The key that queues all waiting Pods again.
 const RETRY: &str = "";
+/// The key that queues the waiting Pods that the arrival of another Pod can help.
+const RETRY_DEPENDENT: &str = "/dependent";
+/// The fields of a Pod's `resourceClaims`, each with the kind that it names.
+const DEVICE_SOURCES: [(&str, &str); 2] =
+    [("resourceClaimName", "ResourceClaim"), ("resourceClaimTemplateName", "ResourceClaimTemplate")];
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
 
@@ -35,6 +43,9 @@ pub struct Scheduler {
     _nodes: Arc<Cache>,
     claims: Arc<Cache>,
     classes: Arc<Cache>,
+    namespaces: Arc<Cache>,
+    /// The metadata of the kinds of [`DEVICE_SOURCES`] that are served.
+    device_sources: HashMap<&'static str, Arc<Cache>>,
     placement: Arc<Mutex<Placement>>,
     queue: Queue,
     recorder: Recorder,
@@ -69,6 +80,14 @@ fn pod_changed(change: &Change, queue: &Queue, pods: &Cache, placement: &mut Pla
     }
     let Some(new) = new else { return };
     placement.observe(new);
+    let has_arrived = !new.sub("spec").text("nodeName").is_empty()
+        && old.is_none_or(|old| {
+            old.sub("spec").text("nodeName").is_empty()
+                || old.sub("metadata").sub("labels") != new.sub("metadata").sub("labels")
+        });
+    if has_arrived {
+        retry(RETRY_DEPENDENT, queue, pods);
+    }
     if waits(new) && !old.is_some_and(|old| continues(old) && waits(old) && old.sub("spec") == new.sub("spec")) {
         queue.add(change.key());
     }
@@ -81,9 +100,13 @@ fn node_changed(change: &Change, queue: &Queue, pods: &Cache, placement: &mut Pl
 
 /// Schedules another attempt for all waiting Pods. Each attempt can rewrite a Pod's status, so they are rare if many wait.
 fn retry_waiting(queue: &Queue, pods: &Cache) {
-    match pods.count_indexed(WAITING, "") {
+    retry(RETRY, queue, pods);
+}
+
+fn retry(key: &str, queue: &Queue, pods: &Cache) {
+    match pods.count_indexed(WAITING, key) {
         0 => {}
-        waiting => queue.after(RETRY.to_owned(), batch::weighted_delay(waiting, 5)),
+        waiting => queue.after(key.to_owned(), batch::weighted_delay(waiting, 5)),
     }
 }
 
@@ -96,7 +119,20 @@ impl Controller for Scheduler {
         let context = wiring.context().clone();
         let (pods, nodes) = (wiring.cache(&PODS), wiring.cache(&NODES));
         let (claims, classes) = (wiring.cache(&PERSISTENT_VOLUME_CLAIMS), wiring.cache(&STORAGE_CLASSES));
-        pods.index(WAITING, |pod| if waits(pod) { vec![String::new()] } else { Vec::new() });
+        pods.index(WAITING, |pod| match waits(pod) {
+            true if topology::depends_on_others(pod) => vec![RETRY.to_owned(), RETRY_DEPENDENT.to_owned()],
+            true => vec![RETRY.to_owned()],
+            false => Vec::new(),
+        });
+        let (namespaces, mut device_sources) = (wiring.cache(&NAMESPACES), HashMap::new());
+        if context.constraint_mode().is_some() {
+            topology::index(&pods);
+            for (_, kind) in DEVICE_SOURCES {
+                let metadata = Selection { metadata_only: true, ..Selection::default() };
+                let served = context.preferred("resource.k8s.io", kind);
+                device_sources.extend(served.map(|resource| (kind, wiring.cache_of(&resource, metadata))));
+            }
+        }
         index_by_claim(&pods);
         let placement = Arc::new(Mutex::new(Placement::default()));
         let handlers: [(&Arc<Cache>, Handler); 4] = [
@@ -105,7 +141,9 @@ impl Controller for Scheduler {
             (&claims, |change, queue, pods, _| enqueue_pods(pods, BY_CLAIM, &change.key(), queue)),
             (&classes, |_, queue, pods, _| retry_waiting(queue, pods)),
         ];
-        for (cache, handler) in handlers {
+        let others = device_sources.values().chain(context.constraint_mode().map(|_| &namespaces));
+        let retry_all: Handler = |_, queue, pods, _| retry_waiting(queue, pods);
+        for (cache, handler) in handlers.into_iter().chain(others.map(|cache| (cache, retry_all))) {
             let (pods, placement) = (Arc::downgrade(&pods), placement.clone());
             wiring.on(cache, move |change, queue| {
                 if let Some(pods) = pods.upgrade() {
@@ -116,12 +154,24 @@ impl Controller for Scheduler {
         let queue = wiring.queue().clone();
         let pods_api = context.client().with_user_agent("kube-scheduler").api(&PODS);
         let recorder = context.recorder("default-scheduler");
-        Scheduler { pods_api, context, pods, _nodes: nodes, claims, classes, placement, queue, recorder }
+        Scheduler {
+            pods_api,
+            context,
+            pods,
+            _nodes: nodes,
+            claims,
+            classes,
+            namespaces,
+            device_sources,
+            placement,
+            queue,
+            recorder,
+        }
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
-        if key == RETRY {
-            enqueue_pods(&self.pods, WAITING, "", &self.queue);
+        if key == RETRY || key == RETRY_DEPENDENT {
+            enqueue_pods(&self.pods, WAITING, key, &self.queue);
             return Ok(None);
         }
         let Some(pod) = self.pods.get_key(key).filter(|pod| waits(pod)) else { return Ok(None) };
@@ -129,10 +179,9 @@ impl Controller for Scheduler {
         if let Claims::Missing(why) = claims {
             return self.refuse(&pod, &why).await;
         }
-        let chosen = self.placement.lock().choose(Demand::of(&pod));
-        let node = match chosen {
-            Ok(node) => node,
-            Err(rejections) => return self.refuse(&pod, &fit::explain(&rejections)).await,
+        let (node, violation) = match self.choose(&pod) {
+            Ok(choice) => choice,
+            Err(why) => return self.refuse(&pod, &why).await,
         };
         if let Claims::Wait(claims) = claims {
             for claim in claims {
@@ -140,11 +189,57 @@ impl Controller for Scheduler {
             }
             return Ok(None);
         }
+        if let Some((reason, message)) = violation.as_deref().map(would_fail) {
+            self.recorder.event(&pod, EventType::Warning, reason, &message);
+        }
         self.bind(&pod, &node).await
     }
 }
 
 impl Scheduler {
+    /// Returns the node for a Pod, or why none fits. In lenient mode, the node can violate a rule, which is returned too.
+    fn choose(&self, pod: &Value) -> std::result::Result<(Name, Option<String>), String> {
+        let (demand, placement) = (Demand::of(pod), &mut *self.placement.lock());
+        let mut violation = None;
+        if let Some(mode) = self.context.constraint_mode() {
+            match self.choose_strictly(pod, demand.clone(), placement) {
+                Ok(node) => return Ok((node, None)),
+                Err(why) if mode == KubeletMode::Strict => return Err(why),
+                Err(why) => violation = Some(why),
+            }
+        }
+        let node = placement.choose(demand.without_ports()).map_err(|rejections| fit::explain(&rejections))?;
+        Ok((node, violation))
+    }
+
+    fn choose_strictly(
+        &self,
+        pod: &Value,
+        demand: Demand,
+        placement: &mut Placement,
+    ) -> std::result::Result<Name, String> {
+        if let Some(why) = self.missing_device_source(pod) {
+            return Err(why);
+        }
+        let cluster = Cluster { pods: &self.pods, namespaces: &self.namespaces, placement };
+        let related =
+            Topology::of(pod, &cluster).map(|rules| placement.choose_with(&demand, |node| rules.obstacle(node)));
+        related.unwrap_or_else(|| placement.choose(demand)).map_err(|rejections| fit::explain(&rejections))
+    }
+
+    /// Returns the error for the first ResourceClaim or template of a Pod that does not exist.
+    fn missing_device_source(&self, pod: &Value) -> Option<String> {
+        let claims = pod.sub("spec").list("resourceClaims").iter();
+        claims.flat_map(|claim| DEVICE_SOURCES.map(|(field, kind)| (kind, claim.text(field)))).find_map(
+            |(kind, name)| {
+                let exists =
+                    || self.device_sources.get(kind).is_some_and(|cache| cache.get(pod.namespace(), name).is_some());
+                (!name.is_empty() && !exists())
+                    .then(|| format!("{} {} not found", kind.to_lowercase(), go::quote(name)))
+            },
+        )
+    }
+
     fn claims_of(&self, pod: &Value) -> Claims {
         let mut waiting = Vec::new();
         for key in claims_of_pod(pod) {

@@ -3,9 +3,9 @@
 //! Usually one of the emptiest nodes fits. Otherwise all nodes are ranked for the Pod's demand, and later Pods with the
 //! same demand examine only the nodes that have changed since.
 
-use super::fit::{Demand, Obstacle, Offer, Rejections, Usage};
-use super::requests::{Amounts, of_pod};
+use super::fit::{Demand, Obstacle, Offer, Rejections};
 use crate::pods;
+use crate::simulated::requests::{Footprint, Usage};
 use kinds::read::Read;
 use object::Value;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
@@ -16,7 +16,7 @@ const QUICK_TRIES: usize = 4;
 /// The number of demands whose rankings are kept.
 const RANKINGS: usize = 32;
 
-type Name = Arc<str>;
+pub type Name = Arc<str>;
 
 /// The nodes and the Pods that they run.
 #[derive(Default)]
@@ -27,10 +27,10 @@ pub struct Placement {
     /// The existing nodes by the number of their latest change.
     by_change: BTreeMap<u64, Name>,
     changes: u64,
-    /// The node and the requests of each Pod, by its UID.
-    pods: HashMap<Box<str>, (Name, Arc<Amounts>)>,
-    /// The requests of the latest Pod, which the next one shares if they are equal.
-    latest_requests: Arc<Amounts>,
+    /// The node and the footprint of each Pod, by its UID.
+    pods: HashMap<Box<str>, (Name, Arc<Footprint>)>,
+    /// The footprint of the latest Pod, which the next one shares if they are equal.
+    latest: Arc<Footprint>,
     /// The most recently used one is first.
     rankings: VecDeque<(Demand, Ranking)>,
 }
@@ -99,24 +99,18 @@ impl Placement {
             return;
         }
         self.release(pod);
-        let requests = of_pod(pod);
-        let name = self.change(node, |Node { usage, .. }| {
-            usage.pods += 1;
-            requests.iter().for_each(|(name, amount)| *usage.requests.entry(name.clone()).or_default() += amount);
-        });
-        if *self.latest_requests != requests {
-            self.latest_requests = Arc::new(requests);
+        let footprint = Footprint::of(pod);
+        let name = self.change(node, |node| node.usage.add(&footprint));
+        if *self.latest != footprint {
+            self.latest = Arc::new(footprint);
         }
-        self.pods.insert(uid.into(), (name, self.latest_requests.clone()));
+        self.pods.insert(uid.into(), (name, self.latest.clone()));
     }
 
     /// Frees the room of a Pod. Returns whether it had any.
     pub fn release(&mut self, pod: &Value) -> bool {
-        let Some((node, requests)) = self.pods.remove(pod.meta_str("uid")) else { return false };
-        self.change(&node, |Node { usage, .. }| {
-            usage.pods -= 1;
-            requests.iter().for_each(|(name, amount)| *usage.requests.entry(name.clone()).or_default() -= amount);
-        });
+        let Some((node, footprint)) = self.pods.remove(pod.meta_str("uid")) else { return false };
+        self.change(&node, |node| node.usage.remove(&footprint));
         true
     }
 
@@ -137,6 +131,39 @@ impl Placement {
             self.nodes.insert(name.clone(), node);
         }
         name
+    }
+
+    /// Returns the existing nodes.
+    pub fn nodes(&self) -> impl Iterator<Item = &Value> {
+        self.nodes.values().filter_map(|node| Some(&*node.offer.as_ref()?.node))
+    }
+
+    /// Returns the node that a Pod occupies, if it exists.
+    pub fn node_of(&self, pod: &Value) -> Option<&Value> {
+        let (name, _) = self.pods.get(pod.meta_str("uid"))?;
+        Some(&self.nodes.get(name)?.offer.as_ref()?.node)
+    }
+
+    /// Like [`Placement::choose`], with a further test of each node. The result cannot be reused for other Pods.
+    pub fn choose_with(&self, demand: &Demand, test: impl Fn(&Value) -> Option<Obstacle>) -> Result<Name, Rejections> {
+        let obstacles = |name: &str| {
+            let node = self.nodes.get(name)?;
+            let offer = node.offer.as_ref()?;
+            let own = demand.obstacles(offer, &node.usage);
+            Some(if own.is_empty() { Vec::from_iter(test(&offer.node)) } else { own })
+        };
+        if let Some(name) = demand.pinned_node().filter(|name| obstacles(name).is_some_and(|it| it.is_empty())) {
+            return Ok(name.into());
+        }
+        let mut rejections = Rejections::new();
+        for (_, name) in &self.by_load {
+            match obstacles(name) {
+                Some(obstacles) if obstacles.is_empty() => return Ok(name.clone()),
+                Some(obstacles) => *rejections.entry(obstacles).or_default() += 1,
+                None => {}
+            }
+        }
+        Err(rejections)
     }
 
     /// Returns the best node for a demand, or the obstacles of all nodes.
@@ -171,8 +198,8 @@ mod tests {
         let (mut fitting, mut rejections) = (Vec::new(), Rejections::new());
         for (name, node) in nodes {
             let own = || running.iter().filter(|(_, node)| **node == **name);
-            let cpu = own().map(|(pod, _)| of_pod(pod)["cpu"]).sum();
-            let usage = Usage { pods: own().count() as u32, requests: [("cpu".to_owned(), cpu)].into() };
+            let mut usage = Usage::default();
+            own().for_each(|(pod, _)| usage.add(&Footprint::of(pod)));
             match Demand::of(pod).obstacles(&Offer::of(node.clone()), &usage) {
                 obstacles if obstacles.is_empty() => fitting.push((usage.pods, name.as_str())),
                 obstacles => *rejections.entry(obstacles).or_default() += 1,

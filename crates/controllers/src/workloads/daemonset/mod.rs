@@ -53,7 +53,15 @@ impl Controller for DaemonSets {
         let pods = wiring.cache(&PODS);
         let nodes = wiring.cache(&NODES);
         let revisions = wiring.cache(&CONTROLLER_REVISIONS);
-        owned::watch(wiring, &sets, &DAEMON_SETS, owned::selector, &[&pods, &revisions]);
+        owned::watch(wiring, &sets, &DAEMON_SETS, owned::selector, &[&pods]);
+        // As upstream, a new revision does not queue its DaemonSet, which would delete the duplicate.
+        owned::index(&revisions);
+        wiring.on(&revisions, |change, queue| {
+            let owner = crate::controller_of(change.object()).filter(|owner| owner.text("kind") == DAEMON_SETS.kind);
+            if let Some(owner) = owner.filter(|_| change.is_deletion()) {
+                queue.add(format!("{}/{}", change.object().namespace(), owner.text("name")));
+            }
+        });
         pods.index(TARGET, |pod| {
             let is_daemon = crate::controller_of(pod).is_some_and(|owner| owner.text("kind") == DAEMON_SETS.kind);
             if is_daemon { placement::target(pod).map(str::to_owned).into_iter().collect() } else { Vec::new() }

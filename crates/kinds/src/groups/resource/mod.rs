@@ -1,10 +1,13 @@
 //! The resources of the group `resource.k8s.io`, for Dynamic Resource Allocation.
 
+mod beta;
 mod capacity;
 mod claim;
 mod common;
 mod slice;
 mod status;
+
+pub(crate) use beta::prerelease;
 
 use crate::check::{self, Errors};
 use crate::read::{Read, list_mut, object_mut};

@@ -1,9 +1,11 @@
 //! The rules of CRDs, custom resources, watches, controllers and `check` that depend on `--kubernetes-version`.
 
+mod add_ons;
 mod check;
 mod controllers;
 mod custom_resources;
 mod optional;
+mod prerelease;
 mod streaming_lists;
 
 use crate::builtin_versions::send;

@@ -1,0 +1,1 @@
+"""Seeded inputs for a HorizontalPodAutoscaler, and the decisions of kube-controller-manager."""
