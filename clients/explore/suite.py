@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests `stanchion explore` on the operator in this directory. $STANCHION is the binary; arguments select tests."""
+"""Tests `stanchion explore` on the operators in this directory. $STANCHION is the binary; arguments select tests."""
 
 import json
 import os
@@ -17,11 +17,14 @@ from xml.etree import ElementTree
 HERE = Path(__file__).resolve().parent
 EXPLORE = [os.path.abspath(os.environ["STANCHION"]), "explore", "--setup=crd.yaml", "--settle=1s", "--patience=2s", "--jobs=3"]
 FIXTURE = HERE.parents[1] / "crates/explore/fixtures/replay-1.yaml"
+SECOND_FIXTURE = FIXTURE.with_name("replay-2.yaml")
 CREATE_SECRET = {"verb": "create", "resource": "secrets", "nth": 1}
 
 
 def explore(work: Path, code: int, *arguments: str) -> subprocess.CompletedProcess[str]:
-    result = subprocess.run([*EXPLORE, f"--output-dir={work}", *arguments], cwd=HERE, capture_output=True, text=True, check=False)
+    overridden = {argument.split("=")[0] for argument in arguments}
+    command = [word for word in EXPLORE if word.split("=")[0] not in overridden]
+    result = subprocess.run([*command, f"--output-dir={work}", *arguments], cwd=HERE, capture_output=True, text=True, check=False)
     assert result.returncode == code, f"exit code {result.returncode}\n{result.stdout}{result.stderr}"
     return result
 
@@ -34,6 +37,13 @@ def replay(work: Path, code: int, bug: str, steps: str, **perturbation: Any) -> 
     scenario = {"operator": f"./databases.py {bug}", "steps": steps.split()}
     (work / "replay").write_text(json.dumps({"stanchionReplay": 1, "scenario": scenario, "perturbation": perturbation}))
     return explore(work, code, f"--replay={work}/replay").stdout
+
+
+def inject(work: Path, code: int, bugs: str, fault: dict[str, Any], *arguments: str) -> str:
+    """Runs settings.py with one fault in its only step."""
+    scenario = {"operator": f"./settings.py {bugs}", "steps": ["small.yaml"]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "perturbation": {"step": 1, "fault": fault}}))
+    return explore(work, code, f"--replay={work}/replay", *arguments).stdout
 
 
 def test_a_finding_is_grouped_and_saved_and_passes_after_the_fix(work: Path) -> None:
@@ -83,6 +93,78 @@ def test_a_run_that_proves_nothing_is_an_error(work: Path) -> None:
         (["small.yaml", "--service-account=default/default"], "`list databases` (403 Forbidden)"),
     ]:
         expect(explore(work, 2, "--operator=./databases.py", *arguments).stderr, message)
+
+
+def test_rejected_work_is_no_result_unless_it_is_accepted(work: Path) -> None:
+    [error] = ElementTree.fromstring(inject(work, 2, "rejected", {"type": "restart"}, "-ojunit")).iter("error")
+    expect(error.attrib["message"], "`create configmaps` (422", "--accept rejected")
+    report = json.loads(inject(work, 0, "rejected", {"type": "restart"}, "-ojson", "--accept=rejected"))
+    assert report["verdict"] == "pass" and "422" in report["warnings"][0], report
+
+
+def test_an_error_is_reported_in_every_format(work: Path) -> None:
+    arguments = ["--operator=true", "small.yaml", "--invariant=1 +"]
+    assert json.loads(explore(work, 2, *arguments, "-ojson").stdout)["verdict"] == "no-result"
+    [error] = ElementTree.fromstring(explore(work, 2, *arguments, "-ojunit").stdout).iter("error")
+    expect(error.attrib["message"], "--invariant")
+    expect(explore(work, 2, "small.yaml").stderr, "PROJECT", "pass --operator")
+
+
+def test_a_replay_has_no_result_if_the_work_is_gone(work: Path) -> None:
+    expect(explore(work, 2, f"--replay={FIXTURE}", "--operator=./settings.py", "--time=1ms").stderr, "no longer writes secrets")
+    result = explore(work, 2, f"--replay={SECOND_FIXTURE}", "--operator=./databases.py", "--time=1ms")
+    expect(result.stderr, "0 objects of kind ConfigMap")
+
+
+def test_the_second_replay_format_repeats_an_upgrade_after_an_edit(work: Path) -> None:
+    output = explore(work, 1, f"--replay={SECOND_FIXTURE}").stdout
+    expect(output, "a new value for data.id if the operator is upgraded", "spec.replicas=3", "--ignore ConfigMap:data.id")
+
+
+def test_harm_is_found_until_the_step_has_settled(work: Path) -> None:
+    expect(inject(work, 1, "sweeps", {"type": "restart"}, "--settle=2500ms", "--data-kind=ConfigMap"), "ConfigMap default/db is deleted")
+
+
+def test_a_failed_read_replaces_a_value_within_its_step(work: Path) -> None:
+    read = {"verb": "get", "resource": "configmaps", "object": "default/db", "nth": 2}
+    expect(inject(work, 1, "error-is-absence", {"type": "failed-read", "read": read}), "gets a new value for data.id")
+
+
+def test_an_ignored_conflict_loses_the_status(work: Path) -> None:
+    write = {"verb": "update", "resource": "databases/status", "nth": 1}
+    expect(inject(work, 1, "once ignores-conflict", {"type": "conflict", "write": write}), "lacks status.phase", "409 Conflict")
+
+
+def test_a_deleted_child_must_return(work: Path) -> None:
+    fault = {"type": "deleted-child", "group": "", "kind": "ConfigMap", "object": "default/db"}
+    expect(inject(work, 1, "once", fault), "ConfigMap default/db is missing")
+
+
+def test_a_generated_edit_finds_a_setting_that_cannot_be_removed(work: Path) -> None:
+    arguments = ["--operator=./settings.py once keeps-settings", "--edits=5", "small.yaml", "-ojson"]
+    report = json.loads(explore(work, 1, *arguments).stdout)
+    [finding] = report["findings"]
+    expect(finding["summary"], "has an extra data.replicas", "without any fault")
+    assert report["fields"] == {"Database:spec.replicas": "finding"}, report
+    assert len([line for line in finding["history"] if line.startswith("step")]) == 2, finding
+    explore(work, 0, "--replay", finding["replay"], "--operator=./settings.py once")
+
+
+def test_a_project_gets_its_samples_role_and_webhook(work: Path) -> None:
+    for name, text in {
+        "PROJECT": 'version: "3"',
+        "bin/kustomize": f"#!/bin/sh\ncat '{HERE}/crd.yaml'; echo ---; cat '{HERE}/deployed.yaml'",
+        "config/samples/db.yaml": (HERE / "small.yaml").read_text(),
+    }.items():
+        (work / name).parent.mkdir(parents=True, exist_ok=True)
+        (work / name).write_text(text)
+    (work / "bin/kustomize").chmod(0o755)
+    # The invariant fails only if the webhook has set its label, and the role has allowed the operator's write.
+    invariant = "ConfigMap: !objects.exists(o, o.kind == 'Database' && o.metadata.labels.by == 'webhook')"
+    command = [*EXPLORE[:2], "--settle=1s", f"--operator='{HERE}/settings.py'", f"--invariant={invariant}"]
+    result = subprocess.run(command, cwd=work, capture_output=True, text=True, check=False)
+    assert result.returncode == 1, result
+    expect(result.stdout, "is violated by the creation of ConfigMap default/db", "step 1: config/samples/db.yaml")
 
 
 def test_a_field_that_never_settles_is_named(work: Path) -> None:

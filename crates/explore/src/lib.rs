@@ -3,12 +3,19 @@
 //! [`explore`] records undisturbed runs of a [`Scenario`], plans perturbations from them, and compares each perturbed
 //! run with them. Every run has its own thread, in-memory server and operator process.
 //!
-//! Each module imports only those after it: `search`, `report`, `replay`, `reference`, `plan`, `run`, `rig`,
-//! `perturbation`, `scenario`, [`traces`] and [`state`]. This crate is internal.
+//! Each module imports only those after it: `search`, `project`, `checks`, `verdict`, `report`, `replay`, `reference`,
+//! `plan`, `run`, `rig`, `invariant`, `inputs`, `generate`, `perturbation`, `scenario`, `edit`, [`traces`] and
+//! [`state`]; any of them may read the settings in `checks`. This crate is internal.
 
+mod checks;
+mod edit;
 mod error;
+mod generate;
+mod inputs;
+mod invariant;
 mod perturbation;
 mod plan;
+mod project;
 mod reference;
 mod replay;
 mod report;
@@ -18,10 +25,17 @@ mod scenario;
 mod search;
 pub mod state;
 pub mod traces;
+mod verdict;
 
+#[doc(hidden)]
+pub use checks::{Checks, ExtraFault, Oracle, parse_name};
 pub use error::Error;
 pub use replay::Replay;
 pub use report::{Finding, Report};
 pub use rig::Environment;
 pub use scenario::{Scenario, Step, Timing};
+#[doc(hidden)]
+pub use search::investigate;
 pub use search::{Options, Scope, explore};
+#[doc(hidden)]
+pub use verdict::{Coverage, Doubt, Limit, Outcome, Verdict};

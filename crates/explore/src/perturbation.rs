@@ -1,5 +1,6 @@
 //! What is injected into a run.
 
+use crate::state::Symptom;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -35,9 +36,19 @@ pub(crate) enum Fault {
     /// After the step, the operator restarts with its caches as they were at the start of the step `from`, or just
     /// before one of that step's writes.
     StaleRestart { resource: Option<String>, from: usize, before: Option<Point> },
+    /// Another client updates the object just before the write, which fails with 409.
+    Conflict { write: Point },
+    /// A get or a list fails with 500.
+    FailedRead { read: Point },
+    /// After the step, the operator restarts.
+    Restart {},
+    /// An earlier version of the operator runs until the step is complete, and is then replaced.
+    Upgrade {},
+    /// After the step, the user deletes an object that the operator has created. `object` is `NAMESPACE/NAME`.
+    DeletedChild { group: String, kind: String, object: String },
 }
 
-/// Identifies a write across runs: the `nth` of its step that matches and changes something.
+/// Identifies a request across runs: the `nth` of its step that matches. A write counts only if it changes something.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Point {
@@ -57,13 +68,59 @@ impl Fault {
             Fault::Crash { write }
             | Fault::LostResponse { write }
             | Fault::InternalError { write }
+            | Fault::Conflict { write }
             | Fault::Delay { write } => Some(write),
             _ => None,
         }
     }
 
-    pub fn is_stale_restart(&self) -> bool {
-        matches!(self, Fault::StaleRestart { .. })
+    /// Returns whether the fault starts only after its step is complete.
+    pub fn is_at_rest(&self) -> bool {
+        matches!(self, Fault::StaleRestart { .. } | Fault::Restart {} | Fault::Upgrade {} | Fault::DeletedChild { .. })
+    }
+
+    /// Returns whether the operator loses its memory.
+    pub fn restarts(&self) -> bool {
+        matches!(
+            self,
+            Fault::Crash { .. }
+                | Fault::Downtime {}
+                | Fault::StaleRestart { .. }
+                | Fault::Restart {}
+                | Fault::Upgrade {}
+        )
+    }
+
+    /// Returns whether a correct operator may write values that it does not write in an undisturbed run, because it
+    /// sees an older state or is another version.
+    pub fn allows_detours(&self) -> bool {
+        matches!(
+            self,
+            Fault::LateWatch { .. } | Fault::ExpiredWatch { .. } | Fault::StaleRestart { .. } | Fault::Upgrade {}
+        )
+    }
+
+    /// Returns whether a difference from the undisturbed runs is an expected consequence of the fault.
+    pub fn explains(&self, symptom: &Symptom) -> bool {
+        match self {
+            // A new version may run a migration.
+            Fault::Upgrade {} => symptom.object().is_some_and(|id| id.builtin_kind() == "Job"),
+            Fault::DeletedChild { kind, object, .. } => {
+                let is_child = symptom.object().is_some_and(|id| id.kind == *kind && id.path() == *object);
+                !(is_child && matches!(symptom, Symptom::Count { .. } | Symptom::Field { .. }))
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns whether the same harm after both faults probably needs the same fix.
+    pub fn is_related(&self, other: &Fault) -> bool {
+        let family = |fault: &Fault| {
+            let is_special =
+                matches!(fault, Fault::StaleRestart { .. } | Fault::Upgrade {} | Fault::DeletedChild { .. });
+            is_special.then(|| std::mem::discriminant(fault))
+        };
+        family(self) == family(other)
     }
 }
 
@@ -91,6 +148,11 @@ impl fmt::Display for Perturbation {
             Fault::LostResponse { write } => write!(f, "the response to {write} is lost in {step}"),
             Fault::InternalError { write } => write!(f, "{write} fails once in {step}"),
             Fault::Delay { write } => write!(f, "{write} is slow in {step}"),
+            Fault::Conflict { write } => write!(f, "{write} gets a conflict in {step}"),
+            Fault::FailedRead { read } => write!(f, "{read} fails once in {step}"),
+            Fault::Restart {} => write!(f, "the operator restarts after {step}"),
+            Fault::Upgrade {} => write!(f, "the operator is upgraded after {step}"),
+            Fault::DeletedChild { kind, object, .. } => write!(f, "{kind} {object} is deleted after {step}"),
             Fault::Downtime {} => write!(f, "the operator is down during {step}"),
             Fault::LateWatch { resource } => write!(f, "the watch of {} lags during {step}", named(resource)),
             Fault::ExpiredWatch { resource } => write!(f, "the watch of {} expires during {step}", named(resource)),

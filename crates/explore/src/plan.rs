@@ -3,13 +3,18 @@
 use crate::perturbation::{Fault, Perturbation, Point};
 use crate::rig::{Activity, Write};
 use crate::run::Recording;
+use crate::state::{Id, Object};
+use crate::{Checks, ExtraFault, Oracle};
 use std::collections::BTreeSet;
+
+/// How many repetitions of a read in one step get a fault. An operator that polls repeats it without end.
+const MAX_REPEATED_READS: usize = 3;
 
 /// Lower ranks are more likely to find something, and run first.
 pub(crate) type Rank = usize;
 
 /// Returns the perturbations of a sequence, given its undisturbed runs.
-pub(crate) fn plan(runs: &[Recording]) -> Vec<(Rank, Perturbation)> {
+pub(crate) fn plan(runs: &[Recording], checks: &Checks) -> Vec<(Rank, Perturbation)> {
     let mut planned = Vec::new();
     let Some(Recording { activities, .. }) = runs.first() else { return planned };
     for (step, activity) in activities.iter().enumerate() {
@@ -25,6 +30,7 @@ pub(crate) fn plan(runs: &[Recording]) -> Vec<(Rank, Perturbation)> {
             let similar =
                 points[..index].iter().filter(|(it, _)| (it.verb, &it.resource) == (write.verb, &write.resource));
             let rank = similar.count().min(3) + if write.resource.ends_with("/status") { 3 } else { 0 };
+            let is_locked = write.is_locked;
             let write = || point.clone();
             if step == 0 {
                 add(Fault::Crash { write: write() }, Some(rank + 6), None);
@@ -34,11 +40,35 @@ pub(crate) fn plan(runs: &[Recording]) -> Vec<(Rank, Perturbation)> {
             add(Fault::LostResponse { write: write() }, Some(rank + 3), Some(rank + 4));
             add(Fault::InternalError { write: write() }, Some(rank + 3), None);
             add(Fault::Delay { write: write() }, None, Some(if index == 0 { 1 } else { rank + 4 }));
+            if is_locked && checks.faults.contains(&ExtraFault::Conflict) {
+                add(Fault::Conflict { write: write() }, Some(rank + 1), None);
+            }
         }
         if step == 0 || activity.user_writes.is_empty() && activity.writes.is_empty() {
             continue;
         }
         add(Fault::Downtime {}, Some(1), Some(2));
+        if checks.upgrade_from.is_some() && activities[1..=step].iter().any(|it| !it.writes.is_empty()) {
+            add(Fault::Upgrade {}, Some(0), None);
+        }
+        if checks.oracles.contains(&Oracle::Restart) {
+            add(Fault::Restart {}, Some(0), None);
+        }
+        if checks.oracles.contains(&Oracle::Repair) {
+            for id in replaceable_children(runs, step) {
+                add(
+                    Fault::DeletedChild { group: id.group.clone(), kind: id.kind.clone(), object: id.path() },
+                    Some(1),
+                    None,
+                );
+            }
+        }
+        if checks.faults.contains(&ExtraFault::FailedRead) {
+            for read in reads(runs, step) {
+                let rank = read.nth + 1;
+                add(Fault::FailedRead { read }, Some(rank), None);
+            }
+        }
         for resource in
             activity.notified.iter().filter(|it| runs.iter().all(|run| run.activities[step].notified.contains(*it)))
         {
@@ -62,6 +92,40 @@ fn points(runs: &[Recording], step: usize) -> Vec<(&Write, Point)> {
         all().all(|writes| count(writes, &point) >= point.nth).then_some((write, point))
     });
     points.collect()
+}
+
+/// Returns the reads of a step that occur in every run.
+fn reads(runs: &[Recording], step: usize) -> Vec<Point> {
+    let all = || runs.iter().map(|run| &run.activities[step]);
+    let mut points = Vec::new();
+    for read in runs[0].activities[step].reads.keys() {
+        let object = read.object.clone().filter(|_| all().all(|activity| activity.reads.contains_key(read)));
+        let point = Point { verb: read.verb.to_owned(), resource: read.resource.clone(), object, nth: 0 };
+        let count = all().map(|activity| activity.count_reads(&point)).min().unwrap_or_default();
+        for point in (1..=count.min(MAX_REPEATED_READS)).map(|nth| Point { nth, ..point.clone() }) {
+            if !points.contains(&point) {
+                points.push(point);
+            }
+        }
+    }
+    points
+}
+
+/// Returns the objects that the operator creates in a step of every run, and that it can create again without a loss.
+fn replaceable_children(runs: &[Recording], step: usize) -> Vec<&Id> {
+    let Activity { writes, user_writes, .. } = &runs[0].activities[step];
+    let exists = |run: &Recording, step: usize, id: &Id| run.checkpoints[step].objects.iter().any(|it| it.id == *id);
+    let is_replaceable = |object: &Object| match object.id.builtin_kind() {
+        "Service" | "StatefulSet" => true,
+        kind => kind != "Job" && !object.bears_data,
+    };
+    let objects = runs[0].checkpoints[step].objects.iter().filter(|it| is_replaceable(it) && !it.is_terminating());
+    let children = objects.map(|object| &object.id).filter(|id| {
+        writes.iter().any(|write| write.id == **id)
+            && !user_writes.iter().any(|write| write.id == **id)
+            && runs.iter().all(|run| exists(run, step, id) && !exists(run, step - 1, id))
+    });
+    children.collect()
 }
 
 /// Returns the restarts with a view from the step `from`. A client that lists consistently never gets an older view.

@@ -6,7 +6,7 @@ use crate::run::{Guide, Recording, Runner};
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Baseline, Id, Symptom, text};
 use parking_lot::{Mutex, RwLock};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) struct Reference {
     pub sequence: Sequence,
@@ -20,6 +20,23 @@ impl Reference {
     pub fn new(sequence: Sequence, runs: Vec<Recording>) -> Reference {
         let alternatives = sequence.actions.iter().map(|_| Mutex::default()).collect();
         Reference { sequence, runs: RwLock::new(runs), alternatives }
+    }
+
+    /// Returns the number of steps before the first command that changes an object. Up to there, the manifests
+    /// describe all that the user has done.
+    pub fn declarative_steps(&self) -> usize {
+        let runs = self.runs.read_recursive();
+        let steps = self.sequence.actions.iter().zip(&runs[0].activities[1..]);
+        steps.take_while(|(action, it)| !matches!(action.step, Step::Run(_)) || it.user_writes.is_empty()).count()
+    }
+
+    /// Removes a step and those after it.
+    pub fn cut_at(&mut self, step: usize) {
+        self.sequence.actions.truncate(step.saturating_sub(1));
+        for run in self.runs.get_mut() {
+            run.checkpoints.truncate(step);
+            run.activities.truncate(step);
+        }
     }
 
     /// Returns what a perturbed run has to reach.
@@ -70,10 +87,36 @@ pub(crate) fn guide(runs: &[Recording], alternative: Option<&Recording>) -> Guid
     let checkpoints: Vec<_> = runs.iter().map(|run| run.checkpoints.as_slice()).collect();
     Guide {
         baseline: Baseline::new(&checkpoints, alternative.map(|run| run.checkpoints.as_slice())),
+        last_step: runs[0].checkpoints.len().saturating_sub(1),
         secrets: runs[0].secrets.clone(),
         activities: runs[0].activities.clone(),
         longest_pause: runs.iter().map(|run| run.longest_pause).max().unwrap_or_default(),
     }
+}
+
+/// Returns, for each kind, the largest number of objects after a step that only the operator has written.
+pub(crate) fn children(run: &Recording) -> BTreeMap<String, usize> {
+    let mut written: BTreeSet<&Id> = run.activities.iter().flat_map(|it| &it.writes).map(|write| &write.id).collect();
+    for write in run.activities.iter().flat_map(|activity| &activity.user_writes) {
+        written.remove(&write.id);
+    }
+    let mut largest = BTreeMap::<String, usize>::new();
+    for checkpoint in &run.checkpoints {
+        let ids = || checkpoint.objects.iter().map(|object| &object.id).filter(|id| written.contains(id));
+        for kind in ids().map(|id| &id.kind).collect::<BTreeSet<_>>() {
+            let entry = largest.entry(kind.clone()).or_default();
+            *entry = ids().filter(|id| id.kind == *kind).count().max(*entry);
+        }
+    }
+    largest
+}
+
+/// Returns the [`children`] that every run has.
+pub(crate) fn common_children(runs: &[Recording]) -> BTreeMap<String, usize> {
+    let common = runs.iter().map(children).reduce(|all, next| {
+        all.into_iter().filter_map(|(kind, count)| Some((kind.clone(), count.min(*next.get(&kind)?)))).collect()
+    });
+    common.unwrap_or_default()
 }
 
 /// Returns the deletions that have not finished at the end of a run.
@@ -90,8 +133,18 @@ pub(crate) fn stuck_deletions(run: &Recording) -> Vec<Symptom> {
 pub(crate) fn never_ready(run: &Recording) -> BTreeSet<&Id> {
     const READINESS: [&str; 4] =
         [".status.conditions.Ready", ".status.conditions.Available", ".status.ready", ".status.phase"];
-    const WAITING: [&str; 8] =
-        ["false", "unknown", "pending", "wait", "creating", "starting", "initializing", "provisioning"];
+    const WAITING: [&str; 10] = [
+        "false",
+        "unknown",
+        "pending",
+        "wait",
+        "creating",
+        "starting",
+        "initializing",
+        "provisioning",
+        "fail",
+        "error",
+    ];
     let (mut waiting, mut ready) = (BTreeSet::new(), BTreeSet::new());
     for object in run.checkpoints.iter().flat_map(|it| &it.objects).filter(|it| it.id.builtin_kind().is_empty()) {
         let Some(value) = READINESS.iter().find_map(|path| object.fields.get(*path)) else { continue };

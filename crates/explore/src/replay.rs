@@ -1,12 +1,16 @@
 //! The file that repeats a finding.
 
+use crate::edit::Edit;
 use crate::error::Cause;
 use crate::perturbation::{Fault, Perturbation};
-use crate::{Error, Scenario};
+use crate::scenario::Action;
+use crate::{Checks, Error, Scenario};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::path::Path;
 
-const VERSION: u32 = 1;
+/// The format that is written. The first one has only the scenario and the perturbation.
+const VERSION: u32 = 2;
 
 /// A scenario and one perturbation of it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -18,11 +22,53 @@ pub struct Replay {
     pub scenario: Scenario,
     /// Absent if the scenario fails by itself.
     pub(crate) perturbation: Option<Perturbation>,
+    /// The settings that extend the scenario.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub checks: Checks,
+    /// The generated changes of the scenario's steps.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) edits: Vec<EditedStep>,
+    /// The number of objects of each kind that the operator wrote. With fewer, a replay has no result.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) children: BTreeMap<String, usize>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct EditedStep {
+    step: usize,
+    edit: Edit,
+}
+
+fn is_default(checks: &Checks) -> bool {
+    *checks == Checks::default()
 }
 
 impl Replay {
-    pub(crate) fn new(scenario: Scenario, perturbation: Option<Perturbation>) -> Replay {
-        Replay { version: VERSION, scenario, perturbation }
+    /// Returns a replay of some steps, which replace those of the scenario, without a perturbation.
+    pub(crate) fn new(scenario: &Scenario, checks: Checks, actions: &[Action]) -> Replay {
+        let steps = actions.iter().map(|action| action.step.clone()).collect();
+        let edits =
+            (1..).zip(actions).filter_map(|(step, action)| Some(EditedStep { step, edit: action.edit.clone()? }));
+        Replay {
+            version: VERSION,
+            scenario: Scenario { steps, ..scenario.clone() },
+            perturbation: None,
+            checks,
+            edits: edits.collect(),
+            children: BTreeMap::new(),
+        }
+    }
+
+    /// Applies the generated changes to the scenario's steps.
+    pub(crate) fn edit(&self, actions: &mut [Action]) -> Result<(), Error> {
+        for (step, action) in (1..).zip(actions) {
+            for edited in self.edits.iter().filter(|it| it.step == step) {
+                *action = action.edited(&edited.edit)?;
+            }
+        }
+        Ok(())
     }
 
     /// Reads and validates a file.
@@ -39,8 +85,8 @@ impl Replay {
     fn parse(bytes: &[u8]) -> Result<Replay, Cause> {
         let file = object::internal::configuration::read(bytes)?;
         let value: serde_json::Value = serde_json::from_slice(&object::json::to_vec(&file.value))?;
-        if value["stanchionReplay"] != VERSION {
-            return Err(Error::Expected("a replay file with `stanchionReplay: 1`").into());
+        if !(1..=VERSION).any(|version| value["stanchionReplay"] == version) {
+            return Err(Error::Expected("a replay file with `stanchionReplay: 1` or `2`").into());
         }
         let replay: Replay = serde_json::from_value(value)?;
         let fits = |it: &Perturbation| {
@@ -48,11 +94,15 @@ impl Replay {
                 && match it.fault {
                     Fault::StaleRestart { from, .. } => from <= it.step && !it.early_step,
                     Fault::Crash { .. } => true,
-                    _ => it.step > 0,
+                    Fault::Upgrade {} if replay.checks.upgrade_from.is_none() => false,
+                    _ => it.step > 0 && !(it.early_step && it.fault.is_at_rest()),
                 }
         };
         if !replay.perturbation.iter().all(fits) {
             return Err(Error::Expected("a perturbation within the steps of the scenario").into());
+        }
+        if !replay.edits.iter().all(|it| (1..=replay.scenario.steps.len()).contains(&it.step)) {
+            return Err(Error::Expected("edits within the steps of the scenario").into());
         }
         Ok(replay)
     }
@@ -63,16 +113,27 @@ mod tests {
     use super::*;
 
     const FIXTURE: &str = include_str!("../fixtures/replay-1.yaml");
+    const SECOND: &str = include_str!("../fixtures/replay-2.yaml");
 
     #[test]
-    fn the_first_version_of_the_format_is_read_and_written() {
-        assert_eq!(Replay::parse(FIXTURE.as_bytes()).unwrap().to_yaml().unwrap(), FIXTURE);
+    fn each_version_of_the_format_is_read_and_written() {
+        for fixture in [FIXTURE, SECOND] {
+            assert_eq!(Replay::parse(fixture.as_bytes()).unwrap().to_yaml().unwrap(), fixture);
+        }
     }
 
     #[test]
     fn mistakes_are_rejected() {
-        for (old, new) in [("Replay: 1", "Replay: 2"), ("step: 1", "step: 9"), ("setup", "setups"), ("crash", "fire")] {
-            assert!(Replay::parse(FIXTURE.replace(old, new).as_bytes()).is_err(), "{new}");
+        for (fixture, old, new) in [
+            (FIXTURE, "Replay: 1", "Replay: 3"),
+            (FIXTURE, "step: 1", "step: 9"),
+            (FIXTURE, "setup", "setups"),
+            (FIXTURE, "crash", "fire"),
+            (SECOND, "  step: 2\nperturbation", "  step: 0\nperturbation"),
+            (SECOND, "  upgradeFrom: ./settings.py\n", ""),
+            (SECOND, "never-ready", "anything"),
+        ] {
+            assert!(Replay::parse(fixture.replace(old, new).as_bytes()).is_err(), "{old}");
         }
     }
 }

@@ -46,6 +46,10 @@ pub struct Finding {
     pub history: Vec<String>,
     /// The other perturbations that have the same worst symptom.
     pub also_if: Vec<String>,
+    /// The value of `--ignore` that leaves out the field of the worst symptom.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ignore: Option<String>,
     /// Repeats the finding.
     #[serde(skip)]
     pub replay: Replay,
@@ -61,7 +65,8 @@ impl Finding {
             None => format!("{symptom} without any fault."),
         };
         let history = excerpt(&run, replay.perturbation.iter().any(|it| it.fault.trigger().is_some()));
-        Finding { summary, symptoms: run.symptoms.clone(), history, also_if: Vec::new(), replay, run }
+        let ignore = run.symptoms.first().and_then(Symptom::ignore_pattern);
+        Finding { summary, symptoms: run.symptoms.clone(), history, also_if: Vec::new(), ignore, replay, run }
     }
 
     /// Returns the directory of the run's trace, which exists as long as the finding.
@@ -126,7 +131,9 @@ pub(crate) fn unusable(run: &Recording) -> Error {
         Some(Symptom::Stuck { object, finalizers }) => {
             format!("the deletion of {object} is stuck on {finalizers}.\nRaise --settle if it takes longer.\n{PODS}")
         }
-        Some(Symptom::StepFailed { step, message }) => format!("step `{step}`: {message}"),
+        Some(symptom @ Symptom::StepFailed { step, message }) if symptom.is_rejected_step() => {
+            format!("step `{step}`: {message}")
+        }
         Some(symptom) => symptom.to_string(),
     };
     reason.push('.');

@@ -3,15 +3,18 @@
 //! A run measures time in ticks of the thread that also runs its server. A tick counts only if the operator is idle,
 //! so a loaded machine makes a run slower without changing its result.
 
+use crate::invariant::{Invariant, Monitor};
 use crate::perturbation::{Fault, Perturbation};
-use crate::rig::{self, Activity, Cluster, Environment, Line, Process, StepError, Topic, User, Watches};
+use crate::rig::{self, Activity, Cluster, Endpoint, Environment, Line, Process, StepError, Topic, User, Watches};
 use crate::scenario::{Action, Scenario};
 use crate::state::{Baseline, Checkpoint, Symptom};
-use crate::{Error, Timing};
+use crate::{Checks, Error, Timing};
 use confidential::Redactor;
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 use tempfile::TempDir;
@@ -31,7 +34,11 @@ const LOG: &str = "operator.log";
 pub(crate) struct Runner<'a> {
     pub environment: &'a Environment,
     pub scenario: &'a Scenario,
+    pub checks: &'a Checks,
     pub setup: Vec<Action>,
+    /// Further environment variables of the operator.
+    pub variables: Vec<(String, OsString)>,
+    pub invariants: Arc<[Invariant]>,
     pub is_interrupted: &'a AtomicBool,
     pub runs: AtomicUsize,
 }
@@ -39,6 +46,8 @@ pub(crate) struct Runner<'a> {
 /// What earlier runs predict. With it, a step ends as soon as the expected state is reached.
 pub(crate) struct Guide {
     pub baseline: Baseline,
+    /// The last step that it predicts.
+    pub last_step: usize,
     pub activities: Vec<Activity>,
     pub longest_pause: Duration,
     pub secrets: Redactor,
@@ -65,6 +74,8 @@ pub(crate) struct Recording {
     pub is_injected: bool,
     pub secrets: Redactor,
     pub symptoms: Vec<Symptom>,
+    /// The rejected requests of the operator that it never made up for.
+    pub unresolved: BTreeSet<String>,
 }
 
 impl Recording {
@@ -76,11 +87,32 @@ impl Recording {
 impl Runner<'_> {
     /// Runs the steps on this thread.
     pub fn run(&self, actions: &[Action], guide: Option<&Guide>, trial: Option<Trial<'_>>) -> Result<Recording, Error> {
+        let restarts = trial.is_some_and(|trial| trial.perturbation.fault.restarts());
+        self.record(actions, guide, trial, if restarts { self.scenario.timing.settle } else { Duration::ZERO })
+    }
+
+    /// Runs the steps without a fault, and gives the operator `--patience` to finish the last one.
+    pub fn run_patiently(&self, actions: &[Action], guide: &Guide) -> Result<Recording, Error> {
+        self.record(actions, Some(guide), None, self.scenario.timing.patience)
+    }
+
+    /// Runs the steps. Even the expected state has to last for `last_hold` after the last one.
+    fn record(
+        &self,
+        actions: &[Action],
+        guide: Option<&Guide>,
+        trial: Option<Trial<'_>>,
+        last_hold: Duration,
+    ) -> Result<Recording, Error> {
         let directory = tempfile::tempdir_in(&self.environment.directory)?;
         let number = self.runs.fetch_add(1, Ordering::Relaxed);
         tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-            let cluster =
-                Cluster::start(self.environment, self.scenario, directory.path(), number).await.map_err(Error::Rig)?;
+            let monitor = Monitor::new(self.invariants.clone());
+            let cluster = Cluster::start(self.environment, self.scenario, monitor, directory.path(), number)
+                .await
+                .map_err(Error::Rig)?;
+            let endpoint =
+                self.checks.webhooks.then(|| Endpoint::create(directory.path())).transpose().map_err(Error::Rig)?;
             let (user, log) = (User::new(directory.path().join("step.log")), directory.path().join(LOG));
             let (operator, clock, checkpoints, activities) = Default::default();
             let mut run = Run {
@@ -91,12 +123,13 @@ impl Runner<'_> {
                 operator,
                 user,
                 cluster,
+                endpoint,
                 log,
                 clock,
                 checkpoints,
                 activities,
             };
-            let outcome = run.execute().await;
+            let outcome = run.execute(last_hold).await;
             let mut state = run.cluster.interceptor.state();
             let (mut symptoms, is_injected) = match outcome {
                 Ok(()) => (Vec::new(), state.is_injected),
@@ -119,6 +152,7 @@ impl Runner<'_> {
                 is_injected,
                 secrets: std::mem::take(&mut state.journal.secrets),
                 symptoms,
+                unresolved: state.unresolved.values().cloned().collect(),
             })
         })
     }
@@ -157,6 +191,7 @@ struct Run<'a> {
     operator: Option<Process>,
     user: User,
     cluster: Cluster,
+    endpoint: Option<Endpoint>,
     log: PathBuf,
     clock: Clock,
     checkpoints: Vec<Checkpoint>,
@@ -164,22 +199,32 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    async fn execute(&mut self) -> Result<(), Stop> {
+    async fn execute(&mut self, last_hold: Duration) -> Result<(), Stop> {
         // The built-in controllers first create the nodes and the default ServiceAccounts.
         self.wait(|run| run.clock.quiet >= TICK).await?;
         for action in &self.runner.setup {
+            let routed = self.endpoint.as_ref().map(|endpoint| endpoint.route(action));
+            let action = routed.as_ref().unwrap_or(action);
             rig::perform(&self.cluster.client, action).await.map_err(|error| Error::Setup(error.into()))?;
         }
         self.cluster.interceptor.state().journal.take_checkpoint();
+        self.cluster.interceptor.state().journal.monitor.is_active = true;
         let mut step = 0;
         while step <= self.actions.len() {
             if let Some(perturbation) = self.trial.map(|it| it.perturbation).filter(|it| it.step == step) {
                 let steps = self.perturb(perturbation).await?;
                 step = steps.end;
-                self.settle(steps, self.reaction()).await?;
+                // A timer or a resync can do harm long after the state has looked right.
+                self.settle(steps, self.reaction(), self.timing().settle).await?;
+                if matches!(perturbation.fault, Fault::DeletedChild { .. }) {
+                    // The references do not predict later steps, because the child has lost its generated values.
+                    break;
+                }
             } else {
                 self.begin(step).await?;
-                self.settle(step..step + 1, if self.trial.is_some() { GLANCE } else { self.reaction() }).await?;
+                let minimum = if self.trial.is_some() { GLANCE } else { self.reaction() };
+                let hold = if step == self.actions.len() { last_hold } else { Duration::ZERO };
+                self.settle(step..step + 1, minimum, hold).await?;
                 step += 1;
             }
         }
@@ -198,10 +243,23 @@ impl Run<'_> {
     async fn perturb(&mut self, perturbation: &Perturbation) -> Result<Range<usize>, Stop> {
         let (&Perturbation { step, ref fault, early_step }, end) = (perturbation, perturbation.last_step() + 1);
         let interceptor = self.cluster.interceptor.clone();
+        if fault.is_at_rest() {
+            self.begin(step).await?;
+            self.settle(step..end, GLANCE, Duration::ZERO).await?;
+        }
         match fault {
+            Fault::Upgrade {} if self.activities.iter().skip(1).all(|it| it.writes.is_empty()) => {
+                return Err(Stop::Inapplicable);
+            }
+            Fault::Restart {} | Fault::Upgrade {} => self.kill_operator(),
+            Fault::DeletedChild { group, kind, object } => {
+                self.remark("the user deletes a child");
+                if !rig::delete(&self.cluster.client, group, kind, object).await {
+                    return Err(Stop::Inapplicable);
+                }
+                interceptor.state().is_injected = true;
+            }
             Fault::StaleRestart { resource, from, before } => {
-                self.begin(step).await?;
-                self.settle(step..end, GLANCE).await?;
                 let Activity { revision, writes, .. } = &self.activities[*from];
                 let revision = before.as_ref().map_or(Some(*revision), |point| {
                     Some(writes.iter().filter(|it| it.matches(point)).nth(point.nth.checked_sub(1)?)?.revision - 1)
@@ -226,7 +284,12 @@ impl Run<'_> {
                 self.begin(step).await?;
                 self.let_react(step..end).await?;
             }
-            Fault::Crash { .. } | Fault::LostResponse { .. } | Fault::InternalError { .. } | Fault::Delay { .. } => {
+            Fault::Crash { .. }
+            | Fault::LostResponse { .. }
+            | Fault::InternalError { .. }
+            | Fault::Delay { .. }
+            | Fault::Conflict { .. }
+            | Fault::FailedRead { .. } => {
                 interceptor.state().armed = Some(fault.clone());
                 interceptor.is_paused.send_replace(early_step);
                 self.begin(step).await?;
@@ -245,16 +308,25 @@ impl Run<'_> {
             self.let_react(step..end).await?;
         }
         self.end_fault(fault).await?;
-        Ok(if fault.is_stale_restart() { end..end } else { step..end })
+        Ok(if fault.is_at_rest() { end..end } else { step..end })
     }
 
     async fn end_fault(&mut self, fault: &Fault) -> Result<(), Stop> {
         let (watches, remark) = match fault {
-            Fault::Crash { .. } | Fault::Downtime {} => {
+            Fault::Crash { .. } | Fault::Downtime {} | Fault::Restart {} => {
                 self.remark("the operator restarts");
                 return self.start_operator().await;
             }
-            Fault::LostResponse { .. } | Fault::InternalError { .. } | Fault::Delay { .. } => {
+            Fault::Upgrade {} => {
+                self.remark("the new version replaces the earlier one");
+                return self.start_operator().await;
+            }
+            Fault::DeletedChild { .. } => return Ok(()),
+            Fault::LostResponse { .. }
+            | Fault::InternalError { .. }
+            | Fault::Delay { .. }
+            | Fault::Conflict { .. }
+            | Fault::FailedRead { .. } => {
                 self.cluster.interceptor.is_paused.send_replace(false);
                 return Ok(());
             }
@@ -277,11 +349,22 @@ impl Run<'_> {
             state.awaited = self.guide.map(|guide| guide.activities[0].watched.clone()).unwrap_or_default();
             (state.is_cut_off, state.requests) = (false, BTreeSet::new());
         }
-        self.operator =
-            Some(Process::start(&self.runner.scenario.operator, &self.cluster.operator_kubeconfig, &self.log)?);
+        let command = self.earlier_version().unwrap_or(&self.runner.scenario.operator);
+        let variables = [&self.runner.variables[..], self.endpoint.as_ref().map_or(&[], |it| &it.variables)].concat();
+        self.operator = Some(Process::start(command, &variables, &self.cluster.operator_kubeconfig, &self.log)?);
         let has_connected = |run: &Self| !run.cluster.interceptor.state().requests.is_empty();
         self.wait(|run| has_connected(run) || run.clock.elapsed >= run.timing().timeout).await?;
         if has_connected(self) { Ok(()) } else { Err(Stop::Diverged(vec![Symptom::Silent {}])) }
+    }
+
+    /// Returns the command of the earlier version, until the run upgrades it.
+    fn earlier_version(&self) -> Option<&str> {
+        let is_upgrade = self.trial.is_some_and(|trial| matches!(trial.perturbation.fault, Fault::Upgrade {}));
+        self.runner
+            .checks
+            .upgrade_from
+            .as_deref()
+            .filter(|_| is_upgrade && !self.cluster.interceptor.state().is_injected)
     }
 
     fn kill_operator(&mut self) {
@@ -299,19 +382,22 @@ impl Run<'_> {
         self.wait(|run| run.clock.quiet >= reaction || run.clock.elapsed >= reaction * 5 || attempts(run) > limit).await
     }
 
-    /// Waits for the end of some steps, and records a checkpoint. The expected state has to last for `minimum`.
-    async fn settle(&mut self, steps: Range<usize>, minimum: Duration) -> Result<(), Stop> {
-        let (before, mut verdict) = (self.checkpoints.last().cloned().unwrap_or_default(), None);
+    /// Waits for the end of some steps, and records a checkpoint. A state is judged once it has lasted for `minimum`,
+    /// and the expected one has to last for `hold`.
+    async fn settle(&mut self, steps: Range<usize>, minimum: Duration, hold: Duration) -> Result<(), Stop> {
+        let before = self.checkpoints.last().cloned().unwrap_or_default();
+        let guide = self.guide.filter(|guide| steps.end <= guide.last_step + 1 && self.earlier_version().is_none());
+        let (mut verdict, mut judged) = (None, None);
         self.wait(|run| {
             if run.user.current().is_some() || run.clock.quiet < minimum {
-                verdict = None;
                 return false;
             }
-            let Some(guide) = run.guide else { return run.clock.quiet >= run.timing().settle };
-            let symptoms = verdict.get_or_insert_with(|| {
-                guide.baseline.judge(steps.clone(), &before, &run.cluster.interceptor.state().journal.checkpoint())
-            });
-            run.clock.quiet >= run.required_quiet(symptoms.first())
+            let Some(guide) = guide else { return run.clock.quiet >= run.timing().settle.max(hold) };
+            let revision = Some(run.cluster.interceptor.state().journal.revision());
+            if judged != revision {
+                (verdict, judged) = (Some(run.judge(guide, steps.clone(), &before)), revision);
+            }
+            run.clock.quiet >= run.required_quiet(verdict.iter().flatten().next(), hold)
         })
         .await?;
         let mut state = self.cluster.interceptor.state();
@@ -325,11 +411,26 @@ impl Run<'_> {
         verdict.filter(|it| self.trial.is_some() && !it.is_empty()).map_or(Ok(()), |it| Err(Stop::Diverged(it)))
     }
 
+    /// Returns the symptoms of the present state, the worst first.
+    fn judge(&self, guide: &Guide, steps: Range<usize>, before: &Checkpoint) -> Vec<Symptom> {
+        let state = self.cluster.interceptor.state();
+        let after = state.journal.checkpoint();
+        let mut symptoms = guide.baseline.judge(steps.clone(), before, &after);
+        if let Some(fault) = self.trial.map(|trial| &trial.perturbation.fault).filter(|_| state.is_injected) {
+            if !fault.allows_detours() {
+                symptoms.extend(guide.baseline.rewritten(steps, &after));
+            }
+            symptoms.retain(|symptom| !fault.explains(symptom));
+            Symptom::sort(&mut symptoms);
+        }
+        symptoms
+    }
+
     /// Returns how long a state with this worst symptom has to last.
-    fn required_quiet(&self, symptom: Option<&Symptom>) -> Duration {
+    fn required_quiet(&self, symptom: Option<&Symptom>, hold: Duration) -> Duration {
         match (symptom, self.trial) {
-            (None, _) if self.is_watching() => Duration::ZERO,
-            (None, _) | (_, None) => self.timing().settle,
+            (None, _) if self.is_watching() => hold,
+            (None, _) | (_, None) => self.timing().settle.max(hold),
             (Some(symptom), _) if symptom.is_final() => Duration::ZERO,
             (Some(symptom), Some(trial)) if self.is_watching() && (trial.is_known)(symptom) => self.reaction() * 2,
             _ => self.patience(),
@@ -373,7 +474,7 @@ impl Run<'_> {
         if is_excused && !matches!(self.user.error, Some(StepError::Terminating(_))) {
             return Err(Stop::Inapplicable);
         }
-        Err(Stop::Diverged(vec![Symptom::StepFailed { step: action.step.to_string(), message }]))
+        Err(Stop::Diverged(vec![Symptom::StepFailed { step: action.to_string(), message }]))
     }
 
     async fn tick(&mut self) -> Result<(), Stop> {
@@ -392,6 +493,9 @@ impl Run<'_> {
         let (elapsed, quiet) = if loads.iter().any(|load| load.is_busy) { (used, used / 10) } else { (TICK, TICK) };
         let (mut state, clock) = (self.cluster.interceptor.state(), &mut self.clock);
         state.journal.catch_up().map_err(|error| Error::Rig(error.into()))?;
+        if let Some(violation) = state.journal.monitor.violation.clone() {
+            return Err(Stop::Diverged(vec![violation]));
+        }
         let progress = [state.journal.commits.len(), state.requests.len(), state.awaited.len()];
         if progress[0] != clock.progress[0] && !self.checkpoints.is_empty() && self.user.current().is_none() {
             clock.longest_pause = clock.longest_pause.max(clock.quiet);

@@ -1,6 +1,7 @@
 //! What the user does, and the sequences that are derived from it.
 
 use crate::Error;
+use crate::edit::Edit;
 use crate::state::{Id, Ignore};
 use object::Value;
 use serde::{Deserialize, Serialize};
@@ -129,6 +130,8 @@ impl From<Step> for String {
 pub(crate) struct Action {
     pub step: Step,
     pub manifests: Vec<Manifest>,
+    /// The generated change by which the manifests differ from the step's file.
+    pub edit: Option<Edit>,
 }
 
 #[derive(Clone, Debug)]
@@ -144,6 +147,18 @@ impl Manifest {
             .map(|it| (&it.kind, &it.name, if it.namespace.is_empty() { "default" } else { &it.namespace }));
         own == other
     }
+
+    /// Returns whether this is the CRD of an object.
+    pub fn defines(&self, id: &Id) -> bool {
+        self.id.builtin_kind() == "CustomResourceDefinition"
+            && self.object.str_at(&["spec", "group"]) == Some(&id.group)
+            && self.object.str_at(&["spec", "names", "kind"]) == Some(&id.kind)
+    }
+
+    #[cfg(test)]
+    pub fn of(yaml: &str) -> Manifest {
+        parse(Path::new(""), yaml.as_bytes()).unwrap().remove(0)
+    }
 }
 
 impl Action {
@@ -155,12 +170,40 @@ impl Action {
                 return Err(Error::input(path, "it has no manifests"));
             }
         }
-        manifests.sort_by_key(|it| !matches!(it.id.builtin_kind(), "Namespace" | "CustomResourceDefinition"));
-        Ok(Action { step, manifests })
+        Ok(Action::new(step, manifests))
     }
 
-    fn overlaps(&self, other: &Action) -> bool {
-        self.manifests.iter().any(|own| other.manifests.iter().any(|it| own.declares(&it.id)))
+    /// Returns a step in which Namespaces and CRDs precede the objects that may need them.
+    pub fn new(step: Step, mut manifests: Vec<Manifest>) -> Action {
+        manifests.sort_by_key(|it| !matches!(it.id.builtin_kind(), "Namespace" | "CustomResourceDefinition"));
+        Action { step, manifests, edit: None }
+    }
+
+    /// Returns this step with one field changed.
+    pub fn edited(&self, edit: &Edit) -> Result<Action, Error> {
+        let path = PathBuf::from(self.step.to_string());
+        let mut action = Action { edit: Some(edit.clone()), ..self.clone() };
+        let manifest = action.manifests.iter_mut().find(|it| it.id.kind == edit.kind && it.id.name == edit.name);
+        let manifest = manifest.ok_or_else(|| Error::input(&path, format!("it has no {} {}", edit.kind, edit.name)))?;
+        manifest.object = edit.apply(&manifest.object).map_err(|cause| Error::input(&path, cause))?;
+        Ok(action)
+    }
+
+    pub fn declares(&self, id: &Id) -> bool {
+        self.manifests.iter().any(|manifest| manifest.declares(id))
+    }
+
+    pub fn overlaps(&self, other: &Action) -> bool {
+        other.manifests.iter().any(|manifest| self.declares(&manifest.id))
+    }
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.edit {
+            Some(edit) => write!(f, "{} ({edit})", self.step),
+            None => self.step.fmt(f),
+        }
     }
 }
 
@@ -173,7 +216,15 @@ fn read(path: &Path, manifests: &mut Vec<Manifest>) -> Result<(), Error> {
     if path.is_dir() {
         return entries(path)?.iter().try_for_each(|entry| read(entry, manifests));
     }
-    for (document, line) in documents(path)?.into_iter().filter(|(document, _)| !document.is_null()) {
+    manifests.extend(parse(path, &std::fs::read(path).map_err(|error| Error::input(path, error))?)?);
+    Ok(())
+}
+
+/// Parses the manifests in a YAML stream. `path` is its source, for errors.
+pub(crate) fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Manifest>, Error> {
+    let documents = object::yaml::parse_all(bytes).map_err(|error| Error::input(path, error))?;
+    let mut manifests = Vec::new();
+    for (document, line) in documents.into_iter().filter(|(document, _)| !document.is_null()) {
         let is_list = document.str_at(&["kind"]).is_some_and(|kind| kind.ends_with("List"));
         let items = document.get("items").and_then(Value::as_array).filter(|_| is_list);
         for object in items.unwrap_or(std::slice::from_ref(&document)) {
@@ -187,10 +238,11 @@ fn read(path: &Path, manifests: &mut Vec<Manifest>) -> Result<(), Error> {
             manifests.push(Manifest { id, object: object.clone() });
         }
     }
-    Ok(())
+    Ok(manifests)
 }
 
-fn entries(directory: &Path) -> Result<Vec<PathBuf>, Error> {
+/// Returns the manifest files and the subdirectories of a directory, or the resources of its kustomization.
+pub(crate) fn entries(directory: &Path) -> Result<Vec<PathBuf>, Error> {
     let file = directory.join("kustomization.yaml");
     if !file.exists() {
         let listed = directory.read_dir().and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
@@ -230,8 +282,30 @@ pub(crate) struct Sequence {
 }
 
 impl Sequence {
-    pub fn steps(&self) -> Vec<Step> {
-        self.actions.iter().map(|action| action.step.clone()).collect()
+    /// Returns steps as they appear in messages.
+    pub fn describe(actions: &[Action]) -> String {
+        actions.iter().map(Action::to_string).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Returns this sequence followed by the deletion of each file that still has a custom resource in the cluster.
+    pub fn with_deletion(&self) -> Option<Sequence> {
+        let mut actions = self.actions.clone();
+        for action in self.actions.iter().rev() {
+            let Step::Apply(path) = &action.step else { continue };
+            let exists = |id: &Id| {
+                actions.iter().rfind(|it| it.declares(id)).is_some_and(|it| matches!(it.step, Step::Apply(_)))
+            };
+            if action.manifests.iter().any(|it| it.id.builtin_kind().is_empty() && exists(&it.id)) {
+                actions.push(Action { step: Step::Delete(path.clone()), ..action.clone() });
+            }
+        }
+        (actions.len() > self.actions.len()).then(|| Sequence { actions, first_new: self.actions.len() + 1 })
+    }
+
+    /// Returns whether another sequence has all of these steps at its start.
+    pub fn is_prefix_of(&self, other: &Sequence) -> bool {
+        self.actions.len() <= other.actions.len()
+            && self.actions.iter().zip(&other.actions).all(|(a, b)| a.step == b.step)
     }
 
     /// Returns the sequences that revert each edit, and that delete and recreate each new object.
@@ -256,7 +330,7 @@ impl Sequence {
 
 impl fmt::Display for Sequence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.actions.iter().map(|action| action.step.to_string()).collect::<Vec<_>>().join(" "))
+        f.write_str(&Sequence::describe(&self.actions))
     }
 }
 
@@ -292,5 +366,19 @@ mod tests {
         };
         assert_eq!(derive("a b delete:b"), ["a delete:a a from 2", "a b a from 3"]);
         assert!(derive("a delete:a a").is_empty());
+    }
+
+    #[test]
+    fn each_remaining_custom_resource_is_deleted_once() {
+        let delete = |manifest: &str, steps: &str| {
+            let action = |step: &str| Action::new(step.parse().unwrap(), vec![Manifest::of(manifest)]);
+            Sequence { actions: steps.split(' ').map(action).collect(), first_new: 0 }
+                .with_deletion()
+                .map(|it| it.to_string())
+        };
+        let custom = MANIFEST.replace("v1", "example.com/v1");
+        assert_eq!(delete(&custom, "a b").unwrap(), "a b delete:b");
+        assert_eq!(delete(&custom, "a delete:a"), None);
+        assert_eq!(delete(MANIFEST, "a"), None);
     }
 }

@@ -3,6 +3,7 @@
 use super::interceptor::Interceptor;
 use super::journal::Journal;
 use crate::error::Cause;
+use crate::invariant::Monitor;
 use crate::state::Rules;
 use crate::{Error, Scenario};
 use apiserver::Server;
@@ -58,6 +59,7 @@ impl Cluster {
     pub async fn start(
         environment: &Environment,
         scenario: &Scenario,
+        monitor: Monitor,
         directory: &Path,
         number: usize,
     ) -> Result<Cluster, Cause> {
@@ -72,7 +74,8 @@ impl Cluster {
         server.start_trace(Tracer::new(trace::Writer::create(directory, run, MAX_TRACE)?, Box::new(|_| false))?);
 
         let rules = Rules { ignore: scenario.ignore.clone(), data_kinds: scenario.data_kinds.clone() };
-        let interceptor = Arc::new(Interceptor::new(server.clone(), Journal::open(&*store, rules).await?, USER)?);
+        let interceptor =
+            Arc::new(Interceptor::new(server.clone(), Journal::open(&*store, rules, monitor).await?, USER)?);
         let authenticator = Authenticator { tokens: server.tokens().clone(), anonymous: false };
         let listener =
             Listener::bind((Ipv4Addr::LOCALHOST, 0).into(), Some(environment.tls.clone()), authenticator).await?;

@@ -2,7 +2,7 @@
 //!
 //! Errors and expired watches are the server's own faults, whose rules are attached to single requests.
 
-use super::journal::{Activity, Effect, Journal, Topic, Write};
+use super::journal::{Activity, Effect, Journal, Read, Topic, Write};
 use crate::perturbation::{Fault, Point};
 use crate::state::Id;
 use apiserver::Server;
@@ -15,7 +15,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use http_body_util::{BodyExt, StreamBody};
 use parking_lot::{Mutex, MutexGuard};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
 use std::sync::Arc;
 use store::{Expect, Revision};
@@ -35,6 +35,7 @@ pub(crate) struct Interceptor {
     lost_response: Arc<Faults>,
     internal_error: Arc<Faults>,
     expired_watch: Arc<Faults>,
+    conflict: Arc<Faults>,
 }
 
 pub(crate) struct State {
@@ -52,6 +53,26 @@ pub(crate) struct State {
     /// The resources that the operator has yet to watch, after a start or an expiry.
     pub awaited: BTreeSet<String>,
     pub uses_kopf: bool,
+    /// The descriptions of the rejected requests whose purpose no later request has achieved.
+    pub unresolved: BTreeMap<Purpose, String>,
+}
+
+/// What a request is meant to achieve. A create, an update and a patch of one object have the same purpose.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Purpose {
+    verb: &'static str,
+    resource: String,
+    namespace: String,
+    name: String,
+}
+
+impl Purpose {
+    fn of(info: &RequestInfo, body: &[u8]) -> Purpose {
+        let is_put = matches!(info.verb, Verb::Create | Verb::Update | Verb::Patch);
+        let name = if is_put && info.name.is_empty() { name_in(body).unwrap_or_default() } else { info.name.clone() };
+        let verb = if is_put { "write" } else { info.verb.name() };
+        Purpose { verb, resource: resource(info), namespace: info.namespace.clone(), name }
+    }
 }
 
 /// What happens to the events of the operator's watches.
@@ -76,7 +97,7 @@ impl Watches {
 impl Interceptor {
     pub fn new(server: Arc<Server>, journal: Journal, user: &'static str) -> Result<Interceptor, InvalidFaults> {
         let rule = |fault: &str| Faults::parse(format!("rules: [{{fault: {fault}}}]").as_bytes()).map(Arc::new);
-        let (activity, armed, is_injected, is_cut_off, requests, awaited, uses_kopf) = Default::default();
+        let (activity, armed, is_injected, is_cut_off, requests, awaited, uses_kopf, unresolved) = Default::default();
         Ok(Interceptor {
             server,
             user,
@@ -89,12 +110,14 @@ impl Interceptor {
                 requests,
                 awaited,
                 uses_kopf,
+                unresolved,
             }),
             watches: watch::Sender::new(Watches::Flowing),
             is_paused: watch::Sender::new(false),
             lost_response: rule("lost-response")?,
             internal_error: rule("internal-error")?,
             expired_watch: rule("expired-watch")?,
+            conflict: rule("conflict")?,
         })
     }
 
@@ -122,6 +145,7 @@ impl Interceptor {
     /// Forwards a write, and returns whether it has changed a compared field.
     async fn write(&self, request: Request, user: UserInfo, info: &RequestInfo) -> (Response, bool) {
         let (start, is_user) = (self.state().journal.commits.len(), user.name == self.user);
+        let is_locked = is_locked(info, request.body());
         let response = self.forward(request, user).await;
         let catalogue = self.server.catalogue();
         let Some(served) = catalogue.resource(&info.group, &info.version, &info.resource) else {
@@ -145,7 +169,7 @@ impl Interceptor {
         let Some(commit) = commit else { return (response, false) };
         commit.request = Some(request);
         let writes = if is_user { &mut activity.user_writes } else { &mut activity.writes };
-        writes.push(Write { verb, resource, id: commit.id.clone(), revision: commit.revision });
+        writes.push(Write { verb, resource, id: commit.id.clone(), revision: commit.revision, is_locked });
         (response, true)
     }
 
@@ -154,6 +178,7 @@ impl Interceptor {
         match fault {
             Some(Fault::LostResponse { .. }) => _ = request.extensions_mut().insert(self.lost_response.clone()),
             Some(Fault::InternalError { .. }) => _ = request.extensions_mut().insert(self.internal_error.clone()),
+            Some(Fault::Conflict { .. }) => _ = request.extensions_mut().insert(self.conflict.clone()),
             Some(_) => self.inject(&format!("`{} {}` is delayed", info.verb.name(), resource(info))).await,
             None => {}
         }
@@ -162,10 +187,23 @@ impl Interceptor {
             Some(Fault::LostResponse { .. }) if response.status() != 504 => self.state().armed = fault,
             Some(Fault::LostResponse { .. }) => self.inject("the response is lost").await,
             Some(Fault::InternalError { .. }) => self.inject("that error was injected").await,
+            // A request with an outdated resourceVersion gets its conflict without the rule.
+            Some(Fault::Conflict { .. }) if !self.conflict.unused().is_empty() => self.state().armed = fault,
+            Some(Fault::Conflict { .. }) => self.inject("that conflict was injected").await,
             _ if has_changed && self.state().crashes() => pending().await,
             _ => {}
         }
         response
+    }
+
+    /// Serves a get or a list.
+    async fn read(&self, mut request: Request, user: UserInfo, info: &RequestInfo, is_cached: bool) -> Response {
+        let failed = self.state().take_failed_read(info);
+        if let Some(point) = failed {
+            request.extensions_mut().insert(self.internal_error.clone());
+            self.inject(&format!("{point} fails with 500")).await;
+        }
+        if is_cached { self.cached_list(request, user, info).await } else { self.forward(request, user).await }
     }
 
     /// Records a fault, and waits until the run lets its request continue.
@@ -223,19 +261,19 @@ impl Handler for Interceptor {
         if !self.state().admits(&request, &info) {
             return pending().await;
         }
+        let purpose = Purpose::of(&info, request.body());
         let response = match info.verb {
             _ if matches!(info.resource.as_str(), "" | "events" | "leases") => self.forward(request, user).await,
             _ if is_write => self.operator_write(request, user, &info).await,
             Verb::Watch => self.watch(request, user, &info).await,
-            Verb::List if query.get("resourceVersion") == Some("0") => self.cached_list(request, user, &info).await,
+            Verb::List => self.read(request, user, &info, query.get("resourceVersion") == Some("0")).await,
+            Verb::Get => self.read(request, user, &info, false).await,
             _ => self.forward(request, user).await,
         };
-        let needs_container = matches!(info.subresource.as_str(), "exec" | "attach" | "portforward" | "proxy");
         // client-go tries a streaming list first, and falls back to an ordinary one.
         let is_optional = info.resource == "events" || query.flag("sendInitialEvents") || query.get("dryRun").is_some();
-        if !is_optional && (needs_container || matches!(response.status().as_u16(), 400 | 403 | 422)) {
-            let request = format!("`{} {}` ({})", info.verb.name(), resource(&info), response.status());
-            self.state().activity.rejected.insert(request);
+        if !is_optional {
+            self.state().note_response(&info, purpose, response.status());
         }
         response
     }
@@ -248,6 +286,35 @@ impl State {
         let target = if info.is_resource { resource(info) } else { info.path.clone() };
         self.requests.insert(format!("{} {target}", info.verb.name()));
         !self.is_cut_off
+    }
+
+    /// Records whether a request of the operator was rejected, or has made up for an earlier one.
+    fn note_response(&mut self, info: &RequestInfo, purpose: Purpose, status: http::StatusCode) {
+        let is_rejected = match status.as_u16() {
+            _ if matches!(info.subresource.as_str(), "exec" | "attach" | "portforward" | "proxy") => true,
+            400 | 403 | 405 | 413 | 415 | 422 | 500 => true,
+            // The namespace or the CRD does not exist.
+            404 => info.verb == Verb::Create && info.subresource.is_empty(),
+            _ => false,
+        };
+        if is_rejected && !self.journal.is_namespace_deleted(&info.namespace) {
+            let request = format!("`{} {}` ({status})", info.verb.name(), resource(info));
+            self.activity.rejected.insert(request.clone());
+            self.unresolved.insert(purpose, request);
+        } else if status.is_success() {
+            self.unresolved.remove(&purpose);
+        }
+    }
+
+    /// Counts a read, and returns its point if it has to fail.
+    fn take_failed_read(&mut self, info: &RequestInfo) -> Option<Point> {
+        let path = format!("{}/{}", info.namespace, info.name).trim_start_matches('/').to_owned();
+        let read =
+            Read { verb: info.verb.name(), resource: resource(info), object: (info.verb == Verb::Get).then_some(path) };
+        *self.activity.reads.entry(read.clone()).or_default() += 1;
+        let Some(Fault::FailedRead { read: point }) = self.armed.clone() else { return None };
+        let is_due = read.matches(&point) && self.activity.count_reads(&point) >= point.nth;
+        self.armed.take_if(|_| is_due).map(|_| point)
     }
 
     /// Counts a write, and returns the fault that starts before it.
@@ -309,6 +376,12 @@ impl HeldWatch {
 
 fn resource(info: &RequestInfo) -> String {
     format!("{}/{}", info.resource, info.subresource).trim_end_matches('/').to_owned()
+}
+
+/// Returns whether a write specifies a resourceVersion. An update in protobuf is taken to have one.
+fn is_locked(info: &RequestInfo, body: &[u8]) -> bool {
+    matches!(info.verb, Verb::Update | Verb::Patch)
+        && (body.starts_with(b"k8s\0") || memchr::memmem::find(body, b"resourceVersion").is_some())
 }
 
 /// Returns the name in the body of a create.

@@ -1,5 +1,6 @@
 //! Follows the store of a run, and records who changed what.
 
+use crate::invariant::Monitor;
 use crate::perturbation::Point;
 use crate::state::{Checkpoint, Id, Object, Rules, differing, is_lock, items, text};
 use apiserver::registry::Stored;
@@ -27,6 +28,7 @@ pub(crate) struct Journal {
     pub locks: BTreeSet<Key>,
     /// The values of the Secrets, which other objects may copy.
     pub secrets: Redactor,
+    pub monitor: Monitor,
     /// The steps, faults and failed writes.
     remarks: Vec<(Revision, Line)>,
 }
@@ -70,6 +72,25 @@ pub(crate) struct Write {
     pub resource: String,
     pub id: Id,
     pub revision: Revision,
+    /// Whether it specifies a resourceVersion, so that it can get a conflict.
+    pub is_locked: bool,
+}
+
+/// A get or a list of the operator.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Read {
+    pub verb: &'static str,
+    pub resource: String,
+    /// `NAMESPACE/NAME`, unless it is a list.
+    pub object: Option<String>,
+}
+
+impl Read {
+    pub fn matches(&self, point: &Point) -> bool {
+        self.verb == point.verb
+            && self.resource == point.resource
+            && (point.object.is_none() || point.object == self.object)
+    }
 }
 
 impl Write {
@@ -87,6 +108,8 @@ pub(crate) struct Activity {
     pub revision: Revision,
     pub writes: Vec<Write>,
     pub user_writes: Vec<Write>,
+    /// How often the operator has sent each read.
+    pub reads: BTreeMap<Read, usize>,
     /// The number of the operator's write requests, with those that changed nothing.
     pub attempts: usize,
     /// The resources that the operator began to watch.
@@ -99,11 +122,17 @@ pub(crate) struct Activity {
     pub rejected: BTreeSet<String>,
 }
 
+impl Activity {
+    pub fn count_reads(&self, point: &Point) -> usize {
+        self.reads.iter().filter(|(read, _)| read.matches(point)).map(|(_, count)| count).sum()
+    }
+}
+
 impl Journal {
-    pub async fn open(store: &dyn Store, rules: Rules) -> Result<Journal, WatchError> {
+    pub async fn open(store: &dyn Store, rules: Rules, monitor: Monitor) -> Result<Journal, WatchError> {
         let watch = store.watch(&Range::prefix("/registry/"), store.revision()).await?;
         let (objects, gone, stillborn, recent, commits, locks, secrets, remarks) = Default::default();
-        Ok(Journal { watch, rules, objects, gone, stillborn, recent, commits, locks, secrets, remarks })
+        Ok(Journal { watch, rules, objects, gone, stillborn, recent, commits, locks, secrets, monitor, remarks })
     }
 
     /// Reads the writes since the last call. An error is permanent.
@@ -122,6 +151,15 @@ impl Journal {
 
     pub fn objects(&self) -> impl Iterator<Item = &Arc<Object>> {
         self.objects.values().filter(|object| !object.is_derived)
+    }
+
+    /// Returns whether a namespace is being deleted, or is gone.
+    pub fn is_namespace_deleted(&self, name: &str) -> bool {
+        let is_namespace = |id: &Id| id.builtin_kind() == "Namespace" && id.name == name;
+        match self.objects().find(|object| is_namespace(&object.id)) {
+            Some(namespace) => namespace.is_terminating(),
+            None => self.commits.iter().any(|commit| is_namespace(&commit.id)),
+        }
     }
 
     pub fn checkpoint(&self) -> Checkpoint {
@@ -176,6 +214,9 @@ impl Journal {
         {
             self.secrets.note_secrets(&secret);
         }
+        let versions = [&event.previous, &event.value].map(|stored| Stored::read(stored.clone()?));
+        let json = versions.each_ref().map(|stored| stored.as_ref().map(Stored::json));
+        self.monitor.commit(&event.key, &Id::of(&value).to_string(), json, &self.secrets);
         let owners = items(&value["metadata"]["ownerReferences"]);
         let is_ownerless = !owners.is_empty() && owners.iter().all(|it| self.gone.contains(text(&it["uid"])));
         let Some(object) = self.rules.reduce(value).map(Arc::new) else { return };
@@ -184,6 +225,9 @@ impl Journal {
             None => self.objects.remove(&event.key),
         };
         let previous = previous.or_else(|| self.rules.reduce(parse(event.previous.as_ref()?)?).map(Arc::new));
+        if let Some(previous) = previous.as_ref().filter(|_| !object.is_derived) {
+            self.note_renewals(previous, &object, event.revision);
+        }
         let effect = match &previous {
             None => Effect::Created,
             Some(_) if event.value.is_none() => Effect::Deleted,
@@ -212,6 +256,18 @@ impl Journal {
         }
         let (revision, id) = (event.revision, object.id.clone());
         self.commits.push(Commit { revision, id, effect, is_derived: object.is_derived, request: None });
+    }
+
+    /// Records the digests that an update has changed.
+    fn note_renewals(&mut self, old: &Object, new: &Object, revision: Revision) {
+        for (path, ..) in differing(&old.digests, &new.digests).filter(|(_, old, new)| old.is_some() && new.is_some()) {
+            self.recent.renewed.push((new.id.clone(), path.clone()));
+            // Otherwise, the history has the commit.
+            if old.fields == new.fields {
+                let text = format!("{} changes: a time, a UUID or an order in {}", new.id, &path[1..]);
+                self.remarks.push((revision, Line { topic: Topic::Change(new.id.clone()), text }));
+            }
+        }
     }
 }
 

@@ -5,10 +5,12 @@ mod interceptor;
 mod journal;
 mod process;
 mod user;
+mod webhooks;
 
 pub(crate) use cluster::Cluster;
 pub use cluster::Environment;
 pub(crate) use interceptor::Watches;
 pub(crate) use journal::{Activity, Line, Topic, Write};
 pub(crate) use process::{Load, Process, last_lines};
-pub(crate) use user::{StepError, User, perform};
+pub(crate) use user::{StepError, User, delete, perform};
+pub(crate) use webhooks::{Endpoint, has_webhook};

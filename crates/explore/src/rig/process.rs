@@ -2,6 +2,7 @@
 
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, kill_process_group, waitpid};
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::process::CommandExt;
@@ -40,7 +41,12 @@ pub(crate) struct Load {
 
 impl Process {
     /// Starts a command whose output is appended to `log`.
-    pub fn start(command: &str, kubeconfig: &Path, log: &Path) -> io::Result<Process> {
+    pub fn start(
+        command: &str,
+        variables: &[(String, OsString)],
+        kubeconfig: &Path,
+        log: &Path,
+    ) -> io::Result<Process> {
         // The first process of a container may never reap the orphans of a killed shell.
         #[cfg(target_os = "linux")]
         rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
@@ -53,6 +59,7 @@ impl Process {
         let guard = shell(GUARD, 0)?.stdin(Stdio::piped()).spawn()?;
         let shell = shell(command, guard.id().cast_signed())?
             .stdin(Stdio::null())
+            .envs(variables.iter().cloned())
             .env("KUBECONFIG", kubeconfig)
             .env("KUBECACHEDIR", kubeconfig.with_file_name("cache"))
             .env("PYTHONUNBUFFERED", "1")
@@ -165,7 +172,7 @@ mod tests {
     fn a_descendant_outside_the_group_is_measured_and_killed() {
         let log = tempfile::NamedTempFile::new().unwrap();
         let command = "timeout 600 sh -c 'echo $$; while :; do :; done'; true";
-        let mut process = Process::start(command, log.path(), log.path()).unwrap();
+        let mut process = Process::start(command, &[], log.path(), log.path()).unwrap();
         while last_lines(log.path(), 1).is_empty() {
             std::thread::sleep(JIFFY);
         }

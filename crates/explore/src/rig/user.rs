@@ -91,11 +91,11 @@ impl User {
             return Ok(None);
         }
         if self.error.is_none() {
-            state.journal.remark(Topic::Step, format!("step {number}: {}", action.step));
+            state.journal.remark(Topic::Step, format!("step {number}: {action}"));
         }
         if let Step::Run(command) = &action.step {
             std::fs::write(&self.log, "")?;
-            return Ok(Some(Attempt::Command(Process::start(command, &cluster.user_kubeconfig, &self.log)?)));
+            return Ok(Some(Attempt::Command(Process::start(command, &[], &cluster.user_kubeconfig, &self.log)?)));
         }
         let (client, action, delay) = (cluster.client.clone(), action.clone(), RETRY * self.error.is_some().into());
         Ok(Some(Attempt::Requests(tokio::spawn(async move {
@@ -103,6 +103,13 @@ impl User {
             perform(&client, &action).await
         }))))
     }
+}
+
+/// Deletes the object `NAMESPACE/NAME`, and returns whether that has succeeded.
+pub(crate) async fn delete(client: &Client, group: &str, kind: &str, object: &str) -> bool {
+    let (namespace, name) = object.split_once('/').unwrap_or(("", object));
+    let Ok(Some(resource)) = client.preferred_resource(group, kind).await else { return false };
+    client.api(&resource).delete(namespace, name, &DeleteParams::background()).await.is_ok()
 }
 
 /// Applies or deletes the objects of a step.

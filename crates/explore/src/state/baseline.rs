@@ -15,6 +15,8 @@ pub(crate) struct Checkpoint {
     pub deleted: Vec<Arc<Object>>,
     /// The strings that updates have replaced, with their objects and paths.
     pub replaced: BTreeSet<(Id, String, String)>,
+    /// The object and the path of each change of a digest.
+    pub renewed: Vec<(Id, String)>,
 }
 
 impl Checkpoint {
@@ -43,6 +45,8 @@ struct View {
     /// The deleted data-bearing objects.
     deleted: BTreeSet<Id>,
     replaced: BTreeSet<(Id, String, String)>,
+    /// The number of changes of each digest.
+    renewed: BTreeMap<(Id, String), usize>,
 }
 
 impl Baseline {
@@ -79,9 +83,51 @@ impl Baseline {
         }
         symptoms.extend(self.unfinished(&steps, before, &actual));
         symptoms.extend(self.regenerated(steps, before, &actual));
-        // A wrong status is usually the consequence of another symptom.
-        let is_status = |it: &Symptom| matches!(it, Symptom::Field { field, .. } if is_within(field, "status"));
-        symptoms.sort_by(|a, b| (is_status(a), a).cmp(&(is_status(b), b)));
+        Symptom::sort(&mut symptoms);
+        symptoms
+    }
+
+    /// Finds the generated values that a run has replaced while it took `steps`, although every reference keeps them
+    /// once they are set, and the Pod templates that it has changed more often than any reference.
+    pub fn rewritten(&self, steps: Range<usize>, after: &Checkpoint) -> Vec<Symptom> {
+        let Some(previous) = steps.start.checked_sub(1) else { return Vec::new() };
+        let actual = View::new(after, &self.names);
+        let mut changed = BTreeSet::new();
+        for (id, path, old) in &actual.replaced {
+            let keeps = |run: &Vec<View>| {
+                let mut values =
+                    run[previous..steps.end].iter().map(|view| view.get(id, path)).skip_while(Option::is_none);
+                let first = values.next();
+                let mut replaced = run[steps.clone()].iter().flat_map(|view| &view.replaced);
+                values.all(|value| Some(value) == first) && !replaced.any(|it| it.0 == *id && it.1 == *path)
+            };
+            let is_new = |new: &Value| self.is_regenerated(steps.end - 1, id, path, old, text(new));
+            if actual.get(id, path).is_some_and(is_new) && self.runs.iter().all(keeps) {
+                changed.insert((id, path));
+            }
+        }
+        for (key @ (id, path), &count) in &actual.renewed {
+            let usual =
+                |run: &Vec<View>| run[steps.clone()].iter().filter_map(|view| view.renewed.get(key)).sum::<usize>();
+            let usual = self.runs.iter().map(usual).max().unwrap_or_default();
+            // A run may update an object that the references delete and create again.
+            let is_deleted = |run: &Vec<View>| {
+                run[previous..steps.end].windows(2).any(|it| it[0].counts.get(id) > it[1].counts.get(id))
+            };
+            let is_excess = if path == Object::TEMPLATE { count > usual } else { usual == 0 && !self.is_own(id, path) };
+            let is_explained = changed.iter().any(|it| it.0 == id && is_within(it.1, path));
+            if is_excess && !is_explained && !self.runs.iter().any(is_deleted) {
+                changed.insert((id, path));
+            }
+        }
+        changed.into_iter().map(|(id, path)| Symptom::Regenerated { object: id.clone(), field: shown(path) }).collect()
+    }
+
+    /// Returns how a state differs from references that are one checkpoint each, the worst first.
+    pub fn differences(&self, state: &Checkpoint) -> Vec<Symptom> {
+        let expected: Vec<&View> = self.runs.iter().chain(&self.outvoted).flatten().collect();
+        let mut symptoms = compare_objects(&View::new(state, &self.names), &expected);
+        Symptom::sort(&mut symptoms);
         symptoms
     }
 
@@ -139,21 +185,47 @@ impl Baseline {
         symptoms
     }
 
-    /// Finds the values of Secrets that have changed during steps in which every reference keeps them.
+    /// Finds the values of Secrets, and the generated values of other objects, that have changed during steps in which
+    /// every reference keeps them.
     fn regenerated(&self, steps: Range<usize>, before: &Checkpoint, actual: &View) -> Vec<Symptom> {
         let Some(previous) = steps.start.checked_sub(1) else { return Vec::new() };
         let before = View::new(before, &self.names);
-        let changed = before.secret_values().filter(|&(id, path, old)| {
-            // An operator may renew its own certificate whenever it starts.
-            let keeps = |run: &Vec<View>| {
-                !run[0].created.contains_key(id)
-                    && run[steps.clone()].iter().all(|view| view.get(id, path) == run[previous].get(id, path))
+        let changed = before.values().filter(|&(id, path, old)| {
+            let Some(new) = actual.get(id, path).filter(|new| *new != old) else { return false };
+            let must_stay = match is_secret_value(id, path) {
+                true => !self.is_own(id, path),
+                false => self.is_regenerated(previous, id, path, text(old), text(new)),
             };
-            actual.counts.get(id) == before.counts.get(id)
-                && actual.get(id, path).is_some_and(|new| new != old)
-                && self.runs.iter().all(keeps)
+            let keeps = |run: &Vec<View>| {
+                run[steps.clone()].iter().all(|view| view.get(id, path) == run[previous].get(id, path))
+            };
+            must_stay && actual.counts.get(id) == before.counts.get(id) && self.runs.iter().all(keeps)
         });
         changed.map(|(id, path, _)| Symptom::Regenerated { object: id.clone(), field: shown(path) }).collect()
+    }
+
+    /// Returns whether `new` replaces a generated value, which is one on which the references disagree after `step`.
+    fn is_regenerated(&self, step: usize, id: &Id, path: &str, old: &str, new: &str) -> bool {
+        let values: BTreeSet<&str> = self.runs.iter().filter_map(|run| run[step].get(id, path)?.as_str()).collect();
+        // A status also has messages and times. An identifier keeps its length.
+        let is_identifier = old.len() == new.len() && !old.contains([' ', ':']);
+        // A number may be a counter, or the copy of a resourceVersion.
+        let is_number = old.parse::<i64>().is_ok();
+        values.len() > 1
+            && old != new
+            && !is_number
+            && !old.is_empty()
+            && !new.is_empty()
+            && !self.is_own(id, path)
+            && (is_identifier || !is_within(path, ".status"))
+    }
+
+    /// Returns whether a value precedes the first step. An operator may renew its own certificate whenever it starts.
+    fn is_own(&self, id: &Id, path: &str) -> bool {
+        self.runs.iter().any(|run| match is_secret_value(id, path) {
+            true => run[0].created.contains_key(id),
+            false => run[0].get(id, path).is_some(),
+        })
     }
 }
 
@@ -186,6 +258,9 @@ impl View {
         }
         view.replaced =
             checkpoint.replaced.iter().map(|(id, path, old)| (aliases.id(id), path.clone(), old.clone())).collect();
+        for (id, path) in &checkpoint.renewed {
+            *view.renewed.entry((aliases.id(id), path.clone())).or_default() += 1;
+        }
         view
     }
 
@@ -193,11 +268,13 @@ impl View {
         self.fields.get(id)?.get(path)
     }
 
-    fn secret_values(&self) -> impl Iterator<Item = (&Id, &str, &Value)> {
-        let secrets = self.fields.iter().filter(|(id, _)| id.builtin_kind() == "Secret");
-        let values = secrets.flat_map(|(id, fields)| fields.iter().map(move |(path, it)| (id, path.as_str(), it)));
-        values.filter(|(_, path, _)| is_within(path, ".data"))
+    fn values(&self) -> impl Iterator<Item = (&Id, &str, &Value)> {
+        self.fields.iter().flat_map(|(id, fields)| fields.iter().map(move |(path, value)| (id, path.as_str(), value)))
     }
+}
+
+fn is_secret_value(id: &Id, path: &str) -> bool {
+    id.builtin_kind() == "Secret" && is_within(path, ".data")
 }
 
 fn compare_objects(actual: &View, expected: &[&View]) -> Vec<Symptom> {
@@ -239,7 +316,7 @@ fn has_random_key(path: &str, peers: &[&Fields]) -> bool {
 /// Finds the random values that two Secrets share in every reference, but not in this run.
 fn mismatched_copies(actual: &View, expected: &[&View]) -> Vec<Symptom> {
     let (mut originals, mut symptoms) = (BTreeMap::new(), Vec::new());
-    for (id, path, value) in actual.secret_values() {
+    for (id, path, value) in actual.values().filter(|(id, path, _)| is_secret_value(id, path)) {
         let values: Option<Vec<&str>> = expected.iter().map(|view| view.get(id, path)?.as_str()).collect();
         let Some(values) = values.filter(|it| matches!(it[..], [first, second, ..] if first != second)) else {
             continue;
@@ -330,6 +407,38 @@ mod tests {
             ("> Secret/a=# Secret/b=#", "> Secret/a=# Secret/b=x", "Secret b disagrees with Secret a about data.key"),
         ] {
             assert_eq!(judge(reference, None, actual), expected, "{actual}");
+        }
+    }
+
+    #[test]
+    fn a_generated_value_must_stay_once_it_is_set() {
+        // `~KIND/NAME` is a change of the Pod template.
+        let run = |text: &str, random: &str| {
+            let step = |words: &str| {
+                let (rollouts, objects): (Vec<_>, Vec<_>) =
+                    words.split_whitespace().partition(|it| it.starts_with('~'));
+                let renewed =
+                    rollouts.iter().map(|it| (checkpoint(&it[1..]).objects[0].id.clone(), Object::TEMPLATE.into()));
+                Checkpoint { renewed: renewed.collect(), ..checkpoint(&objects.join(" ")) }
+            };
+            text.replace('#', random).split('>').map(step).collect::<Vec<_>>()
+        };
+        for (reference, actual, expected) in [
+            ("> > Db/a=#", "> > Db/a=#=r9", "Db a gets a new value for data.key"),
+            ("> Db/a=# > Db/a=#", "> Db/a=# > Db/a=r9", "Db a gets a new value for data.key"),
+            ("> > Db/a=#=todo", "> > Db/a=#=todo", ""),
+            ("> > Db/a=fixed", "> > Db/a=fixed=wrong", ""),
+            ("> Db/a=# > Db/a=x#", "> Db/a=# > Db/a=x#=#", ""),
+            ("Db/a=# > Db/a=# > Db/a=#", "Db/a=# > Db/a=# > Db/a=r9=#", ""),
+            ("> > Db/a", "> > Db/a ~Db/a", "Db a gets a new value for spec.template"),
+            ("> > Db/a ~Db/a", "> > Db/a ~Db/a", ""),
+            ("> > Db/a ~Db/a", "> > Db/a ~Db/a ~Db/a", "Db a gets a new value for spec.template"),
+        ] {
+            let baseline = Baseline::new(&[&run(reference, "r1"), &run(reference, "r2")], None);
+            let states = run(actual, "r3");
+            let symptoms =
+                [baseline.judge(2..3, &states[1], &states[2]), baseline.rewritten(2..3, &states[2])].concat();
+            assert_eq!(symptoms.first().map(Symptom::to_string).unwrap_or_default(), expected, "{actual}");
         }
     }
 

@@ -4,10 +4,10 @@ use super::{Fields, Ignore, flatten, is_within};
 use confidential::{Exposure, mentions_secret};
 use regex::Regex;
 use serde::Serialize;
-use serde_json::{Map, Value, json};
-use std::collections::BTreeSet;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::hash::{BuildHasher, RandomState};
+use std::hash::{BuildHasher, Hash, Hasher, RandomState};
 use std::sync::LazyLock;
 
 /// The kinds that lose data, credentials or an address when they are recreated.
@@ -28,11 +28,16 @@ const INCIDENTAL: [(&str, &[&str]); 8] = [
 const INCIDENTAL_PARTS: [&str; 6] =
     ["/last-applied", "/last-handled", ".kube-api-access-", ".podIP", ".hostIP", ".resourceVersion"];
 
+/// The fields that identify the items of a list.
+const LIST_KEYS: [&str; 3] = ["name", "type", "mountPath"];
+const UUID_PATTERN: &str = "(?-u)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}";
+
+static UUID: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(UUID_PATTERN).ok());
 /// Matches UIDs and times.
 static VOLATILE: LazyLock<Option<Regex>> = LazyLock::new(|| {
     let time = r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?";
     let http_time = r"\w{3}, \d\d \w{3} \d{4} \d\d:\d\d(:\d\d)?";
-    Regex::new(&format!("(?-u)[0-9a-f]{{8}}(-[0-9a-f]{{4}}){{3}}-[0-9a-f]{{12}}|{time}|{http_time}")).ok()
+    Regex::new(&format!("{UUID_PATTERN}|{time}|{http_time}")).ok()
 });
 /// The key of the digests that replace confidential values. It exists only in memory.
 static MASK_KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
@@ -85,10 +90,13 @@ pub(crate) struct Object {
     pub is_derived: bool,
     pub bears_data: bool,
     pub fields: Fields,
+    /// Digests of what differs between runs, but must not change within one: the exact Pod template, and each UUID.
+    pub digests: BTreeMap<String, u64>,
 }
 
 impl Object {
     pub const DELETION: &str = ".metadata.deletionTimestamp";
+    pub const TEMPLATE: &str = ".spec.template";
 
     pub fn is_terminating(&self) -> bool {
         self.fields.contains_key(Self::DELETION)
@@ -127,13 +135,15 @@ impl Rules {
             value["spec"].take();
         }
         let exposure = Exposure::of_resource(&id.group, &format!("{}s", id.kind.to_lowercase()));
-        normalize(&mut value, Place { exposure, generation: &metadata["generation"], in_status: false });
         let incidental = INCIDENTAL.iter().find(|(name, _)| *name == kind).map_or(&[][..], |(_, paths)| paths);
-        let fields = flatten(&value, |path| {
+        let is_masked = |path: &str| {
             incidental.iter().any(|parent| is_within(path, parent))
                 || INCIDENTAL_PARTS.iter().any(|part| path.contains(part))
                 || ignores.iter().any(|ignore| ignore.covers_field(path))
-        });
+        };
+        let digests = digests(&value, matches!(kind, "Deployment" | "StatefulSet" | "DaemonSet"), is_masked);
+        normalize(&mut value, Place { exposure, generation: &metadata["generation"], in_status: false });
+        let fields = flatten(&value, is_masked);
         let prefix = text(&metadata["generateName"]);
         Some(Object {
             uid: text(&metadata["uid"]).to_owned(),
@@ -142,6 +152,7 @@ impl Rules {
             bears_data: DATA_KINDS.contains(&kind)
                 || self.data_kinds.iter().any(|it| it.eq_ignore_ascii_case(&id.kind)),
             fields,
+            digests,
             id,
         })
     }
@@ -200,7 +211,9 @@ fn normalize(value: &mut Value, mut place: Place<'_>) {
         }
         Value::Array(list) => {
             list.iter_mut().for_each(|item| normalize(item, place));
-            if let Some(map) = ["name", "type", "mountPath"].iter().find_map(|key| keyed(list, key)) {
+            if let Some(map) =
+                keys(list).map(|keys| keys.into_iter().map(str::to_owned).zip(list.iter().cloned()).collect())
+            {
                 *value = Value::Object(map);
             } else if place.in_status {
                 list.sort_by_cached_key(Value::to_string);
@@ -223,10 +236,38 @@ fn mask(value: &Value) -> Value {
     format!("<masked {:016x}>", MASK_KEY.hash_one(value)).into()
 }
 
-/// Returns the items by their values of `key`, if that identifies each of them.
-fn keyed(list: &[Value], key: &str) -> Option<Map<String, Value>> {
-    let map: Map<_, _> = list.iter().map_while(|item| Some((item[key].as_str()?.to_owned(), item.clone()))).collect();
-    (map.len() == list.len()).then_some(map)
+/// Returns a key for each item of a list, if a field identifies them.
+fn keys(list: &[Value]) -> Option<Vec<&str>> {
+    LIST_KEYS.iter().find_map(|field| {
+        let keys: Vec<&str> = list.iter().map(|item| item[field].as_str()).collect::<Option<_>>()?;
+        (keys.iter().collect::<BTreeSet<_>>().len() == keys.len()).then_some(keys)
+    })
+}
+
+/// Returns the digests of an object that is not normalized yet. Any change of a workload's template replaces its Pods,
+/// even that of a time or of the order of a list.
+fn digests(object: &Value, is_workload: bool, is_masked: impl Fn(&str) -> bool) -> BTreeMap<String, u64> {
+    let (mut digests, mut template) = (BTreeMap::new(), MASK_KEY.build_hasher());
+    let mut pending = vec![(String::new(), object)];
+    while let Some((path, value)) = pending.pop() {
+        match value {
+            _ if path == ".status" => {}
+            Value::Object(map) => pending.extend(map.iter().map(|(key, inner)| (format!("{path}.{key}"), inner))),
+            Value::Array(list) => match keys(list) {
+                Some(keys) => pending.extend(keys.iter().zip(list).map(|(key, item)| (format!("{path}.{key}"), item))),
+                None => pending.extend((0..).zip(list).map(|(index, item)| (format!("{path}.{index}"), item))),
+            },
+            _ if value.is_null() || is_masked(&path) => {}
+            _ if is_workload && is_within(&path, Object::TEMPLATE) => (path, value).hash(&mut template),
+            _ => {
+                let found = UUID.iter().flat_map(|uuid| uuid.find_iter(text(value))).map(|it| it.as_str());
+                let uuids: Vec<&str> = found.collect();
+                digests.extend((!uuids.is_empty()).then(|| (path, MASK_KEY.hash_one(uuids))));
+            }
+        }
+    }
+    digests.extend(is_workload.then(|| (Object::TEMPLATE.to_owned(), template.finish())));
+    digests
 }
 
 pub(crate) fn text(value: &Value) -> &str {
@@ -235,4 +276,32 @@ pub(crate) fn text(value: &Value) -> &str {
 
 pub(crate) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn digests_show_the_changes_that_fields_hide() {
+        let uuid = |digit: u8| format!("0000000{digit}-0000-4000-8000-000000000000");
+        let env = |names: [&str; 2]| json!({"spec": {"template": {"env": names.map(|name| json!({"name": name}))}}});
+        let time = |year: u16| json!({"spec": {"template": {"at": format!("{year}-01-01T00:00:00Z")}}});
+        for (old, new, ignore, expected) in [
+            (env(["a", "b"]), env(["b", "a"]), None, Some(".spec.template")),
+            (env(["a", "b"]), env(["b", "a"]), Some("*:spec.template.env.a"), None),
+            (time(2020), time(2021), None, Some(".spec.template")),
+            (json!({"data": {"id": uuid(1)}}), json!({"data": {"id": uuid(2)}}), None, Some(".data.id")),
+            (json!({"status": {"id": uuid(1)}}), json!({"status": {"id": uuid(2)}}), None, None),
+        ] {
+            let rules = Rules { ignore: ignore.iter().map(|it| it.parse().unwrap()).collect(), ..Rules::default() };
+            let [old, new] = [old, new].map(|mut object| {
+                (object["kind"], object["metadata"]) = (json!("Deployment"), json!({}));
+                rules.reduce(object).unwrap()
+            });
+            assert_eq!(old.fields, new.fields);
+            let changed = super::super::differing(&old.digests, &new.digests).next();
+            assert_eq!(changed.map(|(path, ..)| path.as_str()), expected);
+        }
+    }
 }

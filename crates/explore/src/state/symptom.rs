@@ -1,9 +1,12 @@
 //! The ways in which a run can differ from its references.
 
-use super::Id;
+use super::{Id, is_within};
 use confidential::Redactor;
 use serde::Serialize;
 use std::fmt;
+
+/// Marks the `step` of a failed assertion as an invariant. The variants of [`Symptom`] are a released interface.
+const INVARIANT: &str = "invariant:";
 
 /// One difference from the references. The variants are ordered from the most to the least serious.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -24,6 +27,35 @@ pub enum Symptom {
 }
 
 impl Symptom {
+    /// Returns the symptom of an invariant that is false after `commit`.
+    pub(crate) fn violation(invariant: &str, commit: String) -> Symptom {
+        Symptom::StepFailed { step: format!("{INVARIANT}{invariant}"), message: commit }
+    }
+
+    /// Returns the invariant that is violated.
+    pub(crate) fn invariant(&self) -> Option<&str> {
+        if let Symptom::StepFailed { step, .. } = self { step.strip_prefix(INVARIANT) } else { None }
+    }
+
+    /// Returns whether the user could not take a step.
+    pub(crate) fn is_rejected_step(&self) -> bool {
+        matches!(self, Symptom::StepFailed { .. }) && self.invariant().is_none()
+    }
+
+    fn field(&self) -> Option<&str> {
+        match self {
+            Symptom::Regenerated { field, .. } | Symptom::Mismatch { field, .. } | Symptom::Field { field, .. } => {
+                Some(field)
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the value of `--ignore` that leaves out the field in every object of its kind.
+    pub(crate) fn ignore_pattern(&self) -> Option<String> {
+        Some(format!("{}:{}", self.object()?.kind, self.field()?.replace('[', "[[]")))
+    }
+
     pub(crate) fn object(&self) -> Option<&Id> {
         match self {
             Symptom::Deleted { object }
@@ -39,6 +71,13 @@ impl Symptom {
         }
     }
 
+    /// Sorts symptoms, the worst first, and removes duplicates. A wrong status usually follows from another symptom.
+    pub(crate) fn sort(symptoms: &mut Vec<Symptom>) {
+        let is_status = |it: &Symptom| matches!(it, Symptom::Field { field, .. } if is_within(field, "status"));
+        symptoms.sort_by(|a, b| (is_status(a), a).cmp(&(is_status(b), b)));
+        symptoms.dedup();
+    }
+
     /// Removes the values that were copied from Secrets.
     pub(crate) fn redact(&mut self, secrets: &Redactor) {
         let texts = match self {
@@ -51,7 +90,17 @@ impl Symptom {
 
     /// Returns whether waiting cannot repair it.
     pub(crate) fn is_final(&self) -> bool {
-        matches!(self, Symptom::Deleted { .. } | Symptom::Created { .. })
+        matches!(self, Symptom::Deleted { .. } | Symptom::Created { .. }) || self.invariant().is_some()
+    }
+
+    /// Returns whether one occurrence is too serious for a pass.
+    pub(crate) fn is_grave(&self) -> bool {
+        self.is_final() || matches!(self, Symptom::Regenerated { .. })
+    }
+
+    /// Returns whether both are the same kind of harm to the same field or object.
+    pub(crate) fn is_same_harm(&self, other: &Symptom) -> bool {
+        self.resembles(other) && self.field() == other.field()
     }
 
     /// Returns whether both are the same kind of harm to the same object.
@@ -59,7 +108,7 @@ impl Symptom {
         let key = |it: &Symptom| {
             (std::mem::discriminant(it), matches!(it, Symptom::Count { actual, expected, .. } if actual > expected))
         };
-        key(self) == key(other) && self.object() == other.object()
+        key(self) == key(other) && self.object() == other.object() && self.invariant() == other.invariant()
     }
 }
 
@@ -96,7 +145,10 @@ impl fmt::Display for Symptom {
                 (None, _) => write!(f, "{object} lacks {field}"),
             },
             Symptom::Unsettled { change } => write!(f, "The cluster keeps changing ({change})"),
-            Symptom::StepFailed { step, message } => write!(f, "The step `{step}` fails ({message})"),
+            Symptom::StepFailed { step, message } => match self.invariant() {
+                Some(invariant) => write!(f, "The invariant `{invariant}` is violated by {message}"),
+                None => write!(f, "The step `{step}` fails ({message})"),
+            },
         }
     }
 }
@@ -117,4 +169,21 @@ fn excerpt(value: &str, other: &str) -> String {
     let end = value.floor_char_boundary(start + WIDTH);
     let dots = |is_cut| if is_cut { "..." } else { "" };
     format!("{}{}{}", dots(start > 0), &value[start..end], dots(end < value.len()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Ignore;
+    use super::*;
+
+    #[test]
+    fn the_suggested_pattern_ignores_the_field() {
+        let object = Id::of(&serde_json::json!({"kind": "ClusterRole", "metadata": {"name": "system:a"}}));
+        for field in ["status.retries", "data.a[0]:b"] {
+            let symptom = Symptom::Regenerated { object: object.clone(), field: field.to_owned() };
+            let ignore: Ignore = symptom.ignore_pattern().unwrap().parse().unwrap();
+            assert!(ignore.selects(&object) && ignore.covers_field(&format!(".{field}")), "{field}");
+            assert!(!ignore.covers_field(".status.other"));
+        }
+    }
 }

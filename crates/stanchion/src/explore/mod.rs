@@ -6,7 +6,10 @@ use crate::cluster::Failure;
 use crate::server::pki::{self, Pki};
 use crate::terminal::{Progress, note};
 use ::explore::state::Ignore;
-use ::explore::{Environment, Options, Replay, Report, Scenario, Scope, Step, Timing};
+use ::explore::{
+    Checks, Environment, ExtraFault, Limit, Options, Oracle, Outcome, Replay, Report, Scenario, Scope, Step, Timing,
+    Verdict, parse_name,
+};
 use apiserver::http::{Tls, TlsFiles, server_config};
 use object::duration::positive;
 use object::internal::version::{self, Version};
@@ -23,18 +26,20 @@ use tokio::signal::unix::{SignalKind, signal};
 /// The exit code if there is no result. It differs from the code for findings.
 const ERROR: u8 = 2;
 const INTERRUPTED: u8 = 130;
+/// The number of generated edits with `--thorough`.
+const EDITS: usize = 20;
 
 static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 /// The flags of `stanchion explore`.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Steps to take, in order: a manifest to apply, delete:FILE or run:COMMAND
-    #[arg(value_name = "STEP", required_unless_present = "replay")]
+    /// Steps to take, in order: a manifest to apply, delete:FILE or run:COMMAND [default: a kubebuilder project's samples]
+    #[arg(value_name = "STEP")]
     steps: Vec<Step>,
 
-    /// Shell command that runs the operator in the foreground, with KUBECONFIG set
-    #[arg(long, value_name = "COMMAND", required_unless_present = "replay")]
+    /// Shell command that runs the operator in the foreground, with KUBECONFIG set [default: a kubebuilder project's manager]
+    #[arg(long, value_name = "COMMAND")]
     operator: Option<String>,
 
     /// File or directory of manifests to apply before the operator starts; can be repeated
@@ -49,8 +54,44 @@ pub struct Args {
     #[arg(long)]
     derive: bool,
 
+    /// Use every oracle and fault, and 20 generated edits, unless their flags specify others
+    #[arg(long)]
+    thorough: bool,
+
+    /// Expectations to check without a fault: history, restart, repair or deletion
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = parse_name::<Oracle>)]
+    oracle: Vec<Oracle>,
+
+    /// Further faults to inject: conflict or failed-read
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = parse_name::<ExtraFault>)]
+    fault: Vec<ExtraFault>,
+
+    /// Number of edits to generate from the CRDs; 0 disables them
+    #[arg(long, value_name = "NUMBER")]
+    edits: Option<usize>,
+
+    /// Seed that selects the generated edits
+    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
+    seed: u64,
+
+    /// Shell command that runs an earlier version of the operator, to upgrade from after each step
+    #[arg(long, value_name = "COMMAND")]
+    upgrade_from: Option<String>,
+
+    /// CEL expression that must be true after every commit, or after those of one kind; can be repeated
+    #[arg(long, value_name = "[KIND:]EXPRESSION")]
+    invariant: Vec<String>,
+
+    /// Route the setup's webhooks to the operator, which gets STANCHION_WEBHOOK_PORT and STANCHION_WEBHOOK_CERT_DIR
+    #[arg(long)]
+    webhooks: bool,
+
+    /// Limits that do not prevent a pass: rejected, never-ready, unstable, unrepeated, incomplete or missing-work
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = parse_name::<Limit>)]
+    accept: Vec<Limit>,
+
     /// Repeat the finding in this file; other flags override or extend its settings
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["steps", "derive"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["steps", "derive", "thorough", "oracle", "fault", "edits", "seed"])]
     replay: Option<PathBuf>,
 
     /// Objects or fields not to compare, such as Secret/tls-* or Database:status.attempts; can be repeated
@@ -65,11 +106,11 @@ pub struct Args {
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = positive)]
     time: Duration,
 
-    /// Number of parallel runs [default: three per core, up to 16]
+    /// Number of parallel runs [default: six per core, up to 16]
     #[arg(short, long, value_name = "NUMBER")]
     jobs: Option<NonZeroUsize>,
 
-    /// Time without a change after which an undisturbed step is complete [default: 6s]
+    /// Time without a change after which a step is complete, with or without a fault [default: 6s]
     #[arg(long, value_name = "TIME", value_parser = positive)]
     settle: Option<Duration>,
 
@@ -96,16 +137,25 @@ pub struct Args {
 
 /// Runs the command.
 pub fn run(args: &Args) -> ExitCode {
-    let code = explore(args).unwrap_or_else(|error| {
+    let verdict = explore(args).unwrap_or_else(|error| {
         note!("stanchion: {error}");
-        ERROR
+        output::publish_failure(&Outcome::failed(error.to_string()), args.output);
+        Verdict::NoResult
     });
-    if IS_INTERRUPTED.load(Ordering::Relaxed) { INTERRUPTED } else { code }.into()
+    let code = match verdict {
+        _ if IS_INTERRUPTED.load(Ordering::Relaxed) => INTERRUPTED,
+        Verdict::Pass => 0,
+        Verdict::Findings => 1,
+        Verdict::NoResult => ERROR,
+    };
+    code.into()
 }
 
-fn explore(args: &Args) -> Result<u8, Failure> {
+/// Explores and prints the outcome. After an error, nothing has been printed.
+fn explore(args: &Args) -> Result<Verdict, Failure> {
     let replay = args.replay.as_deref().map(Replay::read).transpose()?;
     let scenario = args.scenario(replay.as_ref().map(|replay| replay.scenario.clone()).unwrap_or_default());
+    let checks = args.checks(replay.as_ref().map(|replay| replay.checks.clone()).unwrap_or_default());
     if let Some(version) = &scenario.kubernetes_version {
         version::select(version.parse()?);
     }
@@ -124,21 +174,39 @@ fn explore(args: &Args) -> Result<u8, Failure> {
         scope: replay.as_ref().map_or(if args.derive { Scope::Derived } else { Scope::Steps }, Scope::Replay),
         time: args.time,
         // A run spends most of its time waiting.
-        jobs: args.jobs.map_or((cores * 3).min(16), usize::from),
+        jobs: args.jobs.map_or((cores * 6).min(16), usize::from),
         is_interrupted: &IS_INTERRUPTED,
         progress: &|report: &Report| show(&output::progress(report)),
     };
     show("undisturbed runs");
-    let report = ::explore::explore(&environment(directory.path())?, &scenario, &options)?;
+    let outcome = ::explore::investigate(&environment(directory.path())?, &scenario, &checks, &options)?;
     drop(progress);
-    output::publish(&report, &args.output_dir, args.output)?;
-    match output::no_result(&report) {
-        Some(reason) => Err(reason.into()),
-        None => Ok((!report.findings.is_empty()).into()),
+    if let Err(error) = output::publish(&outcome, &args.output_dir, args.output) {
+        note!("stanchion: {error}");
+        return Ok(Verdict::NoResult);
     }
+    Ok(outcome.verdict())
 }
 
 impl Args {
+    /// Returns checks with the flags applied. A command line without an operator or without steps is for a project.
+    fn checks(&self, mut checks: Checks) -> Checks {
+        let is_project = self.replay.is_none() && (self.operator.is_none() || self.steps.is_empty());
+        let is_thorough = self.thorough || is_project;
+        checks.oracles.extend(if is_thorough && self.oracle.is_empty() { &Oracle::ALL[..] } else { &self.oracle });
+        checks.faults.extend(if is_thorough && self.fault.is_empty() { &ExtraFault::ALL[..] } else { &self.fault });
+        checks.invariants.extend_from_slice(&self.invariant);
+        checks.accept.extend(&self.accept);
+        Checks {
+            upgrade_from: self.upgrade_from.clone().or(checks.upgrade_from),
+            webhooks: checks.webhooks || self.webhooks || is_project,
+            project: checks.project || is_project,
+            edits: self.edits.unwrap_or(if is_thorough { EDITS } else { 0 }),
+            seed: self.seed,
+            ..checks
+        }
+    }
+
     /// Returns a scenario with the flags applied.
     fn scenario(&self, base: Scenario) -> Scenario {
         Scenario {

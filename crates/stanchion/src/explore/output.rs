@@ -4,7 +4,7 @@ use crate::cluster::Failure;
 use crate::server::shell_word;
 use crate::terminal::{note, say};
 use crate::trace::counted;
-use ::explore::{Finding, Report};
+use ::explore::{Coverage, Finding, Outcome, Report, Verdict};
 use serde::Serialize;
 use std::fs;
 use std::io::Write;
@@ -24,6 +24,15 @@ pub(super) enum Format {
     Junit,
 }
 
+/// The output of `-o json`.
+#[derive(Serialize)]
+struct Json<'a> {
+    verdict: Verdict,
+    findings: &'a [Saved<'a>],
+    #[serde(flatten)]
+    outcome: &'a Outcome,
+}
+
 #[derive(Serialize)]
 struct Saved<'a> {
     #[serde(flatten)]
@@ -40,7 +49,8 @@ pub(super) fn check_writable(directory: &Path) -> Result<(), Failure> {
 }
 
 /// Saves and prints the findings. They are printed even if saving fails.
-pub(super) fn publish(report: &Report, directory: &Path, format: Format) -> Result<(), Failure> {
+pub(super) fn publish(outcome: &Outcome, directory: &Path, format: Format) -> Result<(), Failure> {
+    let report = &outcome.report;
     let (mut findings, mut written) = (Vec::new(), Ok(()));
     for finding in &report.findings {
         let yaml = finding.replay.to_yaml()?;
@@ -56,38 +66,30 @@ pub(super) fn publish(report: &Report, directory: &Path, format: Format) -> Resu
         written = written.and(saved.write(directory, &yaml));
         findings.push(saved);
     }
-    report.warnings.iter().for_each(|warning| note!("warning: {warning}"));
+    let is_void = outcome.verdict() == Verdict::NoResult;
+    let is_reason = |warning: &String| is_void && outcome.doubts.iter().any(|doubt| doubt.message == *warning);
+    report.warnings.iter().filter(|it| !is_reason(it)).for_each(|warning| note!("warning: {warning}"));
     match format {
-        Format::Text => {
-            say!("{} in {}", counted(findings.len() as u64, "finding"), counted(report.runs as u64, "run"));
-            findings.iter().for_each(|saved| say!("\n{}\n  {}", saved.finding.summary, saved.details().join("\n  ")));
-            say!("\n{}", coverage(report));
-        }
-        Format::Json => {
-            let mut json = serde_json::to_value(report)?;
-            json["findings"] = serde_json::to_value(findings)?;
-            say!("{json}");
-        }
-        Format::Junit => print_junit(report, &findings),
+        Format::Text => print_text(outcome, &findings),
+        Format::Json => print_json(outcome, &findings),
+        Format::Junit => print_junit(outcome, &findings),
     }
+    outcome.doubts.iter().filter(|_| is_void).for_each(|doubt| note!("stanchion: no result: {doubt}"));
     written.map_err(|error| unwritable(directory, &error))
+}
+
+/// Prints the machine-readable report of an exploration that has ended with an error.
+pub(super) fn publish_failure(outcome: &Outcome, format: Format) {
+    match format {
+        Format::Text => {}
+        Format::Json => print_json(outcome, &[]),
+        Format::Junit => print_junit(outcome, &[]),
+    }
 }
 
 pub(super) fn progress(report: &Report) -> String {
     let (done, findings) = (report.tested + report.inapplicable.len(), report.findings.len() as u64);
     format!("{done} of {} perturbations, {}", report.planned, counted(findings, "finding"))
-}
-
-/// Returns why the absence of findings proves nothing, if that is so.
-pub(super) fn no_result(report: &Report) -> Option<&'static str> {
-    match report {
-        _ if !report.findings.is_empty() => None,
-        Report { tested: 0, not_run: 1.., .. } => Some("no perturbation was tested; raise --time"),
-        _ if report.tested == 0 || report.tested < report.inapplicable.len() / 2 => {
-            Some("most perturbations could not be injected, because the runs do not repeat; try a longer --settle")
-        }
-        _ => None,
-    }
 }
 
 impl Saved<'_> {
@@ -110,10 +112,11 @@ impl Saved<'_> {
     }
 
     fn details(&self) -> Vec<String> {
-        let Finding { symptoms, history, also_if, .. } = self.finding;
+        let Finding { symptoms, history, also_if, ignore, .. } = self.finding;
         let mut lines = listed(symptoms.iter().skip(1).map(|symptom| format!("{symptom}.")), "more difference");
         lines.extend(history.iter().map(|line| format!("| {line}")));
         lines.extend(listed(also_if.iter().map(|clause| format!("Also if {clause}.")), "more perturbation"));
+        lines.extend(ignore.iter().map(|pattern| format!("If that is intended: --ignore {}", shell_word(pattern))));
         lines.push(format!("Replay: stanchion explore --replay {}", shell_word(&self.replay.to_string_lossy())));
         lines.push(format!("Timeline: {}    Log: {}", self.timeline.display(), self.log.display()));
         lines
@@ -138,8 +141,51 @@ fn coverage(report: &Report) -> String {
     text + "."
 }
 
-fn print_junit(report: &Report, findings: &[Saved<'_>]) {
-    let error = no_result(report).map(|reason| format!(r#"<error message="{reason}"/>"#));
+/// Returns a sentence about the generated edits, if there were any.
+fn field_coverage(outcome: &Outcome) -> Option<String> {
+    let count = |coverage| outcome.fields.values().filter(|it| **it == coverage).count();
+    let results = [
+        (Coverage::Applied, "applied"),
+        (Coverage::Finding, "with a finding"),
+        (Coverage::NoEffect, "without an effect"),
+        (Coverage::Inconclusive, "inconclusive"),
+        (Coverage::Rejected, "rejected"),
+    ];
+    let edited: usize = results.iter().map(|(coverage, _)| count(*coverage)).sum();
+    let parts = results.iter().filter(|(it, _)| count(*it) > 0).map(|(it, words)| format!("; {} {words}", count(*it)));
+    let fields = counted(outcome.fields.len() as u64, "field");
+    (!outcome.fields.is_empty())
+        .then(|| format!("Edited {edited} of {fields}, which -o json lists{}.", parts.collect::<String>()))
+}
+
+/// Returns the hints and the coverage.
+fn summary(outcome: &Outcome) -> String {
+    let hints = outcome.hints.iter().map(|hint| format!("Hint: {hint}."));
+    hints.chain(field_coverage(outcome)).chain([coverage(&outcome.report)]).collect::<Vec<_>>().join("\n")
+}
+
+fn print_text(outcome: &Outcome, findings: &[Saved<'_>]) {
+    let runs = counted(outcome.report.runs as u64, "run");
+    match outcome.verdict() {
+        Verdict::NoResult => say!("No result after {runs}"),
+        Verdict::Pass | Verdict::Findings => say!("{} in {runs}", counted(findings.len() as u64, "finding")),
+    }
+    findings.iter().for_each(|saved| say!("\n{}\n  {}", saved.finding.summary, saved.details().join("\n  ")));
+    say!("\n{}", summary(outcome));
+}
+
+fn print_json(outcome: &Outcome, findings: &[Saved<'_>]) {
+    match serde_json::to_value(Json { verdict: outcome.verdict(), findings, outcome }) {
+        Ok(json) => say!("{json}"),
+        Err(error) => note!("stanchion: failed to print the report: {error}"),
+    }
+}
+
+fn print_junit(outcome: &Outcome, findings: &[Saved<'_>]) {
+    let error = (outcome.verdict() == Verdict::NoResult).then(|| {
+        let reasons = xml(&outcome.doubts.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"));
+        format!(r#"<error message="{}">{reasons}</error>"#, reasons.lines().next().unwrap_or_default())
+    });
     let (tests, failures, errors) = (findings.len() + 1, findings.len(), error.iter().len());
     say!(r#"<?xml version="1.0" encoding="UTF-8"?>"#);
     say!(r#"<testsuites><testsuite name="stanchion explore" tests="{tests}" failures="{failures}" errors="{errors}">"#);
@@ -148,7 +194,10 @@ fn print_junit(report: &Report, findings: &[Saved<'_>]) {
         let (summary, details) = (xml(&saved.finding.summary), xml(&saved.details().join("\n")));
         case(&summary, format!(r#"<failure message="{summary}">{details}</failure>"#));
     }
-    case("coverage", format!("{}<system-out>{}</system-out>", error.unwrap_or_default(), xml(&coverage(report))));
+    let warnings: String = outcome.report.warnings.iter().map(|warning| format!("warning: {warning}\n")).collect();
+    let output =
+        format!("<system-out>{}</system-out><system-err>{}</system-err>", xml(&summary(outcome)), xml(&warnings));
+    case("coverage", error.unwrap_or_default() + &output);
     say!("</testsuite></testsuites>");
 }
 

@@ -1,0 +1,96 @@
+#!/usr/bin/env python3
+"""A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
+
+It is correct unless its arguments name some of the planted bugs.
+"""
+
+import base64
+import http.server
+import json
+import os
+import ssl
+import threading
+import time
+
+from databases import BUGS, DATABASES, Json, send
+
+CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
+PROCESS_ID = os.urandom(8).hex()
+
+reconciled: dict[str, int] = {}
+
+
+def find(path: str) -> Json:
+    try:
+        found = json.load(send("GET", path, tolerated=404))
+    except OSError:
+        if "error-is-absence" not in BUGS:
+            raise
+        return {}
+    return found if found["kind"] != "Status" else {}
+
+
+def reconcile(database: Json) -> None:
+    name, uid = database["metadata"]["name"], database["metadata"]["uid"]
+    old = find(f"{CONFIG_MAPS}/{name}").get("data", {})
+    data = {key: str(value) for key, value in database.get("spec", {}).items()}
+    data["id"] = PROCESS_ID if "new-id" in BUGS else old.get("id", os.urandom(8).hex())
+    if "keeps-settings" in BUGS:
+        data = old | data
+    owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": name, "uid": uid}
+    body = {"metadata": {"name": name, "ownerReferences": [owner]}, "data": data}
+    if data != old and (old or send("POST", CONFIG_MAPS, body, tolerated=409).status == 409):
+        send("PUT", f"{CONFIG_MAPS}/{name}", body)
+    if "rejected" in BUGS:
+        send("POST", CONFIG_MAPS, {"metadata": {"name": "Not_Valid"}}, tolerated=422)
+    if "ignores-conflict" in BUGS:
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"phase": "Ready"}}, tolerated=409)
+
+
+def sweep() -> None:
+    """Deletes the ConfigMap of an earlier process, some time after the state has looked right."""
+    if find(f"{CONFIG_MAPS}/db"):
+        threading.Timer(1.5, send, ["DELETE", f"{CONFIG_MAPS}/db"]).start()
+
+
+class Webhook(http.server.BaseHTTPRequestHandler):
+    def do_POST(self) -> None:
+        review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        patch = json.dumps([{"op": "add", "path": "/metadata/labels", "value": {"by": os.environ["LABEL"]}}])
+        response = {"allowed": True, "patchType": "JSONPatch", "patch": base64.b64encode(patch.encode()).decode()}
+        body = json.dumps(review | {"response": response | {"uid": review["request"]["uid"]}}).encode()
+        self.send_response(200)
+        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+
+def serve_webhook() -> None:
+    directory = os.environ["STANCHION_WEBHOOK_CERT_DIR"]
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(f"{directory}/tls.crt", f"{directory}/tls.key")
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", int(os.environ["STANCHION_WEBHOOK_PORT"])), Webhook)
+    server.socket = tls.wrap_socket(server.socket, server_side=True)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+
+
+def main() -> None:
+    if "STANCHION_WEBHOOK_PORT" in os.environ:
+        serve_webhook()
+    if "sweeps" in BUGS:
+        sweep()
+    while True:
+        try:
+            for database in json.load(send("GET", DATABASES))["items"]:
+                uid, generation = database["metadata"]["uid"], database["metadata"]["generation"]
+                if "once" not in BUGS or reconciled.get(uid) != generation:
+                    reconcile(database)
+                    reconciled[uid] = generation
+        except OSError as error:
+            print(error)
+        time.sleep(0.3)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,79 @@
+//! A change of one field of a manifest.
+
+use crate::error::Cause;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::fmt;
+
+/// Sets or removes a field of one of a step's objects.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Edit {
+    pub kind: String,
+    pub name: String,
+    /// The keys and list indexes that lead to the field. Its parent must exist.
+    pub field: Vec<String>,
+    /// The new value. Without one, the field is removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value: Option<Value>,
+}
+
+impl Edit {
+    /// Returns the edited object.
+    pub fn apply(&self, manifest: &object::Value) -> Result<object::Value, Cause> {
+        let mut root = to_json(manifest);
+        let missing = || format!("{} {} has no place for {}", self.kind, self.name, self.field.join("."));
+        let (last, parents) = self.field.split_last().ok_or_else(missing)?;
+        let parent = parents.iter().try_fold(&mut root, |value, key| match value {
+            Value::Array(list) => list.get_mut(key.parse::<usize>().ok()?),
+            value => value.get_mut(key),
+        });
+        match (parent, self.value.clone()) {
+            (Some(Value::Object(map)), Some(value)) => _ = map.insert(last.clone(), value),
+            (Some(Value::Object(map)), None) => _ = map.remove(last),
+            (Some(Value::Array(list)), Some(value)) => {
+                *last.parse::<usize>().ok().and_then(|index| list.get_mut(index)).ok_or_else(missing)? = value;
+            }
+            _ => return Err(missing().into()),
+        }
+        Ok(object::json::parse(&serde_json::to_vec(&root)?)?)
+    }
+}
+
+/// Converts a manifest. One that is nested too deeply becomes null.
+pub(crate) fn to_json(manifest: &object::Value) -> Value {
+    serde_json::from_slice(&object::json::to_vec(manifest)).unwrap_or_default()
+}
+
+/// Writes a phrase that can follow the name of a file.
+impl fmt::Display for Edit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.value {
+            Some(value) => write!(f, "with {}={value}", self.field.join(".")),
+            None => write!(f, "without {}", self.field.join(".")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_field_is_set_or_removed_if_its_parent_exists() {
+        let manifest = object::yaml::parse(b"spec: {a: 1, l: [{b: 2}]}").unwrap();
+        for (field, value, expected) in [
+            ("spec.a", None, Some(json!({"l": [{"b": 2}]}))),
+            ("spec.l.0.b", Some(json!(3)), Some(json!({"a": 1, "l": [{"b": 3}]}))),
+            ("spec.l.0", Some(json!(3)), Some(json!({"a": 1, "l": [3]}))),
+            ("spec.l.1", Some(json!(3)), None),
+            ("spec.x.y", Some(json!(3)), None),
+            ("spec.a.y", None, None),
+        ] {
+            let field = field.split('.').map(str::to_owned).collect();
+            let edit = Edit { kind: String::new(), name: String::new(), field, value };
+            assert_eq!(edit.apply(&manifest).ok().map(|it| to_json(&it)["spec"].clone()), expected, "{edit}");
+        }
+    }
+}

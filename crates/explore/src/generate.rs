@@ -1,0 +1,332 @@
+//! Generates edits of a custom resource from the schema of its CRD.
+//!
+//! The values satisfy types, enums, bounds, lengths, patterns and required fields. The server decides the rest, such as
+//! CEL rules and webhooks.
+
+use crate::edit::{Edit, to_json};
+use crate::scenario::Manifest;
+use crate::state::{items, text};
+use regex::Regex;
+use serde_json::{Map, Value, json};
+
+/// The depth below which fields are not visited.
+const MAX_DEPTH: usize = 12;
+/// The key of a new map entry, and the value of a string about which nothing is known.
+const WORD: &str = "explore";
+/// Values for the strings whose name or format ends with one of the words.
+const STRINGS: [(&[&str], &str); 9] = [
+    (&["timeout", "interval", "duration", "period", "ttl", "delay"], "90s"),
+    (&["memory", "storage", "size", "capacity", "limit"], "2Gi"),
+    (&["image"], "example.com/explore:2"),
+    (&["version", "tag"], "1.2.3"),
+    (&["url", "uri", "endpoint"], "https://explore.invalid"),
+    (&["schedule"], "0 3 * * *"),
+    (&["path", "dir"], "/explore"),
+    (&["date-time"], "2030-01-01T00:00:00Z"),
+    (&["cpu", "port"], "2"),
+];
+
+/// A field of a custom resource, with one way to change it.
+#[derive(Debug)]
+pub(crate) struct Candidate {
+    /// The field as `KIND:PATH`, in which `*` stands for a list item.
+    pub field: String,
+    /// Absent if no other valid value was found.
+    pub edit: Option<Edit>,
+    /// Lower ranks are tried first.
+    pub rank: u64,
+}
+
+/// Returns the schema of a manifest's version, if one of the manifests is its CRD.
+pub(crate) fn schema<'a>(sample: &Manifest, mut manifests: impl Iterator<Item = &'a Manifest>) -> Option<Value> {
+    let crd = manifests.find(|it| it.defines(&sample.id))?;
+    let (_, version) = sample.object.str_at(&["apiVersion"])?.split_once('/')?;
+    let versions = crd.object.at(&["spec", "versions"])?.as_array()?;
+    let served = versions.iter().find(|it| it.str_at(&["name"]) == Some(version))?;
+    Some(to_json(served.at(&["schema", "openAPIV3Schema"])?))
+}
+
+/// Returns a change of each field of the spec, and a removal of each optional field that the sample has.
+pub(crate) fn candidates(sample: &Manifest, schema: &Value, seed: u64) -> Vec<Candidate> {
+    let walk = Walk { seed };
+    let root = to_json(&sample.object);
+    let changes = walk.changes(&schema["properties"]["spec"], &root["spec"], &["spec".to_owned()]);
+    let candidates = changes.into_iter().map(|change| {
+        let keys = change.leaf.iter().map(|key| if key.parse::<usize>().is_ok() { "*" } else { key });
+        let field = format!("{}:{}", sample.id.kind, keys.collect::<Vec<_>>().join("."));
+        // The fields of the sample, and those near the top, are the most likely to be in use.
+        let weight = if change.is_in_sample { 1 } else { change.leaf.len().pow(2) as u64 };
+        let is_removal = matches!(change.edit, Some((_, None)));
+        let rank = weight * (1 + walk.random(&format!("{field} {is_removal}")) % 1000);
+        let edit = change.edit.map(|(field, value)| Edit {
+            kind: sample.id.kind.clone(),
+            name: sample.id.name.clone(),
+            field,
+            value,
+        });
+        Candidate { field, edit, rank }
+    });
+    candidates.collect()
+}
+
+struct Change {
+    leaf: Vec<String>,
+    is_in_sample: bool,
+    /// The path to set and its value. The path is that of the leaf, or of its highest ancestor that is absent.
+    edit: Option<(Vec<String>, Option<Value>)>,
+}
+
+struct Walk {
+    seed: u64,
+}
+
+impl Walk {
+    /// Returns the changes at and below a path. `current` is null if the sample lacks the field.
+    fn changes(&self, schema: &Value, current: &Value, path: &[String]) -> Vec<Change> {
+        if path.len() > MAX_DEPTH {
+            return Vec::new();
+        }
+        let own = |value: Option<Value>| Change {
+            leaf: path.to_vec(),
+            is_in_sample: !current.is_null(),
+            edit: value.map(|value| (path.to_vec(), Some(value))),
+        };
+        let name = path.last().map_or("", String::as_str);
+        let effective = if current.is_null() { &schema["default"] } else { current };
+        match type_of(schema, current) {
+            "object" => {
+                let mut changes = self.members(schema, current, path);
+                if schema["additionalProperties"].is_object() {
+                    changes.push(own(self.with_entry(schema, effective, name)));
+                }
+                changes
+            }
+            "array" => {
+                let mut changes = vec![own(self.with_item(schema, effective, name))];
+                if let Some(first) = items(current).first() {
+                    changes.extend(self.changes(&schema["items"], first, &[path, &["0".to_owned()]].concat()));
+                }
+                changes
+            }
+            _ => vec![own(self.scalar(schema, effective, name))],
+        }
+    }
+
+    /// Returns the changes of an object's fields, including those that only the sample has.
+    fn members(&self, schema: &Value, current: &Value, path: &[String]) -> Vec<Change> {
+        let declared = schema["properties"].as_object().into_iter().flatten();
+        let present = current.as_object().into_iter().flat_map(Map::keys);
+        let others = present.filter(|key| schema["properties"].get(key).is_none());
+        let mut changes = Vec::new();
+        for (key, inner) in declared.chain(others.map(|key| (key, &schema["additionalProperties"]))) {
+            let leaf = [path, std::slice::from_ref(key)].concat();
+            for mut change in self.changes(inner, &current[key], &leaf) {
+                if current.is_null() {
+                    change.edit = change.edit.and_then(|(_, value)| {
+                        let mut parent = self.smallest(schema, "", path.len())?;
+                        parent.as_object_mut()?.insert(key.clone(), value?);
+                        Some((path.to_vec(), Some(parent)))
+                    });
+                }
+                changes.push(change);
+            }
+            if !current[key].is_null() && !items(&schema["required"]).iter().any(|it| it == key) {
+                // Server-side apply turns an object that loses its last field into null, which validation rejects.
+                let is_last = current.as_object().is_some_and(|fields| fields.len() == 1);
+                let removed = if is_last { path } else { &leaf };
+                // Any other parent has a removal of its own.
+                if !is_last || path.len() == 1 {
+                    changes.push(Change { edit: Some((removed.to_vec(), None)), leaf, is_in_sample: true });
+                }
+            }
+        }
+        changes
+    }
+
+    /// Returns a map with one more entry.
+    fn with_entry(&self, schema: &Value, current: &Value, name: &str) -> Option<Value> {
+        let mut map = current.as_object().cloned().unwrap_or_default();
+        let keys = if matches!(name, "limits" | "requests") { &["memory", "cpu"][..] } else { &[WORD] };
+        let key = keys.iter().find(|key| !map.contains_key(**key))?;
+        map.insert((*key).to_owned(), self.smallest(&schema["additionalProperties"], key, 0)?);
+        is_at_most(map.len(), &schema["maxProperties"]).then_some(map.into())
+    }
+
+    /// Returns a list with one more item, or else with one fewer.
+    fn with_item(&self, schema: &Value, current: &Value, name: &str) -> Option<Value> {
+        let list = items(current);
+        let item = match list.last() {
+            Some(last) if !last.is_object() && !last.is_array() => self.scalar(&schema["items"], last, name),
+            _ => self.smallest(&schema["items"], name, 0),
+        };
+        match item.filter(|item| !list.contains(item) && is_at_most(list.len() + 1, &schema["maxItems"])) {
+            Some(item) => Some([list, &[item]].concat().into()),
+            None => {
+                list.split_last().filter(|(_, rest)| is_at_least(rest.len(), &schema["minItems"])).map(|it| it.1.into())
+            }
+        }
+    }
+
+    /// Returns a valid value that has only the required fields.
+    fn smallest(&self, schema: &Value, name: &str, depth: usize) -> Option<Value> {
+        if depth > MAX_DEPTH {
+            return None;
+        }
+        match type_of(schema, &Value::Null) {
+            _ if !schema["default"].is_null() => Some(schema["default"].clone()),
+            "object" => {
+                let required = items(&schema["required"]).iter().map(text);
+                let fields = required
+                    .map(|key| Some((key.to_owned(), self.smallest(&schema["properties"][key], key, depth + 1)?)));
+                fields.collect::<Option<Map<_, _>>>().map(Value::Object)
+            }
+            "array" if is_at_least(1, &schema["minItems"]) => {
+                Some(json!([self.smallest(&schema["items"], name, depth + 1)?]))
+            }
+            _ => self.scalar(schema, &Value::Null, name),
+        }
+    }
+
+    /// Returns a valid scalar that differs from `current`.
+    fn scalar(&self, schema: &Value, current: &Value, name: &str) -> Option<Value> {
+        if let Some(members) = schema["enum"].as_array() {
+            let others = members.iter().filter(|it| *it != current && !it.is_null());
+            return others.min_by_key(|it| self.random(&format!("{name} {it}"))).cloned();
+        }
+        match type_of(schema, current) {
+            "boolean" => Some((current != true).into()),
+            "integer" | "number" => number(schema, current, name),
+            "string" => string(schema, text(current), name).map(Value::String),
+            _ => None,
+        }
+    }
+
+    /// Hashes a text with the seed. The result is the same on every platform and in every release.
+    fn random(&self, text: &str) -> u64 {
+        let bytes = self.seed.to_le_bytes().into_iter().chain(text.bytes());
+        // FNV-1a, whose high bits are the better mixed.
+        bytes.fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
+            >> 16
+    }
+}
+
+/// Returns the type of a field. Where the schema leaves it open, the sample decides.
+fn type_of<'a>(schema: &'a Value, current: &Value) -> &'a str {
+    schema["type"].as_str().unwrap_or(match current {
+        Value::Object(_) => "object",
+        Value::Array(_) => "array",
+        Value::Bool(_) => "boolean",
+        Value::Number(_) => "number",
+        Value::String(_) => "string",
+        // A quantity has a pattern. A port or a count has none.
+        Value::Null if schema["x-kubernetes-int-or-string"] != true => "",
+        Value::Null if schema["pattern"].is_string() => "string",
+        Value::Null => "integer",
+    })
+}
+
+fn number(schema: &Value, current: &Value, name: &str) -> Option<Value> {
+    let [minimum, maximum, step] = ["minimum", "maximum", "multipleOf"].map(|key| schema[key].as_f64());
+    let step = step.unwrap_or(1.0);
+    let is_valid = |value: &f64| {
+        minimum.is_none_or(|bound| *value > bound || *value == bound && schema["exclusiveMinimum"] != true)
+            && maximum.is_none_or(|bound| *value < bound || *value == bound && schema["exclusiveMaximum"] != true)
+            && current.as_f64() != Some(*value)
+    };
+    let start = current.as_f64().unwrap_or(if name.to_lowercase().ends_with("port") { 8080.0 } else { step });
+    let values = [Some(start + step), Some(start - step), minimum, minimum.map(|it| it + step), maximum];
+    let value = values.into_iter().flatten().find(is_valid)?;
+    if value.fract() == 0.0 { Some((value as i64).into()) } else { (schema["type"] != "integer").then(|| value.into()) }
+}
+
+fn string(schema: &Value, current: &str, name: &str) -> Option<String> {
+    let pattern = schema["pattern"].as_str().and_then(|pattern| Regex::new(pattern).ok());
+    let names = [name.to_lowercase(), text(&schema["format"]).to_owned()];
+    let suits = |words: &[&str]| words.iter().any(|word| names.iter().any(|name| name.ends_with(word)));
+    let suitable = STRINGS.iter().filter(|(words, _)| suits(words)).map(|(_, value)| *value);
+    let others = [WORD, "explore-2"].into_iter().chain(STRINGS.map(|(_, value)| value));
+    let mut values = incremented(current).into_iter().chain(suitable.chain(others).map(str::to_owned));
+    values.find(|value| {
+        let length = value.chars().count();
+        value != current
+            && is_at_least(length, &schema["minLength"])
+            && is_at_most(length, &schema["maxLength"])
+            && pattern.iter().all(|pattern| pattern.is_match(value))
+    })
+}
+
+/// Increments the last number in a text, which keeps a version, a quantity or a duration valid.
+fn incremented(text: &str) -> Option<String> {
+    let end = text.rfind(|c: char| c.is_ascii_digit())? + 1;
+    let prefix = text[..end].trim_end_matches(|c: char| c.is_ascii_digit());
+    let number = text[prefix.len()..end].parse::<u64>().ok()?.checked_add(1)?;
+    Some(format!("{prefix}{number:0width$}{}", &text[end..], width = end - prefix.len()))
+}
+
+fn is_at_least(count: usize, bound: &Value) -> bool {
+    bound.as_u64().is_none_or(|bound| count as u64 >= bound)
+}
+
+fn is_at_most(count: usize, bound: &Value) -> bool {
+    bound.as_u64().is_none_or(|bound| count as u64 <= bound)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn generate(properties: &str, spec: &str, seed: u64) -> Vec<Candidate> {
+        let schema = format!("properties: {{spec: {{type: object, required: [r], properties: {{{properties}}}}}}}");
+        let schema = to_json(&object::yaml::parse(schema.as_bytes()).unwrap());
+        let sample = Manifest::of(&format!("{{apiVersion: a.io/v1, kind: Db, metadata: {{name: a}}, spec: {spec}}}"));
+        let candidates = candidates(&sample, &schema, seed);
+        for edit in candidates.iter().flat_map(|it| &it.edit) {
+            assert_ne!(edit.apply(&sample.object).unwrap(), sample.object, "{edit}");
+        }
+        candidates
+    }
+
+    #[test]
+    fn each_field_gets_another_valid_value() {
+        for (properties, spec, expected) in [
+            ("r: {type: integer}", "{r: 1}", "with spec.r=2"),
+            ("r: {type: integer, maximum: 3}", "{r: 3}", "with spec.r=2"),
+            ("r: {type: integer, minimum: 3, maximum: 3}", "{r: 3}", "none"),
+            ("r: {type: integer, multipleOf: 5}", "{r: 5}", "with spec.r=10"),
+            ("a: {type: integer, minimum: 10, exclusiveMinimum: true}", "{}", "with spec.a=11"),
+            ("a: {type: boolean, default: true}", "{}", "with spec.a=false"),
+            ("a: {type: boolean}", "{a: false}", "with spec.a=true; without spec"),
+            ("a: {type: boolean}", "{a: false, r: 1}", "with spec.a=true; without spec.a; with spec.r=2"),
+            ("r: {type: string, enum: [x, z]}", "{r: x}", r#"with spec.r="z""#),
+            ("r: {type: string}", "{r: 'db:1.09-slim'}", r#"with spec.r="db:1.10-slim""#),
+            ("syncPeriod: {type: string}", "{}", r#"with spec.syncPeriod="90s""#),
+            ("a: {x-kubernetes-int-or-string: true, pattern: '^[0-9]+Gi$'}", "{}", r#"with spec.a="2Gi""#),
+            ("a: {type: string, pattern: '^[A-Z]$'}", "{}", "none"),
+            ("r: {type: array, items: {type: integer}}", "{r: [1]}", "with spec.r=[1,2]; with spec.r.0=2"),
+            ("r: {type: array, maxItems: 1, items: {type: integer}}", "{r: [1]}", "with spec.r=[]; with spec.r.0=2"),
+            ("a: {type: object, additionalProperties: {type: boolean}}", "{}", r#"with spec.a={"explore":true}"#),
+            (
+                "a: {type: object, required: [b], properties: {b: {type: integer}, c: {type: boolean}}}",
+                "{}",
+                r#"with spec.a={"b":2}; with spec.a={"b":2,"c":true}"#,
+            ),
+            ("r: {type: integer}", "null", r#"with spec={"r":2}"#),
+            ("", "{r: {unknown: 1}}", "with spec.r.unknown=2"),
+        ] {
+            let edits = generate(properties, spec, 0).into_iter();
+            let edits: Vec<_> = edits.map(|it| it.edit.map_or("none".to_owned(), |edit| edit.to_string())).collect();
+            assert_eq!(edits.join("; "), expected, "{properties}");
+        }
+    }
+
+    #[test]
+    fn the_seed_decides_the_order() {
+        let first = |seed| {
+            let candidates = generate("a: {type: boolean}, b: {type: boolean}, c: {type: boolean}", "{}", seed);
+            candidates.into_iter().min_by_key(|it| it.rank).unwrap().field
+        };
+        let firsts: std::collections::BTreeSet<_> = (0..30).map(first).collect();
+        assert_eq!(Vec::from_iter(firsts), ["Db:spec.a", "Db:spec.b", "Db:spec.c"]);
+        assert_eq!(first(7), first(7));
+    }
+}

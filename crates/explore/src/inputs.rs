@@ -1,0 +1,141 @@
+//! The manifests that are in effect after some steps, and the ways in which a state may depend on earlier ones.
+
+use crate::scenario::{Action, Step};
+use crate::state::{Checkpoint, Id, Symptom, differing, is_within};
+use std::collections::BTreeMap;
+
+/// The kinds that operators keep on purpose, because they hold data or a record of past work.
+const RETAINED: [&str; 6] =
+    ["PersistentVolumeClaim", "PersistentVolume", "Secret", "Namespace", "CustomResourceDefinition", "Job"];
+
+/// Returns the steps that give a new cluster the same manifests, and apply each object once. Commands are left out.
+pub(crate) fn fresh(actions: &[Action]) -> Vec<Action> {
+    let mut fresh: Vec<Action> = Vec::new();
+    for action in actions {
+        // A new version takes the place of the old one, which keeps the order of dependencies.
+        let place = fresh.iter().rposition(|earlier| earlier.overlaps(action)).map_or(fresh.len(), |index| index + 1);
+        for earlier in &mut fresh {
+            earlier.manifests.retain(|manifest| !action.declares(&manifest.id));
+        }
+        if matches!(action.step, Step::Apply(_)) {
+            fresh.insert(place, action.clone());
+        }
+        fresh.retain(|it| !it.manifests.is_empty());
+    }
+    fresh
+}
+
+/// Returns a text that is equal for steps that apply and delete the same manifests in the same order.
+pub(crate) fn key(actions: &[Action]) -> String {
+    let mut key = String::new();
+    for action in actions.iter().filter(|action| !action.manifests.is_empty()) {
+        key.push(if matches!(action.step, Step::Delete(_)) { '-' } else { '+' });
+        action.manifests.iter().for_each(|manifest| object::json::write(&mut key, &manifest.object));
+    }
+    key
+}
+
+/// Returns whether some steps replace or delete an object.
+pub(crate) fn has_history(actions: &[Action]) -> bool {
+    key(actions) != key(&fresh(actions))
+}
+
+/// Splits the differences from a new cluster into the wrong ones and those that may be intended.
+pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> (Vec<Symptom>, Vec<Symptom>) {
+    let fresh = fresh(actions);
+    let is_declared = |id: &Id| fresh.iter().any(|action| action.declares(id));
+    let has_removal = actions.iter().flat_map(|action| &action.manifests).any(|manifest| !is_declared(&manifest.id));
+    // A default that a webhook or the operator has stored makes the inputs differ, although the manifests are equal.
+    let has_other_input = differences.iter().any(
+        |it| matches!(it, Symptom::Field { object, field, .. } if is_declared(object) && is_within(field, "spec")),
+    );
+    differences.into_iter().partition(|it| !has_other_input && !may_be_intended(it, has_removal))
+}
+
+fn may_be_intended(difference: &Symptom, has_removal: bool) -> bool {
+    match difference {
+        Symptom::Count { object, actual, expected } if actual > expected => {
+            has_removal || RETAINED.contains(&object.builtin_kind())
+        }
+        Symptom::Count { object, .. } => object.builtin_kind() == "Job",
+        Symptom::Field { field, actual: Some(_), expected: Some(_), .. } if is_within(field, "status.conditions") => {
+            false
+        }
+        Symptom::Field { object, field, .. } => {
+            is_within(field, "status")
+                || is_within(field, "spec.volumeClaimTemplates")
+                || matches!(object.builtin_kind(), "PersistentVolumeClaim" | "Job")
+        }
+        _ => false,
+    }
+}
+
+/// Returns whether a step has changed anything but its own manifests.
+pub(crate) fn has_effect(action: &Action, before: &Checkpoint, after: &Checkpoint) -> bool {
+    let [before, after] = [before, after].map(|state| {
+        state.objects.iter().map(|object| ((&object.id, &object.uid), &object.fields)).collect::<BTreeMap<_, _>>()
+    });
+    differing(&before, &after).any(|((id, _), old, new)| match old.zip(new) {
+        Some((old, new)) if action.declares(id) => differing(old, new).any(|(path, ..)| is_within(path, ".status")),
+        _ => true,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::Manifest;
+
+    /// Parses steps such as `a1+b1 -a1`: a letter is an object, a digit its version, and `-` a deletion.
+    fn steps(text: &str) -> Vec<Action> {
+        let manifest = |word: &str| {
+            let (name, version) = word.split_at(1);
+            Manifest::of(&format!("{{apiVersion: a.io/v1, kind: Db, metadata: {{name: {name}}}, spec: {version}}}"))
+        };
+        let action = |word: &str| {
+            let step = if word.starts_with('-') { Step::Delete(word.into()) } else { Step::Apply(word.into()) };
+            Action { step, manifests: word.trim_start_matches('-').split('+').map(manifest).collect(), edit: None }
+        };
+        text.split_whitespace().map(action).collect()
+    }
+
+    #[test]
+    fn a_new_cluster_gets_only_the_last_version_of_each_object() {
+        for (given, expected) in [
+            ("a1 b1", "a1 b1"),
+            ("a1 a2 a1", "a1"),
+            ("a1 b1 a2", "a2 b1"),
+            ("a1+b1 b2", "a1 b2"),
+            ("a1 -a1", ""),
+            ("a1 -a1 a1", "a1"),
+            ("a1+b1 -a2", "b1"),
+        ] {
+            assert_eq!(key(&fresh(&steps(given))), key(&steps(expected)), "{given}");
+            assert_eq!(has_history(&steps(given)), given != expected, "{given}");
+        }
+    }
+
+    #[test]
+    fn data_and_status_may_depend_on_history() {
+        let id =
+            |kind: &str| Id { group: String::new(), kind: kind.to_owned(), namespace: String::new(), name: "a".into() };
+        let count = |kind, actual, expected| Symptom::Count { object: id(kind), actual, expected };
+        let field = |kind, field: &str| Symptom::Field {
+            object: id(kind),
+            field: field.to_owned(),
+            actual: Some("1".to_owned()),
+            expected: Some("2".to_owned()),
+        };
+        for (given, differences, wrong) in [
+            ("a1 a2", vec![count("Service", 1, 0)], 1),
+            ("a1 -a1", vec![count("Service", 1, 0)], 0),
+            ("a1 -a1 a1", vec![count("Secret", 0, 1)], 1),
+            ("a1 a2", vec![count("PersistentVolumeClaim", 1, 0), count("Job", 0, 1)], 0),
+            ("a1 a2", vec![field("ConfigMap", "data.size"), field("Db", "status.updates")], 1),
+            ("a1 a2", vec![field("Db", "status.conditions.Ready")], 1),
+            ("a1 a2", vec![field("ConfigMap", "data.size"), field("Db", "spec.defaulted")], 0),
+        ] {
+            assert_eq!(classify(&steps(given), differences.clone()).0.len(), wrong, "{given}: {differences:?}");
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! The user's CEL expressions, which must be true after every commit.
+
+use crate::Error;
+use crate::error::Cause;
+use crate::state::Symptom;
+use cel::env::{Env, VariableDecl};
+use cel::interpret::{Limits, Program};
+use cel::library::ExpressionSet;
+use cel::parse::ParserOptions;
+use cel::types::Type;
+use cel::value::Value as Cel;
+use cel_object::dynamic;
+use confidential::Redactor;
+use object::Value;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use store::Key;
+
+/// The cost limit of one evaluation, which equals the budget of a CRD's validation rules.
+const MAX_COST: u64 = 10_000_000;
+
+/// A compiled invariant. All runs share it.
+pub(crate) struct Invariant {
+    text: String,
+    /// The kind whose commits are checked. Without one, every commit is.
+    kind: Option<String>,
+    program: Program,
+    is_evaluated: AtomicBool,
+    first_error: OnceLock<String>,
+}
+
+impl Invariant {
+    /// Compiles `[KIND:]EXPRESSION`.
+    pub fn compile(text: &str) -> Result<Invariant, Error> {
+        let prefix = text.split_once(':').filter(|(kind, _)| kind.trim().chars().all(|c| c.is_ascii_alphanumeric()));
+        let program = program(prefix.map_or(text, |(_, expression)| expression))
+            .map_err(|cause| Error::input(Path::new("--invariant"), cause))?;
+        Ok(Invariant {
+            text: text.to_owned(),
+            kind: prefix.map(|(kind, _)| kind.trim().to_owned()),
+            program,
+            is_evaluated: AtomicBool::new(false),
+            first_error: OnceLock::new(),
+        })
+    }
+
+    /// Returns why the runs so far have not established the invariant.
+    pub fn problem(&self) -> Option<String> {
+        let text = &self.text;
+        match self.first_error.get() {
+            Some(error) => Some(format!("failed to evaluate the invariant `{text}` {error}")),
+            None if self.is_evaluated.load(Ordering::Relaxed) => None,
+            None => Some(format!("the invariant `{text}` was never evaluated, because no object of its kind changed")),
+        }
+    }
+}
+
+fn program(expression: &str) -> Result<Program, Cause> {
+    let variables =
+        [("object", Type::Dyn), ("oldObject", Type::Dyn), ("objects", Type::Dyn), ("operation", Type::String)];
+    let env = Env::kubernetes(ExpressionSet::New)
+        .with_variables(variables.map(|(name, declared)| VariableDecl::new(name, declared)));
+    let checked = cel::check::check(&env, cel::parse::parse(expression, &ParserOptions::default())?)?;
+    if !matches!(checked.result_type(), Type::Bool | Type::Dyn) {
+        return Err(Error::Expected("an expression of type bool").into());
+    }
+    Ok(Program::new(&checked)?)
+}
+
+/// Checks the commits of one run.
+pub(crate) struct Monitor {
+    invariants: Arc<[Invariant]>,
+    objects: BTreeMap<Key, Value>,
+    /// Whether commits are checked. Those of the setup are not.
+    pub is_active: bool,
+    /// The first violation.
+    pub violation: Option<Symptom>,
+}
+
+impl Monitor {
+    pub fn new(invariants: Arc<[Invariant]>) -> Monitor {
+        Monitor { invariants, objects: BTreeMap::new(), is_active: false, violation: None }
+    }
+
+    /// Checks a commit, given the JSON before and after it. `name` describes the object.
+    pub fn commit(&mut self, key: &Key, name: &str, versions: [Option<&[u8]>; 2], secrets: &Redactor) {
+        if self.invariants.is_empty() || self.violation.is_some() {
+            return;
+        }
+        let [old, new] = versions.map(|json| object::json::parse(json?).ok());
+        let (operation, noun, object) = match (&old, &new) {
+            (None, Some(new)) => ("CREATE", "the creation", new),
+            (Some(_), Some(new)) => ("UPDATE", "an update", new),
+            (Some(old), None) => ("DELETE", "the deletion", old),
+            (None, None) => return,
+        };
+        match &new {
+            Some(new) => self.objects.insert(key.clone(), new.clone()),
+            None => self.objects.remove(key),
+        };
+        if !self.is_active {
+            return;
+        }
+        let variables = [
+            ("object", dynamic(object)),
+            ("oldObject", old.as_ref().map_or(Cel::Null, dynamic)),
+            ("objects", Cel::list(self.objects.values().map(dynamic).collect::<Vec<_>>())),
+            ("operation", Cel::borrowed(operation)),
+        ];
+        let kind = object.str_at(&["kind"]).unwrap_or_default();
+        for invariant in self.invariants.iter().filter(|it| it.kind.iter().all(|own| own.eq_ignore_ascii_case(kind))) {
+            invariant.is_evaluated.store(true, Ordering::Relaxed);
+            let error = match invariant.program.eval(&variables, Limits::cost(MAX_COST)).result {
+                Ok(Cel::Bool(true)) => continue,
+                Ok(Cel::Bool(false)) => {
+                    self.violation = Some(Symptom::violation(&invariant.text, format!("{noun} of {name}")));
+                    return;
+                }
+                Ok(_) => "the result is not a bool".to_owned(),
+                Err(error) => secrets.redact(&error.to_string()),
+            };
+            invariant.first_error.get_or_init(|| format!("after {noun} of {name}: {error}"));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Creates a Db with size 3, shrinks it to 1 and deletes it. Returns the violation or the problem.
+    fn check(text: &str) -> String {
+        let invariants: Arc<[Invariant]> = Arc::new([Invariant::compile(text).unwrap()]);
+        let mut monitor = Monitor::new(invariants.clone());
+        monitor.is_active = true;
+        let [large, small] = [&br#"{"kind": "Db", "size": 3}"#[..], br#"{"kind": "Db", "size": 1}"#].map(Some);
+        for versions in [[None, large], [large, small], [small, None]] {
+            monitor.commit(&Key::from("/a"), "Db a", versions, &Redactor::default());
+        }
+        monitor.violation.map(|it| it.to_string()).or(invariants[0].problem()).unwrap_or_default()
+    }
+
+    #[test]
+    fn every_commit_is_checked() {
+        for (text, expected) in [
+            ("Db: object.size > 1", "The invariant `Db: object.size > 1` is violated by an update of Db a"),
+            ("oldObject == null || oldObject.size - object.size <= 1", "by an update of Db a"),
+            ("db: operation != 'DELETE'", "by the deletion of Db a"),
+            ("objects.exists(o, o.kind == 'Db')", "by the deletion of Db a"),
+            ("object.size > 0 ? false : true", "by the creation of Db a"),
+            ("Db: object.sise > 0", "after the creation of Db a: no such key: sise"),
+            ("Db: object.size", "the result is not a bool"),
+            ("Bd: false", "because no object of its kind changed"),
+        ] {
+            assert!(check(text).ends_with(expected), "{text}: {}", check(text));
+        }
+        assert_eq!(check("Db: object.size > 0"), "");
+    }
+
+    #[test]
+    fn invalid_expressions_are_rejected() {
+        for text in ["", "Db:", "1 + 1", "self.size > 0", "object.("] {
+            assert!(Invariant::compile(text).is_err(), "{text}");
+        }
+    }
+}

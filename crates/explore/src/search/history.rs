@@ -1,0 +1,218 @@
+//! Checks that the same manifests lead to the same state, and shrinks the steps of a finding.
+
+use super::{REFERENCES, Search};
+use crate::inputs;
+use crate::reference::{self, Reference, never_ready};
+use crate::rig::{Line, Topic};
+use crate::run::{Guide, Recording};
+use crate::scenario::{Action, Sequence, Step};
+use crate::state::{Baseline, Checkpoint, Symptom};
+use crate::{Error, Finding, Limit, Oracle, Scope};
+use confidential::Redactor;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The number of new clusters for a first comparison. Two are needed to recognize random values.
+pub(super) const SAMPLES: usize = 2;
+
+/// Compares runs with new clusters that get only the last manifests.
+pub(super) struct History<'a> {
+    pub search: &'a Search<'a>,
+    /// The reference of the user's own steps.
+    pub given: &'a Reference,
+    /// The new clusters, by the key of their steps.
+    fresh: Mutex<BTreeMap<String, Arc<Mutex<Fresh>>>>,
+}
+
+/// The final states of new clusters that have taken the same steps.
+#[derive(Default)]
+struct Fresh {
+    states: Vec<Checkpoint>,
+    secrets: Redactor,
+    /// Set if the manifests do not work in a new cluster either. Has the symptoms, if the run failed.
+    failure: Option<Vec<Symptom>>,
+}
+
+pub(super) enum Comparison {
+    Compared {
+        wrong: Vec<Symptom>,
+        tolerated: Vec<Symptom>,
+    },
+    /// There is no new cluster to compare with. Has the symptoms of its run, if that failed.
+    Impossible(Vec<Symptom>),
+}
+
+impl<'a> History<'a> {
+    /// Starts with the states that the references have already reached.
+    pub fn new(search: &'a Search<'a>, given: &'a Reference) -> History<'a> {
+        let (runs, mut fresh) = (given.runs.read(), BTreeMap::new());
+        for step in 0..=given.declarative_steps() {
+            let actions = &given.sequence.actions[..step];
+            if !inputs::has_history(actions) {
+                let states = runs.iter().map(|run| run.checkpoints[step].clone()).collect();
+                let known = Fresh { states, secrets: runs[0].secrets.clone(), failure: None };
+                fresh.insert(inputs::key(actions), Arc::new(Mutex::new(known)));
+            }
+        }
+        History { search, given, fresh: Mutex::new(fresh) }
+    }
+
+    /// Checks each step of a reference, and returns the first with a finding.
+    ///
+    /// Without the oracle, no run is added, and a difference between the existing ones is a warning.
+    pub fn check(&self, reference: &Reference) -> Result<Option<usize>, Error> {
+        let (search, runs) = (self.search, reference.runs.read());
+        let is_enabled = search.checks.oracles.contains(&Oracle::History);
+        let Sequence { actions, first_new } = &reference.sequence;
+        let last = reference.declarative_steps();
+        if let Some(command) = actions.get(last).filter(|_| is_enabled) {
+            search.warn(format!(
+                "the history oracle does not check the steps from `{command}` on, which changes objects"
+            ));
+        }
+        for step in (*first_new).max(1)..=last {
+            let (actions, action) = (&actions[..step], &actions[step - 1]);
+            if matches!(action.step, Step::Run(_)) || !inputs::has_history(actions) {
+                continue;
+            }
+            let steps = Sequence::describe(actions);
+            match self.compare(actions, &runs[0], if is_enabled { SAMPLES } else { 0 })? {
+                Comparison::Compared { wrong, tolerated } => match wrong.first() {
+                    Some(symptom) if !is_enabled => search.warn(format!(
+                        "the same manifests lead to another state after `{steps}`, which --oracle history reports: {symptom}"
+                    )),
+                    Some(symptom) if self.confirm(actions, symptom)? => return Ok(Some(step)),
+                    None if !search.checks.oracles.is_empty() => self.hint(actions, &runs[0], &tolerated),
+                    _ => {}
+                },
+                Comparison::Impossible(_) if is_enabled => {
+                    let message =
+                        format!("the state after `{steps}` was not compared, because a new cluster fails with its manifests");
+                    // That comparison is all that a replay without a fault tests.
+                    match search.options.scope {
+                        Scope::Replay(_) => search.doubt(Some(Limit::MissingWork), message),
+                        Scope::Steps | Scope::Derived => search.warn(message),
+                    }
+                }
+                Comparison::Impossible(_) => {}
+            }
+        }
+        Ok(None)
+    }
+
+    /// Compares a run's state after `actions` with that of at least `samples` new clusters.
+    pub fn compare(&self, actions: &[Action], run: &Recording, samples: usize) -> Result<Comparison, Error> {
+        let steps = inputs::fresh(actions);
+        let fresh = self.fresh.lock().entry(inputs::key(&steps)).or_default().clone();
+        let mut fresh = fresh.lock();
+        while fresh.states.len() < samples && fresh.failure.is_none() {
+            let mut sample = self.run(&steps)?;
+            if sample.symptoms.is_empty() && self.works(&sample) {
+                fresh.states.extend(sample.checkpoints.pop());
+                fresh.secrets = sample.secrets;
+            } else {
+                fresh.failure = Some(sample.symptoms);
+            }
+        }
+        if fresh.failure.is_some() || fresh.states.len() < SAMPLES {
+            return Ok(Comparison::Impossible(fresh.failure.clone().unwrap_or_default()));
+        }
+        let baseline = Baseline::new(&fresh.states.chunks(1).collect::<Vec<_>>(), None);
+        let mut differences = baseline.differences(&run.checkpoints[actions.len()]);
+        for secrets in [&run.secrets, &fresh.secrets] {
+            differences.iter_mut().for_each(|symptom| symptom.redact(secrets));
+        }
+        let (wrong, tolerated) = inputs::classify(actions, differences);
+        Ok(Comparison::Compared { wrong, tolerated })
+    }
+
+    /// Reports what may be intended about the last of some steps.
+    pub fn hint(&self, actions: &[Action], run: &Recording, tolerated: &[Symptom]) {
+        let (step, steps) = (actions.len(), Sequence::describe(actions));
+        let hints = &mut self.search.outcome.lock().hints;
+        hints.extend(tolerated.first().map(|it| format!("after `{steps}`, unlike in a new cluster: {it}")));
+        if let Some(action) = actions.last().filter(|action| matches!(action.step, Step::Apply(_)))
+            && actions[..step - 1].iter().all(|earlier| earlier.edit.is_none())
+            && !inputs::has_effect(action, &run.checkpoints[step - 1], &run.checkpoints[step])
+        {
+            hints.insert(format!("the operator changes nothing after `{action}`"));
+        }
+    }
+
+    /// Reports a symptom of the last of some steps if it repeats, with the fewest steps that show it.
+    pub fn confirm(&self, actions: &[Action], symptom: &Symptom) -> Result<bool, Error> {
+        let search = self.search;
+        if self.add_to_finding(actions, symptom) {
+            return Ok(true);
+        }
+        let Some(mut run) = self.repeat(actions, symptom)? else {
+            search.unrepeated(symptom, &format!("after `{}`", Sequence::describe(actions)));
+            return Ok(false);
+        };
+        let (mut actions, mut index) = (actions.to_vec(), 0);
+        let is_replay = matches!(search.options.scope, Scope::Replay(_));
+        while index < actions.len() && actions.len() > 1 && !is_replay && !search.is_late() {
+            let shorter = [&actions[..index], &actions[index + 1..]].concat();
+            match self.repeat(&shorter, symptom)? {
+                Some(shown) => (actions, run) = (shorter, shown),
+                None => index += 1,
+            }
+        }
+        if !self.add_to_finding(&actions, symptom) {
+            let mut replay = search.replay_without_fault(&actions, &run);
+            replay.checks.oracles.insert(Oracle::History);
+            search.outcome.lock().report.findings.push(Finding::new(replay, run));
+        }
+        Ok(true)
+    }
+
+    /// Runs some steps. Those that the user's own sequence starts with end as soon as their state is reached.
+    pub fn run(&self, actions: &[Action]) -> Result<Recording, Error> {
+        self.search.runner.run(actions, Some(&self.guide(actions)), None)
+    }
+
+    /// Returns whether the operator did its work as well as it does for the user's own steps.
+    pub fn works(&self, run: &Recording) -> bool {
+        let runs = self.given.runs.read();
+        run.unresolved.is_subset(&runs[0].unresolved)
+            && never_ready(run).is_subset(&never_ready(&runs[0]))
+            && (!reference::children(run).is_empty() || reference::children(&runs[0]).is_empty())
+    }
+
+    /// Runs some steps, waits for `--patience` after the last, and returns the run if it has the symptom.
+    fn repeat(&self, actions: &[Action], symptom: &Symptom) -> Result<Option<Recording>, Error> {
+        let is_difference = symptom.object().is_some();
+        if is_difference && !inputs::has_history(actions) {
+            return Ok(None);
+        }
+        let mut run = self.search.runner.run_patiently(actions, &self.guide(actions))?;
+        if is_difference
+            && run.symptoms.is_empty()
+            && let Comparison::Compared { wrong, .. } = self.compare(actions, &run, REFERENCES)?
+        {
+            let text =
+                format!("expected: the state of a new cluster after `{}`", Sequence::describe(&inputs::fresh(actions)));
+            run.history.push(Line { topic: Topic::Step, text });
+            run.symptoms = wrong;
+        }
+        Ok(run.symptoms.iter().any(|it| it.is_same_harm(symptom)).then_some(run))
+    }
+
+    /// Adds the steps to the finding that has the same symptom, and returns whether there is one.
+    fn add_to_finding(&self, actions: &[Action], symptom: &Symptom) -> bool {
+        let mut outcome = self.search.outcome.lock();
+        let mut findings = outcome.report.findings.iter_mut();
+        let finding = findings.find(|it| it.symptoms.first().is_some_and(|first| first.is_same_harm(symptom)));
+        finding.map(|it| it.also_if.push(format!("the steps are `{}`", Sequence::describe(actions)))).is_some()
+    }
+
+    fn guide(&self, actions: &[Action]) -> Guide {
+        let pairs = actions.iter().zip(&self.given.sequence.actions);
+        let is_same = |own: &Action, given: &Action| {
+            own.step == given.step && inputs::key(std::slice::from_ref(own)) == inputs::key(std::slice::from_ref(given))
+        };
+        let last_step = pairs.take_while(|(own, given)| is_same(own, given)).count();
+        Guide { last_step, ..reference::guide(&self.given.runs.read(), None) }
+    }
+}

@@ -1,0 +1,94 @@
+//! Reports what the undisturbed runs keep from being tested.
+
+use super::Search;
+use crate::perturbation::Fault;
+use crate::reference::{self, Reference};
+use crate::report::rejections;
+use crate::scenario::Step;
+use crate::{ExtraFault, Limit, Oracle, Replay};
+
+impl Search<'_> {
+    /// Records the doubts, the warnings and the masked fields of a reference.
+    pub(super) fn note_limits(&self, reference: &Reference) {
+        let runs = reference.runs.read();
+        let is_given = reference.sequence.first_new == 0;
+        // A derived step, such as a revert, may be one that the operator does not support.
+        let note = |limit, message| if is_given { self.doubt(Some(limit), message) } else { self.warn(message) };
+        for (id, field) in reference::guide(&runs, None).baseline.masked() {
+            match field {
+                Some(field) => _ = self.outcome.lock().report.masked.insert(id.pattern(Some(&field))),
+                None => self.doubt(
+                    Some(Limit::Unstable),
+                    format!("the undisturbed runs disagree on the number of {id}, which may be a race"),
+                ),
+            }
+        }
+        let unresolved = runs[0].unresolved.iter().filter(|it| runs.iter().all(|run| run.unresolved.contains(*it)));
+        if let Some(requests) = unresolved.cloned().reduce(|all, next| format!("{all}, {next}")) {
+            let message = format!("the server rejected {requests} without any fault, so what follows was not explored");
+            note(Limit::Rejected, message);
+        } else if let Some(requests) = rejections(&runs[0]) {
+            self.warn(format!("the server rejected {requests} without any fault"));
+        }
+        for id in reference::never_ready(&runs[0]) {
+            let remedy = "raise --settle, unless the operator has to talk to its Pods, which are simulated";
+            note(Limit::NeverReady, format!("{id} never became ready; {remedy}"));
+        }
+        for (action, activity) in reference.sequence.actions.iter().zip(&runs[0].activities[1..]) {
+            if activity.user_writes.is_empty() && !matches!(action.step, Step::Run(_)) {
+                self.warn(format!("the step `{action}` changed nothing"));
+            }
+        }
+        let objects = || runs[0].checkpoints.iter().flat_map(|checkpoint| checkpoint.mentioned());
+        for kind in self.runner.scenario.data_kinds.iter().filter(|_| is_given) {
+            if !objects().any(|object| object.id.kind.eq_ignore_ascii_case(kind)) {
+                self.warn(format!("--data-kind {kind} matches no object"));
+            }
+        }
+    }
+
+    /// Records a hint for each requested check that has no place to inject its fault.
+    pub(super) fn note_unused_checks(&self, planned: &[&Fault]) {
+        let note = |is_requested: bool, is_used: fn(&Fault) -> bool, hint: &str| {
+            if is_requested && !planned.iter().copied().any(is_used) {
+                self.outcome.lock().hints.insert(hint.to_owned());
+            }
+        };
+        note(
+            self.checks.oracles.contains(&Oracle::Repair),
+            |fault| matches!(fault, Fault::DeletedChild { .. }),
+            "no child was deleted, because each one holds data, is a Job or has a generated name",
+        );
+        note(
+            self.checks.faults.contains(&ExtraFault::Conflict),
+            |fault| matches!(fault, Fault::Conflict { .. }),
+            "no conflict was injected, because no write specifies a resourceVersion",
+        );
+        note(
+            self.checks.faults.contains(&ExtraFault::FailedRead),
+            |fault| matches!(fault, Fault::FailedRead { .. }),
+            "no read has failed, because the operator sends none during the steps",
+        );
+    }
+
+    /// Records a doubt if the operator no longer does the work that a replay file is about.
+    pub(super) fn note_missing_work(&self, replay: &Replay, reference: &Reference) {
+        let runs = reference.runs.read();
+        let children = reference::common_children(&runs);
+        for (kind, expected) in &replay.children {
+            let actual = children.get(kind).copied().unwrap_or_default();
+            if actual < *expected {
+                let message =
+                    format!("the operator writes {actual} objects of kind {kind}, but wrote {expected} before");
+                self.doubt(Some(Limit::MissingWork), message);
+            }
+        }
+        // The first format has no record of the objects, but a fault at a write names one of their resources.
+        let point =
+            replay.perturbation.as_ref().and_then(|it| it.fault.trigger()).filter(|_| replay.children.is_empty());
+        let mut writes = runs[0].activities.iter().flat_map(|activity| &activity.writes);
+        if let Some(point) = point.filter(|point| !writes.any(|write| write.resource == point.resource)) {
+            self.doubt(Some(Limit::MissingWork), format!("the operator no longer writes {}", point.resource));
+        }
+    }
+}

@@ -1,0 +1,429 @@
+//! Schedules the runs, confirms divergences and groups them.
+
+mod edits;
+mod history;
+mod limits;
+
+use crate::invariant::Invariant;
+use crate::perturbation::{Fault, Perturbation};
+use crate::plan::plan;
+use crate::project::{self, Project};
+use crate::reference::{self, Reference, stuck_deletions};
+use crate::report::unusable;
+use crate::rig::has_webhook;
+use crate::run::{Recording, Runner, Trial};
+use crate::scenario::{Action, Sequence};
+use crate::state::Symptom;
+use crate::verdict::shortfall;
+use crate::{Checks, Doubt, Environment, Error, Finding, Limit, Oracle, Outcome, Replay, Report, Scenario, Step};
+use history::History;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::mem::discriminant;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+/// The number of undisturbed runs from which the perturbations of a sequence are planned.
+const REFERENCES: usize = 3;
+/// How often a run is tried if its fault is not injected, or if its divergence does not repeat.
+const ATTEMPTS: usize = 2;
+/// A run's thread also runs its server, which needs room for deeply nested objects.
+const STACK: usize = 16 << 20;
+
+/// The extent of an exploration.
+pub struct Options<'a> {
+    /// The perturbations to run.
+    pub scope: Scope<'a>,
+    /// The time after which no further perturbation starts.
+    pub time: Duration,
+    /// The number of parallel runs.
+    pub jobs: usize,
+    /// Ends the exploration when it is set.
+    pub is_interrupted: &'a AtomicBool,
+    /// Receives the report so far, after each perturbation.
+    pub progress: &'a (dyn Fn(&Report) + Sync),
+}
+
+/// The perturbations to run.
+#[derive(Clone, Copy)]
+pub enum Scope<'a> {
+    /// Those of the scenario's steps.
+    Steps,
+    /// Those of the derived sequences too.
+    Derived,
+    /// That of a finding. A fix can move the write, so the same fault is then tried at the step's other places.
+    Replay(&'a Replay),
+}
+
+/// Explores a scenario. After an interruption, the report has the findings so far.
+pub fn explore(environment: &Environment, scenario: &Scenario, options: &Options<'_>) -> Result<Report, Error> {
+    let checks = if let Scope::Replay(replay) = options.scope { replay.checks.clone() } else { Checks::default() };
+    Ok(investigate(environment, scenario, &checks, options)?.report)
+}
+
+/// Explores a scenario with further checks. After an interruption, the outcome has the findings so far.
+pub fn investigate(
+    environment: &Environment,
+    scenario: &Scenario,
+    checks: &Checks,
+    options: &Options<'_>,
+) -> Result<Outcome, Error> {
+    let invariants = checks.invariants.iter().map(|text| Invariant::compile(text)).collect::<Result<_, _>>()?;
+    if checks.project {
+        project::check()?;
+    }
+    let steps = if checks.project && scenario.steps.is_empty() { project::samples()? } else { scenario.steps.clone() };
+    let mut actions: Vec<Action> = steps.into_iter().map(Action::load).collect::<Result<_, _>>()?;
+    if let Scope::Replay(replay) = options.scope {
+        replay.edit(&mut actions)?;
+    }
+    let mut setup: Vec<Action> =
+        scenario.setup.iter().cloned().map(Step::Apply).map(Action::load).collect::<Result<_, _>>()?;
+    let mut outcome = Outcome::default();
+    if checks.seed != 0 && checks.edits == 0 {
+        outcome.report.warnings.insert("--seed has no effect without generated edits".to_owned());
+    }
+    let mut completed = scenario.clone();
+    let mut variables = Vec::new();
+    if checks.project {
+        let mut project =
+            Project::open(&setup.iter().chain(&actions).flat_map(|it| &it.manifests).collect::<Vec<_>>())?;
+        if completed.operator.is_empty() {
+            completed.operator = project.build(&environment.directory)?;
+        }
+        completed.service_account.get_or_insert(project.service_account);
+        // The user's setup may have the CRDs that the project's objects need.
+        setup.push(project.setup);
+        variables = project.variables;
+        outcome.report.warnings.extend(project.warnings);
+    } else if checks.webhooks && !setup.iter().flat_map(|action| &action.manifests).any(has_webhook) {
+        return Err(Error::Expected("a webhook that names a Service in the setup, because of --webhooks"));
+    }
+    let runner = Runner {
+        environment,
+        scenario: &completed,
+        checks,
+        setup,
+        variables,
+        invariants,
+        is_interrupted: options.is_interrupted,
+        runs: AtomicUsize::new(0),
+    };
+    let jobs = AtomicUsize::new(options.jobs);
+    let search =
+        Search { runner, scenario, checks, options, jobs, started: Instant::now(), outcome: Mutex::new(outcome) };
+    search.run(Sequence { actions, first_new: 0 })
+}
+
+struct Search<'a> {
+    runner: Runner<'a>,
+    /// The scenario as the user gave it, without what a project adds.
+    scenario: &'a Scenario,
+    checks: &'a Checks,
+    options: &'a Options<'a>,
+    jobs: AtomicUsize,
+    started: Instant,
+    outcome: Mutex<Outcome>,
+}
+
+impl Search<'_> {
+    fn run(self, given: Sequence) -> Result<Outcome, Error> {
+        let derived = self.derive(&given);
+        let mut references = Vec::from_iter(self.reference(given)?);
+        let has_given = !references.is_empty();
+        let result = if has_given { self.extend_and_perturb(&mut references, derived) } else { Ok(()) };
+        match result {
+            Ok(()) => {}
+            Err(Error::Interrupted) => self.doubt(None, "the exploration was interrupted".to_owned()),
+            Err(error) => return Err(error),
+        }
+        references.iter().for_each(|reference| self.note_limits(reference));
+        for problem in self.runner.invariants.iter().filter_map(Invariant::problem) {
+            self.doubt(None, problem);
+        }
+        let mut outcome = self.outcome.into_inner();
+        let report = &mut outcome.report;
+        report.runs = self.runner.runs.into_inner();
+        report.not_run = report.planned - report.tested - report.inapplicable.len();
+        report.findings.sort_by(|a, b| a.symptoms.cmp(&b.symptoms));
+        if let Some(doubt) = shortfall(report).filter(|_| report.findings.is_empty()) {
+            outcome.doubt(doubt, &self.checks.accept);
+        }
+        Ok(outcome)
+    }
+
+    /// Returns the sequences that are explored in addition to the given one.
+    fn derive(&self, given: &Sequence) -> Vec<Sequence> {
+        let mut derived = match self.options.scope {
+            Scope::Replay(_) => return Vec::new(),
+            Scope::Steps => Vec::new(),
+            Scope::Derived => given.derive(),
+        };
+        if self.checks.oracles.contains(&Oracle::Deletion)
+            && let Some(deletion) = given.with_deletion()
+            && !derived.iter().any(|other| deletion.is_prefix_of(other))
+        {
+            derived.insert(0, deletion);
+        }
+        derived
+    }
+
+    /// Does everything that follows the undisturbed runs of the given steps, which are the first reference.
+    fn extend_and_perturb(&self, references: &mut Vec<Reference>, derived: Vec<Sequence>) -> Result<(), Error> {
+        for sequence in derived {
+            references.extend(self.reference(sequence)?);
+        }
+        let history = History::new(self, &references[0]);
+        let wrong_steps = self.in_parallel(references, |reference| history.check(reference))?;
+        let edited = if self.checks.edits > 0 { history.try_edits()? } else { None };
+        for (reference, step) in references.iter_mut().zip(wrong_steps) {
+            // A fault that repairs the wrong state would be blamed for the difference.
+            if let Some(step) = step.filter(|_| !matches!(self.options.scope, Scope::Replay(_))) {
+                self.warn(format!(
+                    "`{}` gets no faults from step {step} on, which is wrong without any",
+                    reference.sequence
+                ));
+                reference.cut_at(step);
+            }
+        }
+        if let Some(sequence) = edited {
+            references.extend(self.reference(sequence)?);
+        }
+        self.perturb_all(references)
+    }
+
+    /// Records the undisturbed runs of a sequence. If they fail, that is an error, a finding or a warning.
+    fn reference(&self, sequence: Sequence) -> Result<Option<Reference>, Error> {
+        let is_given = sequence.first_new == 0;
+        if !is_given && self.is_late() {
+            let message = format!("the derived steps `{sequence}` were not run, because --time was over");
+            self.doubt(Some(Limit::Incomplete), message);
+            return Ok(None);
+        }
+        let (runs, mut failures): (Vec<_>, Vec<_>) =
+            self.record(&sequence)?.into_iter().partition(|run| run.symptoms.is_empty());
+        let Some(run) = failures.pop() else {
+            let is_idle = |run: &&Recording| run.activities.iter().skip(1).all(|it| it.writes.is_empty());
+            return match runs.iter().find(is_idle).filter(|_| is_given) {
+                Some(run) => Err(unusable(run)),
+                None => Ok(Some(Reference::new(sequence, runs))),
+            };
+        };
+        let symptom = &run.symptoms[0];
+        let is_finding = match self.options.scope {
+            _ if symptom.invariant().is_some() => true,
+            // A generated edit that is now rejected cannot show whether its finding is fixed.
+            Scope::Replay(replay @ Replay { perturbation: None, .. }) => {
+                !run.checkpoints.is_empty() && (replay.edits.is_empty() || !symptom.is_rejected_step())
+            }
+            _ => !is_given && !failures.is_empty() && !symptom.is_rejected_step(),
+        };
+        let skipped = format!("the derived steps `{sequence}` were not explored: {symptom}");
+        if is_finding {
+            let replay = self.replay_without_fault(&sequence.actions, &run);
+            self.outcome.lock().report.findings.push(Finding::new(replay, run));
+        } else if is_given {
+            return Err(unusable(&run));
+        } else if symptom.is_rejected_step() {
+            self.warn(skipped);
+        } else {
+            self.doubt(Some(Limit::Unstable), skipped);
+        }
+        Ok(None)
+    }
+
+    /// Runs a sequence undisturbed several times, and finds out whether the operator can run beside itself.
+    fn record(&self, sequence: &Sequence) -> Result<Vec<Recording>, Error> {
+        let mut runs: Vec<Recording> = Vec::new();
+        let failures = |runs: &[Recording]| runs.iter().filter(|run| !run.symptoms.is_empty()).count();
+        while runs.len() < REFERENCES && failures(&runs) < ATTEMPTS {
+            let guide = (!runs.is_empty() && failures(&runs) == 0).then(|| reference::guide(&runs, None));
+            let delays: Vec<u64> = (0..).take(self.jobs().min(REFERENCES - runs.len())).collect();
+            let mut batch = self.in_parallel(&delays, |delay| {
+                // Runs that start in the same second would agree on values that are derived from the time.
+                thread::sleep(Duration::from_millis(delay * 550));
+                let mut run = self.runner.run(&sequence.actions, guide.as_ref(), None)?;
+                let stuck = stuck_deletions(&run);
+                if !stuck.is_empty() && run.symptoms.iter().all(Symptom::is_rejected_step) {
+                    run.symptoms = stuck;
+                }
+                Ok(run)
+            })?;
+            let has_started =
+                |run: &Recording| !run.checkpoints.is_empty() || run.symptoms.iter().any(Symptom::is_final);
+            if batch.iter().any(has_started) && !batch.iter().all(has_started) {
+                self.warn(
+                    "the runs were not parallel, because a second copy of the operator failed to start; \
+                    disable its fixed ports, for example with --health-probe-bind-address=0"
+                        .to_owned(),
+                );
+                self.jobs.store(1, Ordering::Relaxed);
+                batch.retain(has_started);
+            }
+            runs.extend(batch);
+        }
+        Ok(runs)
+    }
+
+    fn perturb_all(&self, references: &[Reference]) -> Result<(), Error> {
+        let mut planned = Vec::new();
+        for reference in references {
+            let new = plan(&reference.runs.read(), self.checks)
+                .into_iter()
+                .filter(|(_, it)| it.last_step() >= reference.sequence.first_new);
+            planned.extend(new.map(|(rank, perturbation)| (rank, reference, perturbation)));
+        }
+        planned.sort_by_key(|(rank, ..)| *rank);
+        let mut planned: Vec<_> = planned.into_iter().map(|(_, reference, it)| (reference, it)).collect();
+        if let (Scope::Replay(replay), [reference]) = (self.options.scope, references) {
+            self.note_missing_work(replay, reference);
+            let Some(recorded) = &replay.perturbation else {
+                let report = &mut self.outcome.lock().report;
+                (report.planned, report.tested) = (1, 1);
+                return Ok(());
+            };
+            self.perturb_each(&[(reference, recorded.clone())])?;
+            if !self.outcome.lock().report.findings.is_empty() {
+                return Ok(());
+            }
+            if !self.outcome.lock().report.inapplicable.is_empty() {
+                self.warn(format!(
+                    "the recorded case no longer occurs, so check that the operator still does this work: {recorded}"
+                ));
+            }
+            let class = |it: &Perturbation| (it.step, it.early_step, discriminant(&it.fault));
+            let has_similar = planned.iter().any(|(_, it)| class(it) == class(recorded));
+            planned.retain(|(_, it)| {
+                it != recorded && if has_similar { class(it) == class(recorded) } else { it.step == recorded.step }
+            });
+        }
+        if !matches!(self.options.scope, Scope::Replay(_)) {
+            self.note_unused_checks(&planned.iter().map(|(_, it)| &it.fault).collect::<Vec<_>>());
+        }
+        self.perturb_each(&planned)
+    }
+
+    fn perturb_each(&self, planned: &[(&Reference, Perturbation)]) -> Result<(), Error> {
+        self.outcome.lock().report.planned += planned.len();
+        let results = self.in_parallel(planned, |(reference, perturbation)| {
+            if self.is_late() {
+                return Ok(());
+            }
+            let is_tested = self.perturb(reference, perturbation)?;
+            if !is_tested && matches!(perturbation.fault, Fault::Upgrade {}) {
+                let message =
+                    format!("the earlier version failed or changed nothing, so this was not tested: {perturbation}");
+                self.doubt(Some(Limit::Incomplete), message);
+            }
+            let report = &mut self.outcome.lock().report;
+            report.tested += usize::from(is_tested);
+            report.inapplicable.extend((!is_tested).then(|| perturbation.to_string()));
+            (self.options.progress)(report);
+            Ok(())
+        });
+        results.map(drop)
+    }
+
+    /// Runs a perturbation and records its finding. Returns false if it could not be injected.
+    fn perturb(&self, reference: &Reference, perturbation: &Perturbation) -> Result<bool, Error> {
+        let attempt = |is_known: &dyn Fn(&Symptom) -> bool| {
+            let guide = reference.guide(&self.runner, perturbation)?;
+            let run =
+                self.runner.run(&reference.sequence.actions, Some(&guide), Some(Trial { perturbation, is_known }))?;
+            if let Some(symptom) = run.symptoms.first().filter(|_| !run.is_injected) {
+                self.unrepeated(symptom, "before a fault was injected");
+            }
+            Ok::<_, Error>(run.is_injected.then_some(run))
+        };
+        let is_known = |symptom: &Symptom| group(&mut self.outcome.lock().report, perturbation, symptom).is_some();
+        let Some(run) = (0..ATTEMPTS).find_map(|_| attempt(&is_known).transpose()).transpose()? else {
+            return Ok(false);
+        };
+        let Some(symptom) = run.symptoms.first().cloned() else { return Ok(true) };
+        if !is_known(&symptom) {
+            reference.extend(&self.runner)?;
+            let is_same = |other: &Symptom| other.resembles(&symptom);
+            let repeat = || Ok::<_, Error>(attempt(&is_same)?.filter(|run| run.symptoms.iter().any(is_same)));
+            if (0..ATTEMPTS).find_map(|_| repeat().transpose()).transpose()?.is_none() {
+                self.unrepeated(&symptom, &format!("if {perturbation}"));
+                return Ok(true);
+            }
+        }
+        let mut replay = self.replay(&reference.sequence.actions);
+        replay.perturbation = Some(perturbation.clone());
+        replay.children = reference::common_children(&reference.runs.read());
+        let report = &mut self.outcome.lock().report;
+        match group(report, perturbation, &symptom) {
+            Some(finding) => finding.also_if.push(perturbation.to_string()),
+            None => report.findings.push(Finding::new(replay, run)),
+        }
+        Ok(true)
+    }
+
+    /// Processes the items in order on `jobs` threads, until one fails. The results have the same order.
+    fn in_parallel<T: Sync, R: Send>(
+        &self,
+        items: &[T],
+        work: impl Fn(&T) -> Result<R, Error> + Sync,
+    ) -> Result<Vec<R>, Error> {
+        let (next, results) = (AtomicUsize::new(0), Mutex::new(BTreeMap::new()));
+        let worker = || {
+            let indexes = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+            for (index, item) in indexes.map_while(|index| Some((index, items.get(index)?))) {
+                let result = work(item).inspect_err(|_| next.store(items.len(), Ordering::Relaxed));
+                results.lock().insert(index, result);
+            }
+        };
+        thread::scope(|scope| {
+            (0..self.jobs().min(items.len()))
+                .try_for_each(|_| thread::Builder::new().stack_size(STACK).spawn_scoped(scope, worker).map(drop))
+        })?;
+        results.into_inner().into_values().collect()
+    }
+
+    /// Returns a replay of some steps. It checks their history only if its finding is about that.
+    fn replay(&self, actions: &[Action]) -> Replay {
+        let mut checks = Checks { edits: 0, seed: 0, ..self.checks.clone() };
+        checks.oracles.retain(|oracle| matches!(oracle, Oracle::Restart | Oracle::Repair));
+        Replay::new(self.scenario, checks, actions)
+    }
+
+    fn replay_without_fault(&self, actions: &[Action], run: &Recording) -> Replay {
+        let mut replay = self.replay(actions);
+        // The run is wrong, and may have too many objects.
+        replay.children = reference::children(run).into_keys().map(|kind| (kind, 1)).collect();
+        replay
+    }
+
+    fn jobs(&self) -> usize {
+        self.jobs.load(Ordering::Relaxed)
+    }
+
+    fn is_late(&self) -> bool {
+        self.started.elapsed() >= self.options.time
+    }
+
+    fn warn(&self, warning: String) {
+        self.outcome.lock().report.warnings.insert(warning);
+    }
+
+    fn doubt(&self, limit: Option<Limit>, message: String) {
+        self.outcome.lock().doubt(Doubt { limit, message }, &self.checks.accept);
+    }
+
+    /// Reports a symptom that is not confirmed.
+    fn unrepeated(&self, symptom: &Symptom, circumstance: &str) {
+        let message = format!("this occurred, but was not confirmed: {symptom} {circumstance}");
+        if symptom.is_grave() { self.doubt(Some(Limit::Unrepeated), message) } else { self.warn(message) }
+    }
+}
+
+/// Returns the finding that probably has the same cause.
+fn group<'r>(report: &'r mut Report, perturbation: &Perturbation, symptom: &Symptom) -> Option<&'r mut Finding> {
+    let is_alike = |other: &Perturbation| other.fault.is_related(&perturbation.fault);
+    let mut alike = report.findings.iter_mut().filter(|finding| finding.replay.perturbation.iter().all(is_alike));
+    // Objects that were deleted together have one cause, whichever of them another run loses.
+    let harms = if symptom.is_final() { usize::MAX } else { 1 };
+    alike.find(|finding| finding.symptoms.iter().take(harms).any(|it| it.resembles(symptom)))
+}

@@ -1,0 +1,168 @@
+//! Decides what an exploration has proved.
+
+use crate::Report;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+/// A report, with everything else that the verdict and the output need.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Outcome {
+    /// The findings and the counts.
+    #[serde(flatten)]
+    pub report: Report,
+    /// The reasons why the absence of findings proves nothing, without the accepted ones.
+    pub doubts: BTreeSet<Doubt>,
+    /// Observations that may be intended, and that do not affect the verdict.
+    pub hints: BTreeSet<String>,
+    /// The fields of the custom resources, as `KIND:FIELD`, if edits were generated.
+    pub fields: BTreeMap<String, Coverage>,
+}
+
+/// The result of an exploration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Verdict {
+    /// The operator's work was tested, and nothing was found.
+    Pass,
+    /// There is at least one finding.
+    Findings,
+    /// Nothing was found, but that proves nothing.
+    NoResult,
+}
+
+/// A reason why the absence of findings proves nothing.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Doubt {
+    /// The name by which the user can accept it, if that is possible.
+    pub limit: Option<Limit>,
+    /// What has happened, and the remedy.
+    pub message: String,
+}
+
+/// A kind of doubt that the user can accept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Limit {
+    /// A request of the operator never succeeds.
+    Rejected,
+    /// A custom resource never becomes ready.
+    NeverReady,
+    /// The undisturbed runs disagree on which objects exist, or only one of them fails.
+    Unstable,
+    /// Irreversible harm has occurred once, and did not repeat.
+    Unrepeated,
+    /// The time was over before most of the work was done.
+    Incomplete,
+    /// In a replay, the operator no longer does the work that the finding was about.
+    MissingWork,
+}
+
+/// What the generated edits have shown about a field. If a field has several edits, the last variant counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Coverage {
+    /// No other value that the schema allows could be generated.
+    NoValue,
+    /// The edit was not selected, or no time was left.
+    Untried,
+    /// Validation or admission has rejected the edit.
+    Rejected,
+    /// The result could not be compared, for example because the operator cannot use the value.
+    Inconclusive,
+    /// The operator has changed nothing.
+    NoEffect,
+    /// The operator has applied the edit as a new cluster does.
+    Applied,
+    /// The edit or its revert has caused a finding.
+    Finding,
+}
+
+impl Outcome {
+    /// Returns the outcome of an exploration that has ended with an error.
+    pub fn failed(message: String) -> Outcome {
+        Outcome { doubts: [Doubt { limit: None, message }].into(), ..Outcome::default() }
+    }
+
+    /// Returns the verdict. A finding is a result even if other work was not tested.
+    pub fn verdict(&self) -> Verdict {
+        if !self.report.findings.is_empty() {
+            Verdict::Findings
+        } else if self.doubts.is_empty() {
+            Verdict::Pass
+        } else {
+            Verdict::NoResult
+        }
+    }
+
+    /// Records a doubt, which is also a warning. An accepted one is only a warning.
+    pub(crate) fn doubt(&mut self, doubt: Doubt, accepted: &BTreeSet<Limit>) {
+        self.report.warnings.insert(doubt.message.clone());
+        if !doubt.limit.is_some_and(|limit| accepted.contains(&limit)) {
+            self.doubts.insert(doubt);
+        }
+    }
+}
+
+/// Returns the doubt that follows from the numbers of perturbations.
+pub(crate) fn shortfall(report: &Report) -> Option<Doubt> {
+    let Report { tested, not_run, planned, .. } = *report;
+    let (limit, message) = if tested == 0 && not_run > 0 {
+        (None, "no perturbation was tested; raise --time".to_owned())
+    } else if tested == 0 || tested < report.inapplicable.len() / 2 {
+        let message = "most perturbations could not be injected, because the runs do not repeat; try a longer --settle";
+        (None, message.to_owned())
+    } else if tested < not_run {
+        (Some(Limit::Incomplete), format!("only {tested} of {planned} perturbations were tested; raise --time"))
+    } else {
+        return None;
+    };
+    Some(Doubt { limit, message })
+}
+
+impl fmt::Display for Doubt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)?;
+        match serde_json::to_value(self.limit) {
+            Ok(serde_json::Value::String(name)) => write!(f, " (if that is expected, pass --accept {name})"),
+            _ => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pass_needs_most_of_the_perturbations() {
+        for (tested, inapplicable, not_run, expected) in [
+            (10, 0, 0, None),
+            (5, 0, 5, None),
+            (1, 1, 0, None),
+            (4, 0, 6, Some(Some(Limit::Incomplete))),
+            (0, 0, 10, Some(None)),
+            (0, 0, 0, Some(None)),
+            (1, 9, 0, Some(None)),
+        ] {
+            let report =
+                Report { tested, not_run, inapplicable: vec![String::new(); inapplicable], ..Report::default() };
+            assert_eq!(shortfall(&report).map(|doubt| doubt.limit), expected, "{report:?}");
+        }
+    }
+
+    #[test]
+    fn only_the_named_limit_is_accepted_and_it_remains_a_warning() {
+        for (limit, expected) in [
+            (Some(Limit::Rejected), Verdict::Pass),
+            (Some(Limit::NeverReady), Verdict::NoResult),
+            (None, Verdict::NoResult),
+        ] {
+            let mut outcome = Outcome::default();
+            outcome.doubt(Doubt { limit, message: "reason".to_owned() }, &[Limit::Rejected].into());
+            assert_eq!(outcome.verdict(), expected);
+            assert!(outcome.report.warnings.contains("reason"));
+        }
+    }
+}
