@@ -12,7 +12,7 @@ import ssl
 import threading
 import time
 
-from databases import BUGS, DATABASES, Json, send
+from databases import BUGS, DATABASES, Json, send  # type: ignore[import-not-found]
 
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 PROCESS_ID = os.urandom(8).hex()
