@@ -3,7 +3,9 @@
 //! An error needs a proof: a root that deploys the object, known inputs, and the rejection by that cluster's server.
 
 use crate::finding::{Cause, Diagnostic, Severity};
-use crate::inventory::Entry;
+use crate::inventory::pairing::Revision;
+use crate::inventory::{Entry, Method};
+use crate::references;
 use crate::settings::{FieldValidation, Settings};
 use object::Value;
 use runtime::internal::Semantics;
@@ -75,6 +77,7 @@ impl Judgement {
 /// What is known about an object and its server.
 pub(crate) struct Facts<'a> {
     pub entry: Entry<'a>,
+    pub revision: Revision<'a>,
     pub settings: &'a Settings,
     /// All diagnostics of the object.
     pub diagnostics: &'a [Diagnostic],
@@ -139,6 +142,13 @@ impl Facts<'_> {
             && self.settings.network.service_node_port_range.is_none();
         let is_catalog_rule =
             error.cause == Cause::CatalogRule && self.settings.validation != Some(FieldValidation::Strict);
+        // Server-side apply merges an incomplete object with the fields of other deployers.
+        let may_be_completed = || {
+            deployer.request(manifest).method == Method::ServerSide
+                && error.message.starts_with(&format!("{}: Required value", error.field))
+                && references::may_be_shared(&self.entry, self.revision)
+        };
+        let may_patch = deployer.may_patch(&manifest.value) || may_refute && may_be_completed();
         let doubts = [
             (manifest.may_lack_value(&error.field), Doubt::UnknownValues),
             (has_later_field && self.may_have_other_version(), Doubt::KubernetesVersion),
@@ -146,7 +156,7 @@ impl Facts<'_> {
             (may_refute && is_out_of_range, Doubt::NodePortRange),
             (may_refute && is_catalog_rule, Doubt::CatalogVersion),
             (self.has_borrowed_crd, Doubt::BorrowedCrd),
-            (deployer.may_patch(&manifest.value) && manifest.field(&error.field).is_none(), Doubt::LiveObject),
+            (may_patch && manifest.field(&error.field).is_none(), Doubt::LiveObject),
             (deployer.ignores(&manifest.value), Doubt::Unreached),
         ];
         let own = doubts.into_iter().find(|(applies, _)| *applies).map(|(_, doubt)| doubt);

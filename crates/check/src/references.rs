@@ -6,6 +6,7 @@
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::origin::Origin;
 use crate::input::{Manifest, type_of};
+use crate::inventory::pairing::Revision;
 use crate::inventory::{Deployer, Entry, Extent, Site, Tool};
 use crate::repository::fields::{entries, given, is_true, list, scalar, text};
 use crate::repository::is_stub;
@@ -66,6 +67,18 @@ pub(crate) fn may_create_in(deployer: &Deployer, namespace: &str) -> bool {
     let target = given(object, &["spec", "destination", "namespace"]).or(given(object, &["spec", "targetNamespace"]));
     let target = target.or((deployer.tool == Tool::Helm).then(|| object.namespace()));
     deployer.extent != Extent::Whole && target.map_or(deployer.extent == Extent::Failed, |target| target == namespace)
+}
+
+/// Returns whether another deployer of the cluster applies an object too, or may do so: its objects are unknown, and Helm
+/// starts the names of objects with that of their release.
+pub(crate) fn may_be_shared(entry: &Entry, revision: Revision) -> bool {
+    let own @ [_, namespace, own_name] = name(entry.manifest);
+    let is_other = |other: &Deployer| other.site == entry.deployer.site && other.name != entry.deployer.name;
+    let may_create = |other: &Deployer| {
+        other.tool != Tool::User && may_create_in(other, namespace) && own_name.starts_with(other.object.name())
+    };
+    revision.deployers.iter().any(|other| is_other(other) && may_create(other))
+        || revision.entries.iter().any(|other| is_other(other.deployer) && name(other.manifest) == own)
 }
 
 /// The objects of one site.

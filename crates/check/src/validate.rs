@@ -269,6 +269,7 @@ impl<'a> Check<'a> {
             diagnostics.retain(|it| !(self.settings.reports_releases && it.message.ends_with(CHART_OMISSION)));
             let facts = Facts {
                 entry,
+                revision,
                 settings: self.settings,
                 diagnostics: &diagnostics,
                 has_borrowed_crd,

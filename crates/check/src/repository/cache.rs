@@ -1,5 +1,6 @@
 //! Stores the output of kustomize and Helm under a digest of everything that they were given.
 
+use super::paths::is_hidden_directory;
 use super::process::{self, RunError};
 use crate::input::files;
 use object::{Value, json};
@@ -70,7 +71,7 @@ impl Cache {
         for argument in command.get_args() {
             add(&mut key, argument.to_str()?.replace(inputs.to_str()?, "").as_bytes());
         }
-        add_tree(&mut key, inputs, &mut budget)?;
+        add_tree(&mut key, inputs, |_| true, &mut budget)?;
         Some(hexadecimal(key.finish().as_ref()))
     }
 
@@ -98,13 +99,14 @@ pub(super) fn digest(bytes: &[u8]) -> String {
     hexadecimal(ring::digest::digest(&SHA256, bytes).as_ref())
 }
 
-/// Returns the digest of settings, and of the content of files and directories.
+/// Returns the digest of settings, and of the content of files and directories. Hidden subdirectories, such as `.git`,
+/// are left out, because they differ between two copies of a repository.
 pub(super) fn digest_inputs(settings: &[Value], paths: &[PathBuf]) -> String {
     let (mut key, mut budget) = (Context::new(&SHA256), MAX_INPUT);
     settings.iter().for_each(|value| add(&mut key, &json::to_vec(value)));
     for path in paths.iter().filter(|path| path.exists()) {
         // Content that cannot be read counts as different in each copy of the repository.
-        if add_tree(&mut key, path, &mut budget).is_none() {
+        if add_tree(&mut key, path, |path| !is_hidden_directory(path), &mut budget).is_none() {
             add(&mut key, std::path::absolute(path).unwrap_or_default().as_os_str().as_encoded_bytes());
         }
     }
@@ -134,7 +136,7 @@ fn add(key: &mut Context, bytes: &[u8]) {
     key.update(bytes);
 }
 
-fn add_tree(key: &mut Context, path: &Path, budget: &mut u64) -> Option<()> {
+fn add_tree(key: &mut Context, path: &Path, is_wanted: fn(&Path) -> bool, budget: &mut u64) -> Option<()> {
     let metadata = path.metadata().ok()?;
     *budget = budget.checked_sub(metadata.len().max(BLOCK))?;
     key.update(&[metadata.is_file().into()]);
@@ -143,11 +145,11 @@ fn add_tree(key: &mut Context, path: &Path, budget: &mut u64) -> Option<()> {
         return Some(());
     }
     let mut names: Vec<_> = fs::read_dir(path).ok()?.map(|it| Some(it.ok()?.file_name())).collect::<Option<_>>()?;
-    names.retain(|name| name != ".git");
+    names.retain(|name| is_wanted(&path.join(name)));
     names.sort();
     for name in names {
         add(key, name.as_encoded_bytes());
-        add_tree(key, &path.join(name), budget)?;
+        add_tree(key, &path.join(name), is_wanted, budget)?;
     }
     add(key, b"");
     Some(())

@@ -126,6 +126,12 @@ impl Context<'_> {
         build
     }
 
+    /// Returns a directory that is not built, and in a review also the files that its kustomization includes.
+    fn inputs_of(&self, directory: &Path) -> BTreeSet<PathBuf> {
+        let plan = self.sources.reviews.then(|| plan::Planner::new(&self.names, false).plan(directory, Vec::new()));
+        plan.into_iter().flat_map(|plan| plan.inputs).chain([directory.to_owned()]).collect()
+    }
+
     /// Records that a chart is needed, and returns its archive if the cache has it.
     fn archive(&self, chart: &RemoteChart, build: &mut Build) -> Option<PathBuf> {
         build.remote_charts.insert(chart.is_known().then(|| chart.clone())?);

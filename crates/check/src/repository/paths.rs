@@ -114,6 +114,10 @@ pub(super) fn canonical(path: impl AsRef<Path>) -> PathBuf {
     path.as_ref().canonicalize().unwrap_or_default()
 }
 
+pub(super) fn is_hidden_directory(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b".")) && path.is_dir()
+}
+
 /// Returns a path of a source, relative to its root.
 pub(super) fn within(written: &str) -> PathBuf {
     clean(Path::new(written.trim_start_matches('/')))

@@ -287,6 +287,8 @@ impl<'a> Declared<'a> {
     fn read_kustomization(&mut self, context: &Context<'_>, references: &References, flux: Kustomization) {
         let owner = Owner::new(&flux.manifest, "spec");
         if context.names.is_named_file(flux.manifest.file()) {
+            let inputs = flux.directory(&context.names, references).map(|(path, _)| context.inputs_of(&path));
+            self.build.opaque(Opaque::Source, Vec::new(), inputs.into_iter().flatten().collect());
             let reason = "only the Kustomizations in a directory are followed";
             return owner.skip(Gap::OutsidePaths, "path", reason, &mut self.build);
         }
@@ -333,6 +335,9 @@ impl<'a> Declared<'a> {
             scan.visit(context, &directory, ignore);
             let resources: Vec<_> = scan.resources.iter().map(|path| path.display().to_string()).collect();
             additions.push(Fragment { value: map! { "resources" => resources }.into(), place: place.clone() });
+        }
+        for file in &scan.undecodable {
+            self.build.opaque(Opaque::Build, Vec::new(), vec![file.clone()]);
         }
         for file in &scan.ignored {
             self.build.skip(&context.names, file, "Flux leaves this file out of its source");

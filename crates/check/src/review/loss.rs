@@ -2,10 +2,10 @@
 
 use crate::input::{qualified_name, type_of};
 use crate::inventory::pairing::Revision;
-use crate::repository::fields::text;
+use crate::repository::fields::{list, text};
 use crate::repository::is_generator;
 use crate::{parallel, platform};
-use keeper::Identity;
+use keeper::ObjectKey;
 use keeper::prune::{Rules, has_claims};
 use object::Value;
 
@@ -36,7 +36,7 @@ impl<'a> Losses<'a> {
     /// Returns the loss from deleting an object. `cause` says why it is deleted.
     pub fn of_deletion(&self, object: &Value, cause: &str) -> Option<Loss> {
         let data = match () {
-            () if is_generator(object) => return Some(Loss::Unknown),
+            () if may_create_data(object) => return Some(Loss::Unknown),
             () if platform::is_application(object) => match self.lost_objects(object, None) {
                 Some(names) if names.is_empty() => return None,
                 Some(names) => names.join(", "),
@@ -51,7 +51,7 @@ impl<'a> Losses<'a> {
     pub fn of_update(&self, old: &Value, new: &Value) -> Option<Loss> {
         let sentence = match () {
             () if old.get("spec") == new.get("spec") => return None,
-            () if is_generator(old) => return Some(Loss::Unknown),
+            () if may_create_data(old) || changes_root(old, new) => return Some(Loss::Unknown),
             () if platform::is_application(old) => match self.lost_objects(old, Some(new)) {
                 Some(names) if names.is_empty() => return None,
                 Some(names) => format!("the update deletes {}", names.join(", ")),
@@ -83,9 +83,39 @@ impl<'a> Losses<'a> {
     }
 }
 
+/// Returns whether a controller creates objects from an object, which are unknown and may be data.
+fn may_create_data(object: &Value) -> bool {
+    let replicates_data = |resource: &Value| {
+        let mut items = list(resource, &["rawItems"]).iter().chain(list(resource, &["namespacedItems"]));
+        !list(resource, &["generators"]).is_empty() || items.any(|item| data_in(item).is_some())
+    };
+    match type_of(object) {
+        (tenancy::api::GROUP, _, "TenantResource" | "GlobalTenantResource") => {
+            list(object, &["spec", "resources"]).iter().any(replicates_data)
+        }
+        _ => is_generator(object),
+    }
+}
+
+/// Returns whether an update gives Flux's operator another source or path for the whole cluster.
+fn changes_root(old: &Value, new: &Value) -> bool {
+    let differs = |key: &&str| old.at(&["spec", "sync", key]) != new.at(&["spec", "sync", key]);
+    type_of(old).2 == "FluxInstance" && ["name", "url", "ref", "path"].iter().any(differs)
+}
+
 /// Returns whether an object is data for the manager's deletion guard.
 pub(crate) fn is_data(object: &Value) -> bool {
-    Identity::of(object).is_some_and(|identity| Rules::default().is_data(&identity.object(), object))
+    Rules::default().is_data(&key(object), object)
+}
+
+fn key(object: &Value) -> ObjectKey {
+    let (group, _, kind) = type_of(object);
+    ObjectKey {
+        group: group.into(),
+        kind: kind.into(),
+        namespace: object.namespace().into(),
+        name: object.name().into(),
+    }
 }
 
 /// Describes the data that is lost when an object is deleted.
@@ -112,7 +142,7 @@ fn scales_claims_away(old: &Value, new: &Value) -> bool {
         start..start.saturating_add(object.at(&["spec", "replicas"]).and_then(Value::as_int).unwrap_or(1))
     });
     text(new, &["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"]) == "Delete"
-        && Identity::of(old).is_some_and(|identity| has_claims(&identity.object(), old))
+        && has_claims(&key(old), old)
         && !before.is_empty()
         && (after.start > before.start || after.end < before.end)
 }

@@ -168,13 +168,15 @@ impl Source<'_> {
                 _ => Some(format!("{}/{name}", directory?)),
             }
         });
-        let patterns = directory.map(str::to_owned).into_iter().chain(values);
-        let files: Vec<PathBuf> = patterns.flat_map(|pattern| self.possible_paths(&pattern)).collect();
+        let mut directories: Vec<PathBuf> = directory.iter().flat_map(|path| self.possible_paths(path)).collect();
+        directories.retain(|path| path.is_dir() && !(written.contains("{{") && paths::is_hidden_directory(path)));
+        let sources = directories.iter().flat_map(|directory| self.context.inputs_of(directory));
+        let files: Vec<PathBuf> = sources.chain(values.flat_map(|path| self.possible_paths(&path))).collect();
         let referenced = list(application, &["spec", "sources"]).iter().filter(|source| source.get("ref").is_some());
         let declared = referenced.chain([self.value]).chain(application.at(&["spec", "destination"])).cloned();
         // An ApplicationSet names its Applications after the paths.
         let top = self.context.names.top(self.owner.manifest.file()).unwrap_or_default();
-        let names = files.iter().map(|file| paths::relative(&top, file).display().to_string().into());
+        let names = directories.iter().map(|path| paths::relative(&top, path).display().to_string().into());
         build.opaque(Opaque::Source, declared.chain(names).collect(), files);
     }
 

@@ -123,6 +123,21 @@ fn an_example_application_excuses_nothing_outside_its_directory() {
 }
 
 #[test]
+#[ignore = "needs git"]
+fn an_incomplete_object_may_patch_that_of_a_release() {
+    let source = "source: {repoURL: 'https://charts.example', chart: web}, destination: {namespace: a}";
+    let applications = application("ServerSideApply=true") + &argo("web", source);
+    let repository = Repository::new(&[("shop.yaml", &applications)]);
+    let partial = |name| object("v1", "Service", name, "spec: {sessionAffinity: None}");
+    repository.write("apps/a.yaml", &partial("db"));
+    repository.reports(".", &["error: Service db: spec.ports: Required value"]);
+    repository.commit();
+    repository.write("apps/a.yaml", &partial("web-metrics"));
+    repository.reports(".", &["it may be a patch of an object that the cluster has"]);
+    repository.reports("--base HEAD .", &["error: Service web-metrics: spec.ports: Required value"]);
+}
+
+#[test]
 fn a_scaffold_and_a_selector_of_clusters_prove_nothing() {
     let repository = Repository::isolated(&[
         (".git/HEAD", ""),

@@ -442,6 +442,10 @@ fn a_change_to_the_unknown_objects_of_flux_is_a_warning() {
             "HelmRelease/a/web",
         ),
         (object("helm.cattle.io/v1", "HelmChart", "db", "spec: {version: ONE}"), "HelmChart/a/db"),
+        (
+            object("fluxcd.controlplane.io/v1", "FluxInstance", "flux", "spec: {sync: {path: ONE}}"),
+            "FluxInstance/a/flux",
+        ),
     ] {
         assert_not_compared(&[CHART, ("cluster/shop.yaml", &shop), ("apps/a.yaml", &objects)], name);
     }
@@ -458,7 +462,7 @@ fn a_change_to_the_unknown_objects_of_flux_is_a_warning() {
 }
 
 #[test]
-#[ignore = "needs git"]
+#[ignore = "needs kubectl"]
 fn a_change_to_the_unknown_objects_of_other_tools_is_a_warning() {
     let prunes = "syncPolicy: {automated: {prune: true}}";
     let chart = "{repoURL: 'https://charts.example', chart: db, helm: {valueFiles: [$own/db/values.yaml]}}";
@@ -476,6 +480,16 @@ fn a_change_to_the_unknown_objects_of_other_tools_is_a_warning() {
         "spec: {generators: [{scmProvider: {github: {organization: ONE}}}], template: {spec: {source: {path: apps}}}}";
     let set = object("argoproj.io/v1alpha1", "ApplicationSet", "all", spec);
     assert_not_compared(&[("set.yaml", &set)], "ApplicationSet/a/all");
+    let overlay = [
+        ("shop.yaml", &*argo("shop", &format!("source: {{path: overlay, plugin: {{}}}}, {prunes}"))),
+        ("overlay/kustomization.yaml", "resources: [../base/a.yaml]"),
+        ("base/a.yaml", &settings("a: ONE")),
+    ];
+    assert_not_compared(&overlay, "Application/a/shop");
+    let items = "[{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: ONE}}]";
+    let spec = format!("spec: {{resyncPeriod: 60s, resources: [{{rawItems: {items}}}]}}");
+    let replication = object("capsule.clastix.io/v1beta2", "TenantResource", "r", &spec);
+    assert_not_compared(&[("r.yaml", &replication)], "TenantResource/a/r");
     assert_not_compared(
         &[("a/main.jsonnet", "import '../b/db.libsonnet'"), ("b/db.libsonnet", "'ONE'")],
         "main.jsonnet",
@@ -484,6 +498,20 @@ fn a_change_to_the_unknown_objects_of_other_tools_is_a_warning() {
         &[("db/helmfile.yaml", "releases:\n- name: db"), ("db/values.yaml", "a: ONE")],
         "helmfile.yaml",
     );
+}
+
+#[test]
+#[ignore = "needs git"]
+fn a_path_of_unknown_parameters_can_be_any_directory() {
+    let template = "{spec: {source: {path: '{{path}}'}, syncPolicy: {automated: {prune: true}}}}";
+    let spec = format!("spec: {{generators: [{{plugin: {{}}}}], template: {template}}}");
+    let set = object("argoproj.io/v1alpha1", "ApplicationSet", "all", &spec);
+    let repository = Repository::new(&[("set.yaml", &set), ("shop/a.yaml", &config_map("a"))]);
+    repository.commit();
+    repository.write("README.md", "Text");
+    repository.reports("--base HEAD .", &[]);
+    std::fs::rename(repository.root.path().join("shop"), repository.root.path().join("store")).unwrap();
+    repository.reports("--base HEAD .", &["the change affects a source that could not be followed"]);
 }
 
 #[test]
