@@ -47,7 +47,13 @@ async fn namespaces_go_to_the_tenants_of_their_makers() {
         assert!(error.is_forbidden() && error.to_string().contains(why), "{error}");
     }
     // Somebody who owns nothing makes namespaces of nobody, but none for others.
-    let mallory = f.person("mallory").await;
+    let rbac = "apiVersion: rbac.authorization.k8s.io/v1, metadata: {name: namespaces}";
+    f.apply(&format!(
+        "{{{rbac}, kind: ClusterRole, rules: [{{apiGroups: [''], resources: [namespaces], verbs: ['*']}}]}}"
+    ))
+    .await;
+    f.apply(&format!("{{{rbac}, kind: ClusterRoleBinding, roleRef: {{kind: ClusterRole, name: namespaces}}, subjects: [{{kind: User, name: mallory}}]}}")).await;
+    let mallory = f.client.acting_as("mallory", &["system:authenticated"]);
     assert_eq!(make(&mallory, "free", None).await.unwrap().label(TENANT), None);
     assert!(make(&mallory, "taken", Some("solar")).await.is_err());
     let api = mallory.api(&client::resources::NAMESPACES);
@@ -64,7 +70,7 @@ async fn namespaces_go_to_the_tenants_of_their_makers() {
     let written = api.update(&whole).await.unwrap();
     assert_eq!(owners(&written), ["solar"]);
     // An administrator may do everything.
-    let admin = f.client.acting_as("root", &["system:masters"]);
+    let admin = f.person("root").await;
     assert_eq!(owners(&make(&admin, "given", Some("wind")).await.unwrap()), ["wind"]);
     // What joins a tenant, moves to another or leaves belongs to whom its label says.
     let api = admin.api(&client::resources::NAMESPACES);

@@ -29,3 +29,12 @@ metadata:
     projectcapsule.dev/active-until: "2026-01-01T00:00:00Z"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: edit}
 subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: carol}]
+---
+apiVersion: capsule.clastix.io/v1beta2
+kind: TenantResource
+metadata:
+  name: helpers
+  namespace: solar-a
+  labels: {projectcapsule.dev/created-by: resource-permit, projectcapsule.dev/managed-by: resource-permit}
+  annotations: {permit.stanchion.dev/deleted-at-expiry: "true"}
+spec: {resources: [], resyncPeriod: 60s}

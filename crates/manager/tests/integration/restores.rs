@@ -52,6 +52,22 @@ async fn a_binding_that_no_permit_lists_is_deleted() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_replication_that_no_permit_lists_is_deleted() {
+    let f = Fixture::new().await;
+    restore(&f, &saved("TenantResource")).await;
+    f.until(crate::common::TR, "solar-a", "helpers", |it| it.is_none()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_namespace_that_is_restored_before_its_tenant_loses_the_old_reference() {
+    let f = Fixture::new().await;
+    let saved = "{apiVersion: v1, kind: Namespace, metadata: {name: early, labels: {capsule.clastix.io/tenant: late},
+        ownerReferences: [{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, name: late, uid: old}]}}";
+    let restored = f.apply_as(&f.client.acting_as("velero", &["system:masters"]), saved).await.unwrap();
+    assert_eq!(restored.at(&["metadata", "ownerReferences"]), None);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_restored_namespace_remains_that_of_a_former_tenant() {
     let f = Fixture::new().await;
     let namespace = restore(&f, &saved("Namespace")).await;

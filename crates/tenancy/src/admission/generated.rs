@@ -5,6 +5,7 @@ use crate::api::GROUP;
 use crate::api::labels::{CONTROLLER, MANAGED_BY, ROLE_BINDING};
 use crate::index::{TENANT_LABEL, is_terminating};
 use crate::shared::Shared;
+use crate::tenant::owners::is_administrator;
 use kinds::read::Read;
 use object::Value;
 use runtime::admission::Request;
@@ -34,7 +35,7 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
             false => Ok(()),
         };
     }
-    if terminating.is_some() || shared.is_administrator(request) {
+    if terminating.is_some() || is_administrator(shared, request) {
         return Ok(());
     }
     Err("Labeling resources as controller managed can only be done by the controller or administrators: \

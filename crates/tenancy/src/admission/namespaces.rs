@@ -12,7 +12,7 @@ use crate::api::tenant::Tenant;
 use crate::generated::reference;
 use crate::index::{TENANT_LABEL, is_owned_by, is_terminating};
 use crate::shared::Shared;
-use crate::tenant::owners::{is_owner, is_tenant_user};
+use crate::tenant::owners::{self, is_owner, is_tenant_user};
 use crate::trust::marks;
 use client::resources::NAMESPACES;
 use object::Value;
@@ -32,7 +32,7 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
     }
     let before = namespace.metadata().cloned();
     let find = |name: Option<&str>| shared.tenancy.tenants.get("", name?);
-    let (requested, is_administrator) = (tenant_label(namespace), shared.is_administrator(request));
+    let (requested, is_administrator) = (tenant_label(namespace), owners::is_administrator(shared, request));
     match request.old {
         // An owner gets a namespace in her tenant even if she has every permission, as a GitOps controller may.
         None if requested.is_none() && !shared.is_named_administrator(request) => {
@@ -40,11 +40,9 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
                 assign(namespace, Some(&tenant.object));
             }
         }
-        None => {
-            if let Some(tenant) = find(requested) {
-                assign(namespace, Some(&tenant));
-            }
-        }
+        // A reference to a Tenant that a restore has not reached yet would delete the namespace.
+        None if requested.is_some() => assign(namespace, find(requested).as_deref()),
+        None => {}
         Some(old) if is_administrator && requested != tenant_label(old) => {
             // An administrator releases a namespace by removing the label and the reference; for a superuser, the label suffices.
             let referenced = references(namespace).first().map(|owner| owner.name).filter(|_| !is_superuser(request));
@@ -116,7 +114,7 @@ pub(super) fn validate(
         return Ok(());
     }
     namespace.into_iter().try_for_each(|namespace| super::bookkeeping::validate(request, namespace))?;
-    let is_administrator = shared.is_administrator(request);
+    let is_administrator = owners::is_administrator(shared, request);
     let is_released =
         |new: &Value| request.old.is_some_and(|old| old.label(FORMER_TENANT).is_some()) && !marks::has_had_tenant(new);
     if shared.trust.namespace_decides() && namespace.is_some_and(is_released) && !is_administrator {

@@ -2,7 +2,7 @@
 
 use crate::api::metadata::Field;
 use crate::shared::Shared;
-use crate::tenant::owners::is_tenant_user;
+use crate::tenant::owners::{is_administrator, is_tenant_user};
 use object::Value;
 use runtime::admission::Request;
 
@@ -10,7 +10,7 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, node: &Value) -> 
     let configuration = shared.configuration();
     let Some(old) = request.old else { return Ok(()) };
     if super::namespaces::is_exempt(shared, request)
-        || shared.is_administrator(request)
+        || is_administrator(shared, request)
         || !is_tenant_user(shared, request)
     {
         return Ok(());

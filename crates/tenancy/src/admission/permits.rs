@@ -9,6 +9,7 @@ use crate::permit::template::PermitTemplate;
 use crate::permit::{Phase, approval};
 use crate::resources::block::parse;
 use crate::shared::Shared;
+use crate::tenant::owners::is_administrator;
 use object::Value;
 use runtime::admission::Request;
 use runtime::internal::confinement::CONFINED;
@@ -99,7 +100,7 @@ pub(super) fn delete(shared: &Shared, request: &Request<'_>) -> Result<(), Strin
     let Some(old) = request.old else { return Ok(()) };
     let namespace = shared.tenancy.namespace(request.namespace);
     if shared.is_controller(request.user)
-        || shared.is_administrator(request)
+        || is_administrator(shared, request)
         || namespace.is_none_or(|n| is_terminating(&n))
     {
         return Ok(());

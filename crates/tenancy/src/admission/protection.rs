@@ -14,6 +14,7 @@ use crate::resources::identity::Account;
 use crate::resources::pages;
 use crate::resources::principal::{TENANT_USERS, is_tenant_principal, principal_of};
 use crate::shared::{REPLICATION_PREFIX, Shared};
+use crate::tenant::owners::is_administrator;
 use client::Cache;
 use client::cache::Selection;
 use keeper::internal::prune::is_generated;
@@ -150,7 +151,7 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     }
     let is_account = is_tenant_principal(request) || shared.is_account(request.user);
     // A backup of a protected object has the labels.
-    let is_restore = request.operation == "CREATE" && shared.is_administrator(request);
+    let is_restore = request.operation == "CREATE" && is_administrator(shared, request);
     if let Some(object) = object.filter(|_| !is_account && !is_restore) {
         forged(request.old, object)?;
     }
@@ -175,12 +176,14 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     };
     let key = format!("{:x}", digest(&target));
     // Some changes, such as those of immutable fields, can be applied only to a new object.
-    if request.operation == "DELETE" && shared.is_administrator(request) && !indexed(shared, BY_FAILED, &key).is_empty()
+    if request.operation == "DELETE"
+        && is_administrator(shared, request)
+        && !indexed(shared, BY_FAILED, &key).is_empty()
     {
         return Ok(());
     }
     // No rendering brings generated values back, so an administrator has to restore them.
-    if request.operation == "UPDATE" && shared.is_administrator(request) && is_generated(&target, old) {
+    if request.operation == "UPDATE" && is_administrator(shared, request) && is_generated(&target, old) {
         return Ok(());
     }
     let parents = indexed(shared, BY_PROTECTED, &key);

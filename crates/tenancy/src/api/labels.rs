@@ -49,6 +49,8 @@ pub const RELABEL: &str = "tenancy.stanchion.dev/relabel";
 pub const HAS_TENANT: &str = "tenancy.stanchion.dev/has-tenant";
 /// The annotations of a namespace that only the manager and admission set.
 pub const BOOKKEEPING: [&str; 3] = [UNRECORDED, RELABEL, HAS_TENANT];
+/// The annotation of a replication or an Application that a permit deletes when it ends. A backup has no other record of that.
+pub const ENDS_WITH_PERMIT: &str = "permit.stanchion.dev/deleted-at-expiry";
 /// The annotation of a permit with the manager's signature of its snapshot.
 pub const SIGNATURE: &str = "permit.stanchion.dev/signature";
 

@@ -4,9 +4,10 @@
 //! the removal of the permit's finalizer. The access would otherwise never end.
 
 use super::controller::stored_items;
-use crate::api::PERMITS;
+use crate::api::labels::ENDS_WITH_PERMIT;
 use crate::api::permit::Permit;
 use crate::api::subject::RBAC;
+use crate::api::{GLOBAL_TENANT_RESOURCES, PERMITS, is_parent};
 use crate::replication::surroundings::Neighbourhood;
 use crate::resources::principal::Principal;
 use crate::shared::Shared;
@@ -48,10 +49,12 @@ struct Strays {
 
 /// Starts the controllers. The keeper must have the inventories of all parents.
 pub(crate) fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
-    for resource in &KINDS {
+    let is_watched = |resource: &&Resource| is_parent(&Kind::new(&resource.api_version(), &resource.kind));
+    let parents = shared.trust.resources().filter(is_watched).cloned();
+    for resource in KINDS.into_iter().chain([GLOBAL_TENANT_RESOURCES]).chain(parents) {
         let label_selector = format!("{MANAGED_BY}={}", Family::ResourcePermit.label());
         let selection = Selection { label_selector, metadata_only: true, ..Selection::default() };
-        let objects = Cache::open(isolated(&shared.client).api(resource), selection);
+        let objects = Cache::open(isolated(&shared.client).api(&resource), selection);
         controller::start(
             tasks,
             Arc::new(Strays { shared: shared.clone(), objects }),
@@ -107,9 +110,12 @@ impl Strays {
             service_account: None,
             prune_without_policy: true,
         };
-        // The policy is lost. Only the deletion of a role or a binding can neither lose a value nor lift a limit.
+        // Only a parent has a record of its policy. Of the other kinds, only a role or a binding can be deleted without losing
+        // a value or lifting a limit.
+        let is_removed =
+            identity.kind.group == RBAC || is_parent(&identity.kind) && live.annotation(ENDS_WITH_PERMIT).is_some();
         let created = live.label(CREATED_BY) == Some(Family::ResourcePermit.label());
-        let deletion = if created && identity.kind.group != RBAC { Deletion::Orphan } else { Deletion::Remove };
+        let deletion = if created && !is_removed { Deletion::Orphan } else { Deletion::Remove };
         let state = State {
             created,
             last_apply: Some(rfc3339(shared.now()).into()),

@@ -203,13 +203,6 @@ impl Shared {
         self.impersonated.lock().get(parent).cloned()
     }
 
-    /// Returns whether the sender of a request is an administrator: a named one, or one with every permission in the cluster.
-    /// Before 0.5, the latter is one only for Namespaces and as an author.
-    pub fn is_administrator(&self, request: &Request<'_>) -> bool {
-        let counts = self.semantics >= Semantics::V0_5 || (request.group, request.resource) == ("", "namespaces");
-        self.is_named_administrator(request) || counts && self.administrators.includes(request, self.now())
-    }
-
     /// Returns whether the sender of a request is in `system:masters`, or the configuration lists it.
     pub fn is_named_administrator(&self, request: &Request<'_>) -> bool {
         is_superuser(request) || self.configuration().administrators.iter().any(|it| it.includes(request))

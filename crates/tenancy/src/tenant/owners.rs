@@ -8,6 +8,7 @@ use crate::api::tenant::{Tenant, TenantOwner};
 use crate::shared::Shared;
 use object::Value;
 use runtime::admission::Request;
+use runtime::internal::Semantics;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The index of TenantOwners by the name of their subject.
@@ -76,6 +77,16 @@ pub fn users(shared: &Shared) -> BTreeSet<Subject> {
     let owners = shared.tenant_owners.list().into_iter().filter_map(|object| TenantOwner::read(&object));
     let aggregated = owners.filter(TenantOwner::is_aggregated).map(|owner| owner.subject());
     shared.configuration().users().into_iter().chain(aggregated).collect()
+}
+
+/// Returns whether the sender of a request is an administrator: a named one, or one with every permission in the cluster.
+/// Before 0.5, the latter is one only for Namespaces, and only if no tenant's rules are meant for that user.
+pub fn is_administrator(shared: &Shared, request: &Request<'_>) -> bool {
+    let counts = || {
+        shared.semantics >= Semantics::V0_5
+            || (request.group, request.resource) == ("", "namespaces") && !is_tenant_user(shared, request)
+    };
+    shared.is_named_administrator(request) || shared.administrators.includes(request, shared.now()) && counts()
 }
 
 /// Returns whether the user is confined to tenants. This includes everyone who is bound to the provisioner role, so the

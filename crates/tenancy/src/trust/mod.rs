@@ -99,6 +99,11 @@ impl Trust {
         }
     }
 
+    /// Returns the namespaced kinds that the running controllers act on.
+    pub fn resources(&self) -> impl Iterator<Item = &Resource> {
+        self.families.iter().flat_map(|family| &family.resources)
+    }
+
     /// Returns whether everything in a namespace that is or was a tenant's is confined, whoever wrote it.
     pub fn namespace_decides(&self) -> bool {
         self.semantics >= Semantics::V0_5

@@ -13,7 +13,7 @@ use crate::quota;
 use crate::shared::administrators::is_allowed;
 use crate::shared::{Shared, rules};
 use crate::tenant::metadata;
-use crate::tenant::owners::{is_owner, is_tenant_user};
+use crate::tenant::owners::{is_administrator, is_owner, is_tenant_user};
 use client::Error;
 use client::resources::CUSTOM_RESOURCE_DEFINITIONS;
 use kinds::read::Read;
@@ -34,7 +34,7 @@ pub(in crate::admission) async fn validate(
     if request.old.is_some_and(|old| Field::Labels.of(old) == Field::Labels.of(namespace)) {
         return Ok(());
     }
-    if namespaces::is_exempt(shared, request) || shared.is_administrator(request) {
+    if namespaces::is_exempt(shared, request) || is_administrator(shared, request) {
         return Ok(());
     }
     let Some(tenant) = shared.tenancy.of(namespace).map_err(String::from)? else { return Ok(()) };

@@ -28,9 +28,9 @@ pub(super) fn includes(
         request.user.starts_with(identity::PREFIX) || is_controller && is_declared_in_namespace(shared, object);
     audience.iter().any(|subject| match (subject.kind.as_str(), subject.name.as_str()) {
         ("Custom", "CapsuleUser") => {
-            is_delegated || !shared.is_administrator(request) && owners::is_tenant_user(shared, request)
+            is_delegated || !owners::is_administrator(shared, request) && owners::is_tenant_user(shared, request)
         }
-        ("Custom", "Administrator") => !is_delegated && shared.is_administrator(request),
+        ("Custom", "Administrator") => !is_delegated && owners::is_administrator(shared, request),
         ("Custom", "TenantOwner") => is_delegated || owners::is_owner(shared, tenant, request),
         ("Custom", "Controller") => is_controller,
         _ => {

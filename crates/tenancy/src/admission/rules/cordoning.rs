@@ -4,7 +4,7 @@ use crate::admission::namespaces::is_exempt;
 use crate::api::labels::CORDONED;
 use crate::index::{TENANT_LABEL, is_terminating};
 use crate::shared::Shared;
-use crate::tenant::owners::{is_owner, is_tenant_user};
+use crate::tenant::owners::{is_administrator, is_owner, is_tenant_user};
 use runtime::admission::Request;
 
 pub fn validate(shared: &Shared, request: &Request<'_>) -> Result<(), String> {
@@ -16,7 +16,7 @@ pub fn validate(shared: &Shared, request: &Request<'_>) -> Result<(), String> {
     if !is_cordoned || !request.subresource.is_empty() || super::is_ephemeral(request) || is_terminating(&namespace) {
         return Ok(());
     }
-    if is_exempt(shared, request) || shared.is_administrator(request) {
+    if is_exempt(shared, request) || is_administrator(shared, request) {
         return Ok(());
     }
     if !is_owner(shared, &*tenant?, request) && !is_tenant_user(shared, request) {

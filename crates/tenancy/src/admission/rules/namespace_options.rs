@@ -8,7 +8,7 @@ use crate::api::metadata::Field;
 use crate::api::subject::is_superuser;
 use crate::index::TENANT_LABEL;
 use crate::tenant::metadata::{apply_to_namespace, of_namespace};
-use crate::tenant::owners::{is_owner, is_tenant_user};
+use crate::tenant::owners::{is_administrator, is_owner, is_tenant_user};
 use object::Value;
 
 pub(super) fn mutate(write: &Write<'_>, namespace: &mut Value) -> Check<bool> {
@@ -34,7 +34,7 @@ pub(super) fn validate(write: &Write<'_>, namespace: &Value) -> Check {
             return deny("ForbiddenMetadata", message);
         }
     }
-    if !shared.is_administrator(request) && (is_tenant_user(shared, request) || is_owner(shared, tenant, request)) {
+    if !is_administrator(shared, request) && (is_tenant_user(shared, request) || is_owner(shared, tenant, request)) {
         check_forbidden("namespace", options.forbidden(), namespace, |field, key, value| {
             !is_changed(field, key) || declared.value(field, key) == value
         })?;

@@ -2,7 +2,7 @@
 
 use super::{Check, Write, deny};
 use crate::api::labels::{PROMOTE, PROMOTE_OWNER};
-use crate::tenant::owners::is_owner;
+use crate::tenant::owners::{is_administrator, is_owner};
 use object::Value;
 
 pub(super) fn validate(write: &Write<'_>, account: &Value) -> Check {
@@ -15,7 +15,7 @@ pub(super) fn validate(write: &Write<'_>, account: &Value) -> Check {
         } else if label == PROMOTE_OWNER && !tenant.spec.permissions.allow_owner_promotion {
             format!("service account {promotion} is disabled for this tenant. Contact your system administrators")
         } else if shared.is_controller(request.user)
-            || shared.is_administrator(request)
+            || is_administrator(shared, request)
             || is_owner(shared, tenant, request)
         {
             continue;

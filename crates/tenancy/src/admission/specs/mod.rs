@@ -18,6 +18,7 @@ use crate::api::{labels, unenforced};
 use crate::limits::Kind;
 use crate::permit::template::PermitTemplate;
 use crate::shared::Shared;
+use crate::tenant::owners::is_administrator;
 use kinds::read::Read;
 use object::selector::Labels;
 use object::{Value, names};
@@ -50,7 +51,7 @@ pub(super) fn mutate(request: &Request<'_>, object: &mut Value) -> bool {
 
 pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&Value>) -> Result<(), String> {
     if !request.subresource.is_empty() {
-        let is_trusted = shared.is_controller(request.user) || shared.is_administrator(request);
+        let is_trusted = shared.is_controller(request.user) || is_administrator(shared, request);
         return if TRUSTED_STATUSES.contains(&request.resource) && !is_trusted {
             Err("only the controller writes this status".to_owned())
         } else {

@@ -1,6 +1,8 @@
 //! Applies and releases the objects of a permit.
 
 use super::{Step, Trouble, parent};
+use crate::api::is_parent;
+use crate::api::labels::ENDS_WITH_PERMIT;
 use crate::api::permit::{Permit, RenderedBlock};
 use crate::replication::surroundings::Neighbourhood;
 use crate::replication::{is_global, spare};
@@ -12,7 +14,7 @@ use crate::tenant::identity;
 use client::{Client, Clock};
 use jiff::Timestamp;
 use keeper::internal::Slice;
-use keeper::{Desired, Extent, Identity, Item, Outcome, Run};
+use keeper::{Deletion, Desired, Extent, Identity, Item, Outcome, Run};
 use runtime::internal::controller::Error;
 use runtime::status::rfc3339;
 use std::collections::BTreeSet;
@@ -175,6 +177,9 @@ pub(super) fn desired(
             if let Some(end) = end {
                 object.set_at(&["metadata", "annotations", ACTIVE_UNTIL], rfc3339(end).into());
             }
+            if policy.deletion == Deletion::Remove && is_parent(&id.kind) {
+                object.set_at(&["metadata", "annotations", ENDS_WITH_PERMIT], "true".into());
+            }
             all.push(Desired { object, tenant: "".into(), origin: "".into(), policy, condition, rendered_from: None });
         }
     }
@@ -184,7 +189,6 @@ pub(super) fn desired(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use keeper::Deletion;
 
     #[test]
     fn an_item_without_a_policy_gets_that_of_its_block() {
