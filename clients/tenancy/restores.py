@@ -52,7 +52,9 @@ def back_up(c: Cluster, kind: str) -> list[Json]:
     saved = []
     for obj in c.get(kind)["items"]:
         metadata = {field: value for field, value in obj["metadata"].items() if field in ("name", "namespace", "labels", "annotations", "managedFields")}
+        # As Velero does, let the volumes and claims bind again.
         obj.get("spec", {}).get("claimRef", {}).pop("uid", None)
+        metadata.get("annotations", {}).pop("pv.kubernetes.io/bind-completed", None)
         if kind == "PersistentVolume" or "solar" in metadata.get("namespace", metadata["name"]) or metadata["name"] in ("data", "parents"):
             saved.append({field: value for field, value in obj.items() if field != "status"} | new(kind, "") | {"metadata": metadata})
     return saved
@@ -102,6 +104,19 @@ def check_restores(semantics: str) -> None:
             deploy(c, application("solar-2/escape", outside("escape")), "solar", "knows no tenant")
             assert c.send("DELETE", path(SHOP), actor="solar").ok
             eventually(lambda: c.get("Application", "solar-1/shop") or c.get("PersistentVolumeClaim", "solar-1/shop-data"), {})
+
+
+def test_a_restored_application_keeps_its_author(_: Cluster) -> None:
+    with Cluster() as c:
+        c.start_server("--in-memory", "--manager", "--authenticate-applications")
+        eventually(lambda: bool(c.get("ClusterRole", "stanchion-application-editor")))
+        c.apply(binding("default/eve", "stanchion-application-editor", user("eve")))
+        eventually(lambda: c.send("GET", path(new("Application", "default/")), actor="eve").ok)
+        for name, actor, expected in (("restored", "", "bob"), ("forged", "eve", "eve")):
+            app = application(f"default/{name}", objects(volume(name)))
+            app["metadata"]["annotations"] = {"app.oam.dev/username": "bob"}
+            response = c.create(app, actor)
+            assert response.ok and response.body["metadata"]["annotations"]["app.oam.dev/username"] == expected, response
 
 
 def test_restores_when_the_author_decides(_: Cluster) -> None:

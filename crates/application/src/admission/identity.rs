@@ -1,8 +1,12 @@
 //! As whom an Application is carried out: written down when somebody declares it.
 
 use crate::api::names::{GROUP, SERVICE_ACCOUNT, USERNAME};
-use object::Value;
+use client::{Client, Resource};
+use object::{Value, map};
 use runtime::admission::Request;
+
+const ACCESS_REVIEWS: Resource =
+    Resource::known("authorization.k8s.io", "v1", "subjectaccessreviews", "SubjectAccessReview", false);
 
 /// Notes who declares an Application in the annotations that the controller follows. Whoever leaves what is declared as it
 /// is changes nothing about that.
@@ -31,6 +35,24 @@ pub fn mutate(request: &Request<'_>, object: &mut Value) -> Result<bool, String>
         }
     }
     Ok(before.as_ref() != object.at(&["metadata", "annotations"]))
+}
+
+/// Returns whether a new Application keeps the author that it names, because its sender could act as that author anyway. A
+/// backup tool must not lend its own permissions to what it restores.
+///
+/// # Errors
+///
+/// The review of the sender's permissions fails.
+#[doc(hidden)]
+pub async fn keeps_author(client: &Client, request: &Request<'_>, object: &Value) -> Result<bool, client::Error> {
+    if request.old.is_some() || object.annotation(USERNAME).is_none_or(|author| ["", request.user].contains(&author)) {
+        return Ok(false);
+    }
+    let attributes = map! { "verb" => "impersonate", "resource" => "*" };
+    let spec = map! { "user" => request.user, "groups" => request.groups.to_vec(), "resourceAttributes" => attributes };
+    let review = map! { "apiVersion" => ACCESS_REVIEWS.api_version(), "kind" => &*ACCESS_REVIEWS.kind, "spec" => spec };
+    let review = client.api(&ACCESS_REVIEWS).create("", &review.into()).await?;
+    Ok(review.at(&["status", "allowed"]) == Some(&Value::Bool(true)))
 }
 
 #[cfg(test)]

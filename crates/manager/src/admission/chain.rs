@@ -245,6 +245,12 @@ impl Admission {
         if is_definition {
             return Ok(Box::pin(definitions::mutate(self.client()?, request, object)).await? || changed);
         }
+        if self.authenticates && is_application(request) {
+            let review = Box::pin(identity::keeps_author(self.client()?, request, object)).await;
+            if review.map_err(|error| Rejection::Unavailable(format!("failed to review the author: {error}")))? {
+                return Ok(changed);
+            }
+        }
         Ok(self.mutate_application(request, object)? || changed)
     }
 
