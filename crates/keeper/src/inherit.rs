@@ -12,6 +12,7 @@ use crate::keeper::Desired;
 use crate::names::{CREATED_BY, Family, MANAGED_BY, PROTECTED_BY};
 use crate::plan::{Rivals, Target};
 use crate::policy::Creation;
+use crate::prune::{GENERATED, holds_values};
 use crate::run::Work;
 use crate::tracking::{self, Others};
 use crate::{managed, names};
@@ -88,6 +89,10 @@ impl Work<'_> {
                 let mut operations = tracking::inherit(live, position, manager);
                 if live.label(MANAGED_BY).is_none() {
                     tracking::add(live, "labels", MANAGED_BY, parent.family.label(), &mut operations);
+                    // The orphan's values come from no rendering of this parent, so its release must not remove them.
+                    if holds_values(&id.object()) {
+                        tracking::add(live, "annotations", GENERATED, "true", &mut operations);
+                    }
                 }
                 self.patch_tracking(id, operations).await?
             }
