@@ -26,6 +26,19 @@ def test_a_release_is_installed_upgraded_and_uninstalled(e: Environment) -> None
     assert release.names() == {"values"}
 
 
+def test_a_withdrawn_chart_blocks_only_an_edit_of_its_release(e: Environment) -> None:
+    release = Release(e.cluster, "withdrawn", e.allowed.publish("withdrawn", "1.0.0"))
+    release.deploy()
+    del e.allowed.entries["withdrawn"]["1.0.0"]
+    e.allowed.publish("withdrawn", "2.0.0")
+    dependent = {"name": "notes", "type": "k8s-objects", "dependsOn": ["shop"], "properties": {"objects": [new("ConfigMap", "notes")]}}
+    assert e.cluster.patch("Application", release.key, {"spec": {"components": [*release.manifest()["spec"]["components"], dependent]}}).ok
+    release.wait()
+    assert release.get("ConfigMap", "notes") and release.history() == ["deployed"]
+    eventually(lambda: any("the release stays as it is" in it["message"] for it in e.cluster.send("GET", "/api/v1/namespaces/withdrawn/events").body["items"]))
+    release.deploy("not found", values={"color": "red"})
+
+
 def test_values_of_any_size_and_content_reach_the_chart(e: Environment) -> None:
     release = Release(e.cluster, "sizes", e.allowed.publish("sizes", "1.0.0"))
     for size in (4095, 4096, 8192):

@@ -41,6 +41,7 @@ pub use controller::{Controller, Options};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::admission::validation::validate_with_warnings;
+    pub use crate::api::hold::Hold as RollbackHold;
     pub use crate::api::semantics::{ConflictingSemantics, Semantics};
     pub use crate::api::suggestion::did_you_mean;
 
@@ -48,7 +49,9 @@ pub mod internal {
     pub mod operations {
         pub use crate::ops::applications::Applications;
         pub use crate::ops::error::OperationError as Error;
+        pub use crate::ops::inputs::{OutdatedRun, outdated_reference};
         pub use crate::ops::losses::Command;
+        pub use crate::ops::pause::{pause, unpause};
         pub use crate::ops::rollback::RollbackRequest;
         pub use crate::ops::seen::Seen;
         pub use crate::ops::summary::{service_health, summary};

@@ -37,7 +37,7 @@ export const revisionsTab = (target) =>
  * @param {RevisionHistory} history
  * @returns {Child}
  */
-function revisions(target, { current, revisions, rollbacks }) {
+function revisions(target, { current, revisions, rollouts, rollbacks }) {
   if (!revisions.length) return placeholder("No revisions yet");
   const { query } = currentRoute();
   const to = query.to ?? (current || revisions[0].name);
@@ -103,9 +103,23 @@ function revisions(target, { current, revisions, rollbacks }) {
         ? loaded(follow("compare", { ...target, from, to }), "the comparison", comparison)
         : placeholder("There is only one revision"),
     ),
+    rollouts.length > 0 &&
+      section("Rollouts", null, table(["Revision", "Cause", "Requested by", "Outcome", "Started"], rollouts.map(rolloutRow))),
     log.length > 0 && section("Rollbacks", null, table(["Revisions", "User", "Reason", "Time"], log)),
   ];
 }
+
+/** @param {Rollout} rollout */
+const rolloutRow = ({ revision, cause, requestedBy, outcome, message, started }) =>
+  h(
+    "tr",
+    null,
+    h("td.short", null, revision),
+    h("td.short", null, cause),
+    h("td.short", null, requestedBy),
+    h("td.main", null, [outcome || "in progress", message].filter(Boolean).join(": ")),
+    h("td.short.muted", null, ago(started)),
+  );
 
 /** @param {Revision} revision */
 const revisionBadges = ({ succeeded, workflow, current }) =>

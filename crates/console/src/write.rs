@@ -51,7 +51,7 @@ impl Write {
         let applications = &cluster.applications;
         Ok(match action {
             Action::Rollback { to, reason } => {
-                let request = RollbackRequest { to: Some(&to), reason: &reason, seen: Some(&seen) };
+                let request = RollbackRequest { to: Some(&to), reason: &reason, seen: Some(&seen), holds: false };
                 applications.rollback(&namespace, &name, request).await?
             }
             Action::Resume { step } => applications.resume(&namespace, &name, step.as_deref(), Some(&seen)).await?,

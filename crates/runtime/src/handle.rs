@@ -16,6 +16,8 @@ pub struct Handle {
     api: Api,
     seen: Arc<Value>,
     latest: Mutex<Arc<Value>>,
+    /// The `managedFields` of the last response.
+    managed_fields: Mutex<Option<Value>>,
 }
 
 enum Request<'a> {
@@ -28,7 +30,7 @@ impl Handle {
     /// Returns the handle of an object from a cache or a response.
     pub fn new(api: &Api, object: impl Into<Arc<Value>>) -> Self {
         let seen = object.into();
-        Handle { api: api.clone(), latest: Mutex::new(seen.clone()), seen }
+        Handle { api: api.clone(), latest: Mutex::new(seen.clone()), managed_fields: Mutex::default(), seen }
     }
 
     /// Returns the API of the object's resource.
@@ -49,6 +51,15 @@ impl Handle {
     /// Returns the object as the handle last read or wrote it. After a conflict, that includes other clients' changes.
     pub fn latest(&self) -> Arc<Value> {
         self.latest.lock().clone()
+    }
+
+    /// Returns the `managedFields`, which no cache has. Reads them unless a response has had them.
+    pub async fn managed_fields(&self) -> Result<Value, client::Error> {
+        if let Some(known) = self.managed_fields.lock().clone() {
+            return Ok(known);
+        }
+        let live = self.api.find(self.seen.namespace(), self.seen.name()).await?;
+        Ok(live.and_then(|mut live| live.remove_at(&["metadata", "managedFields"])).unwrap_or_default())
     }
 
     /// Reads the object from the server.
@@ -168,7 +179,7 @@ impl Handle {
 
     /// Stores the object in the form that a cache has.
     fn remember(&self, mut object: Value) {
-        object.remove_at(&["metadata", "managedFields"]);
+        *self.managed_fields.lock() = object.remove_at(&["metadata", "managedFields"]);
         *self.latest.lock() = Arc::new(object);
     }
 }

@@ -96,5 +96,7 @@ async fn check(
 
 fn is_same_version(old: &Value, new: &Value) -> bool {
     old.get("spec") == new.get("spec")
-        && [names::PUBLISH_VERSION, names::AUTO_UPDATE].iter().all(|key| old.annotation(key) == new.annotation(key))
+        && [names::PUBLISH_VERSION, names::AUTO_UPDATE, names::AUTO_ROLLBACK, names::AUTO_ROLLBACK_PERIOD]
+            .iter()
+            .all(|key| old.annotation(key) == new.annotation(key))
 }

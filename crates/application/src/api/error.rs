@@ -19,6 +19,8 @@ pub enum Error {
     Terminating(Box<Identity>),
     #[error("{0}: another controller keeps reverting this object; backing off")]
     Contested(Box<Identity>),
+    #[error("{}: the server has dropped the field {field}; its CRD may lack it", described(object))]
+    Dropped { object: Box<Identity>, field: String },
     /// The cluster is unknown or cannot be read.
     #[error("{0}")]
     Cluster(String),

@@ -1,16 +1,19 @@
 //! The kinds of `core.oam.dev`: CRDs, well-known names, and typed views of specs and statuses.
 
+pub(crate) mod auto_rollback;
 pub mod compression;
 pub(crate) mod confinement;
 pub(crate) mod digest;
 pub(crate) mod error;
 pub(crate) mod expression;
 pub(crate) mod field;
+pub(crate) mod hold;
 pub mod kinds;
 mod long_window;
 pub mod names;
 pub mod revision;
 pub(crate) mod roles;
+pub(crate) mod rollouts;
 pub(crate) mod secret;
 pub(crate) mod semantics;
 pub mod spec;

@@ -76,6 +76,18 @@ pub const RUNS: &str = "tracker.stanchion.dev/runs";
 pub const SELECTED_CLUSTERS: &str = "tracker.stanchion.dev/selected-clusters";
 /// Annotation of an Application: the revision whose recorded definitions are used while the spec equals the revision's.
 pub const ROLLBACK_TO: &str = "app.stanchion.dev/rollback-to";
+/// Annotation of an Application: the revision that runs in place of its spec until that changes, as JSON.
+pub(crate) const HOLD: &str = "app.stanchion.dev/hold";
+/// Annotation of an Application: the time within which a version must become healthy, or be rolled back.
+pub(crate) const AUTO_ROLLBACK: &str = "app.stanchion.dev/auto-rollback";
+/// Annotation of an Application: the time after its success during which a version that fails is still rolled back.
+pub(crate) const AUTO_ROLLBACK_PERIOD: &str = "app.stanchion.dev/auto-rollback-period";
+/// Annotation of an Application: when `app up` last changed a source of its Helm values. The write causes a reconciliation.
+pub(crate) const VALUES_APPLIED: &str = "app.stanchion.dev/values-applied";
+/// Annotation of an Application: when its pause ends.
+pub(crate) const PAUSED_UNTIL: &str = "app.stanchion.dev/paused-until";
+/// Annotation of a revision: its latest rollouts as a JSON list, oldest first.
+pub(crate) const ROLLOUTS: &str = "app.stanchion.dev/rollouts";
 /// Annotation of an Application: its latest rollbacks as a JSON list, newest first.
 pub(crate) const ROLLBACKS: &str = "app.stanchion.dev/rollbacks";
 /// Annotation of an object in the `referredObjects` of a revision: the component that refers to it.

@@ -43,10 +43,13 @@ impl Revision {
     /// Returns whether the revision succeeded before it was created, which shows that it was restored from a backup.
     pub(crate) fn is_restored_success(&self) -> bool {
         let created = self.object.meta_str("creationTimestamp").parse::<Timestamp>().ok();
-        self.succeeded_at().zip(created).is_some_and(|(succeeded, created)| succeeded < created)
+        super::rollouts::Record::of(&self.object)
+            .last_success()
+            .zip(created)
+            .is_some_and(|(succeeded, created)| succeeded < created)
     }
 
-    /// Returns when a revision last succeeded, if another has replaced it or it has run a Job. Its metadata is enough for that.
+    /// Returns when a revision that another has replaced last succeeded. Its metadata is enough for that.
     pub(crate) fn succeeded_at(&self) -> Option<Timestamp> {
         self.object.annotation(names::SUCCEEDED_AT)?.parse().ok()
     }

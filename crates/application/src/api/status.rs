@@ -171,7 +171,16 @@ pub fn uncorrected_drift(application: &Value) -> Option<String> {
 #[doc(hidden)]
 pub fn pause(application: &Value) -> Option<String> {
     let label = super::names::PAUSE;
-    (application.label(label) == Some("true")).then(|| format!("paused by the label {label}"))
+    let end = pause_end(application).map(|end| format!(" until {end}")).unwrap_or_default();
+    (application.label(label) == Some("true")).then(|| format!("paused{end} by the label {label}"))
+}
+
+/// The condition that requests a run for changed values. It stays until the status has that run, so a crash loses nothing.
+pub(crate) const VALUES_CHANGED: &str = "ValuesChanged";
+
+/// Returns when the pause of an Application ends by itself.
+pub(crate) fn pause_end(application: &Value) -> Option<Timestamp> {
+    application.annotation(super::names::PAUSED_UNTIL)?.parse().ok()
 }
 
 /// Returns the error of an Application whose spec is rejected, or whose workflow failed or was terminated.

@@ -22,6 +22,8 @@ pub(super) struct Observed<'a> {
     pub selected: Option<Vec<String>>,
     /// Whether the tracker of the version has objects in clusters that it no longer selects.
     pub has_retired: bool,
+    /// Whether the workflow has an approval that no user has waived by requesting the rollback.
+    pub needs_approval: bool,
     pub now: Timestamp,
 }
 
@@ -83,7 +85,10 @@ pub(super) fn decide(observed: Observed<'_>) -> Decision {
 
 /// Returns how the version proceeds if neither a restart nor a new cluster intervenes. `is_in_place` tells whether its
 /// tracker was made for the clusters that are selected today.
-fn resume(&Observed { reported, revision, trackers, now, .. }: &Observed<'_>, is_in_place: bool) -> (Rollout, Run) {
+fn resume(
+    &Observed { reported, revision, trackers, needs_approval, now, .. }: &Observed<'_>,
+    is_in_place: bool,
+) -> (Rollout, Run) {
     let (key, Reported { run, has_applied, .. }) = (run_key(revision), reported);
     // A version that has applied nothing may have no tracker yet.
     let is_lost = trackers.current.is_none()
@@ -102,6 +107,7 @@ fn resume(&Observed { reported, revision, trackers, now, .. }: &Observed<'_>, is
     let is_complete = revision.succeeded && !matches!(recorded.phase, RunPhase::Failed | RunPhase::Terminated);
     if is_complete
         && is_in_place
+        && !needs_approval
         && !revision.publish_version.is_empty()
         && trackers.current.as_ref().is_some_and(is_whole)
     {
@@ -143,6 +149,7 @@ mod tests {
                 is_restart_due,
                 selected: Some(clusters(selected)),
                 has_retired: false,
+                needs_approval: false,
                 now: Timestamp::UNIX_EPOCH,
             });
             let (recorded, deselected) = (decision.selected.unwrap().join(" "), decision.deselected.join(" "));

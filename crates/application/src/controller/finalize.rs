@@ -74,7 +74,9 @@ impl Controller {
         let revisions = Revision::list(&self.client, object.seen()).await?;
         // The revisions may be a successor's, and the cache may lack a request to orphan the objects.
         let application = object.confirm().await?;
-        if is_edited(object.seen(), &application) {
+        // A request to orphan shows in the finalizers and then in the revisions. If it has moved on since the list, neither has it.
+        let has_moved_on = object.seen().meta_list("finalizers") != application.meta_list("finalizers");
+        if has_moved_on || is_edited(object.seen(), &application) {
             return Err(controller::Error::Stale(object.describe()));
         }
         let mut pass = Pass::new(object, &application, state, self.options.resync, self.now());

@@ -15,6 +15,7 @@ use super::pass::Pass;
 use super::resolve::Declared;
 use super::{Controller, is_edited};
 use crate::api::error::Error;
+use crate::api::hold::Hold;
 use crate::api::spec::depends;
 use crate::api::status::{self, HELD_DELETIONS, Status};
 use crate::dispatch::record::Slot;
@@ -30,6 +31,8 @@ use crate::workflow::{Run, RunPhase};
 
 /// The number of held objects that the status lists.
 const LISTED: usize = 100;
+/// The message of a version whose workflow has succeeded, but which has not been healthy yet.
+const AWAITS_HEALTH: &str = "waiting for the version to become healthy";
 
 impl Controller {
     /// Sets the rules of the deletion guard.
@@ -43,17 +46,19 @@ impl Controller {
         Guard::of(&self.prune_rules.lock(), application)
     }
 
-    /// Collects garbage and sets the `Ready` condition.
+    /// Collects garbage and sets the `Ready` condition. `is_success` tells whether the version counts as a success.
     pub(super) async fn collect_garbage(
         &self,
         pass: &mut Pass<'_>,
         declared: &Declared,
-        run: &Run,
+        (run, is_success): (&Run, bool),
         dispatcher: &mut Dispatcher<'_>,
     ) {
         let continues = dispatcher.writer.policies.collect.continue_on_failure;
         let occasion = match run.phase {
-            RunPhase::Succeeded => Occasion::Succeeded,
+            RunPhase::Succeeded if is_success => Occasion::Succeeded,
+            // The objects of the previous version stay until this one is healthy.
+            RunPhase::Succeeded => Occasion::Failed,
             RunPhase::Executing | RunPhase::Suspending => Occasion::Running,
             // `continueOnFailure` does not extend to a version that cannot be rendered.
             _ if continues && !is_renderable(declared, &dispatcher.trackers) => Occasion::Running,
@@ -65,13 +70,15 @@ impl Controller {
         }
         let status = &mut pass.status;
         match collected {
-            Ok(None) => {
-                if occasion == Occasion::Succeeded {
-                    status.condition("Ready", true, "ReconcileSuccess", "");
-                } else if !run.is_over() {
-                    status.drop_conditions(&["Ready"]);
+            Ok(None) => match (run.phase, Hold::of(pass.application)) {
+                (RunPhase::Succeeded, _) if !is_success => {
+                    status.condition("Ready", false, "Progressing", AWAITS_HEALTH)
                 }
-            }
+                (RunPhase::Succeeded, Some(hold)) => status.condition("Ready", false, "RolledBack", &hold.message()),
+                (RunPhase::Succeeded, None) => status.condition("Ready", true, "ReconcileSuccess", ""),
+                (RunPhase::Executing | RunPhase::Suspending, _) => status.drop_conditions(&["Ready"]),
+                (RunPhase::Failed | RunPhase::Terminated, _) => {}
+            },
             Ok(Some(waiting)) => {
                 status.condition("Ready", false, "Deleting", &waiting.message);
                 pass.wait((!waiting.is_away).then_some(SOON));

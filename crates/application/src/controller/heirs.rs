@@ -15,7 +15,7 @@ use crate::gc::garbage::{Garbage, Item};
 use crate::gc::sweep::Waiting;
 use crate::policy::Policies;
 use crate::tracker::Entry;
-use crate::version::{Version, publish_version};
+use crate::version::{Version, active_publish_version};
 
 /// Returns the items that a sweep would delete.
 pub(super) fn doomed<'a>(garbage: &'a Garbage, verdicts: &[Verdict]) -> Vec<&'a Item> {
@@ -41,7 +41,7 @@ impl Controller {
             let run = other.str_at(&["status", "workflow", "appRevision"]).unwrap_or_default();
             let is_deploying = !is_observed(&other)
                 || is_in(AppPhase::RunningWorkflow)
-                || !["", run].contains(&publish_version(&other));
+                || !["", run].contains(&active_publish_version(&other));
             // Only data is worth waiting for an approval.
             let is_awaited = |item: &Item| is_deploying || is_in(AppPhase::Suspending) && item.is_data();
             let mut items = doomed.iter().filter(|item| is_awaited(item) && self.may_join(&other, &item.entry));

@@ -9,7 +9,6 @@ use crate::api::kinds::REVISIONS;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::status::Status;
-use crate::workflow::{Run, RunPhase};
 
 impl Controller {
     /// Records the result of a run. A failure does not erase an earlier success of the version, or change its time.
@@ -17,10 +16,9 @@ impl Controller {
         &self,
         application: &Value,
         revision: &Revision,
-        run: &Run,
+        has_succeeded: bool,
         status: &Status,
     ) -> Result<(), Error> {
-        let has_succeeded = run.phase == RunPhase::Succeeded;
         let earlier = if has_succeeded { None } else { self.success(application, &revision.name).await? };
         let completed = earlier.as_ref().and_then(Revision::completed_at).unwrap_or_else(|| self.now());
         let status = map! {
@@ -32,7 +30,7 @@ impl Controller {
             .await
     }
 
-    /// Copies the success of a version to an annotation, which backups and the cache keep.
+    /// Copies the success of a version that is being replaced to an annotation, which backups and the cache keep.
     pub(super) async fn preserve_success(&self, application: &Value, name: &str) -> Result<(), Error> {
         let Some(revision) = self.success(application, name).await? else { return Ok(()) };
         let time = revision.completed_at().unwrap_or_else(|| self.now());

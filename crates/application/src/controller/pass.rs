@@ -31,6 +31,8 @@ pub struct State {
     pub(super) failures: Vec<(String, u32)>,
     /// Whether surplus revisions may be left to delete.
     pub(super) has_surplus: bool,
+    /// Since when the Application has been neither paused nor suspended, as far as this process knows.
+    pub(super) active_since: Option<jiff::Timestamp>,
 }
 
 impl State {

@@ -8,18 +8,19 @@ use object::{Value, map};
 use runtime::internal::resync_after;
 use tokio::sync::Mutex;
 
-use super::Controller;
 use super::clusters::record_selection;
 use super::decision::{Decision, Observed, Rollout, decide};
 use super::pass::Pass;
-use super::releases::{Pods, VALUES_CHANGED};
+use super::releases::Pods;
 use super::resolve::Declared;
 use super::restart::{Restart, SCHEDULED};
+use super::{Controller, rollouts};
 use crate::api::error::Error;
+use crate::api::hold::Hold;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::semantics::{self, Semantics};
-use crate::api::status::{AppPhase, EDIT_PINNED, Status};
+use crate::api::status::{AppPhase, EDIT_PINNED, Status, VALUES_CHANGED};
 use crate::dispatch::record::Slot;
 use crate::dispatch::{Dispatcher, try_dispatch};
 use crate::gc::Occasion;
@@ -48,6 +49,8 @@ impl Controller {
         let retired = self.retired(&declared.version.application, &dispatcher.trackers);
         let decision = decide(Observed {
             has_retired: !retired.is_empty(),
+            needs_approval: Hold::of(pass.application).is_some_and(|hold| hold.is_automatic)
+                && declared.version.plan.all().any(|step| step.kind == "suspend"),
             reported: &pass.reported,
             revision: &declared.revision,
             trackers: &dispatcher.trackers,
@@ -55,8 +58,12 @@ impl Controller {
             selected: self.selection(&declared.version.application),
             now,
         });
+        if decision.rollout == Rollout::Restore {
+            Box::pin(dispatcher.check_served()).await.map_err(Stopped::at("Render"))?;
+        }
         if let Some(former) = pass.reported.revision.as_ref().filter(|it| it.name != declared.revision.name) {
             Box::pin(self.preserve_success(pass.application, &former.name)).await.map_err(Stopped::at("Workflow"))?;
+            Box::pin(self.leave_rollout(pass.application, former)).await.map_err(Stopped::at("Workflow"))?;
         }
         announce(&declared, &mut pass.status);
         self.report_hidden_edit(pass, &declared.revision);
@@ -100,19 +107,14 @@ impl Controller {
         Box::pin(self.prepare_releases(application, &declared.revision, rollout, restart.is_due(now), dispatcher))
             .await?;
         super::outputs::prepare(&declared.version.plan, rollout, dispatcher).await?;
-        dispatcher.assume_restored_runs(&declared.revision);
+        let stored = self.with_metadata(application, &declared.revision);
+        dispatcher.assume_restored_runs(&stored);
+        let cause = rollouts::cause_of(pass, &stored, restart.is_due(now), pass.status.has_condition(VALUES_CHANGED));
         let fresh = self.roll_out(pass, declared, rollout, &mut run, dispatcher).await?;
         pass.status.drop_conditions(&[VALUES_CHANGED]);
         let has_new_values = self.note_changed_values(application, &run, dispatcher, &mut pass.status).await;
         restart.note(&mut pass.status, run.ended, now);
         let has_ended = run.is_over() && rollout != Rollout::Finished;
-        if has_ended {
-            self.close_revision(application, &declared.revision, &run, &pass.status).await?;
-            // A backup may lack the trackers, or restore them late.
-            if dispatcher.has_runs() {
-                Box::pin(self.preserve_success(application, &declared.revision.name)).await?;
-            }
-        }
         // The status may report a result or applied objects only if the version has a tracker.
         if run.is_over() || dispatcher.trackers.root.as_ref().is_some_and(|root| !root.entries.is_empty()) {
             dispatcher.store_current().await?;
@@ -131,17 +133,18 @@ impl Controller {
         pass.is_unfinished |= pods != Pods::Ready;
         pass.status.phase(app_phase(run.phase, is_healthy));
         self.report_run(application, &declared.version.plan, &run, has_ended, &mut pass.status);
+        let is_success = Box::pin(self.record_rollout(pass, &stored, (rollout, cause, now), &run, dispatcher)).await?;
 
         let history = dispatcher.trackers.history.len();
-        self.collect_garbage(pass, declared, &run, dispatcher).await;
+        self.collect_garbage(pass, declared, (&run, is_success), dispatcher).await;
         pass.state.has_surplus |= has_ended || dispatcher.trackers.history.len() < history;
         if dispatcher.is_complete && pass.state.has_surplus {
             self.collect_revisions(pass, &declared.revision, dispatcher).await;
         }
 
-        if dispatcher.is_complete && is_healthy && !pass.is_unfinished && !pass.status.has_condition("StateKeep") {
+        if is_success && is_healthy && !pass.is_unfinished && !pass.status.has_condition("StateKeep") {
             pass.state.rest();
-        } else if dispatcher.is_complete && (!is_healthy || pods != Pods::Ready) {
+        } else if dispatcher.is_complete && (!is_healthy || !is_success || pods != Pods::Ready) {
             // Read-only objects and Pods are not watched.
             let delay = resync_after(pass.state.backoff(application, 60));
             pass.wait(delay);
@@ -255,8 +258,12 @@ impl Controller {
         }
     }
 
-    /// Reports that a publish version keeps the spec from being deployed.
+    /// Reports that a hold or a publish version keeps the spec from being deployed.
     fn report_hidden_edit(&self, Pass { application, status, .. }: &mut Pass<'_>, revision: &Revision) {
+        if let Some(hold) = Hold::of(application) {
+            let reason = if hold.is_automatic { "AutomaticRollback" } else { "Rollback" };
+            return status.condition(EDIT_PINNED, true, reason, &hold.message());
+        }
         let is_decoded = !revision.application().is_null();
         if revision.publish_version.is_empty() || !is_decoded || has_spec_of(application, revision) {
             return status.drop_conditions(&[EDIT_PINNED]);

@@ -31,6 +31,10 @@ impl Controller {
         state: &mut State,
         listed: Vec<Value>,
     ) -> Result<Option<Duration>, Error> {
+        state.active_since.take_if(|_| is_ignored(object.seen()));
+        if let Some(delay) = self.expire_pause(object).await? {
+            return Ok(Some(delay));
+        }
         if is_ignored(object.seen()) {
             return Ok(None);
         }
@@ -82,7 +86,8 @@ impl Controller {
             Ok((policies.map_err(Stopped::at("Parsed"))?, declared))
         });
         let revision = declared.as_ref().map_or("", |(_, declared)| &declared.revision.name);
-        let mut trackers = match self.trackers(pass.object, revision, publish_version(application), listed).await {
+        let published = declared.as_ref().map_or(publish_version(application), |(_, it)| &it.revision.publish_version);
+        let mut trackers = match self.trackers(pass.object, revision, published, listed).await {
             Ok(trackers) => trackers,
             Err(error) if error.is_retried() => return Err(error.into()),
             Err(error) => {

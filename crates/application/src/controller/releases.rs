@@ -11,15 +11,13 @@ use super::resolve::run_key;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::text;
-use crate::api::status::Status;
+use crate::api::status::{Status, VALUES_CHANGED};
 use crate::dispatch::{self, Dispatcher};
 use crate::health::survey::Unready;
 use crate::helm::{self, Start, Terms};
-use crate::version::publish_version;
+use crate::version::{publish_version, rollback_target};
 use crate::workflow::{Run, RunPhase};
 
-/// The condition that requests a run for changed values. It stays until the status has that run, so a crash loses nothing.
-pub(super) const VALUES_CHANGED: &str = "ValuesChanged";
 /// The time between drift in a release and its correction. A user's `helm` command makes many writes, and fails if the
 /// first ones are reverted before the last.
 const DRIFT_DELAY: Duration = Duration::from_secs(2);
@@ -61,7 +59,7 @@ impl Controller {
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<(), dispatch::Error> {
         let (key, is_published) = (dispatcher.writer.owner, !revision.publish_version.is_empty());
-        let is_named = application.annotation(names::ROLLBACK_TO) == Some(&revision.name);
+        let is_named = rollback_target(application).as_ref() == Some(&revision.name);
         let (is_pinned, is_rollback) = (is_named || is_published, is_named || is_published && revision.succeeded);
         self.fleet.releases.set_terms(key, Some(Terms { guard: self.guard(application), is_pinned, is_rollback }));
         match rollout {

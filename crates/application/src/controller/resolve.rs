@@ -7,6 +7,7 @@ use runtime::internal::controller;
 use super::pass::Pass;
 use super::{Controller, is_edited};
 use crate::api::error::Error;
+use crate::api::hold::Hold;
 use crate::api::kinds::REVISIONS;
 use crate::api::revision::{self, Revision};
 use crate::api::spec::list;
@@ -128,13 +129,25 @@ impl Controller {
     }
 
     /// Removes the rollback annotation when the spec has been edited, or when the rollback is complete and the spec
-    /// selects the same revision without it. An edit also removes a publish version that the rollback has added.
+    /// selects the same revision without it. An edit also removes a hold, and a publish version that the rollback has added.
     async fn expire_rollback(
         &self,
         pass: &Pass<'_>,
         pinned: Option<&Revision>,
         revisions: &[Revision],
     ) -> Result<(), Error> {
+        if let Some(hold) = Hold::of(pass.application)
+            && !Box::pin(self.has_new_references(pass, &hold, revisions)).await?
+        {
+            return Ok(());
+        }
+        if pass.application.annotation(names::HOLD).is_some() {
+            // A later return to the same spec is a new attempt.
+            let patch: Value =
+                map! { "metadata" => map! { "annotations" => map! { names::HOLD => Value::Null } } }.into();
+            pass.object.patch(|latest| (!is_edited(pass.application, latest)).then(|| patch.clone())).await?;
+            return Err(controller::Error::Stale(pass.object.describe()).into());
+        }
         let Some(target) = pass.application.annotation(names::ROLLBACK_TO) else { return Ok(()) };
         let mut annotations = map! { names::ROLLBACK_TO => Value::Null };
         let pinned = pinned.filter(|pinned| pinned.name == target);
@@ -160,10 +173,28 @@ impl Controller {
         published.map_or(Ok(()), |_| Err(controller::Error::Stale(pass.object.describe()).into()))
     }
 
+    /// Returns whether the unchanged spec of a held Application declares another version, as after an edit of its Policy.
+    async fn has_new_references(&self, pass: &Pass<'_>, hold: &Hold, revisions: &[Revision]) -> Result<bool, Error> {
+        let declared = revisions.iter().find(|it| it.name == hold.declared && it.publish_version.is_empty());
+        let Some(declared) = declared.filter(|_| publish_version(pass.application).is_empty()) else {
+            return Ok(false);
+        };
+        // An invalid version ends no hold.
+        let Ok((version, _)) = self.unpinned(pass, revisions).await else { return Ok(false) };
+        if version.hash == declared.hash {
+            return Ok(false);
+        }
+        let declared = Revision::fetch(&self.client, pass.application.namespace(), &declared.name).await?;
+        Ok(declared.is_some_and(|it| {
+            version::has_spec_of(pass.application, &it) && !version.is_held_by(pass.application, &it)
+        }))
+    }
+
     /// Returns the revisions of an Application, including those it names that the cache does not have yet.
     async fn known_revisions(&self, Pass { application, reported, .. }: &Pass<'_>) -> Result<Vec<Revision>, Error> {
         let cached = self.revisions(application);
-        let named = [reported.revision.as_ref().map(|it| it.name.as_str()), application.annotation(names::ROLLBACK_TO)];
+        let target = version::rollback_target(application);
+        let named = [reported.revision.as_ref().map(|it| it.name.as_str()), target.as_deref()];
         if named.into_iter().flatten().all(|name| cached.iter().any(|revision| revision.name == name)) {
             return Ok(cached);
         }

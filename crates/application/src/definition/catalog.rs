@@ -481,6 +481,22 @@ impl Known {
         spec::equivalent(&content(self), &content(other))
     }
 
+    /// Returns whether a revision has recorded a Policy, Workflow or definition with other content than `object` has. A
+    /// definition that is used in a fixed version does not count.
+    pub(crate) fn is_outdated_by(&self, object: &Value) -> bool {
+        let is_fixed = |kind: &String| kind.contains('@') && bare(kind) == object.name();
+        let paths: [&[&str]; 5] =
+            [&["type"], &["properties"], &["steps"], &["spec", "schematic"], &["spec", "extension"]];
+        let current = recorded(object);
+        let differs = |it: &Value| {
+            (it.get("kind"), it.namespace(), it.name()) == (object.get("kind"), object.namespace(), object.name())
+                && paths.iter().any(|path| {
+                    !spec::equivalent(it.at(path).unwrap_or(&Value::Null), current.at(path).unwrap_or(&Value::Null))
+                })
+        };
+        !self.components.keys().chain(self.traits.keys()).any(is_fixed) && self.loaded().any(differs)
+    }
+
     /// Returns whether `other` has the same definitions of components, traits and policies that output objects.
     pub(crate) fn has_same_templates(&self, other: &Known) -> bool {
         are_among(&self.components, &other.components)

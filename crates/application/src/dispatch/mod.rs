@@ -3,6 +3,7 @@
 mod confinement;
 mod copies;
 pub(crate) mod drift;
+mod dropped;
 mod first;
 pub(crate) mod lasting;
 pub(crate) mod record;
@@ -13,7 +14,7 @@ pub mod write;
 pub use crate::merge::three_way;
 pub use crate::multicluster::actor;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use client::{Api, Client};
 use compact_str::CompactString;
@@ -233,6 +234,27 @@ impl Dispatcher<'_> {
     /// versions for as long as they are what lives.
     pub fn kept(&self) -> BTreeMap<ResourceKey, &Entry> {
         self.trackers.kept(self.is_complete).into_iter().map(|(key, (_, entry))| (key, entry)).collect()
+    }
+
+    /// Checks that the clusters still serve the kinds in the recorded manifests of the current version, except those that it
+    /// defines itself.
+    ///
+    /// # Errors
+    ///
+    /// A kind is not served in the recorded version, or discovery fails.
+    pub(crate) async fn check_served(&self) -> Result<(), Error> {
+        let entries = Vec::from_iter(self.trackers.current.iter().flat_map(|it| &it.entries).filter(|it| !it.deleted));
+        let manifests = entries.iter().filter_map(|entry| entry.raw.as_ref());
+        let defined = HashSet::<&str>::from_iter(manifests.filter_map(|it| it.str_at(&["spec", "names", "kind"])));
+        let kinds = BTreeSet::from_iter(entries.iter().map(|entry| (entry.cluster.as_str(), &entry.identity.kind)));
+        for (cluster, kind) in kinds.into_iter().filter(|(_, kind)| !defined.contains(kind.kind.as_str())) {
+            // An unreachable cluster catches up later.
+            let Ok(client) = self.writer.fleet.client_as(cluster, None) else { continue };
+            if client.resource_of(&kind.api_version(), &kind.kind).await?.is_none() {
+                return Err(Error::Invalid(format!("the version has a {kind}, which is no longer served")));
+            }
+        }
+        Ok(())
     }
 
     /// Applies the recorded manifests of the current version as an update. Unreachable clusters catch up later.

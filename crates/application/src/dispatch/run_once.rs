@@ -204,11 +204,6 @@ impl Writer<'_> {
 }
 
 impl Dispatcher<'_> {
-    /// Returns whether the current version has run-to-completion workloads.
-    pub(crate) fn has_runs(&self) -> bool {
-        [&self.trackers.current, &self.trackers.root].into_iter().flatten().any(|tracker| !tracker.runs().is_empty())
-    }
-
     /// Keeps the workloads of a revision that was restored from running again, unless the user has restarted its workflow.
     pub(crate) fn assume_restored_runs(&self, revision: &Revision) {
         let is_restarted = self.trackers.current.as_ref().is_some_and(|it| it.json_annotation(RESTART).is_some());

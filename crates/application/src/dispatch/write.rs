@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use super::{Error, described, drift, run_once};
+use super::{Error, described, drift, dropped, run_once};
 use crate::api::error::is_overtaken;
 use crate::api::{digest, names};
 use crate::merge::placeholders;
@@ -227,6 +227,7 @@ impl Writer<'_> {
                 if desired.label(names::RENDER_HASH).is_some() { names::RENDER_HASH } else { names::APP_REVISION };
             live.label(label).is_some() && live.label(label) == desired.label(label)
         });
+        let is_healing = stage == Stage::Keep;
         let stage = if is_applied { Stage::Keep } else { stage };
         let rights = self.policies.rights(desired);
         let access = three_way::access(live.as_ref(), self.owner, rights, &described(id)).map_err(Error::Denied)?;
@@ -312,7 +313,13 @@ impl Writer<'_> {
         {
             self.fleet.journal.note_drift(self.owner, drift);
         }
-        Ok((if is_made { Applied::Made } else { Applied::Done { written: is_changed } }, Some(written)))
+        let applied = if is_made { Applied::Made } else { Applied::Done { written: is_changed } };
+        match dropped::first(&wanted, &written).filter(|_| !dry_run) {
+            Some(field) if is_healing => Err(Error::Dropped { object: Box::new(id.clone()), field }.into()),
+            // The object is not settled, so healing reports the field, and applies it once the CRD has it.
+            Some(_) => Ok((applied, None)),
+            None => Ok((applied, Some(written))),
+        }
     }
 
     /// Removes the annotation that lets other Applications join, unless one already has. Returns the live object.

@@ -9,6 +9,7 @@ use futures_util::FutureExt;
 use keeper::internal::prune::Guard;
 use keeper::internal::removal::{Cause, Obstacle, Verdict};
 use object::{Value, map};
+use runtime::internal::Semantics;
 use runtime::status::is_deleted;
 
 use super::garbage::{Found, Garbage, Item};
@@ -82,7 +83,8 @@ impl Dispatcher<'_> {
             return rest.into_result();
         }
         decided.retain(|(_, verdict)| !matches!(verdict, Verdict::Hold(_)));
-        let depends = self.writer.policies.collect.by_dependency.then_some(depends);
+        let is_ordered = self.writer.policies.collect.by_dependency || garbage.semantics >= Semantics::V0_5;
+        let depends = is_ordered.then_some(depends);
         for (index, (tracker, fate)) in garbage.trackers.iter().enumerate() {
             let own: Vec<_> = decided.iter().filter(|(item, _)| item.tracker == Some(index)).copied().collect();
             if self.remove_all(&own, depends, &mut rest).await.len() < own.len() {

@@ -76,12 +76,23 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry) -> Option<Unready<'a>
         State::Unhealthy if is_core(&live, "Pod") => diagnosis.message = pod_failure(&diagnosis.reason).to_owned(),
         State::Unhealthy => {
             diagnosis.message =
-                writer.fleet.journal.redact(writer.owner, &without_environment(&diagnosis.message, &live))
+                writer.fleet.journal.redact(writer.owner, &without_environment(&diagnosis.message, &live));
+            if has_stuck_pod(&live, &pods) {
+                diagnosis.message +=
+                    "; that Pod has an earlier template, and the StatefulSet replaces it only if you delete it";
+            }
         }
         // The stages of a normal start are not worth a write each.
         _ => diagnosis = Diagnosis::new(State::Progressing, "", "not ready yet"),
     }
     Some(Unready { entry, unsettled_since: unsettled_since(&live, &pods), pods, diagnosis })
+}
+
+/// Returns whether a StatefulSet waits for a failing Pod of another revision, as it does after a rollback.
+fn has_stuck_pod(workload: &Value, pods: &[Value]) -> bool {
+    let Some(wanted) = workload.str_at(&["status", "updateRevision"]) else { return false };
+    let is_outdated = |pod: &&Value| pod.label("controller-revision-hash").is_some_and(|hash| hash != wanted);
+    pods.iter().filter(is_outdated).any(|pod| pods::diagnose(pod).state == State::Unhealthy)
 }
 
 /// Removes the values of a workload's environment variables, which a rejection can quote and a Secret can have supplied.

@@ -214,7 +214,16 @@ impl Step<'_, '_, '_> {
             .into());
         }
         self.request.warnings.iter().for_each(|warning| self.warn(warning));
-        let chart = self.download(wanted.find_chart(&all)).await?;
+        let chart = match self.download(wanted.find_chart(&all)).await {
+            Err(error @ Error::Download(download::Error::Missing(_))) => {
+                let Some(wanted) = latest.and_then(|latest| wanted.unchanged(&all, latest)) else { return Err(error) };
+                self.warn(&format!(
+                    "{error}; the release stays as it is, because its chart and values were not edited"
+                ));
+                return Ok(Plan { action: Action::Keep, wanted, work: None });
+            }
+            chart => chart?,
+        };
         self.check_consent(history, &chart)?;
         let has_objects = match &history.latest {
             Some(latest) if !history.was_deployed() => inventory.has_objects(latest).await?,

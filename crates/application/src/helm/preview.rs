@@ -199,7 +199,13 @@ impl Previewer<'_> {
         }
 
         let (helm, values) = (Helm::locate(request, &target)?, values?);
-        let chart = self.download(request, context, wanted.find_chart(&all)).await?;
+        let chart = match self.download(request, context, wanted.find_chart(&all)).await {
+            Err(error @ Error::Download(download::Error::Missing(_))) => {
+                let latest = history.latest.as_ref().filter(|latest| wanted.unchanged(&all, latest).is_some());
+                return Rendered::of(&target, latest.ok_or(error)?, None);
+            }
+            chart => chart?,
+        };
         let is_own = history.secrets.last().and_then(owner_of).is_some_and(|it| it == owner);
         let action = plan::decide(&history, is_own, true, &chart, &values);
         let is_adoption = action == Action::Upgrade && !is_own;

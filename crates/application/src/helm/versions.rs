@@ -54,6 +54,17 @@ impl Deployed {
         self.find(all).or_else(|| all.iter().find(|it| (&it.version, &it.source) == (&self.version, &self.source)))
     }
 
+    /// Returns the record of this version if it leaves the release as it is, provided that an earlier version with the same
+    /// source and values has deployed the `latest` revision. A chart that has left its repository cannot be compared itself.
+    pub fn unchanged(&self, all: &[Self], latest: &Record) -> Option<Self> {
+        let fingerprint = Some(latest.fingerprint()).filter(|_| latest.status() == "deployed")?;
+        let earlier = all.iter().rfind(|it| {
+            (&it.target, &it.source, &it.values_digest) == (&self.target, &self.source, &self.values_digest)
+                && it.fingerprint == fingerprint
+        })?;
+        Some(Deployed { version: self.version.clone(), properties: self.properties.clone(), ..earlier.clone() })
+    }
+
     /// Returns the record with a revision of Helm.
     pub fn at(self, record: &Record) -> Self {
         Deployed { revision: record.number(), fingerprint: record.fingerprint(), ..self }

@@ -18,7 +18,7 @@ const SERVER_SET: [&str; 6] =
     ["creationTimestamp", "generation", "managedFields", "resourceVersion", "selfLink", "uid"];
 
 /// Returns the served version of a built-in kind, or `None` for a custom resource.
-pub(super) fn built_in(object: &Value) -> Option<&'static kinds::Version> {
+pub(crate) fn built_in(object: &Value) -> Option<&'static kinds::Version> {
     let api_version = object.str_at(&["apiVersion"])?;
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     Some(kinds::find_kind(group, version, object.str_at(&["kind"])?)?.1)

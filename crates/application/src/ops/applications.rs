@@ -92,7 +92,7 @@ impl Applications {
         })
     }
 
-    /// Returns the revisions and the recorded rollbacks.
+    /// Returns the revisions, and the recorded rollouts and rollbacks.
     pub fn history<'a>(&'a self, namespace: &'a str, name: &'a str) -> Outcome<'a> {
         Box::pin(async move {
             let application = get(&self.client, namespace, name).await?;
@@ -150,6 +150,9 @@ impl Applications {
             let spec = application.get("spec").cloned().unwrap_or_default();
             let spec = compare::specs(spec, target.spec(), &compared, &rendered).await;
             preview.set_at(&["spec"], spec);
+            if let Some(warnings) = preview.get_mut("warnings").and_then(Value::as_array_mut) {
+                warnings.extend(rollback::rival_warning(&application).map(Value::from));
+            }
             preview.set_at(&["seen"], Seen::describe(&application));
             preview.set_at(&["from"], from.into());
             preview.set_at(&["to"], target.name.into());
@@ -162,7 +165,7 @@ impl Applications {
         Box::pin(async move {
             let requested = rollback::request(&self.client, namespace, name, request).await?;
             let mut result = requested.record.to_value();
-            result.set_at(&["warnings"], Vec::from_iter(requested.warning).into());
+            result.set_at(&["warnings"], requested.warnings.into());
             Ok(named(namespace, name, result))
         })
     }

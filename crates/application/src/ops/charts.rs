@@ -42,7 +42,7 @@ pub(super) async fn with_changed_values(
     trackers: &Trackers,
     files: &[Value],
 ) -> Vec<String> {
-    let is_pinned = !publish_version(application).is_empty() || application.annotation(names::ROLLBACK_TO).is_some();
+    let is_pinned = !publish_version(application).is_empty() || crate::version::rollback_target(application).is_some();
     match trackers.current.as_ref().filter(|_| !is_pinned) {
         Some(current) => Previewer::with_changed_values(files, client, current, application.namespace()).await,
         None => Vec::new(),

@@ -1,13 +1,14 @@
-//! The revisions of an Application, and the record of its rollbacks.
+//! The revisions of an Application, and the records of its rollouts and rollbacks.
 
 use object::{Value, json, map};
 
 use super::seen::Seen;
+use crate::api::hold::Hold;
 pub(super) use crate::api::names::ROLLBACKS;
 use crate::api::revision::Revision;
 use crate::api::spec::{list, text};
 use crate::api::suggestion::did_you_mean;
-use crate::api::{names, status};
+use crate::api::{names, rollouts, status};
 use crate::version::{has_spec_of, publish_version};
 
 /// The number of rollbacks that are recorded.
@@ -15,7 +16,7 @@ const RECORDED: usize = 10;
 
 /// The record of one rollback. The client writes it, so it is no proof of identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Record {
+pub(crate) struct Record {
     pub time: String,
     pub user: String,
     pub reason: String,
@@ -25,7 +26,7 @@ pub(super) struct Record {
 
 impl Record {
     /// Returns the recorded rollbacks, newest first. A damaged annotation has none.
-    fn all(application: &Value) -> Vec<Record> {
+    pub fn all(application: &Value) -> Vec<Record> {
         let stored = application.annotation(ROLLBACKS).and_then(|it| json::parse(it.as_bytes()).ok());
         let read = |record: &Value| {
             let [time, user, reason, from, to] = ["time", "user", "reason", "from", "to"].map(|key| text(record, key));
@@ -56,6 +57,9 @@ pub(super) fn current(application: &Value) -> &str {
 ///
 /// This can be ahead of [`current`], because the manager writes the status after it has deployed a version.
 pub(super) fn declared<'a>(application: &Value, revisions: &'a [Revision]) -> Option<&'a Revision> {
+    if let Some(hold) = Hold::of(application) {
+        return revisions.iter().find(|revision| revision.name == hold.revision);
+    }
     let version = publish_version(application);
     // An edit of a Policy or Workflow that the manager has rejected leaves the spec as it was.
     let is_rejected =
@@ -123,9 +127,27 @@ pub(super) fn describe(application: &Value, revisions: &[Revision]) -> Value {
         "seen" => Seen::describe(application),
         "current" => current(application),
         "revisions" => revisions.iter().rev().map(row).collect::<Vec<_>>(),
+        "rollouts" => describe_rollouts(revisions),
         "rollbacks" => Record::all(application).iter().map(Record::to_value).collect::<Vec<_>>(),
     }
     .into()
+}
+
+/// Returns the rollouts of all revisions, newest first.
+fn describe_rollouts(revisions: &[Revision]) -> Vec<Value> {
+    let mut all = Vec::new();
+    for revision in revisions {
+        all.extend(rollouts::Record::of(&revision.object).0.into_iter().map(|entry| (entry, &revision.name)));
+    }
+    all.sort_by_key(|(entry, _)| entry.started);
+    let describe = |(entry, revision): &(rollouts::Entry, &String)| {
+        let mut row = entry.to_value();
+        row.set_at(&["revision"], revision.as_str().into());
+        row.set_at(&["started"], format!("{:.0}", entry.started).into());
+        row.set_at(&["ended"], entry.end.map(|(_, time)| format!("{time:.0}")).unwrap_or_default().into());
+        row
+    };
+    all.iter().rev().map(describe).collect()
 }
 
 #[cfg(test)]

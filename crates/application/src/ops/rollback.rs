@@ -7,13 +7,18 @@ use runtime::status::is_deleted;
 use super::history::{self, ROLLBACKS, Record};
 use super::seen::{Aspect, Intent, Seen};
 use super::{Error, FIELD_MANAGER, OperationError, update};
+use crate::api::hold::Hold;
 use crate::api::kinds::APPLICATIONS;
-use crate::api::names;
 use crate::api::revision::Revision;
+use crate::api::spec::list;
+use crate::api::{names, rollouts, status};
 use crate::version::{has_spec_of, pinned_revision, publish_version};
 
 /// The field manager that shares the record of rollbacks, so that the next `app up` does not remove it.
 const RECORD_MANAGER: &str = "stanchion-rollback";
+
+/// The field manager of a hold. No apply of another manager removes it.
+const HOLD_MANAGER: &str = "stanchion-hold";
 
 /// The most characters of a reason.
 const MAX_REASON: usize = 500;
@@ -31,13 +36,15 @@ pub struct RollbackRequest<'a> {
     pub reason: &'a str,
     /// The precondition.
     pub seen: Option<&'a Seen>,
+    /// Whether the spec stays as it is, and the target runs in its place until it changes.
+    pub holds: bool,
 }
 
 /// The outcome of [`request`].
 pub(super) struct Requested {
     pub application: Value,
     pub record: Record,
-    pub warning: Option<String>,
+    pub warnings: Vec<String>,
 }
 
 /// A rollback that has been requested.
@@ -59,13 +66,16 @@ pub async fn history(client: &Client, application: &Value) -> Result<Vec<Revisio
     Ok(all.into_iter().map(|revision| Revision::decode(revision.object.clone()).unwrap_or(revision)).collect())
 }
 
-/// Returns a warning if the publish version of an Application pins a spec other than the one it has.
+/// Returns a warning if a hold or the publish version of an Application pins a spec other than the one it has.
 ///
 /// # Errors
 ///
 /// If the revisions cannot be read.
 pub async fn hidden_edit(client: &Client, application: &Value) -> Result<Option<String>, Error> {
     let (name, version) = (application.name(), publish_version(application));
+    if let Some(hold) = Hold::of(application) {
+        return Ok(Some(format!("application {name:?} is not deployed as declared: {}", hold.message())));
+    }
     if version.is_empty() {
         return Ok(None);
     }
@@ -94,7 +104,7 @@ pub(super) async fn request(
     client: &Client,
     namespace: &str,
     name: &str,
-    RollbackRequest { to, reason, seen }: RollbackRequest<'_>,
+    RollbackRequest { to, reason, seen, holds }: RollbackRequest<'_>,
 ) -> Result<Requested, OperationError> {
     if reason.chars().count() > MAX_REASON {
         return Err(OperationError::rejected(format!("the reason must not be longer than {MAX_REASON} characters")));
@@ -103,7 +113,7 @@ pub(super) async fn request(
     let review = client.api(&SELF_REVIEWS).create("", &map! { "metadata" => map! {} }.into()).await.unwrap_or_default();
     let user = review.str_at(&["status", "userInfo", "username"]).unwrap_or_default();
     let intent = &Intent::default();
-    let (application, record) = update(client, namespace, name, |application| async move {
+    let (application, record, rival) = update(client, namespace, name, |application| async move {
         seen.map_or(Ok(()), |seen| seen.check(&application, Aspect::Inventory))?;
         let revisions = history(client, &application).await?;
         let target = target(&application, &revisions, to)?;
@@ -115,17 +125,60 @@ pub(super) async fn request(
             from: history::latest(&application, &revisions).to_owned(),
             to: target.name.clone(),
         };
+        if holds {
+            let mut patch = holding_patch(&application, &record, false);
+            patch.set_at(&["metadata", "resourceVersion"], application.meta_str("resourceVersion").into());
+            let params = PatchParams { field_manager: HOLD_MANAGER.into(), ..PatchParams::default() };
+            let held = client.api(&APPLICATIONS).patch(namespace, name, &Patch::Merge(patch), &params).await?;
+            return Ok((held, record, None));
+        }
+        let rival = rival_warning(&application);
         let mut next = pinned_to(application, &target);
         record.add_to(&mut next);
-        Ok::<_, OperationError>((declare(client, next).await?, record))
+        Ok::<_, OperationError>((declare(client, next).await?, record, rival))
     })
     .await?;
+    let pause =
+        status::pause(&application).map(|pause| format!("the rollback waits, because the Application is {pause}"));
+    if holds {
+        return Ok(Requested { application, record, warnings: Vec::from_iter(pause) });
+    }
     let warning = share_record(client, &application).await.err();
     let warning = warning.map(|error| format!("the next `app up` may remove the record of rollbacks: {error}"));
     let unowned = own_fields(client, &application).await.err();
     let warning =
         unowned.map(|error| format!("the next `app up` may keep fields of the restored spec: {error}")).or(warning);
-    Ok(Requested { application, record, warning })
+    Ok(Requested { application, record, warnings: pause.into_iter().chain(rival).chain(warning).collect() })
+}
+
+/// Returns the merge patch that holds an Application at the target of a rollback, and records that.
+pub(crate) fn holding_patch(application: &Value, record: &Record, is_automatic: bool) -> Value {
+    let mut recorded = application.clone();
+    record.add_to(&mut recorded);
+    let running = application.annotation(names::ROLLBACK_TO).is_none().then(|| record.from.clone());
+    let declared = Hold::of(application).map(|earlier| earlier.declared).or(running).unwrap_or_default();
+    let hold = Hold { revision: record.to.clone(), is_automatic, declared };
+    let annotations =
+        map! { names::HOLD => hold.to_annotation(application), ROLLBACKS => recorded.annotation(ROLLBACKS) };
+    map! { "metadata" => map! { "annotations" => annotations } }.into()
+}
+
+/// Returns the managers of the spec among `managedFields`. The one that wrote last comes last.
+pub(crate) fn spec_managers(managed_fields: &Value) -> Vec<&str> {
+    let entries = list(managed_fields, &[]).iter();
+    let mut entries = Vec::from_iter(entries.filter(|entry| entry.at(&["fieldsV1", "f:spec"]).is_some()));
+    entries.sort_by_key(|entry| entry.str_at(&["time"]));
+    entries.into_iter().filter_map(|entry| entry.str_at(&["manager"])).collect()
+}
+
+/// Returns a warning if a client that is not run by hand manages the spec, because it would undo a rollback.
+pub(super) fn rival_warning(application: &Value) -> Option<String> {
+    let rival = spec_managers(application.at(&["metadata", "managedFields"])?)
+        .into_iter()
+        .rfind(|name| *name != FIELD_MANAGER && !name.starts_with("kubectl"))?;
+    Some(format!(
+        "the spec is managed by {rival}, whose next apply undoes the rollback; `stanchion app rollback --hold` lasts until it sends another spec"
+    ))
 }
 
 /// Returns the decoded revision that `to` names, or else the default target.
@@ -141,15 +194,20 @@ pub(super) fn target(application: &Value, revisions: &[Revision], to: Option<&st
 fn previous<'a>(application: &Value, revisions: &'a [Revision]) -> Result<&'a Revision, String> {
     let name = application.name();
     let declared = history::declared(application, revisions).map(|revision| &revision.name);
-    let candidates = revisions.iter().filter(|revision| revision.succeeded && Some(&revision.name) != declared);
-    candidates.max_by_key(|revision| (revision.completed_at(), revision.number)).ok_or_else(|| {
+    last_good(revisions.iter().filter(|revision| Some(&revision.name) != declared)).ok_or_else(|| {
         format!("application {name:?} has no earlier revision that succeeded; see `stanchion app history {name}`")
     })
 }
 
+/// Returns the revision that succeeded last, except those that the manager has rolled back since.
+pub(crate) fn last_good<'a>(revisions: impl IntoIterator<Item = &'a Revision>) -> Option<&'a Revision> {
+    let good = revisions.into_iter().filter(|it| it.succeeded && !rollouts::Record::of(&it.object).is_rejected());
+    good.max_by_key(|revision| (revision.completed_at(), revision.number))
+}
+
 /// Returns an Application with the spec of a revision, and the annotation that pins it to that revision.
 pub(super) fn pinned_to(mut application: Value, target: &Revision) -> Value {
-    const PINS: [&str; 2] = [names::PUBLISH_VERSION, names::ROLLBACK_TO];
+    const PINS: [&str; 3] = [names::PUBLISH_VERSION, names::ROLLBACK_TO, names::HOLD];
     // The next edit ends a pin that the user has not set, because nothing in their files would.
     let is_unpublished =
         publish_version(&application).is_empty() || application.annotation(names::ROLLBACK_TO).is_some();

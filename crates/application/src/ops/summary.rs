@@ -29,6 +29,13 @@ pub fn summary(application: &Value) -> Value {
     with_findings(application, &[])
 }
 
+/// Returns the health in the summary of an Application, and the message that explains it.
+pub(crate) fn health(application: &Value) -> (State, String) {
+    let phase = application.str_at(&["status", "status"]).unwrap_or_default();
+    let (state, message) = reported(application, phase, components(application, phase).into_values().max().flatten());
+    (state, shortened(&message))
+}
+
 /// Returns the health of an item of `status.services` or of one of its traits, and the message that explains it.
 pub fn service_health<'a>(application: &Value, service: &'a Value) -> (&'static str, &'a str) {
     (State::reported(application, service).name(), reported_message(service))
@@ -106,8 +113,12 @@ fn components<'a>(application: &'a Value, phase: &str) -> BTreeMap<&'a str, Opti
 
 /// Returns the health and the message that follow from the status. `worst` is the state of the worst component.
 fn reported(application: &Value, phase: &str, worst: Option<State>) -> (State, String) {
-    if let Some(pause) = status::pause(application).filter(|_| !is_unprocessed(application)) {
-        return (State::Unknown, pause);
+    match status::pause(application) {
+        Some(pause) if is_unprocessed(application) => {
+            return (State::Progressing, format!("{UNPROCESSED}; it is {pause}"));
+        }
+        Some(pause) => return (State::Unknown, pause),
+        None => {}
     }
     let state = match phase {
         "deleting" => State::Progressing,

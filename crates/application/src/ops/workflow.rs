@@ -9,7 +9,7 @@ use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
 use crate::api::spec::{list, text};
 use crate::api::suggestion::did_you_mean;
-use crate::version::publish_version;
+use crate::version::active_publish_version;
 
 /// A change to a workflow that has not finished.
 #[derive(Clone, Copy, Debug)]
@@ -63,7 +63,7 @@ fn controlled(application: &Value, control: Control<'_>) -> Result<(Value, Vec<S
     let observed = application.at(&["status", "observedGeneration"]).and_then(Value::as_int);
     let is_edited = observed.is_some_and(|observed| observed < runtime::status::generation(application));
     // An annotation does not change the generation.
-    let is_republished = !["", &text(&workflow, "appRevision")].contains(&publish_version(application));
+    let is_republished = !["", &text(&workflow, "appRevision")].contains(&active_publish_version(application));
     match control {
         _ if workflow.get("finished") == Some(&Value::Bool(true)) => {
             return Err(format!("has already finished: {}", text(&workflow, "status")));

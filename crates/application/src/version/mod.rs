@@ -11,7 +11,9 @@ mod validate;
 
 use object::{Map, Value};
 
+use crate::api::auto_rollback::AutoRollback;
 use crate::api::error::Error;
+use crate::api::hold::Hold;
 use crate::api::kinds::WORKFLOWS;
 use crate::api::names;
 use crate::api::revision::{self, Revision};
@@ -77,11 +79,21 @@ impl Version {
             let message = "Application has both autoUpdate and publishVersion annotations. Only one can be present";
             return Err(parsed(message.to_owned()));
         }
+        AutoRollback::of(application).map_err(Stopped::at("Parsed"))?;
         let mut source = application.clone();
-        source.remove_at(&["metadata", "annotations", names::ROLLBACK_TO]);
+        for key in [names::ROLLBACK_TO, names::HOLD] {
+            source.remove_at(&["metadata", "annotations", key]);
+        }
         let mut definitions = Known::default();
         if let Some(revision) = recorded {
             source.set_at(&["spec"], revision.spec());
+            // Under a hold, the Application has the publish version of another revision.
+            let path = ["metadata", "annotations", names::PUBLISH_VERSION];
+            match revision.publish_version.as_str() {
+                version if version == publish_version(application) => {}
+                "" => _ = source.remove_at(&path),
+                version => source.set_at(&path, version.into()),
+            }
             definitions = Known::read(&revision.object);
         }
         let mut workflow = definitions.workflow().cloned();
@@ -221,6 +233,16 @@ pub(crate) fn publish_version(application: &Value) -> &str {
     application.annotation(names::PUBLISH_VERSION).unwrap_or_default()
 }
 
+/// Returns the publish version that the workflow of an Application runs for, or an empty string if that is unknown or none.
+pub(crate) fn active_publish_version(application: &Value) -> &str {
+    if Hold::of(application).is_some() { "" } else { publish_version(application) }
+}
+
+/// Returns the name of the revision to which an annotation rolls an Application back.
+pub(crate) fn rollback_target(application: &Value) -> Option<String> {
+    Hold::of(application).map(|hold| hold.revision).or(application.annotation(names::ROLLBACK_TO).map(str::to_owned))
+}
+
 /// Returns whether a change of a definition creates a new version of an Application.
 pub(crate) fn auto_updates(application: &Value) -> bool {
     application.annotation(names::AUTO_UPDATE) == Some("true")
@@ -231,13 +253,22 @@ pub(crate) fn has_spec_of(application: &Value, revision: &Revision) -> bool {
     application.get("spec").zip(revision.application().get("spec")).is_some_and(|(a, b)| spec::equivalent(a, b))
 }
 
-/// Returns the revision that pins an Application: that of its publish version, or the target of a rollback.
+/// Returns the revision that pins an Application: that of a hold or of its publish version, or the target of a rollback.
 pub(crate) async fn pinned_revision(
     client: &client::Client,
     application: &Value,
     revisions: &[Revision],
 ) -> Result<Option<Revision>, client::Error> {
     let namespace = application.namespace();
+    if let Some(Hold { revision, .. }) = Hold::of(application) {
+        // The spec must not be deployed in its place, and the annotation must not select another Application's revision.
+        let found = match revisions.iter().any(|known| known.name == revision) {
+            true => Revision::fetch(client, namespace, &revision).await?,
+            false => None,
+        };
+        let missing = || format!("the annotation {} names the revision {revision}, which does not exist", names::HOLD);
+        return found.map(Some).ok_or_else(|| client::Error::Content(missing()));
+    }
     if publish_version(application).is_empty() {
         let target = application.annotation(names::ROLLBACK_TO);
         let Some(target) =

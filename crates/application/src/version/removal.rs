@@ -7,8 +7,9 @@ use keeper::internal::prune::Rules;
 use keeper::internal::removal::Cause;
 use object::{Value, json};
 
-use super::{Version, publish_version};
+use super::{Version, publish_version, rollback_target};
 use crate::api::error::Error;
+use crate::api::hold::Hold;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::{list, text};
@@ -90,6 +91,10 @@ impl Renderer<'_> {
         if revisions.is_empty() {
             return Ok(());
         }
+        // No user has asked for an automatic rollback, so it removes no data.
+        if Hold::of(application).is_some_and(|hold| hold.is_automatic) {
+            return Ok(());
+        }
         let after = unless_invalid(self.render(next, None, revision).await)?.unwrap_or_default();
         for (name, indices) in revisions {
             let previous = match Revision::fetch(self.client, next.namespace(), &name).await {
@@ -166,7 +171,7 @@ fn is_rollback(application: &Value, revision: &str, previous: &Revision) -> bool
     let records =
         json::parse(application.annotation(names::ROLLBACKS).unwrap_or_default().as_bytes()).unwrap_or_default();
     let number = revision.rsplit_once("-v").and_then(|(_, number)| number.parse::<i64>().ok());
-    application.annotation(names::ROLLBACK_TO) == Some(revision)
+    rollback_target(application).as_deref() == Some(revision)
         || list(&records, &[]).first().is_some_and(|last| last.str_at(&["to"]) == Some(revision))
         || !publish_version(application).is_empty() && number.is_some_and(|number| number < previous.number)
 }

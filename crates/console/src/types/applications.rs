@@ -88,7 +88,8 @@ declare! {
         error: String,
     }
     struct Rollback { time: String, user: String, reason: String, from: String, to: String }
-    struct RevisionHistory { current: String, revisions: Vec<Revision>, rollbacks: Vec<Rollback> }
+    struct Rollout { revision: String, started: String, cause: String, requested_by: String, outcome: String, message: String }
+    struct RevisionHistory { current: String, revisions: Vec<Revision>, rollouts: Vec<Rollout>, rollbacks: Vec<Rollback> }
     struct ReleaseRevision {
         number: f64,
         created: String,

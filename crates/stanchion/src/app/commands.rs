@@ -5,8 +5,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use application::api::kinds::APPLICATIONS;
+use application::api::names;
+use application::internal::RollbackHold;
 use application::internal::operations::Command;
-use application::internal::operations::{self, Applications, Seen, summary};
+use application::internal::operations::{self, Applications, OutdatedRun, Seen, summary};
 use application::multicluster::Fleet;
 use application::ops::workflow::Control;
 use application::ops::{self, FIELD_MANAGER, adopt, delete, resources, rollback, workflow};
@@ -16,6 +18,7 @@ use object::Value;
 use runtime::internal::Semantics;
 
 use super::validation::Doubts;
+use super::wait::Expected;
 use super::{files, view};
 use crate::cluster::{Connections, Failure};
 use crate::terminal::{Document, Output, Wait, note, print, say};
@@ -31,6 +34,13 @@ pub struct Session {
     pub cluster_namespace: String,
     /// The value of `--semantics`.
     pub semantics: Semantics,
+}
+
+/// Returns whether a publish version or a rollback selects the revision of an Application, whatever its inputs are.
+fn is_pinned(application: &Value) -> bool {
+    [names::PUBLISH_VERSION, names::ROLLBACK_TO]
+        .iter()
+        .any(|key| application.annotation(key).is_some_and(|it| !it.is_empty()))
 }
 
 impl Session {
@@ -85,24 +95,60 @@ impl Session {
         let Doubts { unchecked, suspects } =
             if skip_check { Doubts::default() } else { self.validate(&objects).await? };
         objects.sort_by_key(ops::is_application);
-        let mut applications = Vec::new();
+        let mut runs = Vec::new();
+        for application in objects.iter().filter(|object| ops::is_application(object)) {
+            // The apply reports a missing permission or kind better.
+            runs.push(
+                OutdatedRun::find(&self.client, &self.namespace, application, &objects).await.unwrap_or_default(),
+            );
+        }
+        let (mut runs, mut inputs, mut applications) = (runs.into_iter(), Vec::new(), Vec::new());
         for object in objects {
             let applied = self.apply(object).await.map_err(|error| format!("{}: {error}", file.display()))?;
-            if ops::is_application(&applied) {
-                match rollback::hidden_edit(&self.client, &applied).await {
-                    Ok(None) => {}
-                    Ok(Some(why)) if wait.wait && self.semantics >= Semantics::V0_5 => return Err(why.into()),
-                    Ok(Some(warning)) => note!("warning: {warning}"),
-                    Err(error) => note!("warning: failed to compare the spec with its publish version: {error}"),
-                }
-                applications.push(applied);
+            if !ops::is_application(&applied) {
+                inputs.push(applied);
+                continue;
             }
+            let mut run = runs.next().flatten();
+            let is_strict = self.semantics >= Semantics::V0_5 || RollbackHold::of(&applied).is_some();
+            match self.hidden_change(&applied, &inputs, &mut run).await {
+                Ok(None) => {}
+                Ok(Some(why)) if wait.wait && is_strict => return Err(why.into()),
+                Ok(Some(warning)) => note!("warning: {warning}"),
+                Err(error) => note!("warning: failed to compare the spec with its publish version: {error}"),
+            }
+            if let Some(run) = &run {
+                run.announce(&self.client, &applied).await?;
+            }
+            applications.push((applied, run));
         }
         unchecked.iter().for_each(|warning| note!("warning: {warning}"));
-        for application in applications.iter().filter(|_| wait.wait) {
-            self.follow(application, wait, suspects.contains(&client::cache::key(application))).await?;
+        for (application, run) in applications.into_iter().filter(|_| wait.wait) {
+            let is_suspect = suspects.contains(&client::cache::key(&application));
+            let inputs = if is_pinned(&application) { &[] } else { inputs.as_slice() };
+            self.follow(&application, wait, Expected { is_suspect, inputs, run }).await?;
         }
         Ok(())
+    }
+
+    /// Explains why a change in the applied objects is not deployed. Drops the outdated `run` if no other will replace it.
+    async fn hidden_change(
+        &self,
+        applied: &Value,
+        inputs: &[Value],
+        run: &mut Option<OutdatedRun>,
+    ) -> Result<Option<String>, ops::Error> {
+        let values = run.take_if(|_| is_pinned(applied)).map(|run| run.source);
+        let reference = operations::outdated_reference(&self.client, applied, inputs).await?;
+        let published = applied.annotation(names::PUBLISH_VERSION).filter(|_| is_pinned(applied));
+        let is_deployed = published.is_some() && published == applied.str_at(&["status", "workflow", "appRevision"]);
+        let name = applied.name();
+        match (RollbackHold::of(applied), values.or(reference)) {
+            (None, Some(input)) if is_deployed => Ok(Some(format!(
+                "application {name:?} is pinned by its publish version, so the change of {input} is not deployed; set a new --publish-version"
+            ))),
+            _ => rollback::hidden_edit(&self.client, applied).await,
+        }
     }
 
     async fn apply(&self, mut object: Value) -> Result<Value, Failure> {
@@ -197,6 +243,22 @@ impl Session {
     pub async fn restart(&self, name: &str) -> Result<(), Failure> {
         workflow::restart(&self.client, &self.namespace, name).await?;
         say!("{name} restarted");
+        Ok(())
+    }
+
+    /// Pauses the reconciliation of an Application.
+    pub async fn pause(&self, name: &str, duration: Option<std::time::Duration>) -> Result<(), Failure> {
+        match operations::pause(&self.client, &self.namespace, name, duration).await? {
+            Some(end) => say!("{name} paused until {end}"),
+            None => say!("{name} paused"),
+        }
+        Ok(())
+    }
+
+    /// Ends the pause of an Application.
+    pub async fn unpause(&self, name: &str) -> Result<(), Failure> {
+        operations::unpause(&self.client, &self.namespace, name).await?;
+        say!("{name} unpaused");
         Ok(())
     }
 

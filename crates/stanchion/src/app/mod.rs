@@ -190,6 +190,9 @@ enum Action {
         /// Reason to record in the history
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
+        /// Leave the spec as it is, and run the revision until the spec changes; a GitOps tool does not undo this
+        #[arg(long)]
+        hold: bool,
         /// Only show what would be created, changed, deleted and held
         #[arg(long, conflicts_with_all = ["wait", "uid"])]
         dry_run: bool,
@@ -199,6 +202,19 @@ enum Action {
         report: Report,
         #[command(flatten)]
         wait: Wait,
+    },
+    /// Stop the healing, the rollouts and the deletion of an Application
+    Pause {
+        /// Name of the Application
+        name: String,
+        /// Time after which the pause ends by itself, such as 2h [default: no end]
+        #[arg(long = "for", value_name = "TIME", value_parser = object::duration::go)]
+        duration: Option<std::time::Duration>,
+    },
+    /// End the pause of an Application
+    Unpause {
+        /// Name of the Application
+        name: String,
     },
     /// Suspend the workflow of an Application
     Suspend {
@@ -414,11 +430,13 @@ async fn dispatch(session: &commands::Session, action: Action) -> Result<ExitCod
         Action::Rollback { name, to, dry_run: true, report, .. } => {
             session.preview_rollback(&name, to.as_deref(), report.document()).await?;
         }
-        Action::Rollback { name, to, reason, precondition, report, wait, .. } => {
+        Action::Rollback { name, to, reason, hold, precondition, report, wait, .. } => {
             let (seen, reason) = (precondition.seen(), reason.unwrap_or_default());
-            let request = RollbackRequest { to: to.as_deref(), reason: &reason, seen: seen.as_ref() };
+            let request = RollbackRequest { to: to.as_deref(), reason: &reason, seen: seen.as_ref(), holds: hold };
             session.rollback(&name, request, wait, report.document()).await?;
         }
+        Action::Pause { name, duration } => session.pause(&name, duration).await?,
+        Action::Unpause { name } => session.unpause(&name).await?,
         Action::Suspend { name } => session.control(&name, Control::Suspend, "suspended").await?,
         Action::Resume { name, step, precondition, report } => {
             session.resume(&name, step.as_deref(), precondition.seen().as_ref(), report.document()).await?;

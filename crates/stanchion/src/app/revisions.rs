@@ -11,7 +11,7 @@ use crate::cluster::Failure;
 use crate::terminal::{Document, Output, Wait, note, print, say, table};
 
 impl Session {
-    /// Lists the revisions, and if `is_full` also the rollbacks.
+    /// Lists the revisions, and if `is_full` also the rollouts and rollbacks.
     pub async fn history(&self, name: &str, is_full: bool, output: Option<Output>) -> Result<(), Failure> {
         let document = Document::of(output);
         if let (true, Some(document)) = (is_full, document) {
@@ -28,6 +28,23 @@ impl Session {
         }
         if is_full {
             let history = self.applications().history(&self.namespace, name).await?;
+            let rollout = |it: &Value| {
+                let mut row = ["started", "revision", "cause", "requestedBy", "outcome", "message"]
+                    .map(|key| text(it, &[key]).to_owned());
+                match (row[4].is_empty(), it.get("reverted") == Some(&Value::Bool(true))) {
+                    (true, _) => row[4] += "in progress",
+                    (false, true) => row[4] += ", rolled back",
+                    (false, false) => {}
+                }
+                row.to_vec()
+            };
+            let rows: Vec<_> = list(&history, &["rollouts"]).iter().rev().map(rollout).collect();
+            if !rows.is_empty() {
+                print(&format!(
+                    "\n{}",
+                    table(&["STARTED", "REVISION", "CAUSE", "REQUESTED_BY", "OUTCOME", "MESSAGE"], &rows)
+                ));
+            }
             let row =
                 |it: &Value| ["time", "from", "to", "user", "reason"].map(|key| text(it, &[key]).to_owned()).to_vec();
             let rows: Vec<_> = list(&history, &["rollbacks"]).iter().rev().map(row).collect();

@@ -62,7 +62,9 @@ pub fn applications(all: &[Value], wide: bool) -> String {
                 traits.join(","),
                 text(application, &["status", "status"]).to_owned(),
                 overall(application, &services),
-                status::failure(application).unwrap_or_else(|| messages(application, &services)),
+                status::pause(application)
+                    .or_else(|| status::failure(application))
+                    .unwrap_or_else(|| messages(application, &services)),
                 application.meta_str("creationTimestamp").to_owned(),
             ];
             if wide {

@@ -4,7 +4,8 @@ use std::time::{Duration, Instant};
 
 use application::api::kinds::APPLICATIONS;
 use application::api::{names, status};
-use application::internal::operations::summary;
+use application::internal::RollbackHold;
+use application::internal::operations::{OutdatedRun, outdated_reference, summary};
 use application::ops;
 use client::ListParams;
 use client::resources::EVENTS;
@@ -26,15 +27,26 @@ fn number(object: &Value, path: &[&str]) -> i64 {
     object.at(path).and_then(Value::as_int).unwrap_or_default()
 }
 
+/// What `app up` knows about a version besides its Application.
+#[derive(Default)]
+pub struct Expected<'a> {
+    /// Whether validation has found a problem. The retries of a step are not awaited then.
+    pub is_suspect: bool,
+    /// The other objects that were applied, which its revision must have recorded if it uses them.
+    pub inputs: &'a [Value],
+    /// A run with earlier values.
+    pub run: Option<OutdatedRun>,
+}
+
 impl Session {
     /// Waits until the version that was `applied` is running, is suspended or has failed.
     pub async fn until_running(&self, applied: &Value, wait: Wait) -> Result<(), Failure> {
-        self.follow(applied, wait, false).await
+        self.follow(applied, wait, Expected::default()).await
     }
 
-    /// Like [`Session::until_running`]. If validation has made the version suspect, the retries of a step are not awaited.
-    pub async fn follow(&self, applied: &Value, wait: Wait, is_suspect: bool) -> Result<(), Failure> {
-        let outcome = self.await_outcome(applied, wait, is_suspect).await;
+    /// Like [`Session::until_running`], for a version that depends on more than its Application.
+    pub async fn follow(&self, applied: &Value, wait: Wait, expected: Expected<'_>) -> Result<(), Failure> {
+        let outcome = self.await_outcome(applied, wait, expected).await;
         if let Ok(application) = ops::get(&self.client, applied.namespace(), applied.name()).await
             && let Ok(start) = view::text(&application, &["status", "workflow", "startTime"]).parse()
         {
@@ -56,7 +68,8 @@ impl Session {
         }
     }
 
-    async fn await_outcome(&self, applied: &Value, wait: Wait, is_suspect: bool) -> Result<(), Failure> {
+    async fn await_outcome(&self, applied: &Value, wait: Wait, expected: Expected<'_>) -> Result<(), Failure> {
+        let Expected { is_suspect, inputs, run: outdated } = expected;
         let (name, begin) = (applied.name(), Instant::now());
         // Pinning a version does not change the generation.
         let pin = [names::PUBLISH_VERSION, names::ROLLBACK_TO]
@@ -66,20 +79,37 @@ impl Session {
         let mut last_activity = None;
         loop {
             let application = ops::get(&self.client, applied.namespace(), name).await?;
+            let hold = RollbackHold::of(&application);
+            if let Some(hold) = hold.as_ref().filter(|_| hold != RollbackHold::of(applied)) {
+                return Err(format!("application {name:?} was rolled back: {}", hold.message()).into());
+            }
             if is_superseded(applied, &application) {
                 return Err(
                     format!("application {name:?} was superseded by another version before it was running").into()
                 );
             }
             if let Some(pause) = status::pause(&application) {
-                return Err(format!("application {name:?} is {pause}; remove it to continue").into());
+                return Err(
+                    format!("application {name:?} is {pause}; run `stanchion app unpause {name}` to continue").into()
+                );
             }
             let is_observed =
                 number(&application, &["status", "observedGeneration"]) >= number(applied, &["metadata", "generation"]);
             let run = application.str_at(&["status", "workflow", "appRevision"]);
-            let is_current =
-                is_observed && pin.and_then(|key| application.annotation(key)).is_none_or(|pin| run == Some(pin));
-            let unready = unready_release(&application)
+            let is_current = is_observed
+                && outdated.as_ref().is_none_or(|run| run.is_replaced(&application))
+                && outdated_reference(&self.client, &application, inputs).await?.is_none()
+                && match &hold {
+                    Some(hold) => view::text(&application, &["status", "latestRevision", "name"]) == hold.revision,
+                    // The status of a hold that has just ended is that of another version.
+                    None if status::condition(&application, "Ready")
+                        .is_some_and(|it| view::text(it, &["reason"]) == "RolledBack") =>
+                    {
+                        false
+                    }
+                    None => pin.and_then(|key| application.annotation(key)).is_none_or(|pin| run == Some(pin)),
+                };
+            let unready = unready_objects(&application, self.semantics)
                 .or_else(|| status::uncorrected_drift(&application))
                 .filter(|_| is_current);
             if let Some(message) = &unready {
@@ -125,8 +155,11 @@ impl Session {
             if begin.elapsed() > Duration::from_secs(wait.timeout) {
                 let state = Some(progress.said()).filter(|it| !it.is_empty());
                 let state = state.unwrap_or("it has not been reconciled; check that a manager is running");
-                let pod =
-                    self.unready_pods(&application).await.first().map(|pod| format!("; {pod}")).unwrap_or_default();
+                let failure = status::condition(&application, "ObjectFailed").map(|it| view::text(it, &["message"]));
+                let failure = failure.filter(|failure| !state.contains(failure)).map(str::to_owned);
+                let details =
+                    failure.into_iter().chain(self.unready_pods(&application).await.first().map(ToString::to_string));
+                let pod = String::from_iter(details.map(|detail| format!("; {}", crate::terminal::escape(&detail))));
                 return Err(
                     format!("application {name:?} is not running after {} s: {state}{pod}", wait.timeout).into()
                 );
@@ -167,13 +200,15 @@ fn is_superseded(applied: &Value, application: &Value) -> bool {
         || version(application).is_none() && is_edited
 }
 
-/// Returns why a running Application with a Helm release is not healthy. Its workflow has not waited for the Pods.
-fn unready_release(application: &Value) -> Option<String> {
+/// Returns why a running Application is not healthy, although its workflow has ended. Before 0.5, only one with a Helm
+/// release is awaited.
+fn unready_objects(application: &Value, semantics: Semantics) -> Option<String> {
     let has_release =
         view::list(application, &["spec", "components"]).iter().any(|it| view::text(it, &["type"]) == "helmchart");
     let summary = printable(&summary(application));
     let [phase, health, message] = ["phase", "health", "message"].map(|key| view::text(&summary, &[key]));
-    (has_release && phase == "running" && health != "healthy").then(|| message.to_owned())
+    ((has_release || semantics >= Semantics::V0_5) && phase == "running" && health != "healthy")
+        .then(|| message.to_owned())
 }
 
 /// Returns the error of a step whose last attempt has failed.

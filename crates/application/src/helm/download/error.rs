@@ -23,6 +23,9 @@ pub(crate) enum Error {
         /// The delay that the server has requested.
         retry_after: Option<Duration>,
     },
+    /// The repository does not offer the chart in the requested version.
+    #[error("{0}")]
+    Missing(String),
     /// The properties, the credentials or the content of the repository have to change.
     #[error("{0}")]
     Permanent(String),
@@ -39,7 +42,7 @@ impl Error {
     pub(super) fn of_response(what: &str, status: StatusCode, headers: &HeaderMap) -> Self {
         let reason = format!("failed to download {what}: {status}");
         match status.as_u16() {
-            404 => Error::Permanent(format!("{what} was not found")),
+            404 => Error::Missing(format!("{what} was not found")),
             401 | 403 => Error::Permanent(format!("{reason}; check chart.auth")),
             _ if is_temporary(status) => Error::Outage { reason, retry_after: retry_after(headers) },
             _ => Error::Permanent(reason),
@@ -48,7 +51,7 @@ impl Error {
 
     /// Names the proxy that may have sent the response.
     pub(super) fn through(mut self, forwarder: Option<&egress::ProxyHint>) -> Self {
-        let (Error::Outage { reason, .. } | Error::Permanent(reason)) = &mut self;
+        let (Error::Outage { reason, .. } | Error::Missing(reason) | Error::Permanent(reason)) = &mut self;
         reason.extend(forwarder.map(|proxy| format!("; {proxy}")));
         self
     }
@@ -118,7 +121,7 @@ mod tests {
             let headers = headers.into_iter().map(|(name, value)| (name, value.parse().unwrap())).collect();
             let found = match Error::of_response("it", StatusCode::from_u16(status).unwrap(), &headers) {
                 Error::Outage { retry_after, .. } => Some(retry_after.map(|delay| delay.as_secs())),
-                Error::Permanent(_) => None,
+                Error::Missing(_) | Error::Permanent(_) => None,
             };
             assert_eq!(found, expected, "{status} {header}");
         }

@@ -170,7 +170,7 @@ impl Registry<'_> {
                     let versions: Vec<&str> = versions.iter().map(String::as_str).collect();
                     let found = index::select(&versions, &range.replace('_', "+")).map(|it| it.replace('+', "_"));
                     let missing = || format!("version {range:?} of the chart not found in the registry");
-                    return found.ok_or_else(|| Error::Permanent(missing()));
+                    return found.ok_or_else(|| Error::Missing(missing()));
                 }
             }
         }

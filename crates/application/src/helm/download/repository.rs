@@ -68,7 +68,7 @@ impl Download<'_> {
             return Ok((listed.clone(), url));
         }
         let (validator, text) = (fetched.validator(), fetched.decoded_body()?);
-        let listed = runtime::runner::compute(move || index::find(&text, name, version)).map_err(Error::Permanent)?;
+        let listed = runtime::runner::compute(move || index::find(&text, name, version)).map_err(Error::Missing)?;
         self.known.entry = validator.map(|validator| (validator, listed.clone()));
         Ok((listed, url))
     }

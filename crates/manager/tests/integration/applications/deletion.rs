@@ -67,10 +67,15 @@ impl Hub {
         hub
     }
 
+    pub fn connector(&self) -> Arc<dyn Connector> {
+        self.options.connector.clone().unwrap()
+    }
+
     pub fn restart(&mut self) {
         self.f.running.abort();
         let controller = Controller::new(&Client::new(self.connection.clone()), self.options.clone());
         controller.set_prune_rules(self.rules.clone());
+        controller.set_semantics(self.rules.semantics);
         self.f.running = tokio::spawn(controller.run());
     }
 

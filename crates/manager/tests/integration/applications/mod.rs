@@ -21,6 +21,7 @@ mod rendering;
 mod replacement;
 mod reported;
 mod rollbacks;
+mod rollouts;
 mod running;
 mod safety;
 mod scenarios;

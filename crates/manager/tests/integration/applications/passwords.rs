@@ -9,6 +9,8 @@ use super::deletion::{CLAIMS, Hub, objects};
 use super::fixture::{Fixture, component, spec};
 
 const PASSWORD: &str = "{apiVersion: v1, kind: Secret, metadata: {name: password}}";
+/// No controller starts the Pods.
+const UNCHECKED: &str = "annotations: {app.oam.dev/disable-health-check: 'true'}";
 const CLAIM_SPEC: &str = "spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}";
 
 /// Returns a workload that uses the password, with further volumes and fields of its spec.
@@ -18,7 +20,7 @@ fn workload(kind: &str, volume: &str, more: &str) -> String {
     );
     let template = format!("{{metadata: {{labels: {{app: db}}}}, spec: {pod}}}");
     let spec = format!("{{selector: {{matchLabels: {{app: db}}}}, template: {template}, {more}}}");
-    objects("db", &format!("{{apiVersion: apps/v1, kind: {kind}, metadata: {{name: db}}, spec: {spec}}}"))
+    objects("db", &format!("{{apiVersion: apps/v1, kind: {kind}, metadata: {{name: db, {UNCHECKED}}}, spec: {spec}}}"))
 }
 
 fn database() -> String {

@@ -1,0 +1,40 @@
+//! The annotations with which an Application requests automatic rollbacks.
+
+use jiff::SignedDuration;
+use object::Value;
+
+use super::error::Error;
+use super::names::{AUTO_ROLLBACK, AUTO_ROLLBACK_PERIOD};
+
+/// The terms of an Application's automatic rollbacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct AutoRollback {
+    /// The time for which a rollout may make no progress before it fails.
+    pub deadline: SignedDuration,
+    /// The time after a success during which a failure still causes a rollback.
+    pub period: SignedDuration,
+}
+
+impl AutoRollback {
+    /// Returns the terms of an Application, if it has any.
+    ///
+    /// # Errors
+    ///
+    /// A value is not a positive duration, or the period is given without the deadline.
+    pub fn of(application: &Value) -> Result<Option<Self>, Error> {
+        let read = |key: &str| {
+            let Some(text) = application.annotation(key) else { return Ok(None) };
+            let duration = text.parse().ok().filter(SignedDuration::is_positive);
+            duration
+                .map(Some)
+                .ok_or_else(|| Error::Invalid(format!("annotation {key}: must be a duration such as 5m, not {text:?}")))
+        };
+        match (read(AUTO_ROLLBACK)?, read(AUTO_ROLLBACK_PERIOD)?) {
+            (Some(deadline), period) => Ok(Some(AutoRollback { deadline, period: period.unwrap_or_default() })),
+            (None, Some(_)) => Err(Error::Invalid(format!(
+                "annotation {AUTO_ROLLBACK_PERIOD}: requires the annotation {AUTO_ROLLBACK}"
+            ))),
+            (None, None) => Ok(None),
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! A rollback that leaves the spec alone, so that a GitOps tool has nothing to undo. It lasts until the spec changes.
+
+use object::{Value, json, map};
+
+use super::spec::text;
+use super::{digest, names};
+
+/// The revision that an Application runs in place of its spec.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Hold {
+    /// The name of the revision.
+    pub revision: String,
+    /// Whether the manager has set it.
+    pub is_automatic: bool,
+    /// The revision that the spec selected when the hold began, if that is known.
+    pub(crate) declared: String,
+}
+
+impl Hold {
+    /// Returns the hold of an Application, unless it has declared another version since.
+    pub fn of(application: &Value) -> Option<Self> {
+        let stored = json::parse(application.annotation(names::HOLD)?.as_bytes()).ok()?;
+        let is_automatic = stored.get("automatic") == Some(&Value::Bool(true));
+        (text(&stored, "spec") == declaration(application)).then(|| Hold {
+            revision: text(&stored, "revision"),
+            is_automatic,
+            declared: text(&stored, "declared"),
+        })
+    }
+
+    /// Returns the annotation that holds an Application while it declares what it does now.
+    pub(crate) fn to_annotation(&self, application: &Value) -> String {
+        let stored = map! {
+            "revision" => self.revision.as_str(), "automatic" => self.is_automatic, "spec" => declaration(application),
+            "declared" => self.declared.as_str(),
+        };
+        json::to_string(&stored.into())
+    }
+
+    /// Returns the message that explains why the spec is not deployed.
+    pub fn message(&self) -> String {
+        let cause = if self.is_automatic { "an automatic rollback" } else { "a rollback" };
+        format!(
+            "{cause} holds it at {}, so its spec is not deployed until it has a new version or you remove the annotation {}",
+            self.revision,
+            names::HOLD
+        )
+    }
+}
+
+fn declaration(application: &Value) -> String {
+    match application.annotation(names::PUBLISH_VERSION).unwrap_or_default() {
+        // An edit that a publish version hides declares nothing. The one that a rollback has added hides none.
+        version if !version.is_empty() && application.annotation(names::ROLLBACK_TO).is_none() => {
+            format!("published:{version}")
+        }
+        version => digest::hex(&vec![application.get("spec").cloned().unwrap_or_default(), version.into()].into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_hold_ends_only_with_another_version() {
+        let stored = include_str!("hold.fixture.json");
+        let application = |text: &str| json::parse(text.as_bytes()).unwrap();
+        let hold = Hold::of(&application(stored)).unwrap();
+        assert_eq!(hold, Hold { revision: "shop-v1".to_owned(), is_automatic: true, declared: "shop-v2".to_owned() });
+        assert_eq!(
+            Some(hold.to_annotation(&application(stored)).as_str()),
+            application(stored).annotation(names::HOLD)
+        );
+        for (old, new, lasts) in
+            [("webservice", "worker", true), ("\"v2\"", "\"v3\"", false), ("\"v2\"", "\"\"", false)]
+        {
+            assert_eq!(Hold::of(&application(&stored.replace(old, new))).is_some(), lasts, "{new}");
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! Ends the pause of an Application at the requested time.
+
+use std::time::Duration;
+
+use object::{Value, map};
+use runtime::internal::controller::{Error, Handle};
+
+use super::{Controller, is_edited};
+use crate::api::{names, status};
+
+impl Controller {
+    /// Removes a pause whose end has come, and an end whose pause has been removed. Returns when to reconcile again, unless the
+    /// Application has no valid end.
+    pub(super) async fn expire_pause(&self, object: &Handle) -> Result<Option<Duration>, Error> {
+        let application: &Value = object.seen();
+        let Some(end) = status::pause_end(application) else { return Ok(None) };
+        let left = Duration::try_from(end.duration_since(self.now())).unwrap_or_default();
+        if status::pause(application).is_some() && !left.is_zero() {
+            return Ok(Some(left));
+        }
+        let metadata = map! {
+            "labels" => map! { names::PAUSE => Value::Null },
+            "annotations" => map! { names::PAUSED_UNTIL => Value::Null },
+        };
+        let patch: Value = map! { "metadata" => metadata }.into();
+        // An edit in the meantime may be another pause.
+        object.patch(|latest| (!is_edited(application, latest)).then(|| patch.clone())).await?;
+        Ok(Some(Duration::ZERO))
+    }
+}

@@ -1,0 +1,218 @@
+//! Keeps the record of rollouts up to date, and starts automatic rollbacks.
+
+use std::time::Duration;
+
+use client::PatchParams;
+use client::events::EventType;
+use jiff::Timestamp;
+use object::{Value, map};
+use runtime::internal::Semantics;
+use runtime::status::generation;
+
+use super::decision::Rollout;
+use super::pass::Pass;
+use super::verdict::Facts;
+use super::{Controller, is_edited};
+use crate::api::auto_rollback::AutoRollback;
+use crate::api::error::Error;
+use crate::api::hold::Hold;
+use crate::api::names;
+use crate::api::revision::Revision;
+use crate::api::rollouts::{Cause, Entry, Outcome, Record};
+use crate::dispatch::Dispatcher;
+use crate::health::diagnosis::State;
+use crate::ops::{history, rollback, summary};
+use crate::workflow::{Run, RunPhase};
+
+/// The name under which the manager records its own rollbacks.
+const MANAGER: &str = "stanchion-manager";
+/// The reason of the Event about an automatic rollback.
+const ROLLED_BACK: &str = "RolledBack";
+
+impl Controller {
+    /// Returns the cached metadata of a revision. The status alone identifies the one that runs, but has none of it.
+    pub(super) fn with_metadata(&self, application: &Value, revision: &Revision) -> Revision {
+        self.revisions(application).into_iter().find(|it| it.name == revision.name).unwrap_or_else(|| revision.clone())
+    }
+
+    /// Ends the rollout of the revision that the declared one replaces.
+    pub(super) async fn leave_rollout(&self, application: &Value, former: &Revision) -> Result<(), Error> {
+        let stored = Record::of(&self.with_metadata(application, former).object);
+        let mut record = stored.clone();
+        record.close(Outcome::Superseded, self.now(), "");
+        if let Some(latest) = record.0.last_mut().filter(|_| Hold::of(application).is_some_and(|it| it.is_automatic)) {
+            latest.is_reverted = true;
+            latest.message =
+                history::Record::all(application).into_iter().next().map(|it| it.reason).unwrap_or_default();
+        }
+        self.store_record(application, former, &stored, &record).await
+    }
+
+    /// Records the start or the end of a rollout, once the status has the health of this reconciliation. `revision` has its
+    /// metadata, and `cause` is that of a new rollout.
+    ///
+    /// Returns whether the version counts as a success, which with `--semantics 0.5` or automatic rollbacks includes its health.
+    pub(super) async fn record_rollout(
+        &self,
+        pass: &mut Pass<'_>,
+        revision: &Revision,
+        (rollout, cause, began): (Rollout, Cause, Timestamp),
+        run: &Run,
+        dispatcher: &Dispatcher<'_>,
+    ) -> Result<bool, Error> {
+        let application = pass.application;
+        let stored = Record::of(&revision.object);
+        let (mut record, terms) = (stored.clone(), AutoRollback::of(application)?);
+        match rollout {
+            Rollout::Start | Rollout::Restore => {
+                record.begin(Entry::new(began, cause, self.requester(pass, cause).await?))
+            }
+            // An earlier release has started it. A takeover writes nothing while it waits for an approval.
+            Rollout::Continue if record.0.is_empty() && run.phase != RunPhase::Suspending => {
+                record.begin(Entry::new(run.begun.unwrap_or(began), Cause::Edit, String::new()))
+            }
+            Rollout::Continue | Rollout::Finished => {}
+        }
+        let has_succeeded = |record: &Record| record.0.last().is_none_or(|it| it.outcome() == Some(Outcome::Succeeded));
+        let (health, message) = match has_succeeded(&record) && terms.is_none() {
+            true => (State::Healthy, String::new()),
+            false => summary::health(&with_status(pass)),
+        };
+        let facts =
+            Facts { run, health, terms, active_since: *pass.state.active_since.get_or_insert(began), now: self.now() };
+        pass.state.active_since.take_if(|_| run.phase == RunPhase::Suspending);
+        if facts.has_recovered(&record) {
+            record.begin(Entry::new(facts.now, Cause::Recovery, String::new()));
+        }
+        if let Some(entry) = record.open() {
+            note_clusters(entry, dispatcher);
+            match (facts.outcome(entry), facts.time_left(entry)) {
+                (Some(Outcome::Succeeded), _) => record.close(Outcome::Succeeded, facts.now, ""),
+                (Some(outcome), _) => record.close(outcome, facts.now, &message),
+                (None, Some(left)) => {
+                    pass.is_unfinished = true;
+                    pass.wait(Duration::try_from(left).ok().filter(|left| !left.is_zero()));
+                }
+                (None, None) => {}
+            }
+        }
+        let needs_health = self.semantics() >= Semantics::V0_5 || terms.is_some();
+        let is_success =
+            run.phase == RunPhase::Succeeded && (!needs_health || has_succeeded(&record) || health == State::Healthy);
+        // The result in the revision's status comes first, because nothing repeats it once the rollout has ended.
+        let has_ended = run.is_over() && rollout != Rollout::Finished;
+        if has_ended || is_success && record != stored && needs_health {
+            self.close_revision(application, revision, is_success, &pass.status).await?;
+        }
+        self.store_record(application, revision, &stored, &record).await?;
+        if facts.is_reverted(&record) {
+            Box::pin(self.roll_back(pass, revision, &message)).await?;
+        }
+        Ok(is_success)
+    }
+
+    /// Holds an Application at its last good version, if it has one.
+    async fn roll_back(&self, pass: &mut Pass<'_>, failed: &Revision, cause: &str) -> Result<(), Error> {
+        let application = pass.application;
+        let mut revisions = Revision::list(&self.client, application).await?;
+        revisions.retain(|it| it.name != failed.name && !Record::of(&it.object).is_unproven());
+        let Some(target) = rollback::last_good(&revisions) else {
+            let message = format!("{} is not healthy, and no earlier version has succeeded", failed.name);
+            self.record_event(application, EventType::Warning, "FailedRollback", &message);
+            return Ok(());
+        };
+        let record = history::Record {
+            time: format!("{:.0}", self.now()),
+            user: MANAGER.to_owned(),
+            reason: cause.to_owned(),
+            from: failed.name.clone(),
+            to: target.name.clone(),
+        };
+        let patch = rollback::holding_patch(application, &record, true);
+        // An edit in the meantime is a new version.
+        pass.object.patch(|latest| (!is_edited(application, latest)).then(|| patch.clone())).await?;
+        if Hold::of(&pass.object.latest()).is_some() {
+            let message = format!("rolling back from {} to {}: {cause}", failed.name, target.name);
+            self.record_event(application, EventType::Warning, ROLLED_BACK, &message);
+        }
+        pass.is_unfinished = true;
+        pass.wait(Duration::ZERO);
+        Ok(())
+    }
+
+    /// Returns the user who has requested a rollout if that is known, and otherwise the client that last wrote the spec.
+    async fn requester(&self, pass: &Pass<'_>, cause: Cause) -> Result<String, Error> {
+        Ok(match (cause, pass.application.annotation(names::USERNAME)) {
+            (Cause::Rollback, _) => {
+                history::Record::all(pass.application).into_iter().next().map(|it| it.user).unwrap_or_default()
+            }
+            (Cause::Edit, Some(user)) => user.to_owned(),
+            (Cause::Edit, None) => {
+                let managers = pass.object.managed_fields().await?;
+                rollback::spec_managers(&managers).last().map(|name| (*name).to_owned()).unwrap_or_default()
+            }
+            (Cause::Restart | Cause::Values | Cause::Repetition | Cause::Recovery, _) => String::new(),
+        })
+    }
+
+    async fn store_record(
+        &self,
+        application: &Value,
+        revision: &Revision,
+        stored: &Record,
+        record: &Record,
+    ) -> Result<(), Error> {
+        if record == stored {
+            return Ok(());
+        }
+        let patch = map! { "metadata" => map! { "annotations" => map! { names::ROLLOUTS => record.to_annotation() } } };
+        self.patch_revision(application, &revision.name, patch.into(), PatchParams::default()).await
+    }
+}
+
+/// Returns why a rollout of a revision would begin in this reconciliation. `stored` has the revision's metadata.
+pub(super) fn cause_of(pass: &Pass<'_>, stored: &Revision, is_restart: bool, has_new_values: bool) -> Cause {
+    let is_same = pass.reported.revision.as_ref().map_or(stored.is_restored_success(), |it| it.name == stored.name);
+    let was_requested = history::Record::all(pass.application).first().is_some_and(|latest| {
+        let has_served = |entry: &Entry| {
+            latest.time.parse().is_ok_and(|time: Timestamp| entry.cause == Cause::Rollback && entry.started >= time)
+        };
+        latest.to == stored.name
+            && !Record::of(&stored.object).0.iter().any(has_served)
+            && pass.reported.revision.as_ref().is_some_and(|it| it.name == latest.from)
+    });
+    let is_rollback = was_requested || crate::version::rollback_target(pass.application).as_ref() == Some(&stored.name);
+    match (is_same, is_restart, has_new_values) {
+        (false, ..) if is_rollback => Cause::Rollback,
+        (false, ..) => Cause::Edit,
+        (true, true, _) => Cause::Restart,
+        (true, false, true) => Cause::Values,
+        // The first attempts may have failed before the workflow ran.
+        (true, false, false) if Record::of(&stored.object).0.is_empty() && !pass.reported.is_run_of(stored) => {
+            if is_rollback {
+                Cause::Rollback
+            } else {
+                Cause::Edit
+            }
+        }
+        (true, false, false) => Cause::Repetition,
+    }
+}
+
+/// Returns the Application as it is after the status of this reconciliation has been written.
+fn with_status(pass: &Pass<'_>) -> Value {
+    let mut status = pass.status.fields.clone();
+    status.insert("observedGeneration", generation(pass.application));
+    let mut application = pass.application.clone();
+    application.set_at(&["status"], status.into());
+    application
+}
+
+fn note_clusters(entry: &mut Entry, dispatcher: &Dispatcher<'_>) {
+    for object in dispatcher.trackers.current.iter().flat_map(|tracker| &tracker.entries) {
+        let cluster = if object.cluster.is_empty() { "local" } else { object.cluster.as_str() };
+        if entry.clusters.iter().all(|known| known != cluster) {
+            entry.clusters.push(cluster.to_owned());
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! Decides whether a rollout has succeeded, and whether the manager rolls it back. Performs no I/O.
+
+use jiff::{SignedDuration, Timestamp};
+
+use crate::api::auto_rollback::AutoRollback;
+use crate::api::rollouts::{Cause, Entry, Outcome, Record};
+use crate::health::diagnosis::State;
+use crate::workflow::{Phase, Run, RunPhase};
+
+/// What is known about the latest rollout of the declared version.
+pub(super) struct Facts<'a> {
+    pub run: &'a Run,
+    /// The health of the Application, as its summary has it.
+    pub health: State,
+    pub terms: Option<AutoRollback>,
+    /// Since when the manager has worked on the Application without a pause or a suspension.
+    pub active_since: Timestamp,
+    pub now: Timestamp,
+}
+
+impl Facts<'_> {
+    /// Returns the outcome of an open rollout, if it has one now.
+    pub fn outcome(&self, entry: &Entry) -> Option<Outcome> {
+        match self.run.phase {
+            RunPhase::Failed | RunPhase::Terminated => Some(Outcome::Failed),
+            RunPhase::Succeeded if self.health == State::Healthy => Some(Outcome::Succeeded),
+            // An unreachable cluster proves nothing about the version.
+            _ if self.health == State::Unknown => None,
+            _ => self.time_left(entry).filter(|left| !left.is_positive()).map(|_| Outcome::Failed),
+        }
+    }
+
+    /// Returns the time until the deadline of an open rollout. It counts from the last progress of the workflow, and begins
+    /// again after an interruption.
+    pub fn time_left(&self, entry: &Entry) -> Option<SignedDuration> {
+        let terms = self.terms.filter(|_| self.run.phase != RunPhase::Suspending)?;
+        let steps = self.run.steps.values();
+        let progress = steps.filter_map(|step| if step.phase == Phase::Succeeded { step.tried } else { step.begun });
+        Some(terms.deadline.saturating_sub(
+            self.now.duration_since(progress.fold(entry.started.max(self.active_since), Timestamp::max)),
+        ))
+    }
+
+    /// Returns whether the manager rolls the version back. It does so only after an edit, and only once for each version.
+    pub fn is_reverted(&self, record: &Record) -> bool {
+        let (Some(terms), rollouts @ [selection, ..]) = (self.terms, record.since_selection()) else { return false };
+        let success = rollouts.iter().filter_map(|entry| entry.end).find(|(outcome, _)| *outcome == Outcome::Succeeded);
+        let has_failed = match success {
+            Some((_, time)) => self.health == State::Unhealthy && self.now.duration_since(time) < terms.period,
+            None => rollouts.last().and_then(Entry::outcome) == Some(Outcome::Failed) && self.health != State::Healthy,
+        };
+        // The user who terminates a workflow decides what happens next.
+        has_failed
+            && self.run.phase != RunPhase::Terminated
+            && selection.cause == Cause::Edit
+            && record.0.iter().all(|entry| !entry.is_reverted)
+    }
+
+    /// Returns whether the version is healthy although its latest rollout has failed.
+    pub fn has_recovered(&self, record: &Record) -> bool {
+        let latest = record.0.last().and_then(Entry::outcome);
+        latest == Some(Outcome::Failed) && self.run.phase == RunPhase::Succeeded && self.health == State::Healthy
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workflow::StepState;
+    use State::{Healthy, Progressing, Unhealthy, Unknown};
+
+    const TERMS: AutoRollback =
+        AutoRollback { deadline: SignedDuration::from_secs(60), period: SignedDuration::from_secs(300) };
+
+    fn at(second: i64) -> Timestamp {
+        Timestamp::from_second(second).unwrap()
+    }
+
+    #[test]
+    fn success_needs_health_and_only_a_requested_deadline_fails() {
+        for (phase, health, terms, step_begun, expected) in [
+            (RunPhase::Succeeded, Healthy, Some(TERMS), 0, Some(Outcome::Succeeded)),
+            (RunPhase::Succeeded, Unhealthy, None, 0, None),
+            (RunPhase::Succeeded, Progressing, Some(TERMS), 0, Some(Outcome::Failed)),
+            (RunPhase::Succeeded, Unknown, Some(TERMS), 0, None),
+            (RunPhase::Executing, Progressing, Some(TERMS), 0, Some(Outcome::Failed)),
+            (RunPhase::Executing, Progressing, Some(TERMS), 50, None),
+            (RunPhase::Suspending, Progressing, Some(TERMS), 0, None),
+            (RunPhase::Failed, Unhealthy, None, 0, Some(Outcome::Failed)),
+            (RunPhase::Terminated, Unhealthy, None, 0, Some(Outcome::Failed)),
+        ] {
+            let step = StepState { begun: Some(at(step_begun)), ..StepState::default() };
+            let run = Run { phase, steps: [("deploy".to_owned(), step)].into(), ..Run::default() };
+            let outcome = Facts { run: &run, health, terms, active_since: at(0), now: at(100) }.outcome(&Entry::new(
+                at(0),
+                Cause::Edit,
+                String::new(),
+            ));
+            assert_eq!(outcome, expected, "{phase:?} {health:?} {terms:?} {step_begun}");
+        }
+    }
+
+    #[test]
+    fn only_a_failed_edit_is_rolled_back_and_only_once() {
+        let edit = |outcome, second| Entry {
+            end: Some((outcome, at(second))),
+            ..Entry::new(at(0), Cause::Edit, String::new())
+        };
+        let failed = edit(Outcome::Failed, 60);
+        for (entries, phase, health, expected) in [
+            (vec![failed.clone()], RunPhase::Failed, Unhealthy, true),
+            (vec![failed.clone()], RunPhase::Terminated, Unhealthy, false),
+            (vec![failed.clone()], RunPhase::Succeeded, Healthy, false),
+            (vec![Entry { cause: Cause::Rollback, ..failed.clone() }], RunPhase::Failed, Unhealthy, false),
+            (vec![Entry { cause: Cause::Restart, ..failed.clone() }], RunPhase::Failed, Unhealthy, false),
+            (vec![Entry { is_reverted: true, ..failed.clone() }, failed.clone()], RunPhase::Failed, Unhealthy, false),
+            (vec![edit(Outcome::Succeeded, 900)], RunPhase::Succeeded, Unhealthy, true),
+            (vec![edit(Outcome::Succeeded, 900)], RunPhase::Succeeded, Progressing, false),
+            (
+                vec![edit(Outcome::Superseded, 5), Entry { cause: Cause::Restart, ..failed.clone() }],
+                RunPhase::Failed,
+                Unhealthy,
+                true,
+            ),
+            (
+                vec![edit(Outcome::Succeeded, 5), Entry { cause: Cause::Restart, ..failed.clone() }],
+                RunPhase::Failed,
+                Unhealthy,
+                false,
+            ),
+            (vec![edit(Outcome::Succeeded, 600)], RunPhase::Succeeded, Unhealthy, false),
+        ] {
+            let (run, record) = (Run { phase, ..Run::default() }, Record(entries));
+            let facts = Facts { run: &run, health, terms: Some(TERMS), active_since: at(0), now: at(1000) };
+            assert_eq!(facts.is_reverted(&record), expected, "{record:?} {phase:?} {health:?}");
+            assert!(!Facts { terms: None, ..facts }.is_reverted(&record));
+        }
+    }
+}

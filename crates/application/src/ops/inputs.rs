@@ -1,0 +1,118 @@
+//! Finds out whether an Application has deployed the objects that were applied with it. They are not part of its generation.
+
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use client::{Client, Patch, PatchParams};
+use object::{Value, map};
+
+use super::Error;
+use crate::api::kinds::APPLICATIONS;
+use crate::api::revision::Revision;
+use crate::api::{names, status};
+use crate::definition::catalog::Known;
+use crate::helm::{ValuesReference, declared_values};
+use crate::version::auto_updates;
+
+/// Returns the object among `applied` that has changed since the revision of an Application recorded it.
+///
+/// # Errors
+///
+/// The revision cannot be read.
+pub async fn outdated_reference(
+    client: &Client,
+    application: &Value,
+    applied: &[Value],
+) -> Result<Option<String>, Error> {
+    let is_versioned = |object: &&Value| match object.str_at(&["kind"]) {
+        Some("Policy" | "Workflow") => true,
+        Some("ComponentDefinition" | "TraitDefinition") => auto_updates(application),
+        _ => false,
+    };
+    let mut candidates = applied.iter().filter(is_versioned).peekable();
+    let name = application.str_at(&["status", "latestRevision", "name"]).filter(|_| candidates.peek().is_some());
+    let Some(name) = name else { return Ok(None) };
+    let Some(revision) = Revision::fetch(client, application.namespace(), name).await? else { return Ok(None) };
+    let known = Known::read(&revision.object);
+    let changed = candidates.find(|object| known.is_outdated_by(object));
+    Ok(changed.map(|object| format!("{} {}", object.str_at(&["kind"]).unwrap_or_default(), object.name())))
+}
+
+/// A run of a workflow whose Helm values are about to change.
+#[derive(Clone, Debug)]
+pub struct OutdatedRun {
+    /// The kind and the name of the source that changes.
+    pub source: String,
+    start: Value,
+}
+
+impl OutdatedRun {
+    /// Returns the current run of an Application, if applying `objects` changes a source of its values. An object without a
+    /// namespace is in `namespace`.
+    ///
+    /// # Errors
+    ///
+    /// A request fails.
+    pub async fn find(
+        client: &Client,
+        namespace: &str,
+        application: &Value,
+        objects: &[Value],
+    ) -> Result<Option<Self>, Error> {
+        let home = |object: &Value| {
+            if object.namespace().is_empty() { namespace.to_owned() } else { object.namespace().to_owned() }
+        };
+        let mut declared = application.clone();
+        declared.set_at(&["metadata", "namespace"], home(application).into());
+        for ValuesReference { resource, namespace, name, key, .. } in declared_values(&declared) {
+            let is_source = |it: &&Value| {
+                (it.str_at(&["kind"]), it.name()) == (Some(&*resource.kind), &name) && home(it) == namespace
+            };
+            let Some(next) = objects.iter().find(is_source) else { continue };
+            let live = client.api(&resource).find(&namespace, &name).await?.unwrap_or_default();
+            if values(&live, &key) == values(next, &key) {
+                continue;
+            }
+            let live = client.api(&APPLICATIONS).find(declared.namespace(), declared.name()).await?.unwrap_or_default();
+            let Some(start) = start(&live).cloned() else { return Ok(None) };
+            // The status has whole seconds, and the next run must differ in that.
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            return Ok(Some(OutdatedRun { source: format!("{} {name}", resource.kind), start }));
+        }
+        Ok(None)
+    }
+
+    /// Makes the manager read the values now. It does not watch them, so it would only do so at its next resync.
+    ///
+    /// # Errors
+    ///
+    /// The request fails.
+    pub async fn announce(&self, client: &Client, application: &Value) -> Result<(), Error> {
+        let annotations = map! { names::VALUES_APPLIED => clock::now().to_string() };
+        let patch = Patch::Merge(map! { "metadata" => map! { "annotations" => annotations } }.into());
+        client
+            .api(&APPLICATIONS)
+            .patch(application.namespace(), application.name(), &patch, &PatchParams::default())
+            .await?;
+        Ok(())
+    }
+
+    /// Returns whether an Application has begun a run with the new values.
+    pub fn is_replaced(&self, application: &Value) -> bool {
+        start(application) != Some(&self.start) && status::condition(application, status::VALUES_CHANGED).is_none()
+    }
+}
+
+fn start(application: &Value) -> Option<&Value> {
+    application.at(&["status", "workflow", "startTime"])
+}
+
+/// Returns the parsed values in a key of a ConfigMap or Secret.
+fn values(source: &Value, key: &str) -> Option<Value> {
+    let text = match (source.str_at(&["stringData", key]), source.str_at(&["data", key])) {
+        (None, Some(encoded)) if source.str_at(&["kind"]) == Some("Secret") => STANDARD.decode(encoded).ok()?,
+        (plain, data) => plain.or(data)?.into(),
+    };
+    object::yaml::parse(&text).ok()
+}

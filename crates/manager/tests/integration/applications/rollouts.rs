@@ -1,0 +1,210 @@
+//! The record of rollouts, holds, automatic rollbacks and pauses.
+
+use std::time::Duration;
+
+use application::api::{kinds, names};
+use application::internal::operations::{Applications, RollbackRequest, pause};
+use client::resources::{CONFIG_MAPS, DEPLOYMENTS};
+use keeper::internal::prune::Rules;
+use object::{Value, json};
+use runtime::internal::Semantics;
+
+use super::deletion::{Hub, objects};
+use super::fixture::{Fixture, component, condition, spec, with};
+
+const AUTOMATIC: &str = "{app.stanchion.dev/auto-rollback: 1m, app.stanchion.dev/auto-rollback-period: 10m}";
+const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
+    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
+
+fn settings(value: u32) -> String {
+    component("a", "a", &format!("{{value: '{value}'}}"))
+}
+
+/// Returns a component with a Deployment. It has no Pods until [`report`] says so.
+fn web() -> String {
+    let template = "{metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: web}]}}";
+    let spec = format!("{{selector: {{matchLabels: {{app: web}}}}, template: {template}}}");
+    objects("web", &format!("{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: web}}, spec: {spec}}}"))
+}
+
+async fn report(f: &Fixture, is_ready: bool) {
+    f.until("the Deployment exists", async |f: &Fixture| f.get(&DEPLOYMENTS, "web").await).await;
+    let (count, progress) = if is_ready { (1, "True") } else { (0, "False") };
+    let status = format!(
+        "{{status: {{observedGeneration: 1, replicas: 1, updatedReplicas: 1, readyReplicas: {count}, availableReplicas: {count},
+          conditions: [{{type: Progressing, status: '{progress}', reason: Test}}]}}}}"
+    );
+    f.edit_part(&DEPLOYMENTS, "web", &status, "status").await;
+}
+
+fn operations(hub: &Hub) -> Applications {
+    Applications::new(hub.f.client.clone(), hub.connector(), "vela-system")
+}
+
+/// Waits until the history has rollouts such as `app-v1 edit succeeded`, oldest first.
+async fn expect_rollouts(hub: &Hub, expected: &[&str]) {
+    let describe = |it: &Value| ["revision", "cause", "outcome"].map(|key| it.str_at(&[key]).unwrap()).join(" ");
+    hub.f
+        .until(&expected.join(", "), async |_| {
+            let history = operations(hub).history("default", "app").await.unwrap();
+            let rollouts = history.get("rollouts").and_then(Value::as_array).unwrap();
+            (Vec::from_iter(rollouts.iter().rev().map(describe)) == expected).then_some(())
+        })
+        .await;
+}
+
+async fn pass(seconds: u64) {
+    tokio::time::sleep(Duration::from_secs(seconds)).await;
+}
+
+async fn first_version(semantics: Semantics, annotations: &str) -> Hub {
+    let hub = Hub::new(&[], Rules { semantics, ..Rules::default() }).await;
+    hub.deploy(annotations, &spec(&[settings(1), component("old", "old", "{}")])).await;
+    hub
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_healthy_version_succeeds_and_with_the_new_semantics_prunes() {
+    for (semantics, keeps_old) in [(Semantics::V0_4, false), (Semantics::V0_5, true)] {
+        let hub = first_version(semantics, "{}").await;
+        hub.f.apply("app", "{}", &spec(&[settings(2), web()])).await;
+        expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit "]).await;
+        hub.f.phase("app", "unhealthy").await;
+        hub.f.quiet().await;
+        let succeeded = async || hub.f.get(&kinds::REVISIONS, "app-v2").await?.at(&["status", "succeeded"])?.as_bool();
+        assert_eq!((hub.f.get(&CONFIG_MAPS, "old").await.is_some(), succeeded().await), (keeps_old, Some(!keeps_old)));
+        report(&hub.f, true).await;
+        expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded"]).await;
+        hub.f.gone(&CONFIG_MAPS, "old").await;
+        assert_eq!(succeeded().await, Some(true));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_version_that_misses_its_deadline_is_rolled_back_once_and_loses_no_data() {
+    let hub = first_version(Semantics::V0_4, AUTOMATIC).await;
+    let broken = spec(&[settings(2), web(), objects("db", CLAIM)]);
+    hub.f.apply("app", AUTOMATIC, &broken).await;
+    hub.f.data_is("a", r#"{"value":"2"}"#).await;
+    pass(70).await;
+    let reverted = ["app-v1 edit succeeded", "app-v2 edit failed", "app-v1 rollback succeeded"];
+    expect_rollouts(&hub, &reverted).await;
+    hub.expect("/default/data; held /default/data NotRemovedByEdit").await;
+
+    // A GitOps tool finds its spec unchanged.
+    hub.f.apply("app", AUTOMATIC, &broken).await;
+    pass(70).await;
+    assert_eq!(hub.f.data("a").await, r#"{"value":"1"}"#);
+    assert!(condition(&hub.app().await, "Ready").1.contains("an automatic rollback holds it at app-v1"));
+
+    hub.f.edit(&kinds::APPLICATIONS, "app", "{metadata: {annotations: {app.stanchion.dev/hold: null}}}").await;
+    hub.f.data_is("a", r#"{"value":"2"}"#).await;
+    pass(70).await;
+    expect_rollouts(&hub, &[&reverted[..], &["app-v2 edit failed"]].concat()).await;
+    assert_eq!(hub.f.data("a").await, r#"{"value":"2"}"#);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_version_that_fails_soon_after_its_success_is_rolled_back() {
+    for (seconds, expected) in [(30, "1"), (700, "2")] {
+        let hub = first_version(Semantics::V0_5, AUTOMATIC).await;
+        hub.f.apply("app", AUTOMATIC, &spec(&[settings(2), web()])).await;
+        report(&hub.f, true).await;
+        expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded"]).await;
+        pass(seconds).await;
+        report(&hub.f, false).await;
+        pass(10).await;
+        assert_eq!(hub.f.data("a").await, format!(r#"{{"value":"{expected}"}}"#));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_version_that_becomes_healthy_late_is_the_target_of_the_next_rollback() {
+    let hub = Hub::new(&[], Rules { semantics: Semantics::V0_5, ..Rules::default() }).await;
+    hub.f.apply("app", AUTOMATIC, &spec(&[settings(1), web()])).await;
+    pass(70).await;
+    report(&hub.f, true).await;
+    let late = ["app-v1 edit failed", "app-v1 recovery succeeded"];
+    expect_rollouts(&hub, &late).await;
+    let broken = web().replace("name: web", "name: next");
+    hub.f.apply("app", AUTOMATIC, &spec(&[settings(2), web(), broken])).await;
+    pass(70).await;
+    expect_rollouts(&hub, &[&late[..], &["app-v2 edit failed", "app-v1 rollback succeeded"]].concat()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_deadline_passes_while_a_version_awaits_its_approval() {
+    let hub = first_version(Semantics::V0_5, AUTOMATIC).await;
+    let steps = "workflow: {steps: [{name: approve, type: suspend}, {name: a, type: apply-component, properties: {component: a}}]}";
+    hub.f.apply("app", AUTOMATIC, &with(&[settings(2)], steps)).await;
+    pass(300).await;
+    assert_eq!(hub.f.phase("app", "workflowSuspending").await.annotation("app.stanchion.dev/hold"), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hold_lasts_until_another_version_is_declared() {
+    let published = |version| format!("{{{}: v{version}}}", names::PUBLISH_VERSION);
+    for pins in
+        [[1, 2, 3].map(|_| "{}".to_owned()), [1, 2, 3].map(published), [published(1), "{}".to_owned(), "{}".to_owned()]]
+    {
+        let hub = first_version(Semantics::V0_4, &pins[0]).await;
+        hub.deploy(&pins[1], &spec(&[settings(2)])).await;
+        let request = RollbackRequest { holds: true, ..RollbackRequest::default() };
+        let result = operations(&hub).rollback("default", "app", request).await.unwrap();
+        assert_eq!(json::to_string(result.get("warnings").unwrap()), "[]");
+        hub.f.apply("app", &pins[1], &spec(&[settings(2)])).await;
+        expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded", "app-v1 rollback succeeded"]).await;
+        assert_eq!(hub.f.data("a").await, r#"{"value":"1"}"#, "{pins:?}");
+        hub.deploy(&pins[2], &spec(&[settings(3)])).await;
+        assert_eq!(hub.f.data("a").await, r#"{"value":"3"}"#, "{pins:?}");
+        assert_eq!(hub.app().await.annotation("app.stanchion.dev/hold"), None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_names_the_client_that_would_undo_it() {
+    let hub = first_version(Semantics::V0_4, "{}").await;
+    let next = format!("{{apiVersion: core.oam.dev/v1beta1, kind: Application, spec: {}}}", spec(&[settings(2)]));
+    hub.put(&kinds::APPLICATIONS, "app", Fixture::parse(&next)).await;
+    hub.f.data_is("a", r#"{"value":"2"}"#).await;
+    let result = operations(&hub).rollback("default", "app", RollbackRequest::default()).await.unwrap();
+    assert!(json::to_string(&result).contains("the spec is managed by admin"), "{result:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn healing_continues_at_the_end_of_a_pause() {
+    let hub = first_version(Semantics::V0_4, "{}").await;
+    pause(&hub.f.client, "default", "app", Some(Duration::from_secs(120))).await.unwrap();
+    hub.f.quiet().await;
+    hub.f.delete(&CONFIG_MAPS, "a").await;
+    pass(100).await;
+    assert_eq!(hub.f.get(&CONFIG_MAPS, "a").await, None);
+    pass(25).await;
+    assert!(hub.f.get(&CONFIG_MAPS, "a").await.is_some());
+    assert_eq!(hub.app().await.label(names::PAUSE), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_field_that_the_server_drops_is_reported_and_applied_later() {
+    let hub = Hub::new(&[], Rules::default()).await;
+    let crds = hub.f.client.resource_of("apiextensions.k8s.io/v1", "CustomResourceDefinition").await.unwrap().unwrap();
+    let install = async |fields: &str| {
+        let schema = format!("{{type: object, properties: {{spec: {{type: object, properties: {{{fields}}}}}}}}}");
+        let crd = format!(
+            "{{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {{name: queues.mq.example}},
+              spec: {{group: mq.example, scope: Namespaced, names: {{kind: Queue, plural: queues}},
+              versions: [{{name: v1, served: true, storage: true, schema: {{openAPIV3Schema: {schema}}}}}]}}}}"
+        );
+        let patch = client::Patch::Apply { object: Fixture::parse(&crd), manager: "admin".into(), force: true };
+        hub.f.client.api(&crds).patch("", "queues.mq.example", &patch, &Default::default()).await.unwrap();
+    };
+    install("size: {type: integer}").await;
+    let queue = "{apiVersion: mq.example/v1, kind: Queue, metadata: {name: q}, spec: {size: 1, limit: 5}}";
+    hub.deploy("{}", &spec(&[objects("q", queue)])).await;
+    assert!(condition(&hub.app().await, "StateKeep").1.contains("dropped the field spec.limit"));
+    install("size: {type: integer}, limit: {type: integer}").await;
+    pass(70).await;
+    expect_rollouts(&hub, &["app-v1 edit succeeded"]).await;
+    let queues = hub.f.client.resource_of("mq.example/v1", "Queue").await.unwrap().unwrap();
+    assert_eq!(hub.f.get(&queues, "q").await.unwrap().at(&["spec", "limit"]), Some(&Value::Int(5)));
+}
