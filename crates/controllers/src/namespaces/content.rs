@@ -38,11 +38,16 @@ pub(super) struct Remaining {
 
 impl Kind {
     /// All kinds that the server serves now and whose objects can be deleted, each in its preferred version.
+    /// Since semantics 0.5, a custom resource is in its storage version if that is served, which needs no conversion webhook.
     pub(super) fn all(context: &Context) -> Vec<Kind> {
         let catalogue = context.server().catalogue();
         let mut seen = BTreeSet::new();
         let wanted = |r: &&std::sync::Arc<catalogue::Resource>| r.namespaced && r.verbs.contains(&"delete");
-        let first = catalogue.resources().filter(wanted).filter(|r| seen.insert(r.storage.prefix.clone()));
+        let mut resources: Vec<_> = catalogue.resources().filter(wanted).collect();
+        if context.constraint_mode().is_some() {
+            resources.sort_by_key(|r| r.is_custom() && r.version != r.storage.version);
+        }
+        let first = resources.into_iter().filter(|r| seen.insert(r.storage.prefix.clone()));
         first.map(|r| Kind { resource: crate::context::resource(r), prefix: r.storage.prefix.clone() }).collect()
     }
 

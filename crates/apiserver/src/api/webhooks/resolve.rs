@@ -16,6 +16,7 @@ const SERVICES: &str = "/registry/services/";
 const ENDPOINTS: &str = "/registry/endpoints/";
 const SLICES: &str = "/registry/endpointslices/";
 const NODES: &str = "/registry/nodes/";
+const PODS: &str = "/registry/pods/";
 /// The label of an EndpointSlice that names its Service.
 const SERVICE_NAME: &str = "kubernetes.io/service-name";
 
@@ -48,6 +49,8 @@ pub(crate) enum Unresolved {
 struct Candidate {
     address: Address,
     node: String,
+    /// The namespace and the name of the Pod in `targetRef`. An empty namespace means that of the Service.
+    pod: Option<(String, String)>,
 }
 
 impl Resolver {
@@ -62,7 +65,9 @@ impl Resolver {
             return Ok(vec![(host.clone(), *port)]);
         }
         let mut addresses = Vec::new();
-        for Candidate { address, node } in self.candidates(namespace, name, port).map_err(Unresolved::Unavailable)? {
+        for candidate in self.candidates(namespace, name, port).map_err(Unresolved::Unavailable)? {
+            let node = self.node_of(namespace, &candidate).map_err(Unresolved::Unavailable)?;
+            let address = candidate.address;
             if destination.is_some() || !self.is_invented(&address.0, &node).map_err(Unresolved::Unavailable)? {
                 addresses.push(address);
             }
@@ -70,6 +75,16 @@ impl Resolver {
         let first = (getrandom::u32().unwrap_or(0) as usize).checked_rem(addresses.len());
         addresses.rotate_left(first.ok_or_else(|| Unresolved::Simulated(format!("{namespace}/{name}")))?);
         Ok(addresses)
+    }
+
+    /// Returns the node of an endpoint. One that is written by hand may name only its Pod.
+    fn node_of(&self, service_namespace: &str, candidate: &Candidate) -> Result<String, String> {
+        let Some((namespace, name)) = candidate.pod.as_ref().filter(|_| candidate.node.is_empty()) else {
+            return Ok(candidate.node.clone());
+        };
+        let namespace = if namespace.is_empty() { service_namespace } else { namespace.as_str() };
+        let pod = self.get(&format!("{PODS}{namespace}/{name}"))?;
+        Ok(pod.map(|pod| pod.sub("spec").text("nodeName").to_owned()).unwrap_or_default())
     }
 
     /// Returns whether an address on a node is one that the simulation has invented.
@@ -104,6 +119,7 @@ impl Resolver {
                 return Ok(vec![Candidate {
                     address: (spec.text("externalName").to_owned(), port),
                     node: String::new(),
+                    pod: None,
                 }]);
             }
             "" | "ClusterIP" if spec.text("clusterIP") == "None" => {
@@ -141,7 +157,9 @@ fn port_of(parent: &Value, name: &str) -> Option<u16> {
 }
 
 fn candidate(endpoint: &Value, host: Option<&Value>, port: Option<u16>) -> Option<Candidate> {
-    Some(Candidate { address: (host?.as_str()?.to_owned(), port?), node: endpoint.text("nodeName").to_owned() })
+    let target = Some(endpoint.sub("targetRef")).filter(|target| target.text("kind") == "Pod");
+    let pod = target.map(|target| (target.text("namespace").to_owned(), target.text("name").to_owned()));
+    Some(Candidate { address: (host?.as_str()?.to_owned(), port?), node: endpoint.text("nodeName").to_owned(), pod })
 }
 
 fn of_endpoints(endpoints: &Value, port_name: &str) -> Vec<Candidate> {
@@ -213,11 +231,16 @@ mod tests {
             let expected = expected.ok_or(Unresolved::Simulated("n/s".to_owned()));
             assert_eq!(resolver.resolve("n", "s", 443), expected, "{ip} on {node}");
         }
+        put("pods/n/p", "spec: {nodeName: simulated}").await.unwrap();
+        let by_pod = "subsets: [{ports: [{port: 1}], addresses: [{ip: 10.244.0.2, targetRef: {kind: Pod, name: p}}]}]";
+        put("endpoints/n/s", by_pod).await.unwrap();
+        let resolver = Resolver::new(store.clone(), Arc::default());
+        assert_eq!(resolver.resolve("n", "s", 443), Err(Unresolved::Simulated("n/s".to_owned())));
     }
 
     #[test]
     fn the_port_of_a_name_is_taken() {
-        let at = |host: &str, port| Candidate { address: (host.to_owned(), port), node: String::new() };
+        let at = |host: &str, port| Candidate { address: (host.to_owned(), port), node: String::new(), pod: None };
         let endpoints = br#"{"subsets":[{"ports":[{"name":"a","port":1}],"addresses":[{"ip":"10.0.0.1"}]},
             {"ports":[{"name":"b","port":2}],"addresses":[{"ip":"10.0.0.2"}]}]}"#;
         let endpoints = json::parse(endpoints).unwrap();

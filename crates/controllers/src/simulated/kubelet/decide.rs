@@ -78,13 +78,15 @@ impl Decision<'_> {
 
     /// Mounts the volumes, and returns whether the containers can start.
     fn create_sandbox(&mut self) -> bool {
-        let Input { pod, script, sources, mode, .. } = self.input;
-        let mut problems = sources.mount_errors(pod);
+        let Input { pod, script, sources, claim_problems, mode, .. } = self.input;
+        let mounts = sources.mount_errors(pod).into_iter().map(|message| ("FailedMount", message));
+        let problems: Vec<_> = claim_problems.iter().cloned().chain(mounts).collect();
         if *mode == KubeletMode::Strict {
             let is_mounted = problems.is_empty();
-            self.plan.warnings.extend(problems.into_iter().map(|message| ("FailedMount", message)));
+            self.plan.warnings.extend(problems);
             return is_mounted;
         }
+        let mut problems: Vec<String> = problems.into_iter().map(|(_, message)| message).collect();
         problems.extend(self.containers.iter().filter_map(|container| {
             let obstacle = preflight::check(self.input, container.spec, script.behavior(container).image_user)?;
             Some(format!("container {}: {}", container.name(), obstacle.message()))

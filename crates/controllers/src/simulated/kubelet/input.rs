@@ -1,6 +1,7 @@
 //! Everything that a decision about a Pod depends on.
 
 use super::admission::Rejection;
+use super::claims::Problem;
 use super::script::Script;
 use super::sources::Sources;
 use crate::simulated::KubeletMode;
@@ -13,6 +14,8 @@ pub(super) struct Input<'p> {
     pub pod: &'p Value,
     pub script: Script,
     pub sources: Sources<'p>,
+    /// Why the Pod's claims cannot be used.
+    pub claim_problems: Vec<Problem>,
     pub node: Health,
     pub mode: KubeletMode,
     /// Why the node rejects the Pod, if it has not accepted it yet.

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod admission;
+mod claims;
 mod container;
 mod decide;
 mod image;
@@ -17,13 +18,14 @@ mod sub_paths;
 mod tests;
 
 use super::node_health::Health;
+use super::scheduler::DEVICE_SOURCES;
 use super::{BY_NODE, KubeletEvents, KubeletMode, enqueue_pods, index_by_node, is_simulated};
 use crate::{Context, Controller, Wiring, pods};
 use ::runtime::internal::controller::{Handle, is_outdated};
 use addresses::Addresses;
 use client::cache::Selection;
 use client::events::{EventType, Recorder, reference};
-use client::resources::{CONFIG_MAPS, NODES, PODS, SECRETS};
+use client::resources::{CONFIG_MAPS, NODES, PERSISTENT_VOLUME_CLAIMS, PODS, SECRETS};
 use client::{Api, Cache, Client, DeleteParams, Resource, Result};
 use container::Container;
 use input::Input;
@@ -39,6 +41,8 @@ use std::time::Duration;
 
 /// The index of Pods by the `NAMESPACE/NAME` of the Secrets and ConfigMaps that their waiting containers need.
 const BY_SOURCE: &str = "awaited-source";
+/// The index of pending Pods by the `NAMESPACE/NAME` of their claims.
+const BY_AWAITED_CLAIM: &str = "awaited-claim";
 
 /// Runs the Pods of the simulated nodes.
 pub struct Kubelet {
@@ -47,6 +51,8 @@ pub struct Kubelet {
     nodes: Arc<Cache>,
     /// Keeps the watches of Secrets and ConfigMaps open.
     source_caches: Vec<Arc<Cache>>,
+    /// The claims and claim templates, by kind. There are none with the semantics of release 0.4.
+    claims: HashMap<&'static str, Arc<Cache>>,
     client: Client,
     api: Api,
     recorder: Recorder,
@@ -72,6 +78,7 @@ impl Controller for Kubelet {
             pods: wiring.cache(&PODS),
             nodes: wiring.cache(&NODES),
             source_caches: Vec::new(),
+            claims: HashMap::new(),
             api: client.api(&PODS),
             client,
             recorder: context.recorder("kubelet"),
@@ -83,6 +90,9 @@ impl Controller for Kubelet {
         kubelet.watch_nodes(wiring);
         if kubelet.context.kubelet_mode() == KubeletMode::Strict {
             kubelet.watch_sources(wiring);
+        }
+        if kubelet.context.constraint_mode().is_some() {
+            kubelet.watch_claims(wiring);
         }
         kubelet
     }
@@ -104,11 +114,14 @@ impl Controller for Kubelet {
         let is_new = checks_all && pods::is_active(&pod) && !pod.sub("status").has("startTime");
         let rejection =
             is_new.then(|| admission::check(&pod, &node, || self.pods.indexed(BY_NODE, node_name))).flatten();
+        let find = |kind: &str, name: &str| self.claims.get(kind)?.get(pod.namespace(), name);
+        let claim_problems = if checks_all { claims::check(&pod, mode, find) } else { Vec::new() };
         let (node, now) = (Health::of(&node), self.context.now());
         let plan = decide::decide(&Input {
             pod: &pod,
             script,
             sources,
+            claim_problems,
             node,
             mode,
             rejection,
@@ -163,6 +176,24 @@ impl Kubelet {
             let pods = self.pods.clone();
             wiring.on(&cache, move |change, queue| enqueue_pods(&pods, BY_SOURCE, &change.key(), queue));
             self.source_caches.push(cache);
+        }
+    }
+
+    /// Retries a pending Pod when one of its claims changes.
+    fn watch_claims(&mut self, wiring: &mut Wiring) {
+        self.pods.index(BY_AWAITED_CLAIM, |pod| {
+            let awaited = if pods::phase(pod) == "Pending" { claims::required(pod) } else { Vec::new() };
+            awaited.into_iter().map(|(_, name)| format!("{}/{name}", pod.namespace())).collect()
+        });
+        self.claims.insert(claims::VOLUME_CLAIM, wiring.cache(&PERSISTENT_VOLUME_CLAIMS));
+        for (_, kind) in DEVICE_SOURCES {
+            let metadata = Selection { metadata_only: true, ..Selection::default() };
+            let served = self.context.preferred("resource.k8s.io", kind);
+            self.claims.extend(served.map(|resource| (kind, wiring.cache_of(&resource, metadata))));
+        }
+        for cache in self.claims.values() {
+            let pods = self.pods.clone();
+            wiring.on(cache, move |change, queue| enqueue_pods(&pods, BY_AWAITED_CLAIM, &change.key(), queue));
         }
     }
 

@@ -66,6 +66,7 @@ impl World {
                 pod: &pod,
                 script: Script::of(&pod, &Simulated::default()),
                 sources: Sources(found.collect()),
+                claim_problems: Vec::new(),
                 node: self.node,
                 mode: self.mode,
                 rejection: admission::check(&pod, &parse(NODE), || self.neighbors.clone())

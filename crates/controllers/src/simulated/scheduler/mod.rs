@@ -29,7 +29,7 @@ const RETRY: &str = "";
 /// The key that queues the waiting Pods that the arrival of another Pod can help.
 const RETRY_DEPENDENT: &str = "/dependent";
 /// The fields of a Pod's `resourceClaims`, each with the kind that it names.
-const DEVICE_SOURCES: [(&str, &str); 2] =
+pub(super) const DEVICE_SOURCES: [(&str, &str); 2] =
     [("resourceClaimName", "ResourceClaim"), ("resourceClaimTemplateName", "ResourceClaimTemplate")];
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
