@@ -50,7 +50,10 @@ pub mod internal {
     pub use crate::api::tracer::{IsEncrypted, Tracer};
     pub use crate::api::webhooks::{Destination, Route, Routing};
     pub use crate::auth::bootstrap_token::BootstrapToken;
+    pub use crate::auth::configuration::Configuration as AuthenticationConfiguration;
+    pub use crate::auth::configuration::file::File as AuthenticationFile;
     pub use crate::auth::node::NodeAuthorizer;
+    pub use crate::auth::token_webhook::TokenWebhook;
     pub use crate::filters::faults::{Faults, InvalidFaults};
     pub use crate::rest::kubelets::{KubeletOptions, Kubelets};
     pub use crate::server::listener::finishing::Finishing;

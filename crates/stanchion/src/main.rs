@@ -76,6 +76,8 @@ enum Command {
     Cluster(clusters::Args),
     /// Join machines to a server that runs with --workloads real
     Node(node::Args),
+    /// Replace the CA and the other keys of a server
+    Pki(server::pki::rotation::Args),
     /// Request, review and expire permits
     Permit(permit::Args),
     /// Show a tenant's rules, quota usage and trusted objects
@@ -160,9 +162,10 @@ fn run(command: Command) -> Outcome {
         Command::Semantics(args) => Ok(semantics::run(&args)),
         Command::Ownership(args) => ownership::run(args).map(|()| ExitCode::SUCCESS),
         Command::Cue(args) => cue::run(&args).map(|()| ExitCode::SUCCESS),
+        Command::Pki(args) => server::pki::rotation::run(args).map(|()| ExitCode::SUCCESS),
         Command::Export(args) => transfer::export(&args).map(|()| ExitCode::SUCCESS),
         Command::Import(args) => transfer::import(&args).map(|()| ExitCode::SUCCESS),
-        Command::Store(args) => transfer::store(&args).map(|()| ExitCode::SUCCESS),
+        Command::Store(args) => transfer::store(*args).map(|()| ExitCode::SUCCESS),
         Command::Envtest(args) => envtest::run(args).map(|()| ExitCode::SUCCESS),
         Command::Trace(args) => Ok(trace::run(args)),
         Command::Explore(args) => Ok(explore::run(&args)),

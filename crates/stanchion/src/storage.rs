@@ -13,6 +13,7 @@ use self::keys::Keys;
 use crate::cluster::Kubeconfig;
 use crate::server::shell_word;
 use clap::Args as ClapArgs;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -98,6 +99,10 @@ impl Args {
         self.backend_with(data_dir, self.keys()?.transformer())
     }
 
+    pub fn is_etcd(&self) -> bool {
+        self.storage.is_some()
+    }
+
     fn keys(&self) -> Result<Keys, Error> {
         Keys::load(self.encryption_provider_config.as_deref())
     }
@@ -155,7 +160,7 @@ impl Args {
 impl ServerArgs {
     /// Returns whether other servers may use the same store.
     pub fn is_shared(&self) -> bool {
-        self.common.storage.is_some()
+        self.common.is_etcd()
     }
 }
 
@@ -176,6 +181,24 @@ pub fn lock(data_dir: &Path) -> Result<std::fs::File, Error> {
         let owner = std::fs::read_to_string(dir.join("lock")).ok().and_then(|text| text.trim().parse().ok());
         OpenError::Locked { dir, owner }.into()
     })
+}
+
+/// Gives a file or a directory, with all its content, to the owner of the directory that contains it. A service could not
+/// read what root has created for it otherwise.
+pub fn inherit_owner(path: &Path) -> Result<(), Error> {
+    fn give(path: &Path, owner: &std::fs::Metadata) -> std::io::Result<()> {
+        // The content comes first, so that the new owner cannot replace it with links meanwhile.
+        if path.symlink_metadata()?.is_dir() {
+            std::fs::read_dir(path)?.try_for_each(|entry| give(&entry?.path(), owner))?;
+        }
+        std::os::unix::fs::lchown(path, Some(owner.uid()), Some(owner.gid()))
+    }
+    if !rustix::process::geteuid().is_root() || !path.exists() {
+        return Ok(());
+    }
+    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let given = parent.metadata().and_then(|owner| if owner.uid() == 0 { Ok(()) } else { give(path, &owner) });
+    Ok(given.map_err(|error| format!("failed to set the owner of {}: {error}", path.display()))?)
 }
 
 /// Opens a store in etcd, unless the prefix belongs to a kube-apiserver.

@@ -1,6 +1,6 @@
 //! Relays a request to another server: headers, streamed responses and protocol upgrades.
 
-use super::response::{Body, Completion, Failure, Response};
+use super::response::{Body, Completion, Failure, Relayed, Response};
 use super::shutdown::Shutdown;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -22,7 +22,7 @@ pub(crate) const TOKEN_PROTOCOL: &str = "base64url.bearer.authorization.k8s.io."
 /// Headers that apply to a single connection (RFC 9110, section 7.6.1).
 const HOP_BY_HOP: [&str; 7] =
     ["connection", "keep-alive", "proxy-authorization", "proxy-connection", "te", "transfer-encoding", "upgrade"];
-/// How long one direction of a tunnel may continue after the other has ended.
+/// How long the output of a tunnel may continue after the client has ended its input.
 const LINGER: Duration = Duration::from_secs(60);
 
 /// Returns the client's connection, if it requests a protocol upgrade.
@@ -94,6 +94,7 @@ pub(crate) fn response(
     let mut response = Response::new(Body::stream(StreamBody::new(frames)));
     (*response.status_mut(), *response.headers_mut()) = (head.status, end_to_end(&head.headers));
     response.extensions_mut().insert(completion);
+    response.extensions_mut().insert(Relayed);
     response
 }
 
@@ -115,6 +116,7 @@ pub(crate) fn tunnel_with<F: Future<Output = ()> + Send + 'static>(
             splice(TokioIo::new(client), TokioIo::new(backend), output).await;
         }
     });
+    response.extensions_mut().insert(Relayed);
     response.map(|_| Body::Whole(Bytes::new()))
 }
 
@@ -133,10 +135,11 @@ async fn splice<S: AsyncRead + AsyncWrite, F: Future<Output = ()>>(
         copy(from_client, tokio::io::sink(), None).await;
     });
     let mut output = pin!(output(from_backend, to_client));
-    let _ = tokio::select! {
-        () = &mut input => tokio::time::timeout(LINGER, output).await,
-        () = &mut output => tokio::time::timeout(LINGER, input).await,
-    };
+    tokio::select! {
+        () = &mut input => drop(tokio::time::timeout(LINGER, output).await),
+        // A slow client may not have read the end of the output yet, so it closes the connection itself.
+        () = &mut output => input.await,
+    }
 }
 
 /// Copies until either side ends or fails, and then closes the writer.
@@ -225,6 +228,9 @@ mod tests {
         let tunnel = tokio::spawn(splice(near, far, |backend, client| copy(backend, client, None)));
         client.write_all(&[1; 1000]).await.unwrap();
         assert_eq!(client.read_to_end(&mut Vec::new()).await.unwrap(), 50_000);
+        tokio::time::sleep(LINGER * 2).await;
+        assert!(!tunnel.is_finished(), "only the client knows when it has read everything");
+        drop(client);
         tunnel.await.unwrap();
     }
 }

@@ -247,6 +247,10 @@ fn quoted(text: &str) -> String {
 #[derive(Clone, Copy)]
 pub(crate) struct Compressible;
 
+/// Marks a response that another server produces as the client reads it. It holds no data, so it may wait for any time.
+#[derive(Clone, Copy)]
+pub(crate) struct Relayed;
+
 /// Marks a response whose stream can be cut off. Unless it is completed before it ends, the client sees a failure.
 #[derive(Clone, Default)]
 pub(crate) struct Completion(Arc<AtomicBool>);

@@ -4,6 +4,7 @@ pub(crate) mod authorize;
 pub(crate) mod bootstrap_token;
 mod certificate;
 mod certificate_request;
+pub(crate) mod configuration;
 mod followed;
 pub mod impersonation;
 mod issued_certificates;
@@ -13,6 +14,7 @@ mod oidc;
 pub(crate) mod rbac;
 pub(crate) mod request;
 mod service_accounts;
+pub(crate) mod token_webhook;
 mod tokens;
 
 pub(crate) use certificate::requested_subject;
@@ -145,6 +147,20 @@ impl Tokens {
                 None => {}
             }
         }
+        if let Some(configuration) = self.fixed.configuration() {
+            match Box::pin(configuration.authenticate(token)).await {
+                Some(Ok(user)) => return Ok(Found { user, audiences: self.shared(wanted) }),
+                Some(Err(why)) => errors.push(why),
+                None => {}
+            }
+        }
+        if let Some(webhook) = self.fixed.webhook() {
+            match Box::pin(webhook.authenticate(token, wanted, &self.audiences)).await {
+                Ok(Some(found)) => return Ok(found),
+                Ok(None) => {}
+                Err(why) => errors.push(why),
+            }
+        }
         Err(object::field::aggregate(&errors))
     }
 
@@ -167,6 +183,19 @@ pub struct Authenticator {
 }
 
 impl Authenticator {
+    /// Like [`Authenticator::authenticate`], and also applies the rules of an authentication configuration for anonymous
+    /// requests, which depend on the path.
+    pub(crate) async fn authenticate_request(
+        &self,
+        certified: Option<&UserInfo>,
+        parts: &http::request::Parts,
+    ) -> Option<UserInfo> {
+        let user = self.authenticate(certified, &parts.headers).await?;
+        let is_closed = || self.tokens.fixed.configuration().is_some_and(|it| !it.admits_anonymous(parts.uri.path()));
+        let has_token = parts.headers.get(http::header::AUTHORIZATION).and_then(bearer).is_some();
+        (has_token || certified.is_some() || !is_closed()).then_some(user)
+    }
+
     /// Returns the user, or `None` if the credentials are invalid, or are missing while anonymous requests are
     /// disabled.
     ///
@@ -177,6 +206,8 @@ impl Authenticator {
         }
         match headers.get(http::header::AUTHORIZATION).map(bearer) {
             Some(Some(token)) => match self.tokens.authenticate(token, &[]).await {
+                // As upstream, an issuer can withhold the permissions of authenticated users.
+                Ok(Found { user, .. }) if user.name == ANONYMOUS || user.in_group(UNAUTHENTICATED) => Some(user),
                 Ok(found) => Some(found.user.authenticated()),
                 Err(why) => {
                     log_rejection(&why);

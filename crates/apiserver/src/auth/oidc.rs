@@ -48,6 +48,8 @@ pub struct OidcOptions {
 /// Checks the tokens of an issuer.
 pub struct Oidc {
     options: OidcOptions,
+    /// The audiences that are accepted besides the client ID.
+    other_audiences: Vec<String>,
     fetch: Fetch,
     clock: Clock,
     keys: Mutex<HashMap<String, Arc<KeySet>>>,
@@ -84,36 +86,41 @@ impl Oidc {
             let (client, bundle) = (client.clone(), bundle.clone());
             Box::pin(async move { client.get_as(&url, &bundle, bearer.as_deref(), TIMEOUT).await })
         });
-        Ok(Oidc { options, fetch, clock, keys: Mutex::default() })
+        Ok(Oidc { options, other_audiences: Vec::new(), fetch, clock, keys: Mutex::default() })
+    }
+
+    /// Returns a verifier that accepts further audiences, and reads the discovery document at `discovery` if that is given.
+    pub(super) fn extended(self, other_audiences: Vec<String>, discovery: Option<String>) -> Self {
+        let (usual, inner) = (key_set::discovery_url(&self.options.issuer), self.fetch);
+        let fetch: Fetch =
+            Box::new(move |url, bearer| inner(discovery.clone().filter(|_| url == usual).unwrap_or(url), bearer));
+        Oidc { other_audiences, fetch, options: self.options, clock: self.clock, keys: self.keys }
+    }
+
+    /// Returns the verified claims of a token or why it is rejected; `None` if the token is not from this issuer.
+    pub(super) async fn claims(&self, token: &str) -> Option<Result<Value, String>> {
+        let token = Token::parse(token).filter(|token| issuer_of(token) == self.options.issuer)?;
+        Some(self.verified_claims(token).await)
     }
 
     /// Returns the user of a token or why it is rejected; `None` if the token is not from this issuer.
     pub async fn authenticate(&self, token: &str) -> Option<Result<UserInfo, String>> {
-        let token = Token::parse(token).filter(|token| issuer_of(token) == self.options.issuer)?;
-        Some(self.identify(token).await)
+        Some(self.claims(token).await?.and_then(|claims| self.identify(&claims)))
     }
 
-    async fn identify(&self, token: Token<'_>) -> Result<UserInfo, String> {
+    async fn verified_claims(&self, token: Token<'_>) -> Result<Value, String> {
         self.verify(&token).await.map_err(|error| format!("oidc: verify token: {error}"))?;
         let mut claims = token.claims;
         self.resolve_groups(&mut claims)
             .await
             .map_err(|error| format!("oidc: could not expand distributed claims: {error}"))?;
-        let mut user = self.user(&claims)?;
-        if let Some(id) = claims.str_at(&["jti"]).filter(|id| !id.is_empty()) {
-            user.extra.insert("authentication.kubernetes.io/credential-id".to_owned(), vec![format!("JTI={id}")]);
-        }
-        for (claim, wanted) in &self.options.required_claims {
-            match claims.str_at(&[claim]) {
-                None => return Err(format!("oidc: required claim {claim} not present in ID token")),
-                Some(found) if found != wanted => {
-                    return Err(format!(
-                        "oidc: required claim {claim} value does not match. Got = {found}, want = {wanted}"
-                    ));
-                }
-                Some(_) => {}
-            }
-        }
+        Ok(claims)
+    }
+
+    fn identify(&self, claims: &Value) -> Result<UserInfo, String> {
+        let mut user = self.user(claims)?;
+        add_credential_id(claims, &mut user);
+        self.options.required_claims.iter().try_for_each(|(claim, wanted)| require(claims, claim, wanted))?;
         Ok(user)
     }
 
@@ -140,7 +147,7 @@ impl Oidc {
     fn validate(&self, claims: &Value) -> Result<(), String> {
         let malformed = |claim: &str| format!("oidc: failed to unmarshal claims: {claim} has the wrong type");
         let audiences = strings(claims.get("aud")).ok_or_else(|| malformed("aud"))?;
-        if !audiences.contains(&self.options.client_id.as_str()) {
+        if !self.other_audiences.iter().chain([&self.options.client_id]).any(|own| audiences.contains(&own.as_str())) {
             let audiences: Vec<String> = audiences.into_iter().map(go::quote).collect();
             return Err(format!(
                 "oidc: expected audience {} got [{}]",
@@ -187,20 +194,7 @@ impl Oidc {
     /// The user that claims name.
     fn user(&self, claims: &Value) -> Result<UserInfo, String> {
         let options = &self.options;
-        let claim = &options.username_claim;
-        let name = claims.get(claim).and_then(Value::as_str);
-        let name =
-            name.ok_or_else(|| format!("oidc: parse username claims {}: claim not present", go::quote(claim)))?;
-        if claim == "email" {
-            match claims.get("email_verified") {
-                None | Some(Value::Bool(true)) => {}
-                Some(Value::Bool(false)) => return Err("oidc: email not verified".to_owned()),
-                Some(_) => return Err("oidc: parse 'email_verified' claim: must be a boolean".to_owned()),
-            }
-        }
-        if name.is_empty() {
-            return Err("oidc: the username is empty".to_owned());
-        }
+        let name = username(claims, &options.username_claim)?;
         let groups = strings(claims.get(&options.groups_claim).filter(|_| !options.groups_claim.is_empty()))
             .ok_or_else(|| self.bad_groups())?;
         let groups = groups.into_iter().map(|g| format!("{}{g}", options.groups_prefix)).collect();
@@ -213,6 +207,35 @@ impl Oidc {
     }
 }
 
+/// Returns the value of the claim that names the user. An email address must not be marked as unverified.
+pub(super) fn username<'c>(claims: &'c Value, claim: &str) -> Result<&'c str, String> {
+    let name = claims.get(claim).and_then(Value::as_str);
+    let name = name.ok_or_else(|| format!("oidc: parse username claims {}: claim not present", go::quote(claim)))?;
+    match claims.get("email_verified").filter(|_| claim == "email") {
+        None | Some(Value::Bool(true)) if name.is_empty() => Err("oidc: the username is empty".to_owned()),
+        None | Some(Value::Bool(true)) => Ok(name),
+        Some(Value::Bool(false)) => Err("oidc: email not verified".to_owned()),
+        Some(_) => Err("oidc: parse 'email_verified' claim: must be a boolean".to_owned()),
+    }
+}
+
+/// Checks that a claim is a string with a value.
+pub(super) fn require(claims: &Value, claim: &str, wanted: &str) -> Result<(), String> {
+    match claims.str_at(&[claim]) {
+        None => Err(format!("oidc: required claim {claim} not present in ID token")),
+        Some(found) if found == wanted => Ok(()),
+        Some(found) => {
+            Err(format!("oidc: required claim {claim} value does not match. Got = {found}, want = {wanted}"))
+        }
+    }
+}
+
+pub(super) fn add_credential_id(claims: &Value, user: &mut UserInfo) {
+    if let Some(id) = claims.str_at(&["jti"]).filter(|id| !id.is_empty()) {
+        user.extra.insert("authentication.kubernetes.io/credential-id".to_owned(), vec![format!("JTI={id}")]);
+    }
+}
+
 fn issuer_of<'t>(token: &'t Token<'_>) -> &'t str {
     match token.claims.str_at(&["iss"]).unwrap_or_default() {
         // Google omits the scheme in some tokens.
@@ -222,7 +245,7 @@ fn issuer_of<'t>(token: &'t Token<'_>) -> &'t str {
 }
 
 /// Reads a claim that is absent, a string or a list of strings.
-fn strings(claim: Option<&Value>) -> Option<Vec<&str>> {
+pub(super) fn strings(claim: Option<&Value>) -> Option<Vec<&str>> {
     match claim {
         None | Some(Value::Null) => Some(Vec::new()),
         Some(Value::Array(items)) => items.iter().map(Value::as_str).collect(),

@@ -21,6 +21,9 @@ use store::Store;
 
 /// The issuer of the legacy tokens in Secrets.
 const LEGACY_ISSUER: &str = "kubernetes/serviceaccount";
+/// The labels of a legacy token's Secret with the day of its last use, and the day on which it was invalidated.
+const LAST_USED: &str = "kubernetes.io/legacy-token-last-used";
+const INVALID_SINCE: &str = "kubernetes.io/legacy-token-invalid-since";
 /// How much clocks may differ, in seconds (upstream's).
 const LEEWAY: i64 = 60;
 /// The lifetime, in seconds, that marks the token which the ServiceAccount plugin projects into pods.
@@ -312,9 +315,10 @@ impl ServiceAccounts {
         }
         let key = format!("/registry/secrets/{namespace}/{secret}");
         let entry = self.store.get(&key, None).await.ok().flatten();
-        let held = entry.and_then(|e| Stored::read(e.value)).map(|stored| stored.value(0));
-        let held = held.filter(|secret| secret.meta_str("deletionTimestamp").is_empty());
-        let held = held.ok_or("service account token has been invalidated")?;
+        let stored = entry.and_then(|entry| Some((Stored::read(entry.value)?, entry.mod_revision)));
+        let held = stored.map(|(stored, revision)| (stored.value(0), stored.fingerprint(), revision));
+        let held = held.filter(|(secret, ..)| secret.meta_str("deletionTimestamp").is_empty());
+        let (mut held, fingerprint, revision) = held.ok_or("service account token has been invalidated")?;
         let text = held.str_at(&["data", "token"]).unwrap_or_default();
         if base64::engine::general_purpose::STANDARD.decode(text).is_ok_and(|held| held != token.as_bytes()) {
             return Err("service account token does not match server's copy".to_owned());
@@ -323,6 +327,21 @@ impl ServiceAccounts {
             None => return Err(format!("serviceaccounts {} not found", object::go::quote(name))),
             Some(own) if own != uid => return Err(format!("service account UID ({own}) does not match claim ({uid})")),
             Some(_) => {}
+        }
+        // The cleaner of kube-controller-manager invalidates a token that has no record of a recent use.
+        let today = (self.clock)().strftime("%Y-%m-%d").to_string();
+        if held.label(LAST_USED).is_none_or(|day| day < today.as_str()) {
+            held.set_at(&["metadata", "labels", LAST_USED], today.into());
+            let value = Stored::new(&held, fingerprint).raw().clone();
+            let (store, write) = (self.store.clone(), store::Write::put(key, store::Expect::Revision(revision), value));
+            // After a failure, the next use of the token tries again.
+            tokio::spawn(async move { store.write(write).await });
+        }
+        if held.label(INVALID_SINCE).is_some_and(|day| !day.is_empty()) {
+            return Err(format!(
+                "the token in secret {namespace}/{secret} for service account {namespace}/{name} has been marked invalid; \
+                use the TokenRequest API, or remove the label {INVALID_SINCE} to allow it again"
+            ));
         }
         Ok((user, shared))
     }

@@ -1,7 +1,9 @@
 //! The static token file: lines of `token,user,uid[,"group1,group2"]`.
 
 use super::UserInfo;
-use arc_swap::ArcSwap;
+use super::configuration::Configuration;
+use super::token_webhook::TokenWebhook;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use std::collections::HashMap;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, OnceLock};
@@ -11,8 +13,11 @@ use store::Store;
 #[derive(Default)]
 pub struct StaticTokens {
     users: ArcSwap<Users>,
-    /// The store of bootstrap tokens, if they are accepted. It is here because the fields of `Tokens` are released.
+    // The other sources of tokens are here because the fields of `Tokens` are released.
+    /// The store of bootstrap tokens, if they are accepted.
     bootstrap: OnceLock<AssertUnwindSafe<Arc<dyn Store>>>,
+    configuration: ArcSwapOption<AssertUnwindSafe<Arc<Configuration>>>,
+    webhook: OnceLock<AssertUnwindSafe<TokenWebhook>>,
 }
 
 type Users = HashMap<[u8; 32], UserInfo>;
@@ -55,7 +60,7 @@ impl StaticTokens {
             let user = UserInfo { name: name.clone(), uid: uid.clone(), groups, ..UserInfo::default() };
             users.insert(digest(token), user);
         }
-        Ok(StaticTokens { users: ArcSwap::from_pointee(users), bootstrap: OnceLock::new() })
+        Ok(StaticTokens { users: ArcSwap::from_pointee(users), ..StaticTokens::default() })
     }
 
     /// Replaces the tokens with those of another file.
@@ -66,6 +71,26 @@ impl StaticTokens {
     /// The user with this token.
     pub fn find(&self, token: &str) -> Option<UserInfo> {
         self.users.load().get(&digest(token)).cloned()
+    }
+
+    /// Applies an authentication configuration instead of the previous one.
+    #[doc(hidden)]
+    pub fn configure(&self, configuration: Configuration) {
+        self.configuration.store(Some(Arc::new(AssertUnwindSafe(Arc::new(configuration)))));
+    }
+
+    /// Sends the tokens that nothing else accepts to a webhook. Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn delegate(&self, webhook: TokenWebhook) {
+        self.webhook.get_or_init(|| AssertUnwindSafe(webhook));
+    }
+
+    pub(super) fn configuration(&self) -> Option<Arc<Configuration>> {
+        self.configuration.load().as_ref().map(|configuration| configuration.0.clone())
+    }
+
+    pub(super) fn webhook(&self) -> Option<&TokenWebhook> {
+        self.webhook.get().map(|webhook| &webhook.0)
     }
 
     pub(crate) fn accept_bootstrap_tokens(&self, store: Arc<dyn Store>) {

@@ -13,7 +13,7 @@ pub(crate) fn respond(context: &Context, info: &RequestInfo, parts: &Parts) -> O
     if parts.method != Method::GET {
         return None;
     }
-    let mut response = match info.path.as_str() {
+    let mut response = match info.path.trim_end_matches('/') {
         "/openid/v1/jwks" => {
             bytes_of_type(200, "application/jwk-set+json", json::to_string(&accounts.key_set()).into_bytes())
         }

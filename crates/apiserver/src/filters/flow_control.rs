@@ -2,7 +2,7 @@
 //!
 //! As upstream, read-only and mutating requests have separate limits. A request over the limit waits in its user's
 //! queue, and the queues are served in turn, so that no user starves another. This is API Priority and Fairness with
-//! one queue per user. The objects of `flowcontrol.apiserver.k8s.io` are stored but have no effect.
+//! one queue per user. Heartbeats and leader election have seats of their own. The objects of `flowcontrol.apiserver.k8s.io` are stored but have no effect.
 
 use crate::api::metrics::{Histograms, NONE};
 use crate::api::request::{MUTATING, READING, RequestInfo, Verb};
@@ -21,6 +21,10 @@ const WAITING: usize = 8;
 /// How long a request waits (upstream: a quarter of the time that it has).
 const MAX_WAIT: Duration = Duration::from_secs(15);
 
+/// The name of the level for heartbeats and leader election, which has a quarter of the seats for mutating requests.
+const RESERVED: &str = "reserved";
+const FEWEST_RESERVED: usize = 10;
+
 /// The limits of a server; 0 is none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
@@ -37,10 +41,11 @@ impl Default for Limits {
     }
 }
 
-/// The two priority levels.
+/// The priority levels.
 pub(crate) struct FlowControl {
     reading: Option<Arc<PriorityLevel>>,
     mutating: Option<Arc<PriorityLevel>>,
+    reserved: Option<Arc<PriorityLevel>>,
     waits: Histograms,
 }
 
@@ -72,13 +77,18 @@ impl FlowControl {
             &WAITS,
         );
         // Create the series of dispatched requests in advance.
-        [READING, MUTATING].into_iter().for_each(|name| drop(waits.one(&["true", USERS, name])));
-        FlowControl { reading: level(limits.reading), mutating: level(limits.mutating), waits }
+        [READING, MUTATING, RESERVED].into_iter().for_each(|name| drop(waits.one(&["true", USERS, name])));
+        let reserved = level(if limits.mutating == 0 { 0 } else { (limits.mutating / 4).max(FEWEST_RESERVED) });
+        FlowControl { reading: level(limits.reading), mutating: level(limits.mutating), reserved, waits }
     }
 
     /// Waits for a seat, which the request holds until it is dropped. Returns `None` if the server is overloaded.
     pub async fn enter(&self, info: &RequestInfo, user: &UserInfo) -> Option<Seat> {
-        let (name, level) = if info.is_mutating() { (MUTATING, &self.mutating) } else { (READING, &self.reading) };
+        let (name, level) = match info.is_mutating() {
+            _ if is_vital(info, user) => (RESERVED, &self.reserved),
+            true => (MUTATING, &self.mutating),
+            false => (READING, &self.reading),
+        };
         let Some(level) = level.as_ref().filter(|_| !is_exempt(info, user)) else { return Some(Seat(None)) };
         let waiter = match level.enqueue(&user.name) {
             Enqueued::Dispatched(seat) => return Some(seat),
@@ -97,9 +107,9 @@ impl FlowControl {
     }
 
     /// Returns the counters of each priority level.
-    pub fn stats(&self) -> [(&'static str, LevelStats); 2] {
+    pub fn stats(&self) -> [(&'static str, LevelStats); 3] {
         let of = |level: &Option<Arc<PriorityLevel>>| level.as_ref().map(|level| level.stats()).unwrap_or_default();
-        [(READING, of(&self.reading)), (MUTATING, of(&self.mutating))]
+        [(READING, of(&self.reading)), (MUTATING, of(&self.mutating)), (RESERVED, of(&self.reserved))]
     }
 
     /// How long requests waited.
@@ -117,6 +127,22 @@ const WAITS: [f64; 13] = [0.0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 
 fn is_exempt(info: &RequestInfo, user: &UserInfo) -> bool {
     let probe = || ["/healthz", "/livez", "/readyz"].iter().any(|page| info.path.starts_with(page));
     is_long_running(info) || user.in_group(MASTERS) || !info.is_resource && probe()
+}
+
+/// Returns whether a request is a node's heartbeat, or renews the Lease of a system component.
+fn is_vital(info: &RequestInfo, user: &UserInfo) -> bool {
+    if !matches!(info.verb, Verb::Get | Verb::Create | Verb::Update | Verb::Patch) {
+        return false;
+    }
+    let is_component = || {
+        matches!(user.name.as_str(), "system:kube-controller-manager" | "system:kube-scheduler")
+            || user.in_group("system:serviceaccounts:kube-system")
+    };
+    match (info.group.as_str(), info.resource.as_str()) {
+        ("coordination.k8s.io", "leases") => user.in_group("system:nodes") || is_component(),
+        ("", "nodes") => user.in_group("system:nodes"),
+        _ => false,
+    }
 }
 
 /// Returns whether a request is a watch or another stream without a natural end.
@@ -248,6 +274,26 @@ impl Drop for Seat {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn heartbeats_pass_when_all_other_seats_are_taken() {
+        let control = FlowControl::new(Limits { reading: 1, mutating: 1 });
+        let enter = async |group: &str, path: &str| {
+            let info = RequestInfo::new(&http::Method::PUT, path, &crate::api::request::Query::parse(None));
+            control.enter(&info, &UserInfo { groups: vec![group.to_owned()], ..UserInfo::default() }).await
+        };
+        let lease = "/apis/coordination.k8s.io/v1/namespaces/a/leases/b";
+        let _taken = enter("dev", "/api/v1/namespaces/a/configmaps/b").await.unwrap();
+        for (group, path, passes) in [
+            ("system:nodes", lease, true),
+            ("system:nodes", "/api/v1/nodes/a/status", true),
+            ("system:serviceaccounts:kube-system", lease, true),
+            ("system:nodes", "/api/v1/namespaces/a/events/b", false),
+            ("dev", lease, false),
+        ] {
+            assert_eq!(enter(group, path).await.is_some(), passes, "{group} {path}");
+        }
+    }
 
     fn turnstile(limit: usize) -> Arc<PriorityLevel> {
         Arc::new(PriorityLevel { limit, ..PriorityLevel::default() })

@@ -103,6 +103,9 @@ impl Filters {
                 response
             }
         };
+        if origin == Origin::Network {
+            audit::identify(&parts, response.headers_mut());
+        }
         tracer::amend(|record| record.code = response.status().as_u16());
         let is_served = self.registry().catalogue().serves(&info);
         let observed = metrics::ObservedRequest { info: &info, query: &query, headers: &parts.headers };

@@ -118,6 +118,11 @@ impl Rest {
         }
     }
 
+    /// Sets the endpoints of the `kubernetes` Service.
+    pub async fn publish_addresses(&self, addresses: &[std::net::SocketAddr]) -> Outcome<()> {
+        service::ensure_endpoints(&self.services, addresses).await
+    }
+
     /// Creates the objects that every cluster has. `advertised` is the endpoint of the `kubernetes` Service, and
     /// `client_ca` the bundle that is published for extension API servers.
     pub async fn bootstrap(&self, advertised: &str, client_ca: &str) -> Outcome<()> {

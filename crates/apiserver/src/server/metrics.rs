@@ -22,6 +22,14 @@ pub(crate) fn respond(server: &Server, info: &RequestInfo) -> Option<Response> {
     let mut page = Page(String::from_utf8(text).unwrap_or_default());
     limits(&mut page, server);
     health(&mut page, server);
+    let unavailable =
+        server.rest.backends.unavailability().into_iter().map(|(name, is)| (format!("name=\"{name}\""), u8::from(is)));
+    page.series(
+        "aggregator_unavailable_apiservice",
+        "gauge",
+        "1 for each APIService that is unavailable.",
+        unavailable,
+    );
     objects(&mut page, server);
     store(&mut page, server);
     if let Some(log) = &server.options.audit {

@@ -2,6 +2,7 @@
 
 pub(crate) mod admission;
 pub(crate) mod chain;
+mod commits;
 pub(crate) mod debug;
 mod entry;
 mod followers;
@@ -18,6 +19,7 @@ mod testing;
 pub use options::{MoreMetrics, Options};
 pub use startup::StartError;
 
+use crate::api::response::Outcome;
 use crate::auth::Tokens;
 use crate::filters::Filters;
 use crate::registry::Registry;
@@ -31,6 +33,9 @@ pub struct Server {
     options: Options,
     facts: pages::Facts,
     registry: Arc<Registry>,
+    commits: Arc<commits::Timed>,
+    /// The readiness checks of other components in this process.
+    checks: parking_lot::Mutex<Vec<(&'static str, health::Probe)>>,
     pub(crate) rest: Arc<Rest>,
     pub(crate) filters: Filters,
 }
@@ -44,6 +49,24 @@ impl Server {
     /// Returns the accepted tokens and the signer of ServiceAccount tokens.
     pub fn tokens(&self) -> &Arc<Tokens> {
         &self.options.tokens
+    }
+
+    /// Returns the total time in which writes waited for a store that committed nothing.
+    #[doc(hidden)]
+    pub fn outage_time(&self) -> std::time::Duration {
+        self.commits.lost_time()
+    }
+
+    /// Adds a check to `/readyz`. `probe` returns why the check fails, and must not block.
+    #[doc(hidden)]
+    pub fn add_check(&self, name: &'static str, probe: impl Fn() -> Option<String> + Send + Sync + 'static) {
+        self.checks.lock().push((name, Arc::new(probe)));
+    }
+
+    /// Points the `kubernetes` Service at the servers that share the store. Does nothing if there is no address.
+    #[doc(hidden)]
+    pub async fn publish_addresses(&self, addresses: &[std::net::SocketAddr]) -> Outcome<()> {
+        self.rest.publish_addresses(addresses).await
     }
 
     /// Rejects new Pods while this many have not finished. Only the first call has an effect.

@@ -84,7 +84,8 @@ impl Server {
             event_ttl: settings.event_ttl,
             list_cache_bytes: settings.list_cache_bytes.unwrap_or(LIST_CACHE_MIB << 20),
         };
-        let registry = Arc::new(Registry::new(store, catalogue, registry_options));
+        let commits = Arc::new(super::commits::Timed::new(store));
+        let registry = Arc::new(Registry::new(commits.clone(), catalogue, registry_options));
         let admission = admission::Context {
             registry: registry.clone(),
             authorizer: options.authorizer.clone(),
@@ -120,7 +121,7 @@ impl Server {
             flags: settings.flags,
             plain_version: settings.plain_version,
         };
-        Server { options, facts, registry, rest, filters }
+        Server { options, facts, registry, commits, checks: Default::default(), rest, filters }
     }
 
     async fn bootstrap(&self) -> Outcome<()> {

@@ -32,7 +32,6 @@ pub struct Lifecycle {
     state: Arc<Mutex<State>>,
 }
 
-#[derive(Default)]
 struct State {
     heartbeats: Heartbeats,
     zones: Zones,
@@ -46,7 +45,10 @@ impl Controller for Lifecycle {
     const LONGEST_WAIT: Duration = Duration::from_secs(5);
 
     fn new(wiring: &mut Wiring) -> Self {
-        let (context, state) = (wiring.context().clone(), Arc::<Mutex<State>>::default());
+        let context = wiring.context().clone();
+        let server = context.server().clone();
+        let heartbeats = Heartbeats::new(move || server.outage_time());
+        let state = Arc::new(Mutex::new(State { heartbeats, zones: Zones::default(), propagated: HashMap::new() }));
         let (nodes, pods) = (wiring.cache(&NODES), wiring.cache(&PODS));
         let leases = wiring.cache_of(&LEASES, Selection { namespace: LEASE_NAMESPACE.into(), ..Selection::default() });
         index_by_node(&pods);

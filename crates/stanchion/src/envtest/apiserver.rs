@@ -193,10 +193,9 @@ fn setting(flags: &Flags, name: &str) -> Option<String> {
 }
 
 /// Checks a file without which a test environment can still run. Test harnesses often pass placeholders for these, so an
-/// unusable one is a warning rather than an error.
+/// unusable one is a warning rather than an error. A file that restricts access is never among them.
 fn check_file(flag: &str, path: &Path) -> Result<(), Error> {
     match flag {
-        "authorization-config" => drop(server::authorization_config::parse(&std::fs::read(path)?)?),
         "service-account-signing-key-file" => drop(SigningKey::from_pem(&std::fs::read(path)?)?),
         "service-account-key-file" => drop(VerifyingKey::all_from_pem(&std::fs::read(path)?)?),
         "proxy-client-cert-file" | "proxy-client-key-file" | "requestheader-client-ca-file" => {

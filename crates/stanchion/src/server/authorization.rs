@@ -132,14 +132,14 @@ pub async fn open(
 }
 
 /// The service that a kubeconfig describes.
-struct Remote {
+pub(super) struct Remote {
     endpoint: Endpoint,
     credentials: Credentials,
     timeout: Duration,
 }
 
 impl Remote {
-    fn open(path: &Path, timeout: Duration, client: &Arc<WebhookClient>) -> Result<Self, Error> {
+    pub(super) fn open(path: &Path, timeout: Duration, client: &Arc<WebhookClient>) -> Result<Self, Error> {
         let config = Kubeconfig::read(path, None)?;
         if config.exec.is_some() || !config.tls_server_name.is_empty() || !config.proxy_url.is_empty() {
             return Err("exec, tls-server-name and proxy-url are not supported for webhooks".into());

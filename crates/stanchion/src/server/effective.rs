@@ -14,6 +14,11 @@ impl Effective {
         self.0.try_get_one("semantics").ok().flatten().copied().unwrap_or_default()
     }
 
+    /// Returns whether a flag has a value other than by default.
+    pub fn is_given(&self, id: &str) -> bool {
+        self.0.value_source(id).is_some_and(|source| source != clap::parser::ValueSource::DefaultValue)
+    }
+
     /// Returns the value of each flag of `A`, whether it is a default or comes from a flag, a variable or a file.
     pub fn values<A: Args>(&self) -> BTreeMap<String, String> {
         let value = |id: &str| {

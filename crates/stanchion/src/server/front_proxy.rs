@@ -2,17 +2,21 @@
 
 use super::Error;
 use super::flag_values::{FlagError, load, load_identity};
+use super::pki::{Certificate, Pki};
 use apiserver::settings::FrontProxy;
+use kinds::read::Read;
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use std::path::PathBuf;
 use std::sync::Arc;
+use store::Store;
+use time::OffsetDateTime;
 
 /// The front proxy flags.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub struct Args {
-    /// PEM client certificate for requests to extension API servers
+    /// PEM client certificate for requests to extension API servers [default: a generated one with --workloads real or --semantics 0.5]
     #[arg(long, value_name = "FILE", env = "STANCHION_PROXY_CLIENT_CERT_FILE")]
     proxy_client_cert_file: Option<PathBuf>,
 
@@ -85,6 +89,39 @@ impl Args {
             }
         }
         Ok(proxy)
+    }
+
+    /// Gives the proxy an identity from the server's own files, unless a flag names other files.
+    pub async fn generate(&self, proxy: &mut FrontProxy, pki: &Pki, store: &dyn Store) -> Result<(), Error> {
+        if [&self.proxy_client_cert_file, &self.proxy_client_key_file, &self.requestheader_client_ca_file]
+            .iter()
+            .any(|it| it.is_some())
+        {
+            return Ok(());
+        }
+        let ca = match pki.front_proxy_ca() {
+            Err(error) if error.is_disk_full() => {
+                tracing::error!(%error, "failed to create the CA of the front proxy");
+                return Ok(());
+            }
+            ca => ca?,
+        };
+        // Other servers on the same store may have CAs of their own.
+        let published = super::real::read(store, "configmaps/kube-system/extension-apiserver-authentication").await;
+        let mut bundle =
+            Certificate::all(published.unwrap_or_default().sub("data").text("requestheader-client-ca-file"));
+        bundle.retain(|other| {
+            other.not_after > OffsetDateTime::now_utc() && (*other == ca.certificate || !other.is_of(&ca.key))
+        });
+        if !bundle.contains(&ca.certificate) {
+            bundle.push(ca.certificate.clone());
+        }
+        proxy.client_ca = bundle.iter().map(Certificate::pem).collect();
+        if proxy.allowed_names.is_empty() {
+            proxy.allowed_names.push("front-proxy-client".to_owned());
+        }
+        proxy.identity = Some(Arc::new(ca.issue_identity(&proxy.allowed_names[0])?));
+        Ok(())
     }
 
     fn identity(&self) -> Result<Option<CertifiedKey>, FlagError> {

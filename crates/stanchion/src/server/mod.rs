@@ -3,6 +3,7 @@
 mod add_ons;
 mod admission;
 mod audit;
+mod authentication;
 mod authorization;
 pub mod authorization_config;
 mod chain;
@@ -13,7 +14,9 @@ mod features;
 pub mod flag_values;
 mod front_proxy;
 mod gates;
+pub mod identity;
 mod kubeconfig;
+mod leases;
 pub mod logging;
 mod manager;
 mod network;
@@ -33,6 +36,7 @@ mod work;
 pub(crate) use gates::Gates;
 
 use self::ending::Ending;
+use self::identity::{Identity, Location};
 use self::reload::Reload;
 use self::restart::Restart;
 use crate::storage;
@@ -113,6 +117,13 @@ pub struct Args {
     /// Additional host names and IP addresses for the generated serving certificate
     #[arg(long, value_name = "NAME,...", value_delimiter = ',', env = "STANCHION_TLS_SAN")]
     tls_san: Vec<String>,
+
+    /// Start although the keys and the data do not belong together; the error of such a start has the code
+    #[arg(long, value_name = "CODE", env = "STANCHION_ACCEPT_IDENTITY_CHANGE")]
+    accept_identity_change: Option<String>,
+
+    #[command(flatten)]
+    authentication: authentication::Args,
 
     #[command(flatten)]
     authorization: authorization::Args,
@@ -262,6 +273,20 @@ pub struct Args {
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
+impl Args {
+    /// Returns whether the server looks after a whole cluster: its identity, its front proxy and its own Lease.
+    fn owns_cluster(&self) -> bool {
+        self.workloads == controllers::Workloads::Real || self.effective.semantics() >= Semantics::V0_5
+    }
+
+    /// Returns what ties the keys to the data, unless the data is temporary.
+    fn identity<'a>(&'a self, pki: &'a pki::Pki) -> Option<Identity<'a>> {
+        let location = if self.storage.is_shared() { Location::Etcd } else { Location::Directory };
+        let accepted = self.accept_identity_change.as_deref();
+        (!self.in_memory).then(|| Identity { pki, location, is_required: self.owns_cluster(), accepted })
+    }
+}
+
 /// Runs the server until SIGTERM or SIGINT.
 pub fn run(mut args: Args) -> Result<(), Error> {
     let started = Instant::now();
@@ -324,7 +349,14 @@ async fn serve(
     let folder = Folder::of(&args)?;
     let _lock = (!args.is_rehearsal).then(|| storage::lock(&folder.path)).transpose()?;
     let pki = pki::Pki { folder: folder.path.join("pki") };
+    let identity = args.identity(&pki);
+    if let Some(identity) =
+        identity.as_ref().filter(|it| it.location == Location::Directory && !folder.path.join("store").exists())
+    {
+        identity.check_new_store()?;
+    }
     pki.ensure(&names(&args))?;
+    let ca = pki.ca()?.certificate;
     args.node_access.apply(&mut cluster, &pki)?;
     let (scratch, requested) = (args.scratch_store.as_deref(), args.kubernetes_version);
     let (mut storage, is_encrypted) =
@@ -345,6 +377,13 @@ async fn serve(
     let webhooks = Arc::new(WebhookClient::new(store.clone()).with_routing(cluster.routing.clone()));
     let tokens = Tokens { oidc: args.oidc.open(&webhooks)?, ..tokens(&args, &store, &pki)? };
     let tokens = Arc::new(tokens);
+    let authentication = args.configure_authentication(&tokens, &webhooks)?;
+    if let Some(identity) = &identity {
+        identity.check(&*store, &tokens).await?;
+    }
+    if args.owns_cluster() {
+        args.front_proxy.generate(&mut cluster.front_proxy, &pki, &*store).await?;
+    }
     let authorizers = args.authorization.read()?;
     let anonymous = args.anonymous_auth && authorization::allows_anonymous(&authorizers);
     let authenticator = Authenticator { tokens: tokens.clone(), anonymous };
@@ -373,7 +412,7 @@ async fn serve(
         more_metrics: more_metrics(
             measured.clone(),
             programs.clone(),
-            features.gates.metric() + &flag_metric(&args.ignored_flags),
+            features.gates.metric() + &flag_metric(&args.ignored_flags) + &expiry_metric(&ca),
         ),
         role_aggregation: controllers.has("clusterrole-aggregation-controller"),
         ..apiserver::Options::default()
@@ -387,7 +426,7 @@ async fn serve(
     if args.is_rehearsal {
         return Ok(None);
     }
-    let version = storage.plan(has_restarted).await?;
+    let version = storage.plan(has_restarted, args.network.advertised(address)).await?;
     if ending.is_pending() {
         storage.close(false).await;
         return Ok(None);
@@ -399,6 +438,9 @@ async fn serve(
     kubeconfig::write_admin_eventually(&kubeconfig, &url, &pki, &files.certificate)?;
     // This changes the data for good, so every check of a flag or a file must precede it.
     storage.commit().await?;
+    if let Some(identity) = &identity {
+        identity.commit(&*store, &tokens).await?;
+    }
     let server = match apiserver::Server::with_settings(store, options, cluster).await {
         Ok(server) => server,
         Err(error) => match storage.stored_version().await {
@@ -407,6 +449,8 @@ async fn serve(
             _ => return Err(error.into()),
         },
     };
+    storage.publish_servers(&server);
+    add_checks(&server, &ca, &settings, &programs);
     if args.workloads == controllers::Workloads::Simulated {
         server.limit_pods(args.simulated_pod_limit);
     }
@@ -425,14 +469,26 @@ async fn serve(
     });
     let (stop, stopped) = watch::channel(false);
     let access = real::Access { url: url.clone(), pki: pki.clone(), serving: files.certificate.clone() };
-    let work =
-        work::Work { server: server.clone(), settings, controllers, nodes, autoscaler, programs, access, managed };
+    let lease = if args.owns_cluster() { leases::OWN } else { leases::SHARED };
+    let work = work::Work {
+        server: server.clone(),
+        settings,
+        controllers,
+        nodes,
+        autoscaler,
+        programs,
+        lease,
+        access,
+        managed,
+    };
     let mut working = work.start(args.storage.is_shared(), stopped.clone());
     let serving = tokio::spawn(listener.serve(server.clone(), stopped, DRAIN));
 
     let _registration = args.in_memory.then(|| registration::register(&url, &kubeconfig, testing.trace_directory()));
     let reload = Reload {
         names: names(&args),
+        routes: args.add_ons.local_routes(),
+        authentication,
         pki,
         files,
         tls,
@@ -446,6 +502,7 @@ async fn serve(
     if args.manager {
         args.applications.log_semantics_hint();
     }
+    pki::report_expiry(&ca);
 
     let next = tokio::select! {
         () = ending.signalled() => Ok(None),
@@ -453,6 +510,7 @@ async fn serve(
     };
     let mut restart = next.map(move |version| version.map(|version| Restart { version, socket: spare_socket }));
     server.announce_end();
+    storage.withdraw(&server).await;
     match &restart {
         Ok(None) => drop(tokio::time::timeout(args.shutdown_delay_duration, ending.signalled()).await),
         Ok(Some(Restart { version, .. })) => {
@@ -501,6 +559,25 @@ fn cluster_settings(args: &Args) -> Result<(Plugins, apiserver::settings::Settin
     Ok((plugins, settings))
 }
 
+/// Adds the readiness checks for signing and for the supervised programs.
+fn add_checks(server: &apiserver::Server, ca: &pki::Certificate, settings: &Settings, programs: &[real::Program]) {
+    let (ca, cannot_sign) = (ca.clone(), settings.authority.is_none());
+    server.add_check("signing", move || {
+        let unusable = || cannot_sign.then(|| "the CA cannot sign CertificateSigningRequests; see the log".to_owned());
+        pki::invalidity(&ca, time::OffsetDateTime::now_utc()).or_else(unusable)
+    });
+    programs.iter().map(real::Program::check).for_each(|(name, probe)| server.add_check(name, probe));
+}
+
+/// Returns a gauge with the time at which the CA expires.
+fn expiry_metric(ca: &pki::Certificate) -> String {
+    const NAME: &str = "stanchion_ca_expiration_timestamp_seconds";
+    let end = ca.not_after.unix_timestamp();
+    format!(
+        "# HELP {NAME} When the CA that signs certificates expires, in seconds since 1970.\n# TYPE {NAME} gauge\n{NAME} {end}\n"
+    )
+}
+
 /// Returns a gauge that reports each ignored flag as disabled.
 fn flag_metric(ignored: &[(String, String)]) -> String {
     const NAME: &str = "stanchion_flag_enabled";
@@ -528,7 +605,8 @@ fn settings(args: &Args, pki: &pki::Pki) -> Result<Settings, Error> {
     let simulated =
         Simulated { nodes: args.simulated_nodes, pod_start: args.simulated_pod_start, pod_run: args.simulated_pod_run };
     let root_ca = std::fs::read_to_string(pki.file("ca.crt"))?;
-    let authority = Authority::from_pem(&root_ca, &std::fs::read_to_string(pki.file("ca.key"))?)
+    let ca = pki.ca()?;
+    let authority = Authority::from_pem(&ca.certificate.pem(), &ca.key.serialize_pem())
         .inspect_err(|error| tracing::warn!("CertificateSigningRequests are not signed: {error}"))
         .ok()
         .map(Arc::new);
@@ -612,7 +690,8 @@ fn tokens(args: &Args, store: &Arc<dyn Store>, pki: &pki::Pki) -> Result<Tokens,
         None => StaticTokens::default(),
         Some(path) => reload::static_tokens(path)?,
     };
-    let (accounts, audiences) = (args.service_accounts.open(store, pki)?, args.service_accounts.audiences());
+    let (accounts, audiences) =
+        (args.service_accounts.open(store, pki, args.owns_cluster())?, args.service_accounts.audiences());
     Ok(Tokens { fixed, accounts: Some(accounts), oidc: None, audiences })
 }
 

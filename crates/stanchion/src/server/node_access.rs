@@ -2,16 +2,12 @@
 
 use super::Error;
 use super::flag_values::{FlagError, load, load_identity};
-use super::pki::{self, Pki};
+use super::pki::Pki;
 use apiserver::admission::plugins::Plugin;
 use apiserver::internal::{KubeletOptions, Kubelets};
 use apiserver::settings::Settings;
-use rcgen::{ExtendedKeyUsagePurpose, Issuer, KeyPair};
-use rustls::sign::CertifiedKey;
-use rustls_pki_types::PrivateKeyDer;
 use std::path::PathBuf;
 use std::time::Duration;
-use time::OffsetDateTime;
 use tls_trust::Trust;
 
 /// In the default order. kube-apiserver prefers the host name, which often does not resolve.
@@ -81,7 +77,8 @@ impl Args {
             (Some(certificate), Some(key)) => {
                 load_identity(("kubelet-client-certificate", certificate), ("kubelet-client-key", key))?
             }
-            (None, None) => issue_identity(pki)?,
+            // It is not in `system:masters`, because a node could report this server's address as its own.
+            (None, None) => pki.ca()?.issue_identity(Kubelets::USER)?,
             _ => return Err("--kubelet-client-certificate and --kubelet-client-key require each other".into()),
         };
         settings.kubelets = Some(Kubelets::new(KubeletOptions {
@@ -117,19 +114,4 @@ impl Args {
             tracing::warn!("ignoring --{flag}: it requires --enable-kubelet-access");
         }
     }
-}
-
-/// Issues the client certificate for kubelets. Its key exists only in this process, so it is valid for long enough to
-/// need no renewal. It is not in `system:masters`, because a node could report this server's address as its own.
-fn issue_identity(pki: &Pki) -> Result<CertifiedKey, Error> {
-    let ca_key = KeyPair::from_pem(&pki::read(&pki.file("ca.key"))?)?;
-    let issuer = Issuer::from_ca_cert_pem(&pki::read(&pki.file("ca.crt"))?, ca_key)?;
-    let mut params =
-        manager::certificates::params(Kubelets::USER, None, OffsetDateTime::now_utc(), time::Duration::days(3650));
-    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    params.use_authority_key_identifier_extension = true;
-    let key = KeyPair::generate()?;
-    let chain = vec![params.signed_by(&key, &issuer)?.der().clone()];
-    let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
-    Ok(CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider())?)
 }

@@ -74,6 +74,10 @@ pub struct Args {
 }
 
 impl Args {
+    pub fn has_issuer(&self) -> bool {
+        self.oidc_issuer_url.is_some()
+    }
+
     /// What checks the issuer's tokens, if there is an issuer.
     pub fn open(&self, client: &Arc<WebhookClient>) -> Result<Option<Oidc>, Error> {
         let Some(issuer) = self.oidc_issuer_url.clone() else { return Ok(None) };

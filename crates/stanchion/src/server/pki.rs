@@ -1,9 +1,16 @@
 //! The server's own certificates: an authority, the server's certificate and the administrator's, written once to the
 //! data directory and renewed before they end.
 
+mod formats;
+pub mod rotation;
+
+pub use formats::Certificate;
+
 use apiserver::internal::Route;
 use manager::certificates::{authority_params, names_of, params, server_params};
 use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyPair, KeyUsagePurpose};
+use rustls::sign::CertifiedKey;
+use rustls_pki_types::PrivateKeyDer;
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -16,6 +23,8 @@ const AUTHORITY_LIFE: Duration = Duration::days(3650);
 const LIFE: Duration = Duration::days(365);
 /// Certificates with less than this left are made anew at start.
 const RENEW_BEFORE: Duration = Duration::days(30);
+/// A CA with less than this left is reported, or renewed if it is the front proxy's.
+const AUTHORITY_WARNING: Duration = Duration::days(365);
 /// The certificates that the CA issues.
 const LEAVES: [&str; 4] = ["server.crt", "admin.crt", "kube-scheduler.crt", "kube-controller-manager.crt"];
 /// The programs that get a client certificate when the server first runs them.
@@ -27,6 +36,63 @@ pub struct Pki {
     /// The folder that holds them.
     pub folder: PathBuf,
 }
+
+/// A key that signs certificates, with its own certificate.
+pub struct Ca {
+    pub certificate: Certificate,
+    pub key: KeyPair,
+    file: PathBuf,
+}
+
+impl Ca {
+    /// Reads a key, and finds its certificate in a bundle.
+    fn read(file: PathBuf, key_file: PathBuf) -> Result<Ca, PkiError> {
+        let (key, bundle) = (read_key(&key_file)?, Certificate::all(&read(&file)?));
+        if bundle.is_empty() {
+            return Err(at(&file)(rcgen::Error::CouldNotParseCertificate));
+        }
+        // A renewed certificate can be listed beside its predecessor.
+        match bundle.into_iter().filter(|it| it.is_of(&key)).max_by_key(|it| it.not_after) {
+            Some(certificate) => Ok(Ca { certificate, key, file }),
+            None => Err(PkiError::Strange { certificate: file, key: key_file }),
+        }
+    }
+
+    fn issuer(self) -> Result<Issuer<'static, KeyPair>, PkiError> {
+        Issuer::from_ca_cert_pem(&self.certificate.pem(), self.key).map_err(at(&self.file))
+    }
+
+    /// Issues a client certificate whose key exists only in this process. It is valid as long as the CA, whatever the
+    /// clock shows now.
+    pub fn issue_identity(self, user: &str) -> Result<CertifiedKey, super::Error> {
+        let mut params = client_params(user, None, self.certificate.not_before);
+        (params.not_before, params.not_after) = (self.certificate.not_before, self.certificate.not_after);
+        let key = KeyPair::generate()?;
+        let chain = vec![params.signed_by(&key, &self.issuer()?)?.der().clone()];
+        let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
+        Ok(CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider())?)
+    }
+}
+
+/// Returns why clients reject the certificates of a CA at a time.
+pub fn invalidity(ca: &Certificate, now: OffsetDateTime) -> Option<String> {
+    if now < ca.not_before {
+        return Some(format!("the CA in pki/ca.crt is not valid before {}; check the clock", ca.not_before.date()));
+    }
+    (now > ca.not_after).then(|| format!("the CA in pki/ca.crt expired on {}; {ROTATE}", ca.not_after.date()))
+}
+
+/// Logs that a CA is invalid or expires within a year.
+pub fn report_expiry(ca: &Certificate) {
+    let now = OffsetDateTime::now_utc();
+    if let Some(why) = invalidity(ca, now) {
+        tracing::error!("{why}");
+    } else if ca.not_after - now < AUTHORITY_WARNING {
+        tracing::warn!("the CA in pki/ca.crt expires on {}; {ROTATE}", ca.not_after.date());
+    }
+}
+
+const ROTATE: &str = "replace it with `stanchion pki rotate`";
 
 /// Why certificates cannot be read or made.
 #[derive(Debug, thiserror::Error)]
@@ -159,14 +225,29 @@ impl Pki {
         self.issue(&name, server_params(&route.name, now, LIFE, &hosts).map_err(at(&directory))?, &self.authority()?)
     }
 
-    fn authority(&self) -> Result<Issuer<'static, KeyPair>, PkiError> {
-        let (certificate, key_file) = (self.file("ca.crt"), self.file("ca.key"));
-        let key = KeyPair::from_pem(&read(&key_file)?).map_err(at(&key_file))?;
-        let text = read(&certificate)?;
-        if !is_of(&text, &key) {
-            return Err(PkiError::Strange { certificate, key: key_file });
+    /// Returns the CA that signs: the certificate in the bundle `ca.crt` that belongs to `ca.key`.
+    pub fn ca(&self) -> Result<Ca, PkiError> {
+        Ca::read(self.file("ca.crt"), self.file("ca.key"))
+    }
+
+    /// Returns the CA of the front proxy. It is created if it is missing, and renewed with the same key before it expires.
+    pub fn front_proxy_ca(&self) -> Result<Ca, PkiError> {
+        let (file, key_file, now) =
+            (self.file("front-proxy-ca.crt"), self.file("front-proxy-ca.key"), OffsetDateTime::now_utc());
+        if file.exists() && key_file.exists() {
+            let ca = Ca::read(file.clone(), key_file.clone())?;
+            if invalidity(&ca.certificate, now).is_none() && ca.certificate.not_after - now > AUTHORITY_WARNING {
+                return Ok(ca);
+            }
         }
-        Issuer::from_ca_cert_pem(&text, key).map_err(at(&certificate))
+        let signed =
+            authority_params("front-proxy-ca", now, AUTHORITY_LIFE).self_signed(&read_or_create_key(&key_file)?);
+        write(&file, &signed.map_err(at(&file))?.pem(), 0o644)?;
+        Ca::read(file, key_file)
+    }
+
+    fn authority(&self) -> Result<Issuer<'static, KeyPair>, PkiError> {
+        self.ca()?.issuer()
     }
 
     /// The key that signs the tokens of service accounts, in PKCS #8 form. It is made once and never renewed: tokens that
@@ -196,17 +277,25 @@ impl Pki {
         let Ok(certificate) = pem.parse_x509() else { return false };
         let ends = certificate.validity().not_after.to_datetime();
         let held = names_of(&certificate);
+        // The clock may have been ahead when the certificate was issued.
+        let has_begun = certificate.validity().not_before.to_datetime() <= now;
         // A crash during renewal can leave the new key with the old certificate.
-        let matches =
-            |key: String| KeyPair::from_pem(&key).map_or(true, |key| is_of(&String::from_utf8_lossy(&text), &key));
-        read(&key_file).is_ok_and(matches) && ends - now > RENEW_BEFORE && names.iter().all(|n| held.contains(n))
+        let own = &certificate.subject_pki.subject_public_key.data;
+        let matches = |key: String| KeyPair::from_pem(&key).map_or(true, |key| **own == *key.public_key_raw());
+        let is_usable = read(&key_file).is_ok_and(matches) && names.iter().all(|n| held.contains(n));
+        is_usable
+            && has_begun
+            && ends - now > RENEW_BEFORE
+            && !self.retired_cas().iter().any(|ca| ca.has_issued(&certificate))
     }
-}
 
-/// Whether a certificate is of a key. What cannot be read says so when it is used.
-fn is_of(certificate: &str, key: &KeyPair) -> bool {
-    let Ok((_, pem)) = x509_parser::pem::parse_x509_pem(certificate.as_bytes()) else { return true };
-    pem.parse_x509().map_or(true, |c| *c.subject_pki.subject_public_key.data == *key.public_key_raw())
+    /// Returns the CAs of the bundle that do not sign.
+    fn retired_cas(&self) -> Vec<Certificate> {
+        let mut bundle = Certificate::all(&read(&self.file("ca.crt")).unwrap_or_default());
+        let signer = read_key(&self.file("ca.key"));
+        bundle.retain(|certificate| signer.as_ref().is_ok_and(|key| !certificate.is_of(key)));
+        bundle
+    }
 }
 
 fn key(file: &Path) -> Result<KeyPair, PkiError> {
@@ -247,7 +336,11 @@ fn read_or_create_key(file: &Path) -> Result<KeyPair, PkiError> {
     if !file.exists() && !file.is_symlink() {
         write(file, &key(file)?.serialize_pem(), 0o600)?;
     }
-    KeyPair::from_pem(&read(file)?).map_err(at(file))
+    read_key(file)
+}
+
+fn read_key(file: &Path) -> Result<KeyPair, PkiError> {
+    formats::parse_key(&read(file)?).map_err(at(file))
 }
 
 fn io_at(path: &Path) -> impl FnOnce(std::io::Error) -> PkiError {
@@ -270,6 +363,17 @@ mod tests {
         pki.ensure(&["localhost".to_owned(), "other.example.com".to_owned()]).unwrap();
         assert_ne!(read(&pki.file("server.crt")).unwrap(), first);
         assert_eq!(read(&pki.file("admin.crt")).unwrap(), admin);
+    }
+
+    #[test]
+    fn a_certificate_from_a_clock_that_was_ahead_is_replaced() {
+        let dir = tempfile::tempdir().unwrap();
+        let pki = Pki { folder: dir.path().to_owned() };
+        pki.ensure(&[]).unwrap();
+        let now = OffsetDateTime::now_utc();
+        pki.issue("admin", client_params("admin", None, now + Duration::days(340)), &pki.authority().unwrap()).unwrap();
+        pki.renew(&[]).unwrap();
+        assert!(Certificate::all(&read(&pki.file("admin.crt")).unwrap())[0].not_before <= now);
     }
 
     #[test]

@@ -2,10 +2,12 @@
 //! the authorities of client certificates, the static tokens. Connections that are open stay as they are. The server's own
 //! certificates are renewed before they end.
 
+use super::authentication::ConfigFile;
 use super::kubeconfig;
-use super::pki::Pki;
+use super::pki::{self, Pki};
 use apiserver::auth::{StaticTokens, Tokens};
 use apiserver::http::{Tls, TlsFiles, server_config};
+use apiserver::internal::Route;
 use std::fmt::Display;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::os::unix::fs::FileTypeExt;
@@ -17,12 +19,19 @@ use tokio::signal::unix::Signal;
 /// How often files are looked at (as upstream).
 const INTERVAL: Duration = Duration::from_secs(60);
 
+/// How often the expiry of the CA is reported.
+const REPORT_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+
 /// The files, and what is made of them.
 pub struct Reload {
     /// The server's own certificates, and the names that its certificate has to have.
     pub pki: Pki,
     /// The names that the server's own certificate has to have.
     pub names: Vec<String>,
+    /// The routes that have a serving certificate.
+    pub routes: Vec<Route>,
+    /// The file of `--authentication-config`.
+    pub authentication: Option<ConfigFile>,
     /// The files of the TLS side.
     pub files: TlsFiles,
     /// The TLS side.
@@ -40,6 +49,8 @@ pub(super) struct Digests {
     tls: u64,
     tokens: u64,
     administrator: u64,
+    /// `None` until the first reload, which applies the file in any case.
+    authentication: Option<u64>,
 }
 
 impl Digests {
@@ -49,6 +60,7 @@ impl Digests {
         Digests {
             tls: digest(tls),
             tokens: digest(token_file),
+            authentication: None,
             administrator: digest([&pki.file("admin.crt"), &files.certificate]),
         }
     }
@@ -57,8 +69,13 @@ impl Digests {
 impl Reload {
     /// Reloads the files that differ from `loaded`, periodically and on SIGHUP.
     pub(super) async fn run(self, mut loaded: Digests, mut hangup: Signal) {
+        let mut reports = tokio::time::interval_at(tokio::time::Instant::now() + REPORT_INTERVAL, REPORT_INTERVAL);
         loop {
             tokio::select! {
+                _ = reports.tick() => {
+                    self.pki.ca().iter().for_each(|ca| pki::report_expiry(&ca.certificate));
+                    continue;
+                }
                 _ = hangup.recv() => tracing::info!("reloading certificates and tokens"),
                 () = tokio::time::sleep(INTERVAL) => {}
             }
@@ -68,8 +85,18 @@ impl Reload {
 
     /// Loads the changed files. An invalid one leaves the previous version in use, and is read again the next time.
     fn renew(&self, loaded: &mut Digests) {
-        if let Err(error) = self.pki.renew(&self.names) {
+        if let Err(error) =
+            self.pki.renew(&self.names).and_then(|()| self.routes.iter().try_for_each(|it| self.pki.ensure_route(it)))
+        {
             kept("the server's own certificates", &error);
+        }
+        if let Some(file) = &self.authentication {
+            let now = Some(digest([&file.path]));
+            // A pipe can be read only once.
+            match (now != loaded.authentication && file.path.is_file()).then(|| file.apply(&self.tokens)) {
+                Some(Err(error)) => kept("the authentication configuration", &error),
+                _ => loaded.authentication = now,
+            }
         }
         let now = Digests::read(&self.pki, &self.files, self.token_file.as_ref());
         if now.tls != loaded.tls {

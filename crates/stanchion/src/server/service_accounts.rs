@@ -40,9 +40,9 @@ pub struct Args {
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = object::duration::go, env = "STANCHION_SERVICE_ACCOUNT_MAX_TOKEN_EXPIRATION")]
     service_account_max_token_expiration: Duration,
 
-    /// Keep the tokens that are projected into pods valid for a year, for clients that do not reload them
-    #[arg(long, value_name = "BOOL", default_value_t = false, action = clap::ArgAction::Set, env = "STANCHION_SERVICE_ACCOUNT_EXTEND_TOKEN_EXPIRATION")]
-    service_account_extend_token_expiration: bool,
+    /// Keep the tokens that are projected into pods valid for a year, for clients that do not reload them [default: true with --workloads real or --semantics 0.5]
+    #[arg(long, value_name = "BOOL", env = "STANCHION_SERVICE_ACCOUNT_EXTEND_TOKEN_EXPIRATION")]
+    service_account_extend_token_expiration: Option<bool>,
 
     /// Reject a legacy token whose Secret or ServiceAccount has been deleted
     #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set, env = "STANCHION_SERVICE_ACCOUNT_LOOKUP")]
@@ -59,8 +59,13 @@ impl Args {
         if self.api_audiences.is_empty() { &self.service_account_issuer } else { &self.api_audiences }.clone()
     }
 
-    /// Loads the keys and returns the token issuer.
-    pub fn open(&self, store: &Arc<dyn Store>, pki: &Pki) -> Result<ServiceAccounts, Error> {
+    /// Returns the issuers of service account tokens.
+    pub fn issuers(&self) -> &[String] {
+        &self.service_account_issuer
+    }
+
+    /// Loads the keys and returns the token issuer. `extends` is the default for extending the tokens of Pods.
+    pub fn open(&self, store: &Arc<dyn Store>, pki: &Pki, extends: bool) -> Result<ServiceAccounts, Error> {
         let key = match &self.service_account_signing_key_file {
             Some(path) => load("service-account-signing-key-file", path, SigningKey::from_pem)?,
             None => SigningKey::from_der(&PrivateKeyDer::Pkcs8(pki.service_account_key()?.into()))?,
@@ -70,12 +75,12 @@ impl Args {
         options.other_issuers = others.to_vec();
         options.jwks_uri = self.service_account_jwks_uri.clone();
         options.skip_legacy_lookup = !self.service_account_lookup;
-        if self.service_account_extend_token_expiration {
+        if self.service_account_extend_token_expiration.unwrap_or(extends) {
             options.extended_audiences = self.audiences();
         }
         options.max_seconds = self.max_seconds()?;
-        for path in &self.service_account_key_file {
-            options.verifying_keys.extend(load("service-account-key-file", path, VerifyingKey::all_from_pem)?);
+        for path in self.service_account_key_file.iter().cloned().chain(pki.other_token_keys()) {
+            options.verifying_keys.extend(load("service-account-key-file", &path, VerifyingKey::all_from_pem)?);
         }
         Ok(ServiceAccounts::with_options(store.clone(), apiserver::Options::default().clock, issuer, key, options))
     }

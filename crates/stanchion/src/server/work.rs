@@ -2,13 +2,14 @@
 //! one of them does it: the one that is elected.
 
 use super::controllers::Controllers;
+use super::leases::{self, Predecessor};
 use super::{manager, real};
 use ::controllers::internal::{AutoscalerSettings, NodeSettings};
 use ::controllers::{Context, InProcess, Settings, start};
 use ::manager::Manager;
 use ::manager::election::identity;
 use apiserver::Server;
-use client::election::{Election, Timing};
+use client::election::{Election, State, Timing};
 use client::events::Recorder;
 use client::resources::LEASES;
 use client::{Client, Clock};
@@ -18,7 +19,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 
-/// The lease's name, and the program's, as upstream calls them.
+/// The source of the election's Events.
 const NAME: &str = "kube-controller-manager";
 
 /// What is to be done.
@@ -29,6 +30,8 @@ pub(super) struct Work {
     pub(super) nodes: NodeSettings,
     pub(super) autoscaler: AutoscalerSettings,
     pub(super) programs: Vec<real::Program>,
+    /// The name of the Lease for the election.
+    pub(super) lease: &'static str,
     pub(super) access: real::Access,
     /// What the manager works with, if there is one.
     pub(super) managed: Option<manager::Setup>,
@@ -64,17 +67,37 @@ impl Work {
         let transport = InProcess::controller_manager(self.server.clone());
         let client = Client::new(Arc::new(transport)).with_user_agent("kube-controller-manager/leader-election");
         let clock: Clock = self.settings.clock.clone();
-        let election = Election::new(client.api(&LEASES), "kube-system", NAME, &identity(), Timing::default())
-            .with_recorder(Recorder::new(&client, NAME, clock.clone()))
-            .with_clock(clock);
-        let lead = || {
-            let opened = opened.take();
-            async move {
-                let _running = self.controllers();
-                self.manage(opened).await;
+        let election =
+            Election::new(client.api(&LEASES), leases::NAMESPACE, self.lease, &identity(), Timing::default())
+                .with_recorder(Recorder::new(&client, NAME, clock.clone()))
+                .with_clock(clock);
+        let (state, lease) = (election.state(), self.lease);
+        self.server.add_check("controllers", move || match &*state.borrow() {
+            State::Following(holder) if !holder.is_empty() && !leases::is_server(holder) => {
+                Some(format!("another program holds the Lease {lease}, so no controller runs; see --semantics 0.5"))
             }
+            _ => None,
+        });
+        election.run(stop, || self.lead(client.api(&LEASES), opened.take())).await;
+    }
+
+    /// Works during a term, except while a server leads by the Lease of an earlier release.
+    async fn lead(&self, api: client::Api, mut opened: Option<Manager>) {
+        let work = |opened| async move {
+            let _running = self.controllers();
+            self.manage(opened).await;
         };
-        election.run(stop, lead).await;
+        if self.lease == leases::SHARED {
+            return work(opened).await;
+        }
+        let mut predecessor = Predecessor::new(api);
+        loop {
+            predecessor.until_leading_is(false).await;
+            tokio::select! {
+                () = work(opened.take()) => {}
+                () = predecessor.until_leading_is(true) => {}
+            }
+        }
     }
 
     /// Starts the controllers and the supervised programs. Dropping the result ends them.

@@ -5,14 +5,18 @@ use super::peers::{MAX_PROBE_PAUSE, Peers};
 use super::upgrade::{Rehearsal, Upgrade, WayBack};
 use super::version::{Record, VersionError};
 use super::{Backend, Error, ServerArgs, backup, open_etcd, with_remedy};
+use apiserver::Server;
 use bytes::Bytes;
 use encryption::Encryption;
 use object::internal::version::Version;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use store::{Decoded, Embedded, Store, TransformError, Transformer};
 use store_etcd::Etcd;
+use tokio::task::JoinHandle;
 
 const COPIES: &str = "ApplicationRevisions, ResourceTrackers and other objects with copies of Secrets";
 
@@ -26,6 +30,8 @@ pub struct Opened {
     reloads_periodically: bool,
     /// Whether the stored values may need to be encrypted anew.
     is_stale: bool,
+    /// The task that maintains the endpoints of the `kubernetes` Service.
+    publishing: Option<JoinHandle<()>>,
 }
 
 impl Opened {
@@ -67,6 +73,7 @@ impl Opened {
             keys: Some(keys),
             reloads_periodically: args.encryption_provider_config_automatic_reload,
             is_stale,
+            publishing: None,
         };
         Ok((opened, is_encrypted))
     }
@@ -76,9 +83,10 @@ impl Opened {
     }
 
     /// Joins the servers that share the store, and returns the Kubernetes version to serve.
-    pub async fn plan(&mut self, has_restarted: bool) -> Result<Version, Error> {
+    pub async fn plan(&mut self, has_restarted: bool, address: SocketAddr) -> Result<Version, Error> {
         if let Some(etcd) = self.etcd.clone() {
-            self.upgrade.peers = Some(Arc::new(Peers::join(etcd, &self.data_dir, self.upgrade.requested).await));
+            self.upgrade.peers =
+                Some(Arc::new(Peers::join(etcd, &self.data_dir, self.upgrade.requested, address).await));
         }
         self.upgrade.plan(has_restarted).await
     }
@@ -118,6 +126,19 @@ impl Opened {
         }
         encryption.postpone_copies(true);
         Some((peers, encryption))
+    }
+
+    /// Starts to list the servers that share the store in the `kubernetes` Service.
+    pub fn publish_servers(&mut self, server: &Arc<Server>) {
+        self.publishing = self.upgrade.peers.clone().map(|peers| tokio::spawn(peers.publish_forever(server.clone())));
+    }
+
+    /// Removes this server from the `kubernetes` Service, unless it is the last one.
+    pub async fn withdraw(&mut self, server: &Server) {
+        let Some((task, peers)) = self.publishing.take().zip(self.upgrade.peers.as_ref()) else { return };
+        task.abort();
+        // An unreachable etcd must not delay the shutdown.
+        _ = tokio::time::timeout(Duration::from_secs(1), peers.publish(server, false)).await;
     }
 
     /// Returns the Kubernetes version of the data.

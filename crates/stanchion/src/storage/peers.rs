@@ -1,8 +1,10 @@
 //! The servers that share an etcd prefix, and the latest Kubernetes version that all of them allow.
 
+use apiserver::Server;
 use apiserver::registry::Stored;
 use object::internal::version::Version;
 use object::{json, map};
+use std::net::SocketAddr;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Arc;
@@ -14,6 +16,10 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 const FIELD: &str = "kubernetesVersion";
+/// The field of a registration with the server's advertised address.
+const ADDRESS: &str = "address";
+/// How often the endpoints of the `kubernetes` Service are compared with the registrations.
+const PUBLISH_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a server of an earlier release has to react to a probe. It normally takes milliseconds.
 const PROBE_WAIT: Duration = Duration::from_secs(3);
 /// How long the absence of earlier releases is assumed after a probe, so that one start needs only one.
@@ -42,11 +48,11 @@ pub(super) struct Limit {
 
 impl Peers {
     /// Registers this server. It replaces the entry of its predecessor in the same data directory, which must have ended.
-    pub async fn join(etcd: Arc<Etcd>, data_dir: &Path, requested: Version) -> Self {
+    pub async fn join(etcd: Arc<Etcd>, data_dir: &Path, requested: Version, address: SocketAddr) -> Self {
         let inode = std::fs::metadata(data_dir).map_or(0, |metadata| metadata.ino());
         let place = crc32fast::hash(format!("{inode}:{}", data_dir.display()).as_bytes());
         let id = format!("{}-{place:08x}", rustix::system::uname().nodename().to_string_lossy());
-        let record = json::to_string(&map! { FIELD => requested.to_string() }.into());
+        let record = json::to_string(&map! { FIELD => requested.to_string(), ADDRESS => address.to_string() }.into());
         let registration = etcd.register(&id, record.into()).await;
         Peers { etcd, id, requested, registration, unanswered: Mutex::default() }
     }
@@ -55,6 +61,25 @@ impl Peers {
     pub async fn leave(&self) {
         // An unreachable etcd must not delay the shutdown.
         let _ = tokio::time::timeout(Duration::from_secs(1), self.etcd.withdraw(&self.registration)).await;
+    }
+
+    /// Keeps the `kubernetes` Service pointed at the registered servers.
+    pub async fn publish_forever(self: Arc<Self>, server: Arc<Server>) {
+        loop {
+            self.publish(&server, true).await;
+            tokio::time::sleep(PUBLISH_INTERVAL).await;
+        }
+    }
+
+    /// Points the `kubernetes` Service at the registered servers, with or without this one.
+    pub async fn publish(&self, server: &Server, includes_self: bool) {
+        let Ok(registrations) = self.etcd.registrations().await else { return };
+        let address = |record: &[u8]| json::parse(record).ok()?.str_at(&[ADDRESS])?.parse().ok();
+        let live = registrations.iter().filter(|(id, _)| includes_self || *id != self.id);
+        let addresses: Vec<SocketAddr> = live.filter_map(|(_, record)| address(record)).collect();
+        if let Err(failure) = server.publish_addresses(&addresses).await {
+            tracing::debug!(?failure, "failed to update the endpoints of the kubernetes Service");
+        }
     }
 
     /// Returns the limit that the registered servers set on an upgrade from `stored`.

@@ -37,6 +37,12 @@ pub struct ExportArgs {
     output: Option<PathBuf>,
 }
 
+impl ExportArgs {
+    pub(super) fn to_file(location: Location, file: PathBuf) -> Self {
+        ExportArgs { location, kubeconfig: None, context: None, revision: None, output: Some(file) }
+    }
+}
+
 /// Writes all objects at one revision.
 pub fn export(args: &ExportArgs) -> Result<(), Error> {
     let file = args.output.as_deref();

@@ -1,7 +1,7 @@
 //! `stanchion import` and `stanchion store restore`.
 
-use super::{Counter, Error, Location, block_on};
-use crate::storage::{Backend, expiry};
+use super::{Counter, Error, Location, backup, block_on};
+use crate::storage::{Backend, expiry, inherit_owner};
 use crate::terminal::note;
 use apiserver::export::Reader;
 use clap::Args;
@@ -28,7 +28,7 @@ pub struct ImportArgs {
     #[arg(long, value_name = "NUMBER")]
     bump_revision: Option<u64>,
 
-    /// Export to read; - for standard input
+    /// Export to read, or a directory of `store backup`; - for standard input
     #[arg(value_name = "FILE", default_value = "-")]
     file: PathBuf,
 }
@@ -59,7 +59,8 @@ async fn load(args: &ImportArgs, default_revision: impl Fn(Revision) -> Revision
     let objects = entries.len();
     match backend {
         Backend::Directory(dir, transformer) => {
-            Embedded::restore_with(dir, revision, entries, &*transformer)?;
+            Embedded::restore_with(&dir, revision, entries, &*transformer)?;
+            inherit_owner(&dir)?;
             note!("imported {objects} objects as of version {exported}, with their original resource versions");
             if revision > exported {
                 note!("raised the revision to {revision}; clients will relist");
@@ -71,7 +72,7 @@ async fn load(args: &ImportArgs, default_revision: impl Fn(Revision) -> Revision
             note!("imported {objects} objects with new versions from {first}; clients will relist");
         }
     }
-    Ok(())
+    backup::restore_keys(&args.file, &args.location)
 }
 
 /// Passes each entry of an export to `each`, and returns its revision if the whole export is valid.
@@ -79,7 +80,7 @@ pub(super) fn read(file: &Path, mut each: impl FnMut(Entry)) -> Result<Revision,
     let mut read = || -> Result<Revision, Error> {
         let mut input: Box<dyn BufRead> = match file.to_str() {
             Some("-") => Box::new(std::io::stdin().lock()),
-            _ => Box::new(BufReader::new(std::fs::File::open(file)?)),
+            _ => Box::new(BufReader::new(std::fs::File::open(backup::objects(file))?)),
         };
         let (mut reader, mut line) = (Reader::default(), Vec::new());
         while input.read_until(b'\n', &mut line)? > 0 {

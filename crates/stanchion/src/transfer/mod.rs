@@ -1,5 +1,6 @@
 //! Backup and repair: `stanchion export`, `stanchion import` and `stanchion store`.
 
+mod backup;
 mod export;
 mod import;
 mod output;
@@ -25,6 +26,8 @@ pub struct StoreArgs {
 
 #[derive(Debug, Subcommand)]
 enum StoreCommand {
+    /// Save the objects and the keys of a running or stopped server in a new directory
+    Backup(backup::BackupArgs),
     /// Check a stopped server's data directory, or an export, for damage
     Verify(repair::VerifyArgs),
     /// Export all readable objects from a damaged data directory, without changing it
@@ -34,11 +37,12 @@ enum StoreCommand {
 }
 
 /// Runs `stanchion store`.
-pub fn store(args: &StoreArgs) -> Result<(), Error> {
-    match &args.command {
-        StoreCommand::Verify(args) => repair::verify(args),
-        StoreCommand::Salvage(args) => block_on(async { repair::salvage(args) }),
-        StoreCommand::Restore(args) => import::restore(args),
+pub fn store(args: StoreArgs) -> Result<(), Error> {
+    match args.command {
+        StoreCommand::Backup(args) => backup::backup(args),
+        StoreCommand::Verify(args) => repair::verify(&args),
+        StoreCommand::Salvage(args) => block_on(async { repair::salvage(&args) }),
+        StoreCommand::Restore(args) => import::restore(&args),
     }
 }
 
@@ -55,8 +59,12 @@ struct Location {
 }
 
 impl Location {
+    fn data_dir(&self) -> Result<PathBuf, Error> {
+        self.data_dir.clone().map_or_else(default_folder, Ok)
+    }
+
     fn backend(&self) -> Result<Backend, Error> {
-        let mut backend = self.storage.backend(&self.data_dir.clone().map_or_else(default_folder, Ok)?)?;
+        let mut backend = self.storage.backend(&self.data_dir()?)?;
         if let Backend::Etcd(options, _) = &mut backend {
             // Only servers compact.
             options.compaction = Duration::ZERO;

@@ -17,6 +17,7 @@ mod envtest;
 mod etcd;
 mod golden;
 mod hostile;
+mod identity;
 mod kills;
 mod kubeconfig;
 mod lifecycle;

@@ -48,6 +48,9 @@ pub(crate) struct Metrics {
     watch_events: Counters,
     deprecated: Gauges,
     health_checks: Counters,
+    terminations: Counters,
+    /// The failed availability checks of APIServices.
+    pub unavailable_backends: Counters,
 }
 
 impl Default for Metrics {
@@ -100,6 +103,18 @@ impl Default for Metrics {
                 NONE,
                 &["group", "version", "resource", "subresource", "removed_release"],
             ),
+            terminations: Counters::new(
+                "apiserver_request_terminations_total",
+                "Requests that the server ended because of overload or a timeout.",
+                COMPONENT,
+                &LABELS,
+            ),
+            unavailable_backends: Counters::new(
+                "aggregator_unavailable_apiservice_total",
+                "Times that an APIService became unavailable, by reason.",
+                NONE,
+                &["name", "reason"],
+            ),
             health_checks: Counters::new(
                 "kubernetes_healthchecks_total",
                 "Health checks performed, by result.",
@@ -129,6 +144,10 @@ impl Metrics {
         let verb = if observed.applies() { "APPLY" } else { verb(info) };
         let (dry_run, status) = (observed.dry_run(), response.status());
         self.requests.count(&[verb, group, version, resource, subresource, scope, dry_run, status.as_str()]);
+        // A disruption budget also rejects an eviction with 429.
+        if status == 504 || status == 429 && subresource != "eviction" {
+            self.terminations.count(&[verb, group, version, resource, subresource, scope, dry_run, status.as_str()]);
+        }
         if info.verb != Verb::Watch {
             let labels = [verb, group, version, resource, subresource, scope, dry_run];
             self.durations.observe(&labels, took.as_secs_f64());
@@ -158,6 +177,7 @@ impl Metrics {
         };
         let is_gone = |labels: &HashMap<&str, &str>| has(labels, ("resource", of.plural));
         self.requests.remove_series(is_gone);
+        self.terminations.remove_series(is_gone);
         self.durations.remove_series(is_gone);
         self.sizes.remove_series(is_gone);
         self.watches.remove_series(is_gone);
@@ -189,7 +209,16 @@ impl Metrics {
     pub fn families(&self) -> Vec<MetricFamily> {
         let mut out = Vec::new();
         self.requests.add_to(&mut out);
+        self.terminations.add_to(&mut out);
+        self.unavailable_backends.add_to(&mut out);
         self.durations.add_to(&mut out);
+        let mut objectives = Vec::new();
+        self.durations.add_to(&mut objectives);
+        for family in &mut objectives {
+            family.set_name("apiserver_request_sli_duration_seconds".to_owned());
+            family.set_help("The same as apiserver_request_duration_seconds, for alerts on error budgets.".to_owned());
+        }
+        out.append(&mut objectives);
         self.sizes.add_to(&mut out);
         self.in_flight.add_to(&mut out);
         self.watches.add_to(&mut out);
@@ -350,6 +379,7 @@ mod tests {
             [
                 ("apiserver_request_total", 1),
                 ("apiserver_request_duration_seconds", 1),
+                ("apiserver_request_sli_duration_seconds", 1),
                 ("apiserver_admission_webhook_admission_duration_seconds", 1),
                 ("apiserver_admission_webhook_rejection_count", 1),
                 ("authentication_attempts", 1),

@@ -1,6 +1,6 @@
 //! The authorizer interface and its basic implementations.
 
-mod webhook;
+pub(super) mod webhook;
 
 pub use webhook::{ReviewClient, WebhookAuthorizer, WebhookOptions};
 

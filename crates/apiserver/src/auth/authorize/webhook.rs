@@ -54,7 +54,7 @@ impl WebhookAuthorizer {
         if let Some((evaluation, _)) = self.cache.lock().get(&key).filter(|entry| self.is_fresh(entry)) {
             return evaluation.clone();
         }
-        let evaluation = match self.call(review).await {
+        let evaluation = match call(&*self.client, review, "authorization").await {
             Ok(response) => interpret(response.sub("status")),
             Err(error) => {
                 tracing::error!("failed to call the authorization webhook: {error}");
@@ -77,22 +77,6 @@ impl WebhookAuthorizer {
         let allowed = matches!(evaluation.decision, Decision::Allow(_));
         since.elapsed() < if allowed { self.options.authorized_ttl } else { self.options.unauthorized_ttl }
     }
-
-    async fn call(&self, review: Bytes) -> Result<Value, String> {
-        let mut delays = RETRY_DELAYS.into_iter();
-        loop {
-            let delay = match (self.client.post(review.clone()).await, delays.next()) {
-                (Ok((200..=299, body)), _) => {
-                    return json::parse(&body).map_err(|error| format!("invalid response: {error}"));
-                }
-                (Ok((429 | 500 | 504, _)), Some(delay)) => delay,
-                (Ok((code, _)), _) => return Err(format!("the authorization webhook responded with status {code}")),
-                (Err(error), Some(delay)) if is_broken_connection(&error) => delay,
-                (Err(error), _) => return Err(error),
-            };
-            tokio::time::sleep(Duration::from_millis(delay)).await;
-        }
-    }
 }
 
 impl Authorizer for WebhookAuthorizer {
@@ -102,6 +86,23 @@ impl Authorizer for WebhookAuthorizer {
 
     fn evaluate<'a>(&'a self, attributes: Attributes<'a>) -> Answer<'a, Evaluation> {
         Box::pin(self.decide(attributes))
+    }
+}
+
+/// Sends a review, and retries after a transient failure. `purpose` names the webhook in errors.
+pub(in crate::auth) async fn call(client: &dyn ReviewClient, review: Bytes, purpose: &str) -> Result<Value, String> {
+    let mut delays = RETRY_DELAYS.into_iter();
+    loop {
+        let delay = match (client.post(review.clone()).await, delays.next()) {
+            (Ok((200..=299, body)), _) => {
+                return json::parse(&body).map_err(|error| format!("invalid response: {error}"));
+            }
+            (Ok((429 | 500 | 504, _)), Some(delay)) => delay,
+            (Ok((code, _)), _) => return Err(format!("the {purpose} webhook responded with status {code}")),
+            (Err(error), Some(delay)) if is_broken_connection(&error) => delay,
+            (Err(error), _) => return Err(error),
+        };
+        tokio::time::sleep(Duration::from_millis(delay)).await;
     }
 }
 
@@ -177,7 +178,7 @@ mod tests {
             let options =
                 WebhookOptions { version: "v1".into(), authorized_ttl, unauthorized_ttl, deny_on_failure: false };
             let authorizer = WebhookAuthorizer::new(Flaky(Mutex::new(errors.clone())), options);
-            assert_eq!(authorizer.call(Bytes::new()).await.is_ok(), succeeds, "{errors:?}");
+            assert_eq!(call(&*authorizer.client, Bytes::new(), "authorization").await.is_ok(), succeeds, "{errors:?}");
         }
     }
 }

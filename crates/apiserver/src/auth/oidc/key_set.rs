@@ -64,8 +64,7 @@ impl KeySet {
 
     async fn load(&self, jwks_uri: &mut String, issuer: &str, fetch: &Fetch) -> Result<(), String> {
         if jwks_uri.is_empty() {
-            let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
-            let discovery = document(&url, fetch).await?;
+            let discovery = document(&discovery_url(issuer), fetch).await?;
             let named = discovery.str_at(&["issuer"]).unwrap_or_default();
             if named != issuer {
                 let (issuer, named) = (go::quote(issuer), go::quote(named));
@@ -83,6 +82,10 @@ impl KeySet {
         ));
         Ok(())
     }
+}
+
+pub(super) fn discovery_url(issuer: &str) -> String {
+    format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'))
 }
 
 async fn document(url: &str, fetch: &Fetch) -> Result<Value, String> {

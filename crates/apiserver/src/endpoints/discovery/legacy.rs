@@ -86,3 +86,41 @@ fn entries(resource: &Resource) -> Vec<Map> {
     });
     std::iter::once(own).chain(subresources).collect()
 }
+
+/// Encodes a document with its fields in the order of upstream's types, because scripts search the text.
+pub(super) fn to_json(document: &Value) -> String {
+    const ORDER: [&str; 15] = [
+        "name",
+        "singularName",
+        "namespaced",
+        "groupVersion",
+        "group",
+        "version",
+        "kind",
+        "apiVersion",
+        "verbs",
+        "shortNames",
+        "categories",
+        "storageVersionHash",
+        "versions",
+        "preferredVersion",
+        "resources",
+    ];
+    fn encode(value: &Value, first: &[&str]) -> String {
+        match value {
+            Value::Array(items) => {
+                format!("[{}]", Vec::from_iter(items.iter().map(|item| encode(item, &[]))).join(","))
+            }
+            Value::Object(fields) => {
+                let mut fields = Vec::from_iter(fields.iter());
+                fields.sort_by_key(|(key, _)| {
+                    first.iter().chain(&ORDER).position(|known| known == key).unwrap_or(usize::MAX)
+                });
+                let fields = fields.into_iter().map(|(key, value)| format!("\"{key}\":{}", encode(value, &[])));
+                format!("{{{}}}", Vec::from_iter(fields).join(","))
+            }
+            scalar => object::json::to_string(scalar),
+        }
+    }
+    encode(document, &["kind", "apiVersion"])
+}

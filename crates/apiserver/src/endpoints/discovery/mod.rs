@@ -7,7 +7,7 @@ mod merged;
 
 use super::Context;
 use crate::api::request::RequestInfo;
-use crate::api::response::{Body, Failure, Response, bytes_of_type, json_value};
+use crate::api::response::{Body, Failure, Response, bytes_of_type, json_bytes};
 use crate::registry::catalogue::{Catalogue, Group};
 use crate::registry::discovery_cache::Page;
 use bytes::Bytes;
@@ -50,7 +50,7 @@ fn encode(document: &Value, yaml: bool) -> Response {
     if yaml {
         bytes_of_type(200, "application/yaml", object::yaml::to_string(document))
     } else {
-        json_value(200, document)
+        json_bytes(200, legacy::to_json(document))
     }
 }
 

@@ -35,6 +35,7 @@ pub(super) fn document(catalogue: &Catalogue, pages: impl Iterator<Item = &'stat
     let described = definitions().iter().filter(is_published).map(|d| {
         let mut schema = d.to_openapi(Dialect::V2);
         texts.describe(d.name, &mut schema);
+        describe_list(d, &mut schema);
         (d.name, schema)
     });
     let mut schemas: Map = described.collect();
@@ -64,6 +65,26 @@ pub(super) fn document(catalogue: &Catalogue, pages: impl Iterator<Item = &'stat
         "security" => vec![map! { "BearerToken" => Value::Array(Vec::new()) }],
         "securityDefinitions" => map! { "BearerToken" => scheme },
     })
+}
+
+/// Describes a list kind, for which the table of descriptions has no texts.
+fn describe_list(definition: &Definition, schema: &mut Value) {
+    let Some(kind) = definition.type_name().strip_suffix("List").filter(|_| definition.field("items").is_some()) else {
+        return;
+    };
+    let resource = kinds::resources().find(|resource| resource.kind == kind);
+    let plural = resource.map_or_else(|| format!("{kind} objects"), |resource| resource.plural.to_owned());
+    for (path, text) in [
+        (&["description"][..], format!("{kind}List holds a list of {plural}.")),
+        (&["properties", "apiVersion", "description"], "The API group and version of this list.".to_owned()),
+        (&["properties", "items", "description"], format!("List of {plural}")),
+        (&["properties", "kind", "description"], "The kind of this list.".to_owned()),
+        (&["properties", "metadata", "description"], "Standard list metadata.".to_owned()),
+    ] {
+        if schema.at(path).is_none() {
+            schema.set_at(path, text.into());
+        }
+    }
 }
 
 fn path_item(item: Value) -> Value {

@@ -314,6 +314,15 @@ impl Drop for Streaming {
     }
 }
 
+/// Sets the `Audit-Id` header of a response that no audit event has given one.
+pub(super) fn identify(parts: &Parts, headers: &mut http::HeaderMap) {
+    if !headers.contains_key(ID)
+        && let Ok(value) = http::HeaderValue::try_from(id(parts))
+    {
+        headers.insert(ID, value);
+    }
+}
+
 /// The id that the client chose, or a new one.
 fn id(parts: &Parts) -> String {
     let given = parts.headers.get(ID).and_then(|v| v.to_str().ok()).unwrap_or_default();

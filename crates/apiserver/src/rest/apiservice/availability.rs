@@ -144,7 +144,10 @@ async fn record(backends: &Backends, backend: &Backend, outcome: Result<Observed
             (observed, "False", (reason, message))
         }
     };
-    backend.observed.store(Arc::new(observed));
+    let name = backend.name();
+    if backend.observed.swap(Arc::new(observed)).available && status == "False" {
+        backends.registry.metrics.unavailable_backends.count(&[&name, reason]);
+    }
     let now = crate::api::generated::time((backends.registry.clock)());
     let update = |object: &Value| {
         let mut conditions = object.sub("status").list("conditions").to_vec();
@@ -153,7 +156,6 @@ async fn record(backends: &Backends, backend: &Backend, outcome: Result<Observed
         updated.set_at(&["status", "conditions"], conditions.into());
         (backend.is_for(object) && updated != *object).then_some(updated)
     };
-    let name = format!("{}.{}", backend.version, backend.group);
     if let Err(failure) = backends.registry.rewrite(&format!("{PREFIX}{name}"), update).await {
         tracing::error!(?failure, name, "failed to update the status of an APIService");
     }

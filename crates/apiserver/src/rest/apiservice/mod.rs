@@ -72,6 +72,12 @@ impl Backends {
         listed
     }
 
+    /// Returns the name of each APIService with a Service, and whether it is unavailable.
+    pub fn unavailability(&self) -> Vec<(String, bool)> {
+        let is_down = |backend: &Backend| !backend.observed.load().available && !self.is_skipped(backend);
+        self.current.load().iter().map(|backend| (backend.name(), is_down(backend))).collect()
+    }
+
     /// Returns the backend that serves a request path.
     pub fn route(&self, path: &str) -> Option<Arc<Backend>> {
         let mut segments = path.strip_prefix("/openapi/v3").unwrap_or(path).strip_prefix("/apis/")?.split('/');
@@ -148,6 +154,10 @@ impl Backend {
     /// Returns whether this is the simulation's metrics API, which has no APIService.
     pub fn is_usage(&self) -> bool {
         !self.spec.has("service")
+    }
+
+    fn name(&self) -> String {
+        format!("{}.{}", self.version, self.group)
     }
 
     fn authority(&self) -> String {

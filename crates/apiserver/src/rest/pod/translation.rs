@@ -79,6 +79,7 @@ impl Translation {
         let mut response = plain(101, "");
         *response.headers_mut() = upgrade_headers("websocket", header::SEC_WEBSOCKET_PROTOCOL, PROTOCOL);
         response.headers_mut().insert(header::SEC_WEBSOCKET_ACCEPT, self.accept);
+        response.extensions_mut().insert(crate::api::response::Relayed);
         tokio::spawn(async move {
             if let Ok((client, node)) = tokio::try_join!(self.client, node) {
                 translate(TokioIo::new(client), TokioIo::new(node), &self.streams).await;
@@ -106,7 +107,8 @@ async fn translate<S: AsyncRead + AsyncWrite + Unpin>(client: S, mut node: S, st
     tokio::select! {
         () = &mut input => {}
         // Closing a socket with unread input would discard the output that is still in transit.
-        _ = output => { let _ = timeout(PATIENCE, input).await; }
+        // A slow client may not have read the end of the output yet, so it closes the connection itself.
+        _ = output => { let _ = input.await; }
     }
 }
 

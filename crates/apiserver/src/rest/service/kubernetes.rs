@@ -6,6 +6,7 @@ use crate::api::response::Failure;
 use crate::registry::{self, Stored};
 use kinds::admission::service_ips::family_of;
 use object::{Map, Value, map};
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use store::{Expect, Write};
@@ -15,6 +16,7 @@ use store::{Expect, Write};
 pub(crate) async fn ensure(services: &Arc<Services>, advertised: &str) -> Result<(), Failure> {
     if let Ok(address) = advertised.parse::<SocketAddr>() {
         ensure_service(services, address).await?;
+        ensure_endpoints(services, &[address]).await?;
     }
     addresses::ensure(services).await
 }
@@ -35,16 +37,23 @@ async fn ensure_service(services: &Services, address: SocketAddr) -> Result<(), 
     };
     let labels = map! { "component" => "apiserver", "provider" => "kubernetes" };
     let service = map! { "spec" => service, "status" => map! { "loadBalancer" => Map::new() } };
-    put(services, "v1", "Service", "services", map! { "labels" => labels }, service, false).await?;
+    put(services, "v1", "Service", "services", map! { "labels" => labels }, service, false).await
+}
+
+/// Points the Service at servers. An EndpointSlice has one port and one IP family, which the lowest address decides.
+pub(crate) async fn ensure_endpoints(services: &Services, servers: &[SocketAddr]) -> Result<(), Failure> {
+    let Some(address) = servers.iter().min() else { return Ok(()) };
+    let similar = servers.iter().filter(|it| it.port() == address.port() && it.is_ipv4() == address.is_ipv4());
+    let ips: BTreeSet<String> = similar.map(|it| it.ip().to_string()).collect();
     let port = |port: i64| vec![map! { "name" => "https", "port" => port, "protocol" => "TCP" }];
     let number = i64::from(address.port());
-    let subset = map! { "addresses" => vec![map! { "ip" => address.ip().to_string() }], "ports" => port(number) };
+    let subset = map! { "addresses" => Vec::from_iter(ips.iter().map(|ip| map! { "ip" => ip.as_str() })), "ports" => port(number) };
     let meta = map! { "labels" => map! { "endpointslice.kubernetes.io/skip-mirror" => "true" } };
     put(services, "v1", "Endpoints", "endpoints", meta, map! { "subsets" => vec![subset] }, true).await?;
-    let endpoint = map! { "addresses" => vec![address.ip().to_string()], "conditions" => map! { "ready" => true } };
+    let endpoint = |ip: &String| map! { "addresses" => vec![ip.as_str()], "conditions" => map! { "ready" => true } };
     let slice = map! {
         "addressType" => if address.is_ipv4() { "IPv4" } else { "IPv6" },
-        "endpoints" => vec![endpoint],
+        "endpoints" => Vec::from_iter(ips.iter().map(endpoint)),
         "ports" => port(number),
     };
     let meta = map! { "labels" => map! { "kubernetes.io/service-name" => "kubernetes" }, "generation" => 1i64 };

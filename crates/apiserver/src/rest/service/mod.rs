@@ -4,7 +4,7 @@ mod addresses;
 mod allocation;
 mod kubernetes;
 
-pub(super) use kubernetes::ensure as bootstrap;
+pub(super) use kubernetes::{ensure as bootstrap, ensure_endpoints};
 
 use super::config::{PortRange, ServiceCidrs};
 use super::hooks::{Handler, Hooks, Pending, Reservation};

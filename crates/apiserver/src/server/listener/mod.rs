@@ -10,6 +10,7 @@ mod websocket;
 
 pub use tls::{Tls, TlsError, TlsFiles, server_config};
 
+use crate::api::response::Relayed;
 use crate::auth::{Authenticator, Certified, UserInfo, user_of_certificate};
 use crate::filters::audit::Peer;
 use bytes::{Bytes, BytesMut};
@@ -29,6 +30,7 @@ use std::future::Future;
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -160,6 +162,10 @@ impl Listener {
                 drop(stop);
                 let Some((io, certified)) = accepted else { return };
                 let remote = !peer.ip().to_canonical().is_loopback();
+                let patience = match &io {
+                    Stream::Plain(socket) => socket.patience(),
+                    Stream::Tls(stream) => stream.get_ref().0.patience(),
+                };
                 let service = service_fn(move |mut request: Request<Incoming>| {
                     if handler.wants_peers() {
                         request.extensions_mut().insert(Peer(peer));
@@ -168,8 +174,15 @@ impl Listener {
                     // hyper omits the body of a response to HEAD over HTTP/1 only.
                     let bodiless = request.method() == http::Method::HEAD && is_http2;
                     let strip = move |body| if bodiless { Either::Right(Full::default()) } else { body };
+                    let patience = patience.clone();
+                    let finish = move |response: WireResponse<H::Body>| {
+                        // The streams of an HTTP/2 connection share its socket, and have their own timeouts.
+                        let is_relayed = !is_http2 && response.extensions().get::<Relayed>().is_some();
+                        patience.store(is_relayed, Ordering::Relaxed);
+                        Outgoing::wrap(response.map(strip), is_http2)
+                    };
                     respond(handler.clone(), authenticator.clone(), certified.clone(), remote, request)
-                        .map(move |reply| reply.map(|response| Outgoing::wrap(response.map(strip), is_http2)))
+                        .map(|reply| reply.map(finish))
                 });
                 let connection = match io {
                     Stream::Plain(io) => {
@@ -264,7 +277,7 @@ async fn respond<H: Handler>(
         handler.certified(certified.end);
     }
     let certified = certified.as_deref().map(|certified| &certified.user);
-    let Some(user) = authenticator.authenticate(certified, &parts.headers).await else {
+    let Some(user) = authenticator.authenticate_request(certified, &parts).await else {
         handler.refused(&parts).await;
         let mut response = reject(Status::unauthorized());
         // An HTTP/1.1 connection is reusable only once the body has been read.
@@ -295,7 +308,10 @@ async fn respond<H: Handler>(
     if let Some(upgrade) = upgrade
         && let Some(messages) = response.extensions_mut().remove()
     {
-        return Ok(upgrade.grant(response, messages).map(|head| Either::Right(Full::from(head))));
+        let relayed = response.extensions_mut().remove::<Relayed>();
+        let mut granted = upgrade.grant(response, messages).map(|head| Either::Right(Full::from(head)));
+        _ = relayed.map(|mark| granted.extensions_mut().insert(mark));
+        return Ok(granted);
     }
     Ok(if compressible { compress::response(response, remote).await } else { compress::plain(response) })
 }

@@ -3,7 +3,7 @@
 //! Only time during which data is waiting counts, so an idle watch and a slow reader continue. A blocked socket ends its
 //! connection (see [`super::socket`]). An HTTP/2 stream that is blocked by flow control ends alone, which is done here.
 
-use crate::api::response::Completion;
+use crate::api::response::{Completion, Relayed};
 use bytes::Bytes;
 use http::Response;
 use hyper::body::{Body, Frame, SizeHint};
@@ -24,7 +24,7 @@ const CHUNK: usize = 64 * 1024;
 /// What a stream's task is waiting for.
 #[derive(Clone, Copy)]
 enum Awaited {
-    /// The body has no data yet.
+    /// The body has no data yet, or is relayed and has no time limit.
     Body,
     /// The body has yielded a chunk, which needs room in the client's window.
     Client,
@@ -69,14 +69,17 @@ pub(super) struct Outgoing<B> {
     rest: Bytes,
     chunk: usize,
     completion: Option<Completion>,
+    /// What the stream waits for after it has yielded a chunk.
+    then: Awaited,
 }
 
 impl<B> Outgoing<B> {
     /// Wraps the body of a response.
     pub fn wrap(mut response: Response<B>, is_http2: bool) -> Response<Self> {
         let completion = response.extensions_mut().remove();
+        let then = if response.extensions().get::<Relayed>().is_some() { Awaited::Body } else { Awaited::Client };
         let chunk = if is_http2 { CHUNK } else { usize::MAX };
-        response.map(|body| Outgoing { body: Box::pin(body), rest: Bytes::new(), chunk, completion })
+        response.map(|body| Outgoing { body: Box::pin(body), rest: Bytes::new(), chunk, completion, then })
     }
 }
 
@@ -89,7 +92,7 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>>> Body for Outgoing<B> {
         if this.rest.is_empty() {
             AWAITED.set(Some(Awaited::Body));
             let frame = ready!(this.body.as_mut().poll_frame(context));
-            AWAITED.set(Some(Awaited::Client));
+            AWAITED.set(Some(this.then));
             let Some(frame) = frame else {
                 let is_cut_off = this.completion.as_ref().is_some_and(|completion| !completion.is_complete());
                 return Poll::Ready(is_cut_off.then(|| Err("the source of the response was cut off".into())));
@@ -99,7 +102,7 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>>> Body for Outgoing<B> {
                 other => return Poll::Ready(Some(Ok(other.map_or_else(|trailers| trailers, Frame::data)))),
             }
         }
-        AWAITED.set(Some(Awaited::Client));
+        AWAITED.set(Some(this.then));
         let data = if this.rest.len() > this.chunk {
             this.rest.split_to(this.chunk)
         } else {

@@ -4,6 +4,8 @@ use super::progress::STALL_TIMEOUT;
 use std::io::{self, IoSlice, Write};
 use std::os::fd::AsFd;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -19,6 +21,8 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 pub(super) struct Socket {
     stream: TcpStream,
     blocked: Option<Blocked>,
+    /// Whether the current response is relayed, and so exempt from the timeout.
+    is_patient: Arc<AtomicBool>,
 }
 
 /// A write that waits for the peer.
@@ -29,7 +33,14 @@ struct Blocked {
 
 impl Socket {
     pub fn new(stream: TcpStream) -> Self {
-        Socket { stream, blocked: None }
+        // This ends a relayed stream whose client has lost power.
+        _ = socket2::SockRef::from(&stream).set_tcp_keepalive(&socket2::TcpKeepalive::new().with_time(STALL_TIMEOUT));
+        Socket { stream, blocked: None, is_patient: Arc::default() }
+    }
+
+    /// Returns the switch that suspends the timeout.
+    pub fn patience(&self) -> Arc<AtomicBool> {
+        self.is_patient.clone()
     }
 
     fn stream(self: Pin<&mut Self>) -> Pin<&mut TcpStream> {
@@ -49,7 +60,7 @@ impl Socket {
                 blocked.last_progress = Instant::now();
                 return Poll::Ready(Ok(written));
             }
-            if blocked.last_progress.elapsed() >= STALL_TIMEOUT {
+            if blocked.last_progress.elapsed() >= STALL_TIMEOUT && !self.is_patient.load(Ordering::Relaxed) {
                 return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client stopped reading")));
             }
             blocked.probe.as_mut().reset(Instant::now() + PROBE_INTERVAL);

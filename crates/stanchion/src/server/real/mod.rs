@@ -4,7 +4,7 @@ pub(super) mod kubeadm;
 mod preflight;
 mod supervisor;
 
-pub(super) use preflight::Start;
+pub(super) use preflight::{Start, read};
 pub(super) use supervisor::{Program, write_metrics};
 
 use super::controllers::Workloads;
@@ -83,6 +83,7 @@ impl Args {
                     path,
                     arguments: [own, extra.clone()].concat(),
                     restarts: Default::default(),
+                    failure: Default::default(),
                 });
             } else if name == SCHEDULER || is_configured {
                 let (wanted, version) = (wanted.display(), object::internal::version::selected());

@@ -126,7 +126,7 @@ impl Start<'_> {
 }
 
 /// Returns a stored object. An unreadable one must not prevent a start, and is reported when it is used.
-async fn read(store: &dyn Store, key: &str) -> Option<Value> {
+pub async fn read(store: &dyn Store, key: &str) -> Option<Value> {
     let entry = store.get(&format!("/registry/{key}"), None).await.ok()??;
     object::json::parse(Stored::read(entry.value)?.json()).ok()
 }

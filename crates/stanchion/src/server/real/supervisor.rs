@@ -8,12 +8,18 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, ExitStatus, Stdio};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 const FIRST_DELAY: Duration = Duration::from_secs(1);
 const LONGEST_DELAY: Duration = Duration::from_secs(30);
+/// The delay at which a program counts as failing. It is reached at the third early end in a row.
+const FAILING_DELAY: Duration = Duration::from_secs(4);
+/// How long a program may take to print its version.
+const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
+/// A controller that kube-controller-manager has from this minor version on, as it appears in the arguments.
+const LATER_CONTROLLER: (&str, i64) = ("device-taint-eviction-controller,", 33);
 /// Kills its process group when its input closes. That happens even if the server is killed.
 const GUARD: &str = "trap '' HUP INT TERM; read line; kill -9 0";
 
@@ -24,6 +30,8 @@ pub struct Program {
     pub(super) path: PathBuf,
     pub(super) arguments: Vec<String>,
     pub(super) restarts: Arc<AtomicU64>,
+    /// Why the program keeps ending, and when it last did.
+    pub(super) failure: Arc<Mutex<Option<(String, Instant)>>>,
 }
 
 /// Why a program does not run.
@@ -41,22 +49,45 @@ enum Stopped {
 
 impl Program {
     /// Runs the program, and restarts it with exponential backoff. Dropping the future kills it.
-    pub(in crate::server) async fn supervise(self, access: Access) {
-        let restarting = async {
-            let mut delay = FIRST_DELAY;
-            loop {
-                let started = Instant::now();
-                let Err(stopped) = self.run(&access).await;
-                self.restarts.fetch_add(1, Ordering::Relaxed);
-                if started.elapsed() > LONGEST_DELAY {
-                    delay = FIRST_DELAY;
-                }
-                tracing::error!(path = %self.path.display(), "{} {stopped}; restarting it in {delay:?}", self.name);
-                tokio::time::sleep(delay).await;
-                delay = LONGEST_DELAY.min(delay * 2);
-            }
+    pub(in crate::server) async fn supervise(mut self, access: Access) {
+        let (controller, since) = LATER_CONTROLLER;
+        // Only this program's arguments depend on its version.
+        if self.name != super::CONTROLLER_MANAGER {
+            tokio::join!(self.restart_forever(&access), self.check_version());
+        } else if self.check_version().await.is_some_and(|minor| minor < since) {
+            self.arguments.iter_mut().take(1).for_each(|own| *own = own.replace(controller, ""));
+        }
+        self.restart_forever(&access).await;
+    }
+
+    /// Returns the name of the program's health check, and a function that returns why it fails.
+    pub(in crate::server) fn check(&self) -> (&'static str, impl Fn() -> Option<String> + Send + Sync + use<>) {
+        let failure = self.failure.clone();
+        let probe = move || {
+            let failure = failure.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            // By then the program has been restarted, and has outlived an early end.
+            failure.filter(|(_, time)| time.elapsed() < LONGEST_DELAY * 2).map(|(why, _)| why)
         };
-        tokio::join!(restarting, self.check_version());
+        (self.name, probe)
+    }
+
+    async fn restart_forever(&self, access: &Access) {
+        let mut delay = FIRST_DELAY;
+        loop {
+            let started = Instant::now();
+            let Err(stopped) = self.run(access).await;
+            self.restarts.fetch_add(1, Ordering::Relaxed);
+            if started.elapsed() > LONGEST_DELAY {
+                delay = FIRST_DELAY;
+            }
+            // The check is public, so the program's message stays in the log.
+            let failure =
+                (delay >= FAILING_DELAY).then(|| (format!("{} keeps ending; see the log", self.name), Instant::now()));
+            *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = failure;
+            tracing::error!(path = %self.path.display(), "{} {stopped}; restarting it in {delay:?}", self.name);
+            tokio::time::sleep(delay).await;
+            delay = LONGEST_DELAY.min(delay * 2);
+        }
     }
 
     async fn run(&self, access: &Access) -> Result<std::convert::Infallible, Stopped> {
@@ -95,11 +126,12 @@ current-context: stanchion
         Ok(path)
     }
 
-    /// Warns about a version outside upstream's skew policy. A newer program waits forever for APIs that are not served.
-    async fn check_version(&self) {
+    /// Returns the minor version, and warns if it is outside upstream's skew policy. A newer program waits forever for APIs
+    /// that are not served.
+    async fn check_version(&self) -> Option<i64> {
         let mut command = Command::new(&self.path);
         command.arg("--version");
-        let Ok((_, reported)) = run_guarded(command, |_| {}).await else { return };
+        let (_, reported) = tokio::time::timeout(VERSION_TIMEOUT, run_guarded(command, |_| {})).await.ok()?.ok()?;
         let served = version::selected();
         let minor = |version: &str| version.split('.').nth(1)?.parse::<i64>().ok();
         if let Some((own, other)) = minor(&served.to_string()).zip(minor(&reported))
@@ -110,6 +142,7 @@ current-context: stanchion
                 self.path.display()
             );
         }
+        minor(&reported)
     }
 }
 

@@ -230,9 +230,9 @@ fn the_fields_of_an_enabled_alpha_gate_are_validated_or_dropped() {
     let supported = start(34, &["--feature-gates=DRAPartitionableDevices=true"]);
     let (code, error) = supported.send("POST", "/apis/resource.k8s.io/v1/resourceslices", &to_json(slice));
     assert!(code == 422 && error.contains("must reference a counter defined in the ResourceSlice"), "{error}");
-    let unsupported = start(36, &["--feature-gates=GenericWorkload=true"]);
-    let pod = "{metadata: {name: p}, spec: {schedulingGroup: {podGroupName: '?'}, containers: [{name: c, image: i}]}}";
-    assert!(!post(&unsupported, PODS, pod).sub("spec").has("schedulingGroup"));
+    let unsupported = start(36, &["--feature-gates=ContainerStopSignals=true"]);
+    let pod = "{metadata: {name: p}, spec: {containers: [{name: c, image: i, lifecycle: {stopSignal: '?'}}]}}";
+    assert!(!post(&unsupported, PODS, pod).sub("spec").list("containers")[0].sub("lifecycle").has("stopSignal"));
 }
 
 #[test]

@@ -1,0 +1,287 @@
+//! Ties the keys in `pki` to the stored data, so that a server never serves a cluster with the wrong half of it.
+//!
+//! The data has a [`Record`] of the cluster's ID and of the keys that sign. `pki` has a [`Marker`] with the same ID.
+
+use super::Error;
+use super::pki::{self, Certificate, Pki};
+use apiserver::auth::Tokens;
+use apiserver::registry::Stored;
+use kinds::read::Read;
+use object::map;
+use serde::{Deserialize, Serialize};
+use store::{Expect, Store, Write, WriteError};
+
+/// No built-in resource has this name, and the key of a custom resource starts with a group that contains a dot.
+const KEY: &str = "/registry/clusteridentity/data";
+const MARKER: &str = "cluster.json";
+
+/// Where the data is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Location {
+    #[default]
+    Directory,
+    Etcd,
+}
+
+/// What `pki` knows of its cluster, as of the last start.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Marker {
+    pub id: String,
+    pub storage: Location,
+    #[serde(rename = "signingCA")]
+    pub signing_ca: String,
+    #[serde(rename = "trustedCAs")]
+    pub trusted_cas: Vec<String>,
+}
+
+/// What the data knows of its cluster. Data of an earlier release has neither an ID nor a token key.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Record {
+    id: String,
+    signing_ca: String,
+    token_key: String,
+}
+
+/// The IDs of a server's keys. The first of each list signs.
+#[derive(Debug)]
+struct Keys {
+    cas: Vec<String>,
+    token_keys: Vec<String>,
+}
+
+/// Why keys and data do not belong together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+enum Mismatch {
+    #[error(
+        "pki belongs to an existing cluster, but the store is empty, and nodes would stop all their Pods: restore a backup, \
+        or check --data-dir, --storage and --etcd-prefix"
+    )]
+    NoData,
+    #[error("this cluster has moved to etcd, and the data directory is outdated: pass --storage")]
+    Moved,
+    #[error(
+        "pki belongs to another cluster than the data: check --storage and --etcd-prefix, or restore the right pki"
+    )]
+    OtherCluster,
+    #[error(
+        "pki/ca.crt lacks the CA that signs for this cluster: replace pki with a copy from another server or a backup"
+    )]
+    OtherCa,
+    #[error(
+        "this server would reject the cluster's service account tokens: replace pki with a copy from another server or a \
+        backup, or pass the previous key in --service-account-key-file"
+    )]
+    OtherTokenKey,
+}
+
+/// Decides whether a server may start. `record` is `None` if the store is empty.
+fn decide(marker: Option<&Marker>, record: Option<&Record>, location: Location, keys: &Keys) -> Result<(), Mismatch> {
+    if marker.is_some_and(|marker| (marker.storage, location) == (Location::Etcd, Location::Directory)) {
+        return Err(Mismatch::Moved);
+    }
+    let Some(record) = record else { return if marker.is_some() { Err(Mismatch::NoData) } else { Ok(()) } };
+    let lacks = |known: &[String], id: &String| !id.is_empty() && !known.contains(id);
+    if marker.is_some_and(|marker| lacks(std::slice::from_ref(&marker.id), &record.id)) {
+        Err(Mismatch::OtherCluster)
+    } else if lacks(&keys.cas, &record.signing_ca) {
+        Err(Mismatch::OtherCa)
+    } else if lacks(&keys.token_keys, &record.token_key) {
+        Err(Mismatch::OtherTokenKey)
+    } else {
+        Ok(())
+    }
+}
+
+/// The identity of a server that is starting.
+pub(super) struct Identity<'a> {
+    pub pki: &'a Pki,
+    pub location: Location,
+    /// Whether a cluster without a record gets one. One that has a record is always checked.
+    pub is_required: bool,
+    /// The value of `--accept-identity-change`.
+    pub accepted: Option<&'a str>,
+}
+
+/// What a start has to store.
+struct Update {
+    record: Record,
+    marker: Marker,
+    /// The condition of the record's write, or `None` if the record is current.
+    expect: Option<Expect>,
+}
+
+impl Identity<'_> {
+    /// Fails if the server would create a store although its keys belong to a cluster. Nothing has been written yet.
+    pub fn check_new_store(&self) -> Result<(), Error> {
+        self.confirm(Marker::read(self.pki)?.as_ref(), None, &Keys { cas: Vec::new(), token_keys: Vec::new() })
+    }
+
+    /// Fails if the keys and the data do not belong together.
+    pub async fn check(&self, store: &dyn Store, tokens: &Tokens) -> Result<(), Error> {
+        self.plan(store, tokens).await.map(drop)
+    }
+
+    /// Records the keys in the data, and then the cluster in `pki`. A full disk postpones that until the next start.
+    pub async fn commit(&self, store: &dyn Store, tokens: &Tokens) -> Result<(), Error> {
+        while let Some(Update { record, marker, expect }) = self.plan(store, tokens).await? {
+            let written = match expect {
+                Some(expect) => store.write(Write::put(KEY, expect, record.encode())).await.map(drop),
+                None => Ok(()),
+            };
+            let failure = match written {
+                Ok(()) => marker.write(self.pki).err().map(|error| error.to_string()),
+                // Another server was faster, so its keys decide.
+                Err(WriteError::Conflict { .. }) => continue,
+                Err(error) => Some(error.to_string()),
+            };
+            if let Some(error) = failure {
+                tracing::error!(error, "failed to record the identity of the cluster");
+            }
+            break;
+        }
+        Ok(())
+    }
+
+    async fn plan(&self, store: &dyn Store, tokens: &Tokens) -> Result<Option<Update>, Error> {
+        let (marker, entry) = (Marker::read(self.pki)?, store.get(KEY, None).await?);
+        if !(self.is_required || marker.is_some() || entry.is_some() || self.pki.is_rotating()) {
+            return Ok(None);
+        }
+        let keys = Keys::read(self.pki, tokens)?;
+        let stored = match &entry {
+            Some(entry) => Some(
+                Record::decode(entry.value.clone())
+                    .ok_or(format!("failed to read {KEY}: it is damaged or cannot be decrypted"))?,
+            ),
+            None => Record::of_earlier_release(store, &keys).await,
+        };
+        self.confirm(marker.as_ref(), stored.as_ref(), &keys)?;
+        let mut known =
+            stored.iter().map(|it| &it.id).chain(marker.iter().filter(|_| stored.is_some()).map(|it| &it.id));
+        let id = match known.find(|id| !id.is_empty()) {
+            Some(id) => id.clone(),
+            None => format!("{:016x}{:016x}", getrandom::u64()?, getrandom::u64()?),
+        };
+        let first = |ids: &[String]| ids.first().cloned().unwrap_or_default();
+        let record = Record { id: id.clone(), signing_ca: first(&keys.cas), token_key: first(&keys.token_keys) };
+        let expect = entry.map_or(Expect::Absent, |entry| Expect::Revision(entry.mod_revision));
+        let marker = Marker { id, storage: self.location, signing_ca: first(&keys.cas), trusted_cas: keys.cas };
+        Ok(Some(Update { expect: (stored.as_ref() != Some(&record)).then_some(expect), record, marker }))
+    }
+
+    /// Returns the mismatch unless the user has accepted it. The code names one mismatch, so it cannot cover a later one.
+    fn confirm(&self, marker: Option<&Marker>, record: Option<&Record>, keys: &Keys) -> Result<(), Error> {
+        let Err(mismatch) = decide(marker, record, self.location, keys) else { return Ok(()) };
+        let subject = match mismatch {
+            Mismatch::NoData | Mismatch::Moved => format!("{marker:?}"),
+            _ => format!("{marker:?} {record:?} {keys:?}"),
+        };
+        let code = format!("{:08x}", crc32fast::hash(subject.as_bytes()));
+        if self.accepted == Some(&code) {
+            return Ok(());
+        }
+        Err(format!("{mismatch}. If the change is intended, start once with --accept-identity-change={code}").into())
+    }
+}
+
+impl Keys {
+    fn read(pki: &Pki, tokens: &Tokens) -> Result<Keys, Error> {
+        let signer = pki.ca()?.certificate.key_id();
+        let mut cas: Vec<String> =
+            Certificate::all(&pki::read(&pki.file("ca.crt"))?).iter().map(Certificate::key_id).collect();
+        cas.sort_by_key(|id| *id != signer);
+        let set = tokens.accounts.as_ref().map(|accounts| accounts.key_set()).unwrap_or_default();
+        Ok(Keys { cas, token_keys: set.list("keys").iter().map(|key| key.text("kid").to_owned()).collect() })
+    }
+}
+
+impl Record {
+    fn decode(value: bytes::Bytes) -> Option<Record> {
+        let record = Stored::read(value)?.value(0);
+        let field = |name: &str| record.str_at(&[name]).map(str::to_owned);
+        Some(Record { id: field("id")?, signing_ca: field("signingCA")?, token_key: field("tokenKey")? })
+    }
+
+    fn encode(&self) -> bytes::Bytes {
+        let record = map! {
+            "apiVersion" => "stanchion.dev/v1", "kind" => "ClusterIdentity", "metadata" => map! { "name" => "data" },
+            "id" => self.id.as_str(), "signingCA" => self.signing_ca.as_str(), "tokenKey" => self.token_key.as_str(),
+        };
+        Stored::new(&record.into(), 1).raw().clone()
+    }
+
+    /// Derives a record from the bundle that Pods trust. Returns `None` if the store has no cluster yet.
+    async fn of_earlier_release(store: &dyn Store, keys: &Keys) -> Option<Record> {
+        store.get("/registry/namespaces/kube-system", None).await.ok()??;
+        let published = super::real::read(store, "configmaps/kube-system/kube-root-ca.crt").await.unwrap_or_default();
+        let cas: Vec<String> =
+            Certificate::all(published.sub("data").text("ca.crt")).iter().map(Certificate::key_id).collect();
+        let signer = cas.iter().find(|id| keys.cas.contains(id)).or(cas.first());
+        Some(Record { signing_ca: signer.cloned().unwrap_or_default(), ..Record::default() })
+    }
+}
+
+impl Marker {
+    /// Reads the marker of a `pki` directory, if it has one.
+    pub fn read(pki: &Pki) -> Result<Option<Marker>, Error> {
+        let file = pki.file(MARKER);
+        let parse = |text: String| serde_json::from_str(&text).map_err(|error| format!("{}: {error}", file.display()));
+        Ok(file.exists().then(|| pki::read(&file)).transpose()?.map(parse).transpose()?)
+    }
+
+    /// Writes the marker unless it is current.
+    pub fn write(&self, pki: &Pki) -> Result<(), Error> {
+        if Marker::read(pki)?.as_ref() != Some(self) {
+            pki::write(&pki.file(MARKER), &(serde_json::to_string(self)? + "\n"), 0o644)?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use Location::{Directory, Etcd};
+    use object::json;
+
+    #[test]
+    fn a_server_starts_only_with_the_keys_of_its_data() {
+        let marker = |id: &str, storage| Some(Marker { id: id.to_owned(), storage, ..Marker::default() });
+        let record = |id: &str, ca: &str, key: &str| {
+            Some(Record { id: id.into(), signing_ca: ca.into(), token_key: key.into() })
+        };
+        let keys = Keys { cas: vec!["new".into(), "old".into()], token_keys: vec!["new".into(), "old".into()] };
+        for (marker, record, location, expected) in [
+            (None, None, Directory, Ok(())),
+            (None, record("a", "new", "new"), Etcd, Ok(())),
+            (marker("a", Directory), record("a", "old", "old"), Directory, Ok(())),
+            (marker("a", Directory), record("a", "new", "new"), Etcd, Ok(())),
+            (marker("a", Directory), record("", "old", ""), Directory, Ok(())),
+            (marker("a", Directory), None, Directory, Err(Mismatch::NoData)),
+            (marker("a", Etcd), None, Etcd, Err(Mismatch::NoData)),
+            (marker("a", Etcd), record("a", "new", "new"), Directory, Err(Mismatch::Moved)),
+            (marker("a", Etcd), record("b", "new", "new"), Etcd, Err(Mismatch::OtherCluster)),
+            (None, record("a", "other", "new"), Etcd, Err(Mismatch::OtherCa)),
+            (None, record("", "other", ""), Etcd, Err(Mismatch::OtherCa)),
+            (None, record("a", "new", "other"), Etcd, Err(Mismatch::OtherTokenKey)),
+        ] {
+            assert_eq!(decide(marker.as_ref(), record.as_ref(), location, &keys), expected, "{marker:?} {record:?}");
+        }
+    }
+
+    #[test]
+    fn the_formats_of_release_0_5_stay_readable() {
+        let fixture = json::parse(include_bytes!("identity.fixture.json")).unwrap();
+        let marker: Marker = serde_json::from_str(&json::to_string(fixture.sub("marker"))).unwrap();
+        let record = Record::decode(Stored::new(fixture.sub("record"), 1).raw().clone()).unwrap();
+        let keys = Keys {
+            cas: marker.trusted_cas.clone(),
+            token_keys: vec![fixture.sub("record").text("tokenKey").to_owned()],
+        };
+        assert_eq!(decide(Some(&marker), Some(&record), Etcd, &keys), Ok(()));
+        assert_eq!((marker.storage, &marker.signing_ca), (Etcd, &record.signing_ca));
+        assert_eq!(record.encode(), Stored::new(fixture.sub("record"), 1).raw());
+    }
+}

@@ -1,0 +1,108 @@
+//! The keys of a cluster: their tie to the data, backups, foreign formats, and what the server publishes about them.
+
+use crate::builtin_versions::send;
+use compat::client::Client;
+use compat::server::Server;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_stanchion");
+const FLAGS: [&str; 1] = ["--semantics=0.5"];
+
+/// Runs a command in a directory, and returns whether it succeeded and its diagnostics.
+fn run(directory: &Path, program: &str, arguments: &str) -> (bool, String) {
+    let output = Command::new(program).args(arguments.split(' ')).current_dir(directory).output().unwrap();
+    (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
+}
+
+/// Returns the error of a start in a data directory.
+fn refusal(directory: &Path) -> String {
+    // The invalid flag is checked after the identity, so the server ends in any case.
+    let (has_started, log) =
+        run(directory, PROGRAM, "server --data-dir . --listen 127.0.0.1:0 --node-monitor-grace-period 0s");
+    assert!(!has_started);
+    log
+}
+
+async fn get(server: &Server, path: &str) -> String {
+    send(&mut Client::new(server.target.clone()), &object::map! { "send" => format!("GET {path}") }.into()).await
+}
+
+#[test]
+fn a_backup_repairs_the_loss_of_either_half() {
+    let mut server = Server::start_durable(Path::new(PROGRAM), &FLAGS).unwrap();
+    let (data, outside) = (server.folder().to_owned(), tempfile::tempdir().unwrap());
+    let backup = outside.path().join("backup");
+    let store = |command: &str| {
+        let (succeeded, log) = run(&data, PROGRAM, &format!("store {command} --data-dir . {}", backup.display()));
+        assert!(succeeded, "{log}");
+    };
+    store("backup");
+    server.kill();
+
+    fs::remove_file(data.join("pki/sa.key")).unwrap();
+    assert!(refusal(&data).contains("would reject the cluster's service account tokens"));
+    fs::remove_dir_all(data.join("pki")).unwrap();
+    assert!(refusal(&data).contains("lacks the CA that signs for this cluster"));
+    fs::remove_dir_all(data.join("store")).unwrap();
+    store("restore");
+    server.restart().unwrap();
+    server.kill();
+
+    fs::remove_dir_all(data.join("store")).unwrap();
+    let log = refusal(&data);
+    assert!(log.contains("the store is empty") && !data.join("store").exists(), "{log}");
+    let accept = log.split_whitespace().last().unwrap();
+    server.restart_with(&[FLAGS[0], accept]).unwrap();
+    server.kill();
+    fs::remove_dir_all(data.join("store")).unwrap();
+    assert_ne!(refusal(&data).split_whitespace().last().unwrap(), accept);
+}
+
+#[test]
+fn keys_in_traditional_formats_are_read() {
+    for generate in [
+        "genrsa -traditional -out KEY 2048",
+        "ecparam -genkey -name prime256v1 -out KEY",
+        "ecparam -genkey -name secp384r1 -out KEY",
+    ] {
+        let data = tempfile::tempdir().unwrap();
+        let pki = data.path().join("pki");
+        fs::create_dir(&pki).unwrap();
+        let certify = "req -x509 -key ca.key -subj /CN=kubernetes -days 3650 -out ca.crt".to_owned();
+        for arguments in [generate.replace("KEY", "ca.key"), generate.replace("KEY", "sa.key"), certify] {
+            assert!(run(&pki, "openssl", &arguments).0, "{arguments}");
+        }
+        let log = refusal(data.path());
+        assert!(
+            log.contains("invalid --node-monitor-grace-period") && !log.contains("not signed"),
+            "{generate}: {log}"
+        );
+        assert!(run(&pki, "openssl", "verify -CAfile ca.crt server.crt admin.crt").0, "{generate}");
+    }
+}
+
+#[tokio::test]
+async fn the_server_reports_on_itself() {
+    let server = Server::start(Path::new(PROGRAM), &FLAGS).unwrap();
+    for (path, expected) in [
+        (
+            "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication",
+            "requestheader-client-ca-file:-----BEGIN",
+        ),
+        ("/readyz?verbose", "[+]signing ok"),
+        ("/readyz/informer-sync", "ok"),
+        ("/healthz/poststarthook/rbac/bootstrap-roles", "ok"),
+        ("/metrics", "stanchion_ca_expiration_timestamp_seconds "),
+        ("/metrics", "apiserver_request_sli_duration_seconds_bucket{"),
+        ("/", "/apis/apps/v1"),
+        ("/openid/v1/jwks/", "kid:"),
+        ("/api/v1", "{name:configmaps,singularName:configmap,namespaced:true,kind:ConfigMap,verbs:"),
+        ("/openapi/v2", "description:List of services"),
+    ] {
+        let response = get(&server, path).await;
+        assert!(response.starts_with("200") && response.contains(expected), "{path} lacks {expected}");
+    }
+    assert!(get(&server, "/healthz/poststarthook/unknown").await.starts_with("404"));
+}
