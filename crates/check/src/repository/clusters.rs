@@ -223,16 +223,17 @@ impl<'a> Trees<'a> {
         entry_points.iter().map(|root| (root.node, name(root))).collect()
     }
 
-    /// Returns the directories in which Flux or Argo CD decides what is deployed. Within each of the user's paths, that is
-    /// the smallest one with all roots of such deployers and all that they deploy, so an example affects nothing else.
+    /// Returns the directories in which Flux or Argo CD decides what is deployed. Deployers that are all applied by hand
+    /// may be examples, so they decide only in the smallest directory with them and all that they deploy.
     fn managed_directories(&self) -> Vec<PathBuf> {
         let checked = self.context.names.checked();
         let mut files: Vec<&PathBuf> = Vec::new();
-        for Node { root, build, .. } in self.below.values().flatten().filter(|node| node.build.uses_repository) {
+        for Node { root, parent, build, .. } in self.below.values().flatten().filter(|it| it.build.uses_repository) {
+            let is_applied_by_hand = *parent == Some(*root);
+            let has_known_path = !build.covered.is_empty() || !build.configured_charts.is_empty();
             let root = &self.nodes[*root].file;
             files.extend(build.covered.iter().chain(&build.configured_charts).chain([root]));
-            if build.covered.is_empty() && build.configured_charts.is_empty() {
-                // The path is unknown, so it can be anywhere.
+            if !is_applied_by_hand || !has_known_path {
                 files.extend(checked.iter().filter(|path| root.starts_with(path)));
             }
         }

@@ -120,6 +120,10 @@ fn an_example_application_excuses_nothing_outside_its_directory() {
         ("deploy/c.yaml", &config_map("C")),
     ]);
     repository.reports(".", &["error: ConfigMap C", "warning: ConfigMap B"]);
+    // An Application that applies others manages the whole repository.
+    repository.write("examples/apps/child.yaml", &argo("child", "source: {path: examples/child}"));
+    repository.write("examples/child/d.yaml", &config_map("d"));
+    repository.reports(".", &["warning: ConfigMap C", "warning: ConfigMap B"]);
 }
 
 #[test]
