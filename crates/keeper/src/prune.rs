@@ -30,6 +30,8 @@ pub(crate) const APPLICATION_NAME: &str = "app.oam.dev/name";
 pub(crate) const CRD: (&str, &str) = ("apiextensions.k8s.io", "CustomResourceDefinition");
 pub(crate) const NAMESPACE: (&str, &str) = ("", "Namespace");
 pub(crate) const TENANT: (&str, &str) = ("capsule.clastix.io", "Tenant");
+pub(crate) const STATEFUL_SET: (&str, &str) = ("apps", "StatefulSet");
+const APPLICATION: (&str, &str) = ("core.oam.dev", "Application");
 const DATA_KINDS: [(&str, &str); 5] = [("", "PersistentVolumeClaim"), ("", "PersistentVolume"), NAMESPACE, CRD, TENANT];
 
 /// The number of held objects that a message lists.
@@ -81,21 +83,20 @@ impl Rules {
             || self.has_applied_data(key, object)
     }
 
-    /// Returns whether an object is the child of an Application, and is itself an Application that has applied data.
+    /// Returns whether an object is the child of an Application, and is itself an Application that may have applied data.
+    /// Its status names only the kinds of its objects, and lists all of them only once its workflow has succeeded.
     fn has_applied_data(&self, key: &ObjectKey, object: &Value) -> bool {
-        let is_child = kind_of(key) == ("core.oam.dev", "Application") && object.label(APPLICATION_NAME).is_some();
+        let is_child = kind_of(key) == APPLICATION && object.label(APPLICATION_NAME).is_some();
         let is_data = |applied: &Value| {
             let [version, kind] = ["apiVersion", "kind"].map(|field| applied.str_at(&[field]).unwrap_or_default());
             let Kind { group, kind, .. } = Kind::new(version, kind);
-            self.is_data(&ObjectKey { group, kind, ..key.clone() }, &Value::Null)
+            let applied = ObjectKey { group, kind, ..key.clone() };
+            [APPLICATION, STATEFUL_SET].contains(&kind_of(&applied)) || self.is_data(&applied, &Value::Null)
         };
-        is_child
-            && object
-                .at(&["status", "appliedResources"])
-                .and_then(Value::as_array)
-                .unwrap_or_default()
-                .iter()
-                .any(is_data)
+        let is_complete = object.str_at(&["status", "workflow", "status"]) == Some("succeeded")
+            && object.at(&["status", "heldDeletions"]).is_none();
+        let applied = object.at(&["status", "appliedResources"]).and_then(Value::as_array).unwrap_or_default();
+        is_child && (!is_complete || applied.iter().any(is_data))
     }
 
     /// Returns whether the object of an item may be data, for callers that have not read it.
@@ -348,14 +349,17 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_child_application_bears_data_if_it_has_applied_some() {
-        for (labels, kind, expected) in [
-            ("app.oam.dev/name: parent", "PersistentVolumeClaim", true),
-            ("app.oam.dev/name: parent", "ConfigMap", false),
-            ("", "PersistentVolumeClaim", false),
+    fn a_child_application_bears_data_unless_its_status_proves_otherwise() {
+        for (labels, phase, kind, expected) in [
+            ("app.oam.dev/name: parent", "succeeded", "v1, kind: PersistentVolumeClaim", true),
+            ("app.oam.dev/name: parent", "succeeded", "apps/v1, kind: StatefulSet", true),
+            ("app.oam.dev/name: parent", "succeeded", "core.oam.dev/v1beta1, kind: Application", true),
+            ("app.oam.dev/name: parent", "succeeded", "v1, kind: ConfigMap", false),
+            ("app.oam.dev/name: parent", "suspending", "v1, kind: ConfigMap", true),
+            ("", "succeeded", "v1, kind: PersistentVolumeClaim", false),
         ] {
             let text = format!(
-                "{{metadata: {{labels: {{{labels}}}}}, status: {{appliedResources: [{{apiVersion: v1, kind: {kind}}}]}}}}"
+                "{{metadata: {{labels: {{{labels}}}}}, status: {{workflow: {{status: {phase}}}, appliedResources: [{{apiVersion: {kind}}}]}}}}"
             );
             let object = object::yaml::parse(text.as_bytes()).unwrap();
             assert_eq!(Rules::default().is_data(&key("Application.core.oam.dev/n/child"), &object), expected, "{text}");

@@ -9,8 +9,8 @@ use keeper::ObjectKey;
 use keeper::internal::prune::{Guard, Rules};
 use keeper::internal::removal::links::Volumes;
 use keeper::internal::removal::{
-    Candidate, Cause, Content, Contents, Facts, Ownership, Part, Role, Verdict, decide, decide_all, is_container,
-    read_contents,
+    Candidate, Cause, Content, Contents, Facts, Ownership, Part, Role, Verdict, decide, decide_all,
+    dependent_namespaces, is_container, read_contents,
 };
 use object::Value;
 use runtime::internal::Semantics;
@@ -100,7 +100,7 @@ impl Item {
         rules: &Rules,
         inventory: &HashSet<ResourceKey>,
     ) {
-        let entry = &self.entry;
+        let (entry, namespaces) = (&self.entry, &mut self.part.namespaces);
         let read = async {
             let Some(live) = writer.owned(entry).await? else { return Ok(None) };
             let (mut facts, key) = (writer.facts(entry, &live, rules).await?, entry.identity.object());
@@ -109,8 +109,10 @@ impl Item {
                 let is_own = |object: &ObjectKey| {
                     inventory.contains(&ResourceKey { cluster: entry.cluster.clone(), object: object.clone() })
                 };
-                let contents = read_contents(&client, &key, &live, &is_own).await;
+                let contents = read_contents(&client, &key, &live, rules, &is_own).await;
                 facts.contents = contents.map_err(|error| Error::request(&entry.identity, error))?;
+                let dependent = dependent_namespaces(&client, &key, &live).await;
+                *namespaces = dependent.map_err(|error| Error::request(&entry.identity, error))?;
             }
             Ok::<_, String>(Some((live, facts)))
         };

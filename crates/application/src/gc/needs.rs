@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use compact_str::CompactString;
 use keeper::internal::prune::has_claims;
-use keeper::internal::removal::{Cause, Part, Role};
+use keeper::internal::removal::{Cause, Role};
 use object::Value;
 use runtime::internal::Semantics;
 
@@ -61,7 +61,7 @@ impl Remainder {
     }
 }
 
-/// Determines the component and the [`Part`] of each item, once their live states are known.
+/// Determines the component of each item and its relation to the others, once their live states are known.
 pub(super) fn relate(items: &mut [Item], remainder: &Remainder, semantics: Semantics) {
     // The earlier revisions of a release are recorded without a component, and their labels may name a former one.
     let named = items.iter().filter(|item| !item.entry.component.is_empty());
@@ -74,7 +74,7 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder, semantics: Seman
         let component =
             CompactString::from(own.or(of_release.map(CompactString::as_str)).or(label).unwrap_or_default());
         let units = units(&item.entry, &component, item.object());
-        (item.part, item.component) = (Part { units, role: role(&item.entry), ..Part::default() }, component);
+        (item.part.units, item.part.role, item.component) = (units, role(&item.entry), component);
     }
     links::join(items, remainder, semantics);
     let sources = || items.iter().filter(|item| leaves_data(item));

@@ -1,6 +1,6 @@
 //! Reads the data that the deletion of a Namespace, a Tenant or a CRD would take with it.
 
-use client::resources::{NAMESPACES, PERSISTENT_VOLUME_CLAIMS, SECRETS};
+use client::resources::{CONFIG_MAPS, NAMESPACES, PERSISTENT_VOLUME_CLAIMS, SECRETS};
 use client::{Client, Error, ListParams, Resource};
 use object::Value;
 use runtime::internal::for_each_served;
@@ -9,7 +9,7 @@ use runtime::status::is_deleted;
 use super::Contents;
 use crate::identity::ObjectKey;
 use crate::names::MANAGED_BY;
-use crate::prune::{APPLICATION_NAME, CRD, NAMESPACE, TENANT, is_generated, kind_of};
+use crate::prune::{APPLICATION_NAME, CRD, NAMESPACE, Rules, TENANT, kind_of};
 
 const APPLICATIONS: Resource = Resource::known("core.oam.dev", "v1beta1", "applications", "Application", true);
 const TENANT_LABEL: &str = "capsule.clastix.io/tenant";
@@ -46,12 +46,13 @@ pub async fn read_contents(
     client: &Client,
     key: &ObjectKey,
     live: &Value,
+    rules: &Rules,
     is_own: IsOwn<'_>,
 ) -> Result<Contents, Error> {
     let read = async {
         match kind_of(key) {
-            NAMESPACE => in_namespace(client, &key.name, is_own).await,
-            TENANT => in_tenant(client, live, is_own).await,
+            NAMESPACE => in_namespaces(client, &[key.name.to_string()], rules, is_own).await,
+            TENANT => in_namespaces(client, &dependent_namespaces(client, key, live).await?, rules, is_own).await,
             CRD => instances(client, live, is_own).await,
             _ => Ok(Contents::Nothing),
         }
@@ -62,27 +63,55 @@ pub async fn read_contents(
     }
 }
 
-/// Reads the namespaces that are deleted with a Tenant.
-async fn in_tenant(client: &Client, tenant: &Value, is_own: IsOwn<'_>) -> Result<Contents, Error> {
-    let params = ListParams { label_selector: format!("{TENANT_LABEL}={}", tenant.name()), ..metadata() };
-    let (mut names, mut contents) = (Vec::new(), Contents::Nothing);
-    for_each_served(&client.api(&NAMESPACES), "", params, |namespace: Value| {
-        let owners = namespace.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
-        let is_dependent = owners.iter().any(|owner| owner.str_at(&["uid"]) == Some(tenant.meta_str("uid")));
-        names.extend(is_dependent.then(|| namespace.name().to_owned()));
-    })
-    .await?;
+/// Returns the namespaces that are deleted with an object, if it is a Tenant.
+///
+/// # Errors
+///
+/// They cannot be listed.
+pub async fn dependent_namespaces(client: &Client, key: &ObjectKey, live: &Value) -> Result<Vec<String>, Error> {
+    let mut names = Vec::new();
+    if kind_of(key) == TENANT {
+        let params = ListParams { label_selector: format!("{TENANT_LABEL}={}", key.name), ..metadata() };
+        let note = |namespace: Value| {
+            let owners = namespace.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
+            let is_dependent = owners.iter().any(|owner| owner.str_at(&["uid"]) == Some(live.meta_str("uid")));
+            names.extend(is_dependent.then(|| namespace.name().to_owned()));
+        };
+        for_each_served(&client.api(&NAMESPACES), "", params, note).await?;
+    }
+    Ok(names)
+}
+
+/// Reads the data in some namespaces, and their Applications, whose data may be anywhere.
+async fn in_namespaces(client: &Client, names: &[String], rules: &Rules, is_own: IsOwn<'_>) -> Result<Contents, Error> {
+    let (resources, mut contents) = (data_resources(client, rules).await?, Contents::Nothing);
+    let is_data = |key: &ObjectKey, object: &Value| rules.is_data(key, object) && !is_own(key);
     for name in names {
-        contents = contents.max(in_namespace(client, &name, is_own).await?);
+        for resource in &resources {
+            contents = contents.max(classify(client, resource, name, &is_data).await?);
+        }
+        contents = contents.max(classify(client, &APPLICATIONS, name, &|key, _| !is_own(key)).await?);
     }
     Ok(contents)
 }
 
-/// Reads the claims, the generated Secrets, and the Applications, whose data may be anywhere.
-async fn in_namespace(client: &Client, name: &str, is_own: IsOwn<'_>) -> Result<Contents, Error> {
-    let claims = classify(client, &PERSISTENT_VOLUME_CLAIMS, name, &|key, _| !is_own(key)).await?;
-    let secrets = classify(client, &SECRETS, name, &|key, secret| is_generated(key, secret) && !is_own(key)).await?;
-    Ok(claims.max(secrets).max(classify(client, &APPLICATIONS, name, &|key, _| !is_own(key)).await?))
+/// Returns the namespaced resources that can have data. The data of a StatefulSet is in its claims.
+async fn data_resources(client: &Client, rules: &Rules) -> Result<Vec<Resource>, Error> {
+    let mut all = vec![PERSISTENT_VOLUME_CLAIMS, SECRETS, CONFIG_MAPS];
+    for listed in &rules.data_kinds {
+        let (kind, groups) = match listed.split_once('.') {
+            Some((kind, group)) => (kind, vec![group.to_owned()]),
+            None => {
+                let served = client.get_path("/apis").await?;
+                let groups = served.get("groups").and_then(Value::as_array).unwrap_or_default().iter();
+                (listed.as_str(), groups.filter_map(|it| it.str_at(&["name"])).chain([""]).map(str::to_owned).collect())
+            }
+        };
+        for group in groups {
+            all.extend(client.preferred_resource(&group, kind).await?.filter(|resource| resource.namespaced));
+        }
+    }
+    Ok(all)
 }
 
 async fn instances(client: &Client, crd: &Value, is_own: IsOwn<'_>) -> Result<Contents, Error> {

@@ -6,7 +6,7 @@ use object::Value;
 
 use super::{Cause, Choice, Content, Contents, Facts, Need, Verdict, contains, decide, is_container};
 use crate::identity::ObjectKey;
-use crate::prune::{Guard, Reason};
+use crate::prune::{Guard, NAMESPACE, Reason, kind_of};
 
 /// An object that a prune would delete.
 #[derive(Clone, Debug)]
@@ -36,6 +36,8 @@ pub struct Part {
     pub is_beside_data: bool,
     /// Whether one of its units has a Secret other than a revision, which a new installation might generate again.
     pub has_secret: bool,
+    /// The namespaces that are deleted with it, if it is a Tenant.
+    pub namespaces: Vec<String>,
 }
 
 /// The use of an object in its unit.
@@ -74,7 +76,7 @@ pub fn decide_all(
     verdicts(&facts)
 }
 
-/// Marks the Namespaces and CRDs that contain objects which stay.
+/// Marks the containers of objects which stay.
 fn note_contents(
     candidates: &[Candidate<'_>],
     verdicts: &[Verdict],
@@ -91,10 +93,13 @@ fn note_contents(
         }
     }
     for (candidate, facts) in candidates.iter().zip(facts).filter(|(candidate, _)| is_container(&candidate.key)) {
+        let is_inside = |key: &ObjectKey| {
+            let namespace = if kind_of(key) == NAMESPACE { &key.name } else { &key.namespace };
+            contains(&candidate.key, candidate.object, key)
+                || candidate.part.namespaces.iter().any(|it| it == namespace)
+        };
         let contains_any = |objects: &[(&str, &ObjectKey)]| {
-            objects
-                .iter()
-                .any(|(cluster, key)| candidate.cluster == *cluster && contains(&candidate.key, candidate.object, key))
+            objects.iter().any(|(cluster, key)| candidate.cluster == *cluster && is_inside(key))
         };
         if contains_any(&all) {
             facts.contents = Contents::Staying;

@@ -14,13 +14,12 @@ use runtime::status::is_deleted;
 
 use super::contents::metadata;
 use crate::identity::ObjectKey;
-use crate::prune::{has_claims, kind_of};
+use crate::prune::{STATEFUL_SET, has_claims, kind_of};
 
 /// Annotation of a Secret or a generated ConfigMap: the [`Volume`]s that may need its values, separated by commas.
 pub const NEEDED_BY: &str = "prune.stanchion.dev/needed-by";
 
 const CLAIM: (&str, &str) = ("", "PersistentVolumeClaim");
-const STATEFUL_SET: (&str, &str) = ("apps", "StatefulSet");
 
 /// One or more claims in the namespace of a Secret.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

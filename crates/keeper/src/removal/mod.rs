@@ -14,7 +14,7 @@ use client::{DeleteParams, Error};
 use runtime::internal::Semantics;
 
 pub(crate) use contents::contains;
-pub use contents::{is_container, read_contents};
+pub use contents::{dependent_namespaces, is_container, read_contents};
 pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Ownership, Standing};
 pub use group::{Candidate, Part, Role, decide_all};
 

@@ -142,7 +142,10 @@ impl<'a> Neighbourhood<'a> {
 
     async fn contents(&self, key: &ObjectKey, live: &Value) -> Result<Contents, Error> {
         let Shared { client, keeper, .. } = self.shared;
-        read_contents(client, key, live, &|content| keeper.is_removed_by(content, &self.parent.key)).await
+        read_contents(client, key, live, &keeper.guard(self.object).rules, &|content| {
+            keeper.is_removed_by(content, &self.parent.key)
+        })
+        .await
     }
 
     /// Returns whether the parent is a replication that has been edited since this run read it. The run would otherwise

@@ -41,6 +41,25 @@ async fn an_edit_holds_a_namespace_with_the_claims_of_others() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_edit_holds_a_namespace_with_any_kind_of_data() {
+    for (listed, object) in [
+        (
+            "",
+            "kind: ConfigMap, metadata: {name: data, namespace: shared, annotations: {prune.stanchion.dev/generated: 'true'}}",
+        ),
+        ("LimitRange", "kind: LimitRange, metadata: {name: data, namespace: shared}"),
+    ] {
+        let data_kinds = listed.split_terminator(',').map(str::to_owned).collect();
+        let hub = Hub::new(&[], Rules { data_kinds, ..Rules::default() }).await;
+        hub.deploy("{}", &spec(&[objects("space", NAMESPACE), component("a", "a", "{}")])).await;
+        hub.f.apply("other", "{}", &spec(&[objects("db", &format!("{{apiVersion: v1, {object}}}"))])).await;
+        hub.f.ready("other").await;
+        hub.deploy("{}", &spec(&[component("a", "a", "{}")])).await;
+        assert!(is_active(&hub).await, "{object}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_deletion_leaves_a_namespace_with_the_claims_of_others() {
     for (semantics, owner, stays) in
         [(Semantics::V0_4, "other", true), (Semantics::V0_4, "user", false), (Semantics::V0_5, "user", true)]
