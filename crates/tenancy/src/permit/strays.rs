@@ -14,6 +14,7 @@ use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
 use client::{BoxFuture, Cache, ListParams, Queue, Resource};
+use jiff::{SignedDuration, Timestamp};
 use keeper::internal::{Slice, permit_uid};
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
 use keeper::{Deletion, Extent, Family, Identity, Item, Journal, Kind, Naming, Parent, Policy, Run, State};
@@ -21,7 +22,7 @@ use kinds::read::Read;
 use object::Value;
 use runtime::internal::controller::{self, Controller, Error, Handle, Live};
 use runtime::internal::{resync_after, typed};
-use runtime::status::rfc3339;
+use runtime::status::{is_ready, rfc3339};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -39,6 +40,10 @@ const KINDS: [Resource; 9] = [
 ];
 /// The interval at which a listed object is checked again. That needs no request.
 const RECHECK: Duration = Duration::from_secs(30);
+
+/// The longest time that a restored parent gets to adopt its objects, and the interval at which it is checked.
+const ADOPTION: SignedDuration = SignedDuration::from_secs(60);
+const ADOPTION_POLL: Duration = Duration::from_secs(2);
 
 /// The controller for one kind.
 struct Strays {
@@ -84,6 +89,9 @@ impl Controller for Strays {
         let live = handle.confirm().await?;
         if live.label(MANAGED_BY) != Some(Family::ResourcePermit.label()) || self.is_listed(&identity).await? {
             return Ok(Some(resync_after(RECHECK)));
+        }
+        if is_parent(&identity.kind) && is_adopting(&live, self.shared.now()) {
+            return Ok(Some(ADOPTION_POLL));
         }
         self.release(identity, &live).await
     }
@@ -151,6 +159,12 @@ impl Strays {
         }
         Ok(outcome.retry_after)
     }
+}
+
+/// Returns whether a restored parent may not have adopted its objects yet. Its deletion would leave them behind.
+fn is_adopting(parent: &Value, now: Timestamp) -> bool {
+    !is_ready(parent)
+        && parent.meta_str("creationTimestamp").parse().is_ok_and(|created| now.duration_since(created) < ADOPTION)
 }
 
 /// The journal of a run that adds no item.
