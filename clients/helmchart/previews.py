@@ -179,7 +179,7 @@ def test_the_password_of_a_removed_database_stays_with_its_claims(e: Environment
     release = Release(e.cluster, "removed", e.allowed.publish("removed", "1.0.0", RETAINING, hook("pre-delete")))
     release.deploy()
     password, files = release.password(), with_components(release)
-    assert "removed/password would be held: its component leaves claims behind" in app(release, "diff", files=files)[0]
+    assert "removed/password would be held: claims remain" in app(release, "diff", files=files)[0]
     app(release, "up", "--wait", files=files)
     eventually(lambda: held(release), {"password", "sh.helm.release.v1.shop.v1"})
     eventually(lambda: release.names() & {"settings", "pre-delete"}, set())

@@ -104,7 +104,11 @@ function revisions(target, { current, revisions, rollouts, rollbacks }) {
         : placeholder("There is only one revision"),
     ),
     rollouts.length > 0 &&
-      section("Rollouts", null, table(["Revision", "Cause", "Requested by", "Outcome", "Started"], rollouts.map(rolloutRow))),
+      section(
+        "Rollouts",
+        null,
+        table(["Revision", "Cause", "Requested by", "Outcome", "Started"], rollouts.map(rolloutRow)),
+      ),
     log.length > 0 && section("Rollbacks", null, table(["Revisions", "User", "Reason", "Time"], log)),
   ];
 }

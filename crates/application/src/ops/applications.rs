@@ -150,9 +150,7 @@ impl Applications {
             let spec = application.get("spec").cloned().unwrap_or_default();
             let spec = compare::specs(spec, target.spec(), &compared, &rendered).await;
             preview.set_at(&["spec"], spec);
-            if let Some(warnings) = preview.get_mut("warnings").and_then(Value::as_array_mut) {
-                warnings.extend(rollback::rival_warning(&application).map(Value::from));
-            }
+            preview.set_at(&["rival"], rollback::rival_warning(&application).unwrap_or_default().into());
             preview.set_at(&["seen"], Seen::describe(&application));
             preview.set_at(&["from"], from.into());
             preview.set_at(&["to"], target.name.into());

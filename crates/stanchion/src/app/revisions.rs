@@ -78,6 +78,9 @@ impl Session {
         if !changes::has_changes(&preview) {
             say!("no object would change");
         }
+        if let Some(rival) = preview.str_at(&["rival"]).filter(|rival| !rival.is_empty()) {
+            note!("warning: {}", crate::terminal::escape(rival));
+        }
         let [uid, digest] = ["uid", "digest"].map(|key| text(&preview, &["seen", key]));
         note!(
             "To roll back only if nothing has changed since this preview, add: --to {to} --uid {uid} --digest {digest}"
