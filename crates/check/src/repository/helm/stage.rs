@@ -42,7 +42,8 @@ impl Stager<'_> {
                 symlink(&path, staged.join(path.file_name().unwrap_or_default()))?;
             }
         }
-        let present = if chart.join("charts").is_dir() { children(&chart.join("charts"))? } else { Vec::new() };
+        let mut present = if chart.join("charts").is_dir() { children(&chart.join("charts"))? } else { Vec::new() };
+        present.retain(|path| !is_lfs_pointer(path));
         for path in &present {
             symlink(path, subcharts.join(path.file_name().unwrap_or_default()))?;
         }
@@ -101,6 +102,11 @@ impl Stager<'_> {
         let link = subcharts.join(files::name(&archive));
         if link.exists() { Ok(true) } else { symlink(archive, link).map(|()| true) }
     }
+}
+
+/// Returns whether a file only stands for content that Git LFS has not fetched.
+fn is_lfs_pointer(path: &Path) -> bool {
+    std::fs::read(path).is_ok_and(|content| content.starts_with(b"version https://git-lfs."))
 }
 
 /// Returns whether an entry of `charts/` is the chart of this name.

@@ -226,6 +226,18 @@ fn an_unknown_value_excuses_only_the_templates_that_read_values() {
 }
 
 #[test]
+#[ignore = "needs helm"]
+fn an_archive_that_git_lfs_has_not_fetched_is_a_missing_dependency() {
+    let dependency = "dependencies: [{name: db, version: 1.0.0, repository: 'https://charts.example'}]";
+    let repository = Repository::new(&[
+        (CHART.0, &format!("{}{dependency}", CHART.1)),
+        ("shop/charts/db-1.0.0.tgz", "version https://git-lfs.github.com/spec/v1\noid sha256:00\nsize 1\n"),
+        ("shop.yaml", &argo("shop", "source: {path: shop}")),
+    ]);
+    assert!(repository.reports(".", &[]).contains("dependencies that are not in charts/ (db)"));
+}
+
+#[test]
 fn references_within_a_cluster_are_checked() {
     let repository = Repository::isolated(&[("shop.yaml", &application(""))]);
     let secret = object("v1", "Secret", "database", "stringData: {password: a}");
