@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use store::{Expect, Store, Write, WriteError};
 
 /// No built-in resource has this name, and the key of a custom resource starts with a group that contains a dot.
-const KEY: &str = "/registry/clusteridentity/data";
+pub const KEY: &str = "/registry/clusteridentity/data";
 const MARKER: &str = "cluster.json";
 
 /// Where the data is.
@@ -94,6 +94,19 @@ fn decide(marker: Option<&Marker>, record: Option<&Record>, location: Location, 
     }
 }
 
+/// Fails if a server could not start with saved keys and the data that has `record`. Returns whether they include the
+/// key of the tokens, which can also be in the file of a flag.
+pub fn check_saved(pki: &Pki, record: Option<bytes::Bytes>) -> Result<bool, Error> {
+    let keys = Keys::read(pki, &super::service_accounts::key_set_of(pki)?)?;
+    let record = record.map_or_else(|| Some(Record::default()), Record::decode).ok_or(format!("{KEY} is damaged"))?;
+    let marker = Marker::read(pki)?;
+    match decide(marker.as_ref(), Some(&record), marker.as_ref().map(|it| it.storage).unwrap_or_default(), &keys) {
+        Ok(()) => Ok(true),
+        Err(Mismatch::OtherTokenKey) => Ok(false),
+        Err(mismatch) => Err(mismatch.into()),
+    }
+}
+
 /// The identity of a server that is starting.
 pub(super) struct Identity<'a> {
     pub pki: &'a Pki,
@@ -149,7 +162,8 @@ impl Identity<'_> {
         if !(self.is_required || marker.is_some() || entry.is_some() || self.pki.is_rotating()) {
             return Ok(None);
         }
-        let keys = Keys::read(self.pki, tokens)?;
+        let key_set = tokens.accounts.as_ref().map(|accounts| accounts.key_set()).unwrap_or_default();
+        let keys = Keys::read(self.pki, &key_set)?;
         let stored = match &entry {
             Some(entry) => Some(
                 Record::decode(entry.value.clone())
@@ -187,12 +201,11 @@ impl Identity<'_> {
 }
 
 impl Keys {
-    fn read(pki: &Pki, tokens: &Tokens) -> Result<Keys, Error> {
+    fn read(pki: &Pki, set: &object::Value) -> Result<Keys, Error> {
         let signer = pki.ca()?.certificate.key_id();
         let mut cas: Vec<String> =
             Certificate::all(&pki::read(&pki.file("ca.crt"))?).iter().map(Certificate::key_id).collect();
         cas.sort_by_key(|id| *id != signer);
-        let set = tokens.accounts.as_ref().map(|accounts| accounts.key_set()).unwrap_or_default();
         Ok(Keys { cas, token_keys: set.list("keys").iter().map(|key| key.text("kid").to_owned()).collect() })
     }
 }

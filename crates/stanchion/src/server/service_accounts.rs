@@ -53,6 +53,18 @@ pub struct Args {
     service_account_jwks_uri: Option<String>,
 }
 
+/// Returns the public token keys of a `pki` directory, without changing it.
+pub fn key_set_of(pki: &Pki) -> Result<object::Value, Error> {
+    super::pki::read(&pki.file("sa.key"))?;
+    let key = SigningKey::from_der(&PrivateKeyDer::Pkcs8(pki.service_account_key()?.into()))?;
+    let mut options = TokenOptions::default();
+    for path in pki.other_token_keys() {
+        options.verifying_keys.extend(load("service-account-key-file", &path, VerifyingKey::all_from_pem)?);
+    }
+    let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
+    Ok(ServiceAccounts::with_options(store, apiserver::Options::default().clock, "", key, options).key_set())
+}
+
 impl Args {
     /// Returns the audiences that identify this server.
     pub fn audiences(&self) -> Vec<String> {

@@ -1,6 +1,6 @@
 //! A backup of a whole cluster: a directory with an export of the objects and a copy of `pki`.
 
-use super::{Error, ExportArgs, Location, export};
+use super::{Error, ExportArgs, Location, block_on, export, import};
 use crate::server::identity::{self, Marker};
 use crate::server::pki::Pki;
 use crate::storage::inherit_owner;
@@ -38,12 +38,37 @@ pub(super) fn backup(BackupArgs { location, directory }: BackupArgs) -> Result<(
     if directory.exists() {
         return Err(format!("{} exists: name a new directory", directory.display()).into());
     }
+    if std::path::absolute(&directory)?.starts_with(std::path::absolute(&pki.folder)?) {
+        return Err("a backup cannot be inside pki: name another directory".into());
+    }
     let saved = publish(&directory, |staged| {
         export(&ExportArgs::to_file(location, staged.join(OBJECTS)))?;
-        Ok(copy(&pki.folder, &staged.join(PKI))?)
+        copy(&pki.folder, &staged.join(PKI))?;
+        block_on(async { check_keys(staged) })
     });
     saved.map_err(|error| format!("failed to back up to {}: {error}", directory.display()))?;
     note!("saved the objects and the keys in {}", directory.display());
+    Ok(())
+}
+
+/// Fails if `source` is a backup whose keys cannot serve its objects.
+pub(super) fn check_keys(source: &Path) -> Result<(), Error> {
+    if !source.is_dir() {
+        return Ok(());
+    }
+    let mut record = None;
+    import::read(source, |entry| {
+        if entry.key[..] == *identity::KEY {
+            record = Some(entry.value);
+        }
+    })?;
+    let checked = identity::check_saved(&Pki { folder: source.join(PKI) }, record);
+    if !checked.map_err(|error| format!("the keys cannot serve the objects: {error}"))? {
+        note!(
+            "warning: pki/sa.key does not sign this cluster's tokens; the backup is complete only with the file of \
+            --service-account-signing-key-file"
+        );
+    }
     Ok(())
 }
 
@@ -59,11 +84,11 @@ pub(super) fn restore_keys(source: &Path, location: &Location) -> Result<(), Err
         return Ok(());
     }
     let (saved, own) = (Pki { folder: source.join(PKI) }, Pki { folder: location.data_dir()?.join(PKI) });
-    if source.is_dir() && !is_same_cluster(&saved, &own)? {
+    if source.is_dir() && !keeps_own_keys(&saved, &own)? {
         if own.folder.exists() {
             let aside = own.folder.with_file_name(format!("pki-before-restore-{}", jiff::Timestamp::now().as_second()));
             fs::rename(&own.folder, &aside)?;
-            note!("moved the keys of another cluster to {}", aside.display());
+            note!("moved the previous keys to {}", aside.display());
         }
         publish(&own.folder, |staged| Ok(copy(&saved.folder, staged)?))?;
         note!("restored the keys in {}", own.folder.display());
@@ -74,12 +99,25 @@ pub(super) fn restore_keys(source: &Path, location: &Location) -> Result<(), Err
     inherit_owner(&own.folder)
 }
 
-/// Returns whether `own` has the keys of the saved cluster, which may have been rotated since.
-fn is_same_cluster(saved: &Pki, own: &Pki) -> Result<bool, Error> {
+/// Returns whether `own` has the saved keys, or has intact ones that replaced them. Retired keys must not come back.
+fn keeps_own_keys(saved: &Pki, own: &Pki) -> Result<bool, Error> {
     let ca = saved.ca()?.certificate;
-    let Ok(own_ca) = own.ca() else { return Ok(false) };
-    let same_id = Marker::read(saved)?.zip(Marker::read(own)?).is_some_and(|(saved, own)| saved.id == own.id);
-    Ok(own.file("sa.key").exists() && (same_id || own_ca.certificate.key_id() == ca.key_id()))
+    let (Ok(own_ca), Ok(_)) = (own.ca(), identity::check_saved(own, None)) else { return Ok(false) };
+    let own_ca = own_ca.certificate;
+    if own_ca.key_id() == ca.key_id() {
+        return Ok(fs::read(own.file("sa.key"))? == fs::read(saved.file("sa.key"))?);
+    }
+    let Some((marker, own_marker)) = Marker::read(saved)?.zip(Marker::read(own)?) else { return Ok(false) };
+    let has_served = marker.id == own_marker.id && own_marker.trusted_cas.contains(&own_ca.key_id());
+    let is_later = has_served && own_ca.not_before >= ca.not_before;
+    if is_later {
+        note!(
+            "kept the keys in {}, which are newer than the backup; if the server reports that it lacks the cluster's \
+            CA, start it once with the --accept-identity-change code that it shows",
+            own.folder.display()
+        );
+    }
+    Ok(is_later)
 }
 
 /// Fills a temporary directory, and renames it to `destination`.

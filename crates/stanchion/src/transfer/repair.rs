@@ -1,6 +1,6 @@
 //! `stanchion store verify` and `stanchion store salvage`.
 
-use super::{Error, Location, import, output};
+use super::{Error, Location, backup, block_on, import, output};
 use crate::storage::{Backend, REMEDY, ROOT};
 use crate::terminal::{escape, note, say};
 use apiserver::registry::Stored;
@@ -40,7 +40,10 @@ pub struct SalvageArgs {
 pub(super) fn verify(args: &VerifyArgs) -> Result<(), Error> {
     let mut objects = 0;
     let revision = match &args.file {
-        Some(file) => import::read(file, |_| objects += 1)?,
+        Some(file) => {
+            block_on(async { backup::check_keys(file) })?;
+            import::read(file, |_| objects += 1)?
+        }
         None => {
             let found = inspect(&args.location)?;
             objects = found.entries.len();

@@ -43,14 +43,26 @@ fn a_backup_repairs_the_loss_of_either_half() {
 
     fs::remove_file(data.join("pki/sa.key")).unwrap();
     assert!(refusal(&data).contains("would reject the cluster's service account tokens"));
-    fs::remove_dir_all(data.join("pki")).unwrap();
-    assert!(refusal(&data).contains("lacks the CA that signs for this cluster"));
     fs::remove_dir_all(data.join("store")).unwrap();
     store("restore");
     server.restart().unwrap();
     server.kill();
 
+    fs::remove_dir_all(data.join("pki")).unwrap();
+    assert!(refusal(&data).contains("lacks the CA that signs for this cluster"));
+    let (succeeded, log) = run(&data, PROGRAM, "store backup --data-dir . useless");
+    assert!(!succeeded && log.contains("lacks the CA") && !data.join("useless").exists(), "{log}");
     fs::remove_dir_all(data.join("store")).unwrap();
+    store("restore");
+    server.restart().unwrap();
+    server.kill();
+
+    fs::remove_file(backup.join("pki/sa.key")).unwrap();
+    fs::remove_dir_all(data.join("store")).unwrap();
+    for command in ["verify", "restore --data-dir ."] {
+        let (succeeded, log) = run(&data, PROGRAM, &format!("store {command} {}", backup.display()));
+        assert!(!succeeded && log.contains("the keys cannot serve the objects"), "{log}");
+    }
     let log = refusal(&data);
     assert!(log.contains("the store is empty") && !data.join("store").exists(), "{log}");
     let accept = log.split_whitespace().last().unwrap();
