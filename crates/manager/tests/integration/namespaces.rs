@@ -70,7 +70,7 @@ async fn namespaces_go_to_the_tenants_of_their_makers() {
     let written = api.update(&whole).await.unwrap();
     assert_eq!(owners(&written), ["solar"]);
     // An administrator may do everything.
-    let admin = f.person("root").await;
+    let admin = f.client.acting_as("root", &["system:masters"]);
     assert_eq!(owners(&make(&admin, "given", Some("wind")).await.unwrap()), ["wind"]);
     // What joins a tenant, moves to another or leaves belongs to whom its label says.
     let api = admin.api(&client::resources::NAMESPACES);

@@ -253,7 +253,11 @@ fn the_summary_reflects_what_the_manager_has_not_seen() {
 
     f.patch(APP, &format!("spec: {{components: [{}]}}", config("facts", "b")));
     let unprocessed = "the manager has not processed the latest spec yet";
-    f.expect("app list --summary", "health,message", &format!("progressing {unprocessed}"));
+    f.expect(
+        "app list --summary",
+        "health,message",
+        &format!("progressing {unprocessed}; it is paused by the label controller.core.oam.dev/pause"),
+    );
     assert!(f.cli.ok(status).contains(&format!("Application app is unhealthy: {unprocessed}; ConfigMap")));
     f.patch(APP, "metadata: {labels: {controller.core.oam.dev/pause: null}}");
     f.expect(status, summary, "healthy 1");

@@ -80,12 +80,13 @@ pub fn users(shared: &Shared) -> BTreeSet<Subject> {
 }
 
 /// Returns whether the sender of a request is an administrator: a named one, or one with every permission in the cluster.
-/// Before 0.5, the latter is one only for Namespaces, and only if no tenant's rules are meant for that user.
+/// Before 0.5, the latter is one only for changes to a Namespace, and only if no tenant's rules are meant for that user.
 pub fn is_administrator(shared: &Shared, request: &Request<'_>) -> bool {
     let is_bound =
         || is_tenant_user(shared, request) || shared.tenancy.parsed().iter().any(|it| is_owner(shared, it, request));
     let counts = || {
-        shared.semantics >= Semantics::V0_5 || (request.group, request.resource) == ("", "namespaces") && !is_bound()
+        shared.semantics >= Semantics::V0_5
+            || (request.group, request.resource, request.operation) == ("", "namespaces", "UPDATE") && !is_bound()
     };
     shared.is_named_administrator(request) || shared.administrators.includes(request, shared.now()) && counts()
 }
