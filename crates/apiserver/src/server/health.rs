@@ -11,10 +11,10 @@ use std::sync::Arc;
 
 /// Returns the response if the path is one of these endpoints.
 pub fn respond(server: &Server, info: &RequestInfo, parts: &Parts) -> Option<Response> {
-    let path = info.path.trim_end_matches('/');
-    if path.is_empty() {
+    if info.path == "/" {
         return Some(json_value(200, &paths(server)));
     }
+    let path = info.path.trim_end_matches('/');
     if path == "/version" {
         return Some(json_value(200, &version(server.facts.plain_version)));
     }
