@@ -86,7 +86,9 @@ pub(super) fn restore_keys(source: &Path, location: &Location) -> Result<(), Err
     let (saved, own) = (Pki { folder: source.join(PKI) }, Pki { folder: location.data_dir()?.join(PKI) });
     if source.is_dir() && !keeps_own_keys(&saved, &own)? {
         if own.folder.exists() {
-            let aside = own.folder.with_file_name(format!("pki-before-restore-{}", jiff::Timestamp::now().as_second()));
+            let mut names =
+                (1..=u32::MAX).map(|number| own.folder.with_file_name(format!("pki-before-restore-{number}")));
+            let aside = names.find(|name| !name.exists()).ok_or("found no free name for the previous keys")?;
             fs::rename(&own.folder, &aside)?;
             note!("moved the previous keys to {}", aside.display());
         }
