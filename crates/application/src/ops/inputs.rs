@@ -1,7 +1,5 @@
 //! Finds out whether an Application has deployed the objects that were applied with it. They are not part of its generation.
 
-use std::time::Duration;
-
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::{Client, Patch, PatchParams};
@@ -39,7 +37,8 @@ pub async fn outdated_reference(
     Ok(changed.map(|object| format!("{} {}", object.str_at(&["kind"]).unwrap_or_default(), object.name())))
 }
 
-/// A run of a workflow whose Helm values are about to change.
+/// A run of a workflow whose Helm values are about to change. It is known by its start in whole seconds, so the values must not
+/// change within a second after it was found.
 #[derive(Clone, Debug)]
 pub struct OutdatedRun {
     /// The kind and the name of the source that changes.
@@ -76,8 +75,6 @@ impl OutdatedRun {
             }
             let live = client.api(&APPLICATIONS).find(declared.namespace(), declared.name()).await?.unwrap_or_default();
             let Some(start) = start(&live).cloned() else { return Ok(None) };
-            // The status has whole seconds, and the next run must differ in that.
-            tokio::time::sleep(Duration::from_secs(1)).await;
             return Ok(Some(OutdatedRun { source: format!("{} {name}", resource.kind), start }));
         }
         Ok(None)

@@ -102,6 +102,10 @@ impl Session {
                 OutdatedRun::find(&self.client, &self.namespace, application, &objects).await.unwrap_or_default(),
             );
         }
+        if runs.iter().any(Option::is_some) {
+            // The next run must not have the same start time.
+            tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        }
         let (mut runs, mut inputs, mut applications) = (runs.into_iter(), Vec::new(), Vec::new());
         for object in objects {
             let applied = self.apply(object).await.map_err(|error| format!("{}: {error}", file.display()))?;

@@ -114,3 +114,9 @@ impl Metadata {
         changed
     }
 }
+
+/// Returns the names of an object's field managers.
+pub(crate) fn field_managers(object: &Value) -> impl Iterator<Item = &str> {
+    let entries = object.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default();
+    entries.iter().filter_map(|entry| entry.str_at(&["manager"]))
+}

@@ -5,6 +5,7 @@
 
 use super::controller::stored_items;
 use crate::api::labels::ENDS_WITH_PERMIT;
+use crate::api::metadata::field_managers;
 use crate::api::permit::Permit;
 use crate::api::subject::RBAC;
 use crate::api::{GLOBAL_TENANT_RESOURCES, PERMITS, is_parent};
@@ -18,7 +19,6 @@ use jiff::{SignedDuration, Timestamp};
 use keeper::internal::{Slice, permit_uid};
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
 use keeper::{Deletion, Extent, Family, Identity, Item, Journal, Kind, Naming, Parent, Policy, Run, State};
-use kinds::read::Read;
 use object::Value;
 use runtime::internal::controller::{self, Controller, Error, Handle, Live};
 use runtime::internal::{resync_after, typed};
@@ -109,11 +109,14 @@ impl Strays {
     /// Releases an object as its permit would have done.
     async fn release(&self, identity: Identity, live: &Value) -> Result<Option<Duration>, Error> {
         let shared = &*self.shared;
-        let mut managers = live.sub("metadata").list("managedFields").iter().map(|entry| entry.text("manager"));
         let parent = &Parent {
             key: format!("stray/{identity}").into(),
             family: Family::ResourcePermit,
-            naming: Naming::permit(managers.find_map(permit_uid).unwrap_or_default(), live.namespace(), live.name()),
+            naming: Naming::permit(
+                field_managers(live).find_map(permit_uid).unwrap_or_default(),
+                live.namespace(),
+                live.name(),
+            ),
             owner_reference: None,
             service_account: None,
             prune_without_policy: true,
