@@ -183,6 +183,13 @@ def test_no_process_survives_a_signal(work: Path) -> None:
             subprocess.run(["cat"], stdin=pipe, timeout=300, check=True)
 
 
+def test_a_new_cluster_that_fails_voids_the_history_oracle(work: Path) -> None:
+    # Only a cluster that starts with the second manifest violates it.
+    invariant = "Database: operation != 'CREATE' || object.spec.replicas != 2"
+    result = explore(work, 2, "--operator=./settings.py", "--oracle=history", f"--invariant={invariant}", "small.yaml", "large.yaml")
+    expect(result.stdout + result.stderr, "a new cluster fails with its manifests", "invariant")
+
+
 def passes(test: Callable[[Path], None]) -> bool:
     with tempfile.TemporaryDirectory() as work:
         try:

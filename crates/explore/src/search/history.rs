@@ -86,14 +86,12 @@ impl<'a> History<'a> {
                     None if !search.checks.oracles.is_empty() => self.hint(actions, &runs[0], &tolerated),
                     _ => {}
                 },
-                Comparison::Impossible(_) if is_enabled => {
-                    let message =
-                        format!("the state after `{steps}` was not compared, because a new cluster fails with its manifests");
-                    // That comparison is all that a replay without a fault tests.
-                    match search.options.scope {
-                        Scope::Replay(_) => search.doubt(Some(Limit::MissingWork), message),
-                        Scope::Steps | Scope::Derived => search.warn(message),
-                    }
+                Comparison::Impossible(symptoms) if is_enabled => {
+                    let cause = symptoms.first().map(|symptom| format!(": {symptom}")).unwrap_or_default();
+                    let message = format!(
+                        "the state after `{steps}` was not compared, because a new cluster fails with its manifests{cause}"
+                    );
+                    search.doubt(Some(Limit::MissingWork), message);
                 }
                 Comparison::Impossible(_) => {}
             }
