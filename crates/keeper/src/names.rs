@@ -43,10 +43,10 @@ const PRUNING_KEYS: [&str; 5] = [
     "kustomize.toolkit.fluxcd.io/name",
 ];
 
-/// Returns whether a label or annotation would make a GitOps tool take an object for its own, and so delete it. No object
-/// inherits such a key from its parent or from its source.
+/// Returns whether a label or annotation would make a GitOps tool, a replication or a permit take an object for its own, and
+/// so delete it. No object inherits such a key from its parent or from its source.
 pub fn is_pruning_key(key: &str) -> bool {
-    PRUNING_KEYS.iter().any(|start| key.starts_with(start))
+    is_tracking_label(key) || PRUNING_KEYS.iter().any(|start| key.starts_with(start))
 }
 
 /// Whether a label belongs to the tracking.

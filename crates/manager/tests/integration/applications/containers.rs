@@ -89,6 +89,18 @@ async fn an_application_with_restored_revisions_deletes_its_objects() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn objects_do_not_inherit_the_labels_of_the_permit_that_created_their_application() {
+    const CREATED_BY: &str = "projectcapsule.dev/created-by";
+    let hub = Hub::new(&[], Rules::default()).await;
+    hub.deploy("{}", &spec(&[component("a", "a", "{}")])).await;
+    let labels = format!("{{metadata: {{labels: {{{CREATED_BY}: resource-permit, team: a}}}}}}");
+    hub.f.edit(&kinds::APPLICATIONS, "app", &labels).await;
+    hub.deploy("{}", &spec(&[component("new", "new", "{}")])).await;
+    let new = hub.f.get(&CONFIG_MAPS, "new").await.unwrap();
+    assert_eq!((new.label("team"), new.label(CREATED_BY)), (Some("a"), None));
+}
+
+#[tokio::test(start_paused = true)]
 async fn objects_lose_the_label_by_which_a_gitops_tool_prunes_the_application() {
     let hub = Hub::new(&[], Rules::default()).await;
     // The manifest stands for one that an earlier release has recorded with the Application's label.
