@@ -2,6 +2,7 @@
 
 import os
 import random
+import time
 from typing import Any
 
 from applications import application, deploy, is_confined, objects, outcome
@@ -41,6 +42,16 @@ def populate(c: Cluster) -> None:
     permit = new("ResourcePermit", "solar-1/access", spec={"template": {"kind": "ResourcePermitTemplate", "name": "access"}})
     eventually(lambda: c.create(permit, "solar").message, "")
     eventually(lambda: c.can("guest", "get", "secrets", "solar-1") and not jobs(c))
+    # Without --semantics 0.5, Ready does not wait for the Job, and only a version that has succeeded keeps it from running again.
+    eventually(lambda: has_succeeded(c))
+    # The manager recognizes a restored revision by a creation after its success, and creation times have whole seconds.
+    second = int(time.time())
+    eventually(lambda: int(time.time()) > second)
+
+
+def has_succeeded(c: Cluster) -> bool:
+    annotations = c.get("ApplicationRevision", "solar-1/shop-v1")["metadata"].get("annotations", {})
+    return '"outcome":"succeeded"' in annotations.get("app.stanchion.dev/rollouts", "")
 
 
 def jobs(c: Cluster) -> list[Json]:
