@@ -104,7 +104,7 @@ impl Trust {
         self.families.iter().flat_map(|family| &family.resources)
     }
 
-    /// Returns whether everything in a namespace that is or was a tenant's is confined, whoever wrote it.
+    /// Returns whether everything in a namespace that is or was a tenant's is confined, regardless of its author.
     pub fn namespace_decides(&self) -> bool {
         self.semantics >= Semantics::V0_5
     }
