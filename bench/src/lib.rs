@@ -1,4 +1,4 @@
-//! Load on running servers over real TLS: measurements for people, and a [`soak`] that judges.
+//! Load generators for running servers over TLS: benchmarks, and a [`soak`] test that passes or fails.
 
 pub mod report;
 pub mod soak;

@@ -86,7 +86,7 @@ async fn measure(args: Args) -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// Runs a measurement that gives how many answers or events it saw, and prints what each cost the server.
+/// Runs a measurement that returns its number of responses or events, and prints the server's cost for each.
 async fn metered(process: u32, run: impl Future<Output = Result<usize, String>>) -> Result<(), String> {
     let before = report::processor_time(process)?;
     let count = run.await?;

@@ -1,4 +1,4 @@
-//! Writes of one object by each connection: server-side applies against plain updates, by what is written.
+//! Compares server-side apply with plain updates for several kinds. Each connection writes one object.
 
 use crate::load::request;
 use crate::ruled;
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-/// What is written.
+/// The kind of object to write.
 #[derive(Clone, Copy, Debug)]
 pub enum Subject {
     /// A Deployment of 5 KB.
@@ -26,7 +26,7 @@ pub enum Subject {
 pub enum Way {
     /// Server-side apply.
     Apply,
-    /// Update of the whole, by the version of the last answer.
+    /// A full update, with the resource version of the last response.
     Update,
 }
 
@@ -41,7 +41,7 @@ impl fmt::Display for Subject {
 }
 
 impl Subject {
-    /// What has to be there first.
+    /// Creates the prerequisites.
     pub async fn prepare(self, target: &Target) -> Result<(), String> {
         let (plural, kind, schema) = match self {
             Subject::Deployment => return Ok(()),
@@ -114,7 +114,7 @@ impl Subject {
 
 const LIST_SCHEMA: &str = r#"{"type":"object","properties":{"salt":{"type":"integer"},"items":{"type":"array","x-kubernetes-list-type":"map","x-kubernetes-list-map-keys":["name"],"items":{"type":"object","required":["name"],"properties":{"name":{"type":"string"},"value":{"type":"string"}}}}}}"#;
 
-/// Writes for a while, one object a connection, prints what came of it, and gives how many writes were answered.
+/// Writes one object per connection for a period, prints the results, and returns the number of acknowledged writes.
 pub async fn run(
     target: &Target,
     connections: usize,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// Prints what came of a run: how many, how many a second, how long each took.
+/// Prints the count, rate and latencies of a run.
 pub fn latencies(name: &str, mut took: Vec<Duration>, period: Duration, failed: usize) {
     took.sort_unstable();
     let at = |share: f64| {

@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::{Mutex, Notify};
 
-/// Opens `watchers` watches of ConfigMaps, creates `rate` objects a second for a while, and prints how long after its
-/// write began each event arrived. Gives how many arrived.
+/// Opens `watchers` watches of ConfigMaps, creates `rate` objects per second for a period, and prints the latency from
+/// the start of each write to its event. Returns the number of events received.
 pub async fn fan_out(target: &Target, watchers: usize, rate: usize, period: Duration) -> Result<usize, String> {
     let writes = rate * period.as_secs() as usize;
     let began = Arc::new(Instant::now());
@@ -85,7 +85,7 @@ pub async fn fan_out(target: &Target, watchers: usize, rate: usize, period: Dura
     Ok(arrived)
 }
 
-/// What is before the number in the name of an object that an event is about.
+/// The prefix of the number in the name of an event's object.
 const NAME: &[u8] = b"\"name\":\"load-";
 
 /// The number that stands at the start.

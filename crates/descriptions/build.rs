@@ -48,7 +48,7 @@ macro_rules! add {
     };
 }
 
-/// The kinds that are in nobody else.
+/// Adds the kinds that no other type contains.
 fn add_all(generator: &mut SchemaGenerator) {
     add!(
         generator,

@@ -1,4 +1,4 @@
-//! Any expression is refused with words, or has a cost and a result within its limit.
+//! Any expression is either rejected with a message, or has a cost and a result within its limit.
 //!
 //! Run with `cargo +nightly fuzz run evaluate` in `crates/cel`.
 #![no_main]

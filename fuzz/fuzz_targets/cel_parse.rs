@@ -1,4 +1,4 @@
-//! Any text parses or is refused with words, and what parses prints as a text with the same meaning.
+//! Any input either parses or is rejected with a message. A parsed expression prints as text with the same meaning.
 //!
 //! Run with `cargo +nightly fuzz run parse` in `crates/cel`.
 #![no_main]

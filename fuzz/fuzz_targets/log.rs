@@ -1,4 +1,4 @@
-//! The store's files: no content panics, and what passes verification opens with the same entries.
+//! No content of the store's files causes a panic, and files that pass verification open with the same entries.
 //!
 //! The first byte selects a log or a snapshot. Chunks follow, each after a length byte. A chunk becomes a frame with a
 //! valid checksum, or raw bytes if the top bit of its length byte is set.

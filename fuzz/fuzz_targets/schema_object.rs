@@ -1,4 +1,4 @@
-//! Any object of any schema gets a verdict, and what was pruned and defaulted once stays as it is.
+//! Any object gets a verdict under any schema, and pruning and defaulting are idempotent.
 //!
 //! The input is `{"schema": SCHEMA of spec, "new": SPEC, "old": SPEC}`.
 //! Run with `cargo +nightly fuzz run object` in `crates/schema`.

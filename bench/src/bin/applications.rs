@@ -1,5 +1,5 @@
-//! How the controller of Applications scales: how fast it dispatches, what it holds in memory, how soon it heals, and what
-//! objects that are none of its business cost it. A server and a manager of their own are started.
+//! Measures how the Application controller scales: dispatch rate, memory use, drift correction latency, and the cost of
+//! unrelated objects. It starts its own server and manager.
 //!
 //! `cargo run --release -p bench --bin applications -- --help`
 
@@ -84,7 +84,7 @@ async fn measure(args: &Args) -> Result<(), String> {
     })
     .await?;
     let created = began.elapsed();
-    // The count of the rest is not told where a selector is given; nothing else makes ConfigMaps here.
+    // A list with a selector has no remaining item count. Nothing else creates ConfigMaps here.
     let last = "/api/v1/namespaces/default/configmaps?limit=1";
     let total = args.applications * args.objects;
     until("all objects are there", Duration::from_secs(1200), async || {
@@ -169,7 +169,7 @@ async fn heal(args: &Args, target: &Target) -> Result<(), String> {
     Ok(())
 }
 
-/// Creates `count` objects over many connections; `make` gives path and body by number.
+/// Creates `count` objects over many connections. `make` returns the path and body for each number.
 async fn create<F>(target: &Target, count: usize, make: F) -> Result<(), String>
 where
     F: Fn(usize) -> (String, String) + Send + Sync + 'static,
@@ -207,13 +207,13 @@ fn request(method: &str, path: String, body: Option<String>, media_type: &str) -
     }
 }
 
-/// The body of an answer; nothing unless it is a good one.
+/// Returns the body of a successful response.
 async fn get(client: &mut Client, path: &str) -> Option<String> {
     let answer = client.send(&Request::new("GET", path)).await.ok()?;
     (answer.code == 200).then(|| String::from_utf8_lossy(&answer.body).into_owned())
 }
 
-/// What a list says of how much more there is.
+/// Returns the remaining item count of a list.
 fn remaining(list: &str) -> usize {
     let Some((_, rest)) = list.split_once("\"remainingItemCount\":") else { return 0 };
     rest.chars().take_while(char::is_ascii_digit).collect::<String>().parse().unwrap_or_default()

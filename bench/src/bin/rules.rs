@@ -9,8 +9,8 @@ use object::{Value, json};
 use schema::{Version, crd};
 use std::time::{Duration, Instant};
 
-/// The rules: their names and texts. A server refuses `string`: the parts that `split` makes count as unbounded, so its
-/// estimated cost exceeds the budget; it compiles and runs all the same.
+/// The names and expressions of the rules. A server rejects `string`, because the results of `split` count as unbounded
+/// and its estimated cost exceeds the budget. It still compiles and runs.
 const RULES: [(&str, &str); 4] = [
     ("small", "self.replicas <= self.maxReplicas && self.name.startsWith('a')"),
     ("loop", "self.items.all(x, self.items.exists(y, y == x) && x.size() < 50)"),
@@ -24,7 +24,7 @@ const RULES: [(&str, &str); 4] = [
     ),
 ];
 
-/// What a server's words about an estimated cost have in common; such a rule runs all the same.
+/// The common part of the server's errors about estimated cost. Such a rule still runs.
 const OVER_BUDGET: &str = "estimated rule cost";
 
 /// How long each figure is measured.

@@ -1,4 +1,4 @@
-//! Soaks a server and says whether it stood the test.
+//! Runs a soak test against a server and reports whether it passed.
 //!
 //! `cargo run --release -p bench --bin soak -- --help`
 

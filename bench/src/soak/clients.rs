@@ -14,7 +14,7 @@ const STRATEGIC: &str = "application/strategic-merge-patch+json";
 const JSON_PATCH: &str = "application/json-patch+json";
 const APPLY: &str = "application/apply-patch+yaml";
 
-/// What a client does next: the object that it means, and a text that was never written before.
+/// A client's next operation: its target object, and a string that was never written before.
 struct Turn {
     number: usize,
     kind: &'static Kind,
@@ -87,7 +87,7 @@ async fn create(caller: &mut Caller<'_>, turn: &Turn) {
     if answer.code != 201 {
         return;
     }
-    // What was acknowledged is seen by whoever asks next, unless somebody was faster.
+    // The next read must see an acknowledged write, or a later one.
     let version = |answer: &Answer| Held::read(&answer.object).map_or(0, |held| held.version);
     if let Some(read) = caller.send("get", &Request::new("GET", turn.path()), &[200, 404]).await
         && read.code == 200
@@ -237,7 +237,7 @@ async fn dry_run(caller: &mut Caller<'_>, turn: &Turn) {
     }
 }
 
-/// What must not work does not.
+/// Checks that invalid requests fail.
 async fn refused(caller: &mut Caller<'_>, turn: &Turn, random: &mut Random) {
     let collection = turn.kind.collection(turn.namespace);
     let (request, codes): (Request, &[u16]) = match random.below(6) {

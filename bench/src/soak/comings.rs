@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 const JSON: &str = "application/json";
 const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-/// How long what is deleted may take to be gone.
+/// The time within which a deleted object must be gone.
 const PATIENCE: Duration = Duration::from_secs(30);
 /// How many objects a definition or namespace has while it is there.
 const OBJECTS: usize = 5;
@@ -25,7 +25,7 @@ pub async fn definitions(run: &Run, number: usize) {
         if caller.send("definition", &request, &[201]).await.is_none() {
             return;
         }
-        // A real server serves it a moment later, and says so by a condition.
+        // kube-apiserver serves it a moment later, and reports that in a condition.
         if !becomes(&mut caller, &own, established).await {
             return run.fault(format!("{own} is not established after {PATIENCE:?}"));
         }
@@ -83,7 +83,7 @@ fn established(answer: &Answer) -> bool {
     conditions.iter().any(|c| c.str_at(&["type"]) == Some("Established") && c.str_at(&["status"]) == Some("True"))
 }
 
-/// Asks for an object until it is as wanted; says whether that came to be in time.
+/// Polls an object until it satisfies `wanted`. Returns whether that happened in time.
 async fn becomes(caller: &mut Caller<'_>, path: &str, wanted: impl Fn(&Answer) -> bool) -> bool {
     let began = Instant::now();
     while began.elapsed() < PATIENCE {

@@ -1,5 +1,4 @@
-//! What happened to the objects of a kind, as one watch told it, and whether everything else agrees: other watches, lists, and
-//! the answers to writes.
+//! The history of one kind as recorded by one watch. Other watches, lists and write responses are checked against it.
 
 use object::{Value, json};
 use std::collections::{BTreeMap, HashMap};
@@ -69,7 +68,7 @@ pub fn set_digest<'h>(objects: impl Iterator<Item = &'h Held>) -> u64 {
     objects.fold(0, |all, held| all ^ held.mark())
 }
 
-/// What a watch is of.
+/// The scope of a watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Scope {
     /// The hash of a namespace, or nothing for all of them.
@@ -80,10 +79,10 @@ pub struct Scope {
     pub whole: bool,
 }
 
-/// What a watch saw, from the version that it began after until the last that it was told of.
+/// The events of a watch, from its starting version to the last one that it received.
 #[derive(Clone, Debug)]
 pub struct Seen {
-    /// What the watch is of.
+    /// The scope of the watch.
     pub scope: Scope,
     /// The version that it began after.
     pub after: u64,
@@ -94,9 +93,9 @@ pub struct Seen {
 }
 
 impl Scope {
-    /// What is compared of an event.
+    /// Returns a digest of the compared parts of an event.
     pub fn told(&self, ty: Type, held: &Held) -> u64 {
-        // An object that leaves a selection is told as it was; what it was is not known here.
+        // An object that leaves a selection is reported in its previous state, which is not known here.
         let content = if self.whole && !self.red { held.content } else { 0 };
         digest((ty, held.uid, content))
     }
@@ -109,15 +108,15 @@ pub struct History {
     pub began: u64,
     /// The objects at the beginning.
     pub baseline: Vec<Held>,
-    /// Every event since, as the recording watch told it.
+    /// Every later event, as the recording watch received it.
     pub events: Vec<(Type, Held)>,
-    /// The objects that writes answered with.
+    /// The objects in the responses to writes.
     pub acknowledged: Vec<Held>,
     /// The uids of objects whose deletion was acknowledged.
     pub deleted: Vec<u64>,
     /// Lists: their version and the [`set_digest`] of their objects.
     pub lists: Vec<(u64, u64)>,
-    /// What other watches saw.
+    /// The events that other watches received.
     pub seen: Vec<Seen>,
 }
 
@@ -153,7 +152,7 @@ impl History {
         faults
     }
 
-    /// Goes through the events; gives how each looks to those who see the red team only.
+    /// Replays the events, and returns how each appears to a watch that selects only the red team.
     fn replay(&self, faults: &mut Vec<String>) -> Vec<Option<Type>> {
         let mut state: HashMap<u64, Held> = self.baseline.iter().map(|held| (held.place, *held)).collect();
         let mut set = set_digest(self.baseline.iter());
@@ -216,7 +215,7 @@ impl History {
     }
 }
 
-/// Compares what a watch saw with what happened.
+/// Compares the events of a watch with the history.
 fn check_watch(seen: &Seen, events: &[(Type, Held)], steps: &[Option<Type>], faults: &mut Vec<String>) {
     let start = events.partition_point(|(_, held)| held.version <= seen.after);
     let end = events.partition_point(|(_, held)| held.version <= seen.until);

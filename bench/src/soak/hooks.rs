@@ -1,4 +1,4 @@
-//! Webhooks that work, deny, fail and do not answer in time, and that come and go.
+//! Webhooks that succeed, deny, fail or time out, and that are created and deleted repeatedly.
 
 use super::kinds::{CONFIG_MAP, KINDS};
 use super::run::{Caller, Run};
@@ -8,11 +8,11 @@ use compat::hooks::Hooks;
 use object::{Value, json};
 use std::time::Duration;
 
-/// The namespace that webhooks look at; its label says so.
+/// The namespace that the webhooks select by its label.
 pub const NAMESPACE: &str = "soak-hooks";
 const CONFIGURATIONS: &str = "/apis/admissionregistration.k8s.io/v1";
 
-/// The answers that the webhooks give.
+/// The responses of the webhooks.
 const ANSWERS: &str = r#"{
     "mutate": {"patch": [{"op": "add", "path": "/data/hooked", "value": "yes"}]},
     "deny": {"response": {"allowed": false, "status": {"message": "not today", "code": 403}}},
@@ -21,7 +21,7 @@ const ANSWERS: &str = r#"{
     "slow": {"delay": 4, "response": {"allowed": true}}
 }"#;
 
-/// A sort of webhook, what it is to an object that it sees, and the part of the message where it refuses.
+/// A type of webhook, its effect on an object, and a part of its message if it denies the request.
 struct Sort {
     hook: &'static str,
     policy: &'static str,
@@ -117,7 +117,7 @@ async fn meet(caller: &mut Caller<'_>, number: usize, round: usize, code: u16, m
 fn configuration(case: &Value, place: &str, name: &str, number: usize, sort: &Sort) -> String {
     let kind = if place.starts_with("mutating") { "Mutating" } else { "Validating" };
     let url = case.str_at(&["urls", sort.hook]).unwrap_or_default();
-    // Only what is slow on purpose is to be late.
+    // Only the deliberately slow webhook may time out.
     let timeout = if sort.hook == "slow" { 1 } else { 20 };
     let authority = case.str_at(&["authority"]).unwrap_or_default();
     format!(

@@ -18,7 +18,7 @@ pub struct Kind {
     pub kind: &'static str,
     /// Its name in paths.
     pub plural: &'static str,
-    /// What its objects have beside `metadata`.
+    /// The fields of its objects other than `metadata`.
     rest: &'static str,
     /// A change of the status, where there is one.
     pub status: Option<&'static str>,
@@ -191,7 +191,7 @@ impl Kind {
     }
 }
 
-/// The text of a definition. Its objects may have keyed `parts`, and a rule says how large `size` may be.
+/// Returns the text of a CRD. Its objects may have keyed `parts`, and a rule limits `size`.
 pub fn definition(group: &str, plural: &str, kind: &str) -> String {
     let text = format!(
         r#"{{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{{"name":"{plural}.{group}"}},

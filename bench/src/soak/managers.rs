@@ -6,12 +6,12 @@ use compat::client::Request;
 use object::Value;
 use std::time::Duration;
 
-/// The namespace of the shared objects; nobody else changes anything there.
+/// The namespace of the shared objects. No other client writes there.
 pub const NAMESPACE: &str = "soak-shared";
 /// How many objects of each kind are shared.
 const OBJECTS: usize = 2;
 
-/// What a manager applies to an object of a kind.
+/// Returns the configuration that a field manager applies to an object of a kind.
 fn configuration(kind: usize, name: &str, manager: usize, mark: usize) -> String {
     let head = format!(
         r#""apiVersion":"{}","kind":"{}","metadata":{{"name":"{name}"}}"#,
@@ -44,7 +44,7 @@ fn mark_of(kind: usize, object: &Value, manager: usize) -> Option<usize> {
     }
 }
 
-/// Applies until the end; then what was acknowledged last must be there still.
+/// Applies until the run ends, then checks that the last acknowledged values are still stored.
 pub async fn manager(run: &Run, number: usize, pace: Duration) {
     let mut caller = Caller::new(run);
     let subjects: Vec<(usize, String)> = [CONFIG_MAP, DEPLOYMENT, WIDGET]
@@ -59,7 +59,8 @@ pub async fn manager(run: &Run, number: usize, pace: Duration) {
             let path = format!("{}/{name}?fieldManager=manager-{number}", KINDS[*kind].collection(NAMESPACE));
             let body = configuration(*kind, name, number, mark);
             let request = Request::new("PATCH", path).body("application/apply-patch+yaml", body);
-            // Two may meet five times in a row. Nobody owns what another applies, so there are no other conflicts.
+            // Two managers may collide five times in a row. They apply disjoint fields, so there are no other
+            // conflicts.
             let Some(answer) = caller.write("shared apply", *kind, &request, &[200, 201, 409]).await else { continue };
             if answer.code == 409 {
                 if !answer.message().contains("the object has been modified") {
@@ -82,7 +83,7 @@ pub async fn manager(run: &Run, number: usize, pace: Duration) {
     }
 }
 
-/// The answer has what was applied, owned by who applied it.
+/// Checks that the response has the applied fields, owned by their manager.
 fn check(run: &Run, answer: &Answer, kind: usize, manager: usize, mark: usize) {
     let owners = answer.object.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default();
     let name = format!("manager-{manager}");

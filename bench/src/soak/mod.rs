@@ -1,6 +1,6 @@
-//! A soak: many clients, watches, managers, webhooks and definitions at once, and a verdict. No answer may be one that a real
-//! server would not give, every watch and list has to agree with the store's history, nothing that was acknowledged may be lost,
-//! and memory has to stay where it is.
+//! A soak test with many concurrent clients, watches, field managers, webhooks and CRDs. Every response must be one
+//! that kube-apiserver could return, and every watch and list must agree with the store's history. No acknowledged
+//! write may be lost, and memory must stay stable.
 
 mod clients;
 mod comings;
@@ -32,9 +32,9 @@ use watchers::Known;
 
 /// How long the recorders may take to see the last writes.
 const CATCH_UP: Duration = Duration::from_secs(20);
-/// How much memory may grow after the first half of a soak, in parts of what it is then.
+/// The permitted memory growth after the first half of a soak, as a fraction of the usage at that point.
 const GROWTH: f64 = 0.1;
-/// Growth below this many bytes says nothing.
+/// Growth below this many bytes is noise.
 const NOISE: f64 = 12e6;
 
 /// How a soak is to be.
@@ -56,16 +56,16 @@ pub struct Options {
     pub managers: usize,
     /// Definitions, and as many namespaces, that come and go at the same time.
     pub comings: usize,
-    /// What random choices begin with.
+    /// The seed for random choices.
     pub seed: u64,
     /// Whether progress is printed.
     pub verbose: bool,
 }
 
-/// What came of a soak.
+/// The result of a soak test.
 #[derive(Clone, Debug)]
 pub struct Verdict {
-    /// What must not be.
+    /// The number of violations.
     pub faults: usize,
     text: String,
 }
@@ -172,7 +172,7 @@ fn tasks(run: &Arc<Run>, known: &Arc<Known>, options: &Options) -> Vec<tokio::ta
     all.into_iter().map(tokio::spawn).collect()
 }
 
-/// Notes memory until the end, and tells how it goes.
+/// Samples memory until the run ends, and reports progress.
 async fn sample(run: Arc<Run>, process: u32, verbose: bool) -> Samples {
     let (began, mut samples, mut told) = (Instant::now(), Samples::default(), Instant::now());
     while !run.is_over() {

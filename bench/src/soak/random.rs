@@ -5,7 +5,7 @@
 pub struct Random(u64);
 
 impl Random {
-    /// A generator that gives the same numbers for the same seed.
+    /// Creates a generator that is deterministic for a seed.
     pub fn new(seed: u64) -> Self {
         Random(seed)
     }

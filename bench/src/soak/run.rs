@@ -1,4 +1,4 @@
-//! What the parts of a soak share: where the server is, when the end is, what was seen, what went wrong.
+//! The shared state of a soak test: the server's address, the deadline, observations and faults.
 
 use super::history::{Held, History};
 use super::kinds::KINDS;
@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 /// How many faults are kept word for word.
 const MOST_FAULTS: usize = 40;
 
-/// Locks; what a task that failed left behind is looked at all the same.
+/// Locks a mutex, even if a failed task has poisoned it.
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -34,9 +34,9 @@ pub struct Run {
     pub target: Target,
     /// When load ends.
     pub end: Instant,
-    /// What is known of each of [`KINDS`].
+    /// The history of each of [`KINDS`].
     pub histories: Vec<Mutex<History>>,
-    /// Requests by what they are and the code of the answer.
+    /// Request counts by operation and response code.
     pub tallies: Mutex<BTreeMap<(&'static str, u16), Tally>>,
     /// Watches that were opened.
     pub watches: AtomicUsize,
@@ -90,9 +90,9 @@ impl Run {
     }
 }
 
-/// A client whose requests are counted and whose answers are judged.
+/// A client that counts its requests and validates their responses.
 pub struct Caller<'r> {
-    /// What it is a part of.
+    /// The run that it belongs to.
     pub run: &'r Run,
     client: Client,
 }
@@ -103,7 +103,7 @@ impl<'r> Caller<'r> {
         Caller { run, client: Client::new(run.target.clone()) }
     }
 
-    /// Sends a request; only these codes are right. What is wrong is a fault, and gives nothing.
+    /// Sends a request that must return one of `codes`. Any other response is recorded as a fault and yields `None`.
     pub async fn send(&mut self, what: &'static str, request: &Request, codes: &[u16]) -> Option<Answer> {
         let began = Instant::now();
         let response = match self.client.send_once(request).await {
@@ -130,7 +130,7 @@ impl<'r> Caller<'r> {
         }
     }
 
-    /// Sends a write of one of [`KINDS`] and notes the object of the answer as acknowledged.
+    /// Sends a write of one of [`KINDS`] and records the returned object as acknowledged.
     pub async fn write(&mut self, what: &'static str, kind: usize, request: &Request, codes: &[u16]) -> Option<Answer> {
         let answer = self.send(what, request, codes).await?;
         if answer.code < 300 {
@@ -145,7 +145,7 @@ impl<'r> Caller<'r> {
     }
 }
 
-/// An answer that is right.
+/// A valid response.
 pub struct Answer {
     /// The code.
     pub code: u16,
@@ -160,13 +160,13 @@ impl Answer {
     }
 }
 
-/// The object of an answer, if the answer is as it should be.
+/// Validates a response and returns its object.
 fn judge(response: &Response, codes: &[u16]) -> Result<Value, String> {
     let shown = || format!("{} {}", response.code, String::from_utf8_lossy(&response.body));
     if !codes.contains(&response.code) {
         return Err(shown());
     }
-    // What is not served at all has a page of text.
+    // A path that is not served returns plain text.
     if response.code == 404 && *response.body == *b"404 page not found\n" {
         return Ok(Value::Null);
     }

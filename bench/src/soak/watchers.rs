@@ -1,4 +1,4 @@
-//! Watches: one of each kind that records what happens, and many that come and go and are compared with it.
+//! One recording watch for each kind, and many short-lived watches that are compared with it.
 
 use super::clients::list_version;
 use super::history::{Held, Scope, Seen, Type, digest, set_digest};
@@ -16,12 +16,12 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// What a line of a watch says.
+/// A parsed line of a watch.
 #[derive(Clone, Copy, Debug)]
 pub enum Line {
     /// Something happened to an object.
     Event(Type, Held),
-    /// Everything until this version was told.
+    /// All events up to this version were delivered.
     Bookmark(u64),
 }
 
@@ -39,7 +39,7 @@ fn read(line: &[u8]) -> Result<Line, String> {
     Held::read(object).map(|held| Line::Event(ty, held)).ok_or_else(shown)
 }
 
-/// What the lines say that were read already: many watches see the same ones.
+/// A cache of parsed lines, because many watches receive the same ones.
 #[derive(Default)]
 pub struct Known(Mutex<HashMap<u64, Line>>);
 
@@ -99,7 +99,7 @@ impl<'k> Stream<'k> {
     }
 }
 
-/// Lists a kind and notes every event from there on, until told to stop.
+/// Lists a kind and records every later event until `stop` is set.
 pub async fn recorder(run: &Run, kind: usize, known: &Known, stop: &AtomicBool) {
     let path = KINDS[kind].everywhere();
     let (mut after, baseline) = match list(run, kind).await {
@@ -218,7 +218,7 @@ async fn partial<'k>(run: &Run, known: &'k Known, path: String) -> Result<Stream
     Ok(Stream { body: answer.into_body(), rest: Vec::new(), given: 0, known, _client: client })
 }
 
-/// Watches from the present state on: what it makes of the objects is what there is.
+/// Watches from the current state, and checks that the events reproduce the stored objects.
 async fn from_state(run: &Run, kind: usize, known: &Known, random: &mut Random) -> Result<(), String> {
     let path = KINDS[kind].everywhere();
     let version = if random.percent(50) { "&resourceVersion=0" } else { "" };
@@ -227,7 +227,7 @@ async fn from_state(run: &Run, kind: usize, known: &Known, random: &mut Random) 
     let query = format!("{path}?watch=1&allowWatchBookmarks=true{version}{timeout}");
     let mut stream = Stream::open(run, known, query).await?;
     let mut state: HashMap<u64, Held> = HashMap::new();
-    // Until when everything was told; the objects at the beginning do not say of when they are.
+    // The version up to which all events were delivered. The initial objects do not reveal it.
     let mut until = None;
     while let Ok(line) = tokio::time::timeout_at(end, stream.next()).await {
         match line.map_err(|error| format!("{path}: {error}"))? {

@@ -1,4 +1,5 @@
-//! A controller of `kube::runtime`: server-side apply of what it owns, a finalizer, and a server that is killed and comes back.
+//! A `kube::runtime` controller with server-side apply of its children and a finalizer, on a server that is killed and
+//! restarted.
 
 use crate::{Gizmo, PATIENCE, Server, gizmo};
 use anyhow::{Context, Result};
@@ -18,7 +19,7 @@ use tokio::time::timeout;
 const MANAGER: &str = "gizmo-controller";
 const FINALIZER: &str = "shop.example.com/goodbye";
 
-/// What the controller says of a gizmo that goes: a config map by this name stays behind.
+/// Returns the name of the ConfigMap that the controller leaves behind for a deleted gizmo.
 fn farewell(name: &str) -> String {
     format!("farewell-{name}")
 }
@@ -60,7 +61,7 @@ async fn reconcile(gizmo: Arc<Gizmo>, client: Arc<Client>) -> Result<Action, Rec
     .await
 }
 
-/// Waits until the closure says so.
+/// Waits until the closure returns true.
 async fn soon<F: Future<Output = kube::Result<bool>>>(what: &str, holds: impl Fn() -> F) -> Result<()> {
     let wait = async {
         while !holds().await? {

@@ -125,7 +125,7 @@ impl Drop for Server {
     }
 }
 
-/// The reason of a refusal.
+/// Returns the code, reason and message of a rejection.
 fn reason<T>(answer: kube::Result<T>) -> Result<(u16, String, String)> {
     match answer {
         Err(kube::Error::Api(status)) => Ok((status.code, status.reason.clone(), status.message.clone())),

@@ -26,7 +26,7 @@ const MOST: usize = 100_000;
 /// How deep a result may nest.
 const DEEPEST: usize = 200;
 
-/// The JSON of what an expression gave.
+/// Converts the result of an expression to JSON.
 ///
 /// # Errors
 ///

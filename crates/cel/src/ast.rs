@@ -1,4 +1,4 @@
-//! The abstract syntax tree: what the parser makes, the checker annotates and the planner reads.
+//! The abstract syntax tree, which the parser builds, the checker annotates and the planner reads.
 //!
 //! Macros are already expanded in it, as in cel-go: `all`, `exists`, `map` and the others are
 //! [`Comprehension`]s, `has(e.f)` is a test-only [`Select`], `a.?b` is a call of `_?._`. Every node carries an
@@ -14,11 +14,11 @@ pub type ExprId = u32;
 pub struct Expr {
     /// The node's identity.
     pub id: ExprId,
-    /// What the node is.
+    /// The kind of the node.
     pub kind: ExprKind,
 }
 
-/// What a node is.
+/// The kind of a node.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ExprKind {
     /// A constant.
@@ -35,7 +35,7 @@ pub enum ExprKind {
     Map(Vec<MapEntry>),
     /// `pkg.Type{field: value}`.
     Struct(StructExpr),
-    /// A fold over a list or a map: what the macros expand to.
+    /// A fold over a list or a map. Macros expand to this.
     Comprehension(Box<Comprehension>),
 }
 
@@ -61,11 +61,11 @@ pub enum Literal {
 /// Selection of a field, or the test for its presence.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Select {
-    /// What the field is selected from.
+    /// The operand from which the field is selected.
     pub operand: Expr,
     /// The field's name.
     pub field: Arc<str>,
-    /// Whether only the presence is asked for: `has(operand.field)`.
+    /// Whether only presence is tested: `has(operand.field)`.
     pub test_only: bool,
 }
 

@@ -1,4 +1,4 @@
-//! A checked expression: the tree with a type for every node and what every name and call resolved to.
+//! A checked expression: the tree with the type of every node and the resolution of every name and call.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use crate::ast::{Ast, Expr, ExprId, Literal};
 use crate::env::OverloadDecl;
 use crate::types::Type;
 
-/// What a name or a call resolved to.
+/// The resolution of a name or a call.
 #[derive(Clone, Debug)]
 pub enum Reference {
     /// A variable, a type, or (with a value) a constant, by its qualified name.
@@ -58,7 +58,7 @@ impl CheckedAst {
         self.types.get(id as usize).and_then(Option::as_ref).unwrap_or(&Type::Dyn)
     }
 
-    /// What a node refers to.
+    /// Returns the reference of a node.
     pub fn reference(&self, id: ExprId) -> Option<&Reference> {
         self.references.get(id as usize).and_then(Option::as_ref)
     }

@@ -92,7 +92,7 @@ impl VariableDecl {
     }
 }
 
-/// What object types exist and which fields they have.
+/// A source of object types and their fields.
 pub trait TypeProvider: Send + Sync {
     /// The type of the given name, if there is one. It becomes an identifier that denotes the type.
     fn find_type(&self, name: &str) -> Option<Type>;
@@ -120,7 +120,7 @@ impl Validators {
     pub const ALL: Validators = Validators { literals: true, homogeneous_aggregates: true, format_strings: true };
 }
 
-/// What a name in an expression stands for.
+/// The declaration of a name in an expression.
 #[derive(Clone, Debug)]
 pub struct Ident {
     /// The name it resolved to.
@@ -214,7 +214,7 @@ impl Env {
         self.base.functions.values()
     }
 
-    /// What a name stands for: a variable, a type or a constant.
+    /// Resolves a name to a variable, a type or a constant.
     pub fn ident(&self, name: &str) -> Option<Ident> {
         let name = name.strip_prefix('.').unwrap_or(name);
         if let Some(variable) = self.variables.iter().rev().find(|variable| &*variable.name == name) {

@@ -1,4 +1,4 @@
-//! What is wrong with an expression: issues found by the parser, the checker and the validators.
+//! The issues that the parser, the checker and the validators find in an expression.
 //!
 //! [`Issues`] prints as cel-go's `common.Errors` does, so the texts can be compared with those of a Go program:
 //!
@@ -13,7 +13,7 @@ use crate::source::{Location, Source};
 use std::fmt;
 use std::sync::Arc;
 
-/// How many issues are kept and printed; of the others only the number is told.
+/// The number of issues that are stored and printed. Further ones are only counted.
 pub const MAX_ISSUES: usize = 100;
 
 /// The longest source line, in bytes, that is repeated below a message.
@@ -24,11 +24,11 @@ const MAX_SNIPPET: usize = 16_384;
 pub struct Issue {
     /// Where; [`Location::NONE`] when no place is to blame.
     pub location: Location,
-    /// What, without place and source line.
+    /// The message, without its position and source line.
     pub message: String,
 }
 
-/// All that is wrong with one source text. Never panics when printed, whatever the locations.
+/// All issues in one source text. Printing never panics, even with invalid locations.
 #[derive(Clone, Debug)]
 pub struct Issues {
     source: Source,

@@ -1,16 +1,16 @@
 //! The Common Expression Language as Kubernetes uses it.
 //!
-//! The language is that of cel-go 0.23 with its extensions and the libraries of Kubernetes, down to the text of each
-//! message, its place, and the numbers of the cost model: an expression a real API server refuses is refused here with
-//! the same words, and one it accepts costs the same.
+//! The language is that of cel-go 0.23 with its extensions and the Kubernetes libraries, including the text and
+//! position of each message and the cost model. An expression that kube-apiserver rejects fails here with the same
+//! message, and one that it accepts has the same cost.
 //!
 //! An expression goes through four steps, each a function of values:
 //!
 //! 1. [`parse::parse`] makes a tree of the text, with macros expanded;
-//! 2. [`check::check`] gives types to its nodes, against an [`env::Env`] put together from [`library`] declarations,
-//!    variables and the object types of a [`env::TypeProvider`];
-//! 3. [`estimate::estimate`] says how dear it may get, [`estimate::explain`] why, from the sizes a
-//!    [`estimate::SizeEstimator`] knows;
+//! 2. [`check::check`] assigns types to its nodes, using an [`env::Env`] built from [`library`] declarations, variables
+//!    and the object types of a [`env::TypeProvider`];
+//! 3. [`estimate::estimate`] bounds its cost and [`estimate::explain`] explains that bound, using the sizes from a
+//!    [`estimate::SizeEstimator`];
 //! 4. [`interpret::Program`] runs it, counting the cost as it goes.
 //!
 //! ```

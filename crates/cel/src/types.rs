@@ -80,7 +80,7 @@ pub enum Primitive {
     Bytes,
 }
 
-/// What a type is at its root, with wrappers counted as their primitives.
+/// The outermost kind of a type. Wrappers count as their primitives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// [`Type::Dyn`]
@@ -177,7 +177,7 @@ impl Type {
         Type::Type(Some(Arc::new(of)))
     }
 
-    /// What the type is at its root.
+    /// Returns the outermost kind of the type.
     pub fn kind(&self) -> Kind {
         match self {
             Type::Dyn => Kind::Dyn,
@@ -263,7 +263,7 @@ impl Type {
         }
     }
 
-    /// Whether both are the same type, whatever their type parameters are called.
+    /// Returns whether two types are the same, ignoring the names of type parameters.
     pub fn is_equivalent(&self, other: &Type) -> bool {
         self.matches(other, false)
     }

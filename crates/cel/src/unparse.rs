@@ -63,7 +63,7 @@ struct Printer<'a> {
 }
 
 impl<'a> Printer<'a> {
-    /// What is printed for a node: the macro call it came from, or itself.
+    /// Returns the expression to print for a node: its original macro call, or the node itself.
     fn written(&self, expr: &'a Expr) -> &'a Expr {
         self.source.macro_calls.get(&expr.id).unwrap_or(expr)
     }
@@ -214,7 +214,7 @@ impl<'a> Printer<'a> {
         Ok(())
     }
 
-    /// What a selection, an index or a method applies to.
+    /// Prints the operand of a selection, an index or a method call.
     fn receiver(&mut self, expr: &'a Expr) -> Result<()> {
         let is_operation = self.call_of(expr).is_some_and(|call| {
             call.target.is_none() && (op::precedence(&call.function).is_some() || op::symbol(&call.function).is_some())

@@ -1,4 +1,4 @@
-//! Accounts for what a check has not validated.
+//! Accounts for the objects that a check has not validated.
 
 use crate::repository::RemoteChart;
 use crate::{Outcome, Severity};
@@ -24,7 +24,7 @@ pub(crate) enum Gap {
 }
 
 impl Gap {
-    /// Returns its name in JSON, what is counted, the reason, and the remedy.
+    /// Returns its name in JSON, the counted unit, the reason, and the remedy.
     fn description(self) -> [&'static str; 4] {
         const CONFIGURE: &str = "list the chart and its values under charts in .stanchion-check.yaml";
         const SUPPLY: &str = "pass --variable or --values, or add the ConfigMap or Secret to the files";

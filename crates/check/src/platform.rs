@@ -30,7 +30,7 @@ pub(crate) fn install_crds(sandbox: &Sandbox, objects: &[&Value], previous: &[&V
 #[derive(Default)]
 pub(crate) struct Rendering {
     pub diagnostics: Vec<Diagnostic>,
-    /// What an Application would apply.
+    /// The objects that an Application would apply.
     pub objects: Vec<Value>,
 }
 

@@ -74,7 +74,7 @@ impl Judgement {
     }
 }
 
-/// What is known about an object and its server.
+/// The facts about an object and its server.
 pub(crate) struct Facts<'a> {
     pub entry: Entry<'a>,
     pub revision: Revision<'a>,

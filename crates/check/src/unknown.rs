@@ -143,7 +143,7 @@ fn subject(diagnostic: &Diagnostic, object: &Value) -> Vec<String> {
     path::parse(quoted.unwrap_or(&diagnostic.field), is_crd(object))
 }
 
-/// What is sent in place of an unknown value, in the order of the attempts.
+/// The substitutes for an unknown value, in the order of the attempts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum StandIn {
     Placeholder,

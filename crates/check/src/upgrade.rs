@@ -10,7 +10,7 @@ use object::{Value, map};
 /// The number of changed fields that a message names.
 const NAMED_CHANGES: usize = 5;
 
-/// Returns what identifies an object across releases, unless each release creates it again.
+/// Returns the identity of an object across releases, unless each release creates it again.
 pub(crate) fn identity<'a>(sandbox: &'a Sandbox, object: &'a Value) -> Option<Identity<'a>> {
     let (group, _, kind) = type_of(object);
     let is_hook = ["helm.sh/hook", "argocd.argoproj.io/hook"].iter().any(|key| object.annotation(key).is_some());

@@ -21,7 +21,7 @@ pub struct Api {
     pub(crate) resource: Resource,
 }
 
-/// What a list gives.
+/// The result of a list request.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct List {
     /// The objects, each with its `apiVersion` and `kind`.
@@ -32,7 +32,7 @@ pub struct List {
     pub continue_token: String,
 }
 
-/// What an object is called.
+/// The type of an object.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
     api_version: String,
@@ -100,7 +100,7 @@ impl Api {
         found(self.get(namespace, name).await)
     }
 
-    /// What `metadata` says of an object.
+    /// Returns only the metadata of an object.
     pub async fn get_metadata(&self, namespace: &str, name: &str) -> Result<Value> {
         let call = Call { accept: METADATA, ..Call::get(self.object_path(namespace, name, "")?) };
         let mut object = self.client.value(call).await?;
@@ -108,7 +108,7 @@ impl Api {
         Ok(object)
     }
 
-    /// What a subresource says, for example `scale`.
+    /// Returns a subresource, such as `scale`.
     pub async fn get_subresource(&self, namespace: &str, name: &str, subresource: &str) -> Result<Value> {
         self.client.value(Call::get(self.object_path(namespace, name, subresource)?)).await
     }
@@ -136,7 +136,8 @@ impl Api {
         })
     }
 
-    /// The objects of a namespace (empty: of all) as they come. Ends when the server says so; see [`Watch::next`].
+    /// Watches the objects of a namespace, or of all namespaces if it is empty. The server decides when the watch ends;
+    /// see [`Watch::next`].
     pub async fn watch(&self, namespace: &str, params: &WatchParams) -> Result<Watch> {
         let target = Query::new(self.resource.path(namespace, "", ""))
             .text("watch", "true")
@@ -150,7 +151,7 @@ impl Api {
         Ok(Watch::new(response, params.metadata_only.then(|| Identity::of(&self.resource))))
     }
 
-    /// Creates an object; gives it as the server keeps it.
+    /// Creates an object and returns it as stored.
     pub async fn create(&self, namespace: &str, object: &Value) -> Result<Value> {
         self.create_with(namespace, object, &WriteParams::default()).await
     }
@@ -161,7 +162,7 @@ impl Api {
         self.noted(namespace, object.name(), &Write::Change(None), params.dry_run, outcome)
     }
 
-    /// Creates what a subresource takes, such as an `eviction` or a `binding`, and gives the answer.
+    /// Posts to a subresource, such as `eviction` or `binding`, and returns the response.
     pub async fn create_subresource(
         &self,
         namespace: &str,
@@ -190,7 +191,7 @@ impl Api {
         self.noted(object.namespace(), object.name(), &Write::Change(named_version(object)), params.dry_run, outcome)
     }
 
-    /// Changes an object; gives it as it is then.
+    /// Patches an object and returns the result.
     pub async fn patch(&self, namespace: &str, name: &str, patch: &Patch, params: &PatchParams) -> Result<Value> {
         let (content_type, body, manager, force) = match patch {
             Patch::Json(body) => ("application/json-patch+json", body, &params.field_manager, false),
@@ -208,7 +209,7 @@ impl Api {
         self.noted(namespace, name, &Write::Change(named_version(body)), params.dry_run, outcome)
     }
 
-    /// Deletes an object. The answer is a `Status`, or the object when it goes later.
+    /// Deletes an object. Returns a `Status`, or the object if its deletion is still pending.
     pub async fn delete(&self, namespace: &str, name: &str, params: &DeleteParams) -> Result<Value> {
         let body = Value::Object(delete_options(params));
         let target = self.object_path(namespace, name, "")?;

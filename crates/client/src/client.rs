@@ -1,4 +1,4 @@
-//! The client: what all requests have in common.
+//! The client, with the logic that all requests share.
 
 use crate::cache::Monitor;
 use crate::cache::progress::Followers;
@@ -66,8 +66,7 @@ impl Client {
         client.with_user_agent(concat!("stanchion/", env!("CARGO_PKG_VERSION")))
     }
 
-    /// The same client under another name. Its part before the first `/` owns the fields that requests write without
-    /// saying for whom.
+    /// Returns the client with another user agent. The part before the first `/` is the default field manager.
     #[must_use]
     pub fn with_user_agent(&self, agent: &str) -> Client {
         let mut headers = (*self.headers).clone();
@@ -129,8 +128,7 @@ impl Client {
         Api { client: self.clone(), resource: resource.clone() }
     }
 
-    /// The resource of a kind, as discovery tells it; nothing if the server has none. What is known is not asked for
-    /// again; what is not, is.
+    /// Returns the resource of a kind from discovery, or `None` if it is not served. Only positive results are cached.
     pub async fn resource_of(&self, api_version: &str, kind: &str) -> Result<Option<Resource>> {
         self.discovery.find(self, api_version, kind).await
     }
@@ -141,7 +139,7 @@ impl Client {
         self.discovery.preferred(self, group, kind).await
     }
 
-    /// What stands at a path of the server, such as `/version`.
+    /// Gets a path of the server, such as `/version`.
     pub async fn get_path(&self, target: &str) -> Result<Value> {
         self.value(Call::get(target.to_owned())).await
     }
@@ -168,7 +166,7 @@ impl Client {
         Ok(())
     }
 
-    /// Sends a request and reads the answer. A failure that the server answers is an error.
+    /// Sends a request and decodes the response. A failure status is an error.
     pub(crate) async fn value(&self, call: Call<'_>) -> Result<Value> {
         let body = self.bytes(call).await?;
         json::parse(&body).map_err(|e| Error::Content(e.to_string()))
@@ -183,7 +181,7 @@ impl Client {
         collect(self.send(call).await?).await
     }
 
-    /// Sends a request; an answer of 400 or more is an error.
+    /// Sends a request. A response code of 400 or more is an error.
     pub(crate) async fn send(&self, call: Call<'_>) -> Result<Response> {
         self.check_identity()?;
         call.body.map(decode::check_readable).transpose()?;

@@ -4,19 +4,19 @@ use object::Status;
 use object::status::{Cause, Details};
 use object::{Value, json};
 
-/// What most calls give.
+/// The result of most calls.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// Why a request failed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
-    /// The server refused it.
+    /// The server rejected the request.
     #[error("{}", .0.message)]
     Status(Box<Status>),
-    /// There is no answer, or it broke off.
+    /// No response arrived, or it was cut off.
     #[error("{0}")]
     Transport(String),
-    /// The answer, or an object that is to be sent, is not what it should be.
+    /// The response, or an object to be sent, is malformed.
     #[error("{0}")]
     Content(String),
 }
@@ -28,7 +28,7 @@ impl From<Status> for Error {
 }
 
 impl Error {
-    /// What the server said, if it said something.
+    /// Returns the server's `Status`, if there is one.
     pub fn status(&self) -> Option<&Status> {
         match self {
             Error::Status(status) => Some(status),
@@ -41,7 +41,7 @@ impl Error {
         self.status().map_or("", |s| s.reason)
     }
 
-    /// The HTTP code; 0 without an answer.
+    /// Returns the HTTP status code, or 0 if there was no response.
     pub fn code(&self) -> u16 {
         self.status().map_or(0, |s| s.code)
     }
@@ -51,8 +51,8 @@ impl Error {
         self.code() == 404
     }
 
-    /// The server does not serve the resource, rather than having no object of that name: it answers without a `Status`, or
-    /// with one that is about no object.
+    /// Returns whether the resource is not served, as opposed to a missing object. The response then has no `Status`,
+    /// or one that names no object.
     pub fn is_unserved(&self) -> bool {
         let is_about_object = |status: &Status| status.details.as_ref().is_some_and(|details| !details.name.is_empty());
         self.code() == 404 && !self.status().is_some_and(is_about_object)
@@ -78,7 +78,7 @@ impl Error {
         self.code() == 403
     }
 
-    /// The version asked for is compacted away.
+    /// Returns whether the requested version has been compacted.
     pub fn is_expired(&self) -> bool {
         self.code() == 410
     }
@@ -88,7 +88,7 @@ impl Error {
         self.code() == 405
     }
 
-    /// The server asks for another try later.
+    /// Returns whether the server requests a later retry.
     pub fn is_too_many_requests(&self) -> bool {
         self.code() == 429
     }
@@ -128,7 +128,7 @@ const REASONS: [&str; 19] = [
     "ServiceUnavailable",
 ];
 
-/// The status in a body that came with this code. What is no `Status` is told as it stands.
+/// Returns the status in a response body with this code. A body that is not a `Status` becomes the message.
 pub(crate) fn status_of_body(code: u16, body: &[u8]) -> Status {
     match json::parse(body) {
         Ok(value) if value.str_at(&["kind"]) == Some("Status") => status_of_value(code, &value),

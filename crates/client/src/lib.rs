@@ -2,9 +2,9 @@
 //!
 //! * [`Client`] and [`Api`]: requests, over a [`Transport`] that carries them;
 //! * [`kubeconfig`] and [`Connection`]: the transport to a cluster, configured as for kubectl;
-//! * [`cache`]: what a server has of one resource, kept up to date by a watch, with indexes;
-//! * [`queue`]: a work queue of keys, each once, with back-off, and [`Queues`], what is measured of them;
-//! * [`events`]: tells people what happened to an object, as client-go's recorder does;
+//! * [`cache`]: a watch-backed cache of one resource, with indexes;
+//! * [`queue`]: a deduplicating work queue with backoff, and [`Queues`], its metrics;
+//! * [`events`]: an event recorder like that of client-go;
 //! * [`election`]: which one of several programs leads, by a `Lease`, as client-go decides it;
 //! * [`resources`]: the built-in resources that programs name.
 //!
@@ -71,7 +71,7 @@ pub use resource::Resource;
 pub use transport::{Body, BoxFuture, Response, Transport, whole};
 pub use watch::{Watch, WatchEvent};
 
-/// Tells the time; tests bring their own.
+/// A source of the current time, which tests can replace.
 pub type Clock = std::sync::Arc<dyn Fn() -> jiff::Timestamp + Send + Sync>;
 
 /// Items that other crates of this workspace need. They may change in any release.

@@ -1,4 +1,4 @@
-//! The options of requests. Their defaults ask for nothing special.
+//! Request options. Their defaults select the server's default behavior.
 
 use object::Value;
 
@@ -9,13 +9,13 @@ pub struct ListParams {
     pub label_selector: String,
     /// A field selector; empty for all.
     pub field_selector: String,
-    /// The most items of an answer; 0 for no limit.
+    /// The maximum number of items in a response, or 0 for no limit.
     pub limit: u32,
-    /// Where an earlier answer left off.
+    /// The continue token of an earlier response.
     pub continue_token: String,
     /// The version to read at; empty for the latest.
     pub resource_version: String,
-    /// Only what `metadata` says.
+    /// Whether to request only metadata.
     pub metadata_only: bool,
 }
 
@@ -26,11 +26,11 @@ pub struct WatchParams {
     pub label_selector: String,
     /// A field selector; empty for all.
     pub field_selector: String,
-    /// The version to start after; empty starts with what is there.
+    /// The version to start after. If it is empty, the watch starts with the existing objects.
     pub resource_version: String,
-    /// Only what `metadata` says.
+    /// Whether to request only metadata.
     pub metadata_only: bool,
-    /// Whether bookmarks tell how far the watch has come.
+    /// Whether to request bookmarks, which report the progress of the watch.
     pub bookmarks: bool,
     /// After how many seconds the server ends the watch; 0 leaves that to the server.
     pub timeout_seconds: u32,
@@ -58,7 +58,7 @@ pub enum Patch {
     Strategic(Value),
     /// Server-side apply.
     Apply {
-        /// What the manager wants.
+        /// The configuration to apply.
         object: Value,
         /// Who wants it.
         manager: String,
@@ -87,7 +87,7 @@ impl PatchParams {
     }
 }
 
-/// What happens to the dependents of a deleted object.
+/// The propagation policy for the dependents of a deleted object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Propagation {
     /// They stay.
@@ -112,7 +112,7 @@ impl Propagation {
 /// Options of a deletion.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeleteParams {
-    /// What happens to dependents; none for the kind's default.
+    /// The propagation policy. `None` selects the default of the kind.
     pub propagation: Option<Propagation>,
     /// The uid that the object must have; empty for any.
     pub uid: String,

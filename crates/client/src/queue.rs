@@ -40,13 +40,13 @@ struct Shared<K> {
     lane: Option<LaneOf<K>>,
 }
 
-/// Gives the lane of a key.
+/// Returns the lane of a key.
 type LaneOf<K> = Box<dyn Fn(&K) -> Lane + Send + Sync>;
 
 /// Whose a key is: of one lane only so many keys are worked on at a time, and no lane waits for another's keys.
 #[derive(Clone, Debug)]
 pub struct Lane {
-    /// What tells lanes apart.
+    /// The name that identifies the lane.
     pub name: Arc<str>,
     /// How many of its keys may be worked on at a time; always one at least.
     pub width: usize,
@@ -82,7 +82,7 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         Queue::of(first_wait, longest_wait, None)
     }
 
-    /// A queue whose keys are in lanes. A key is asked for its lane each time that there is work for it.
+    /// Creates a queue with fair queuing between lanes. A key's lane is computed each time that it is queued.
     pub fn fair(lane: impl Fn(&K) -> Lane + Send + Sync + 'static) -> Self {
         Queue::of(FIRST_WAIT, LONGEST_WAIT, Some(Box::new(lane)))
     }
@@ -101,7 +101,7 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         Queue { shared: Arc::new(Shared { keys, changed: Notify::new(), first_wait, longest_wait, lane }) }
     }
 
-    /// The lane of a key. Not to be asked for while the keys are locked: it may look elsewhere.
+    /// Returns the lane of a key. Do not call this while the keys are locked, because it may read other state.
     fn lane(&self, key: &K) -> Lane {
         self.shared.lane.as_ref().map_or_else(Lane::default, |lane| lane(key))
     }
@@ -210,7 +210,7 @@ impl<K: Clone + Eq + Hash> Queue<K> {
             let next_due = {
                 let mut keys = self.shared.keys.lock();
                 let key = if keys.closed { None } else { keys.take(Instant::now()) };
-                // Others may wait, for the end or for what is left.
+                // Other workers may be waiting for shutdown or for the remaining keys.
                 if keys.closed || key.is_some() && (keys.has_turn() || keys.next_due().is_some()) {
                     self.shared.changed.notify_one();
                 }
@@ -248,7 +248,7 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         self.shared.keys.lock().len()
     }
 
-    /// What was measured so far.
+    /// Returns the metrics so far.
     pub fn measures(&self) -> Measures {
         let now = Instant::now();
         let keys = self.shared.keys.lock();

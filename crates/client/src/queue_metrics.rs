@@ -1,4 +1,4 @@
-//! What queues measure, and the page of it: client-go's names, in the Prometheus text form.
+//! Work queue metrics, with client-go's names, in the Prometheus text format.
 
 use crate::queue::Queue;
 use parking_lot::Mutex;
@@ -43,20 +43,20 @@ impl Times {
     }
 }
 
-/// What a queue measured.
+/// The metrics of a queue.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Measures {
     /// Keys that are ready.
     pub depth: usize,
     /// Keys that came in; one that is in already does not count.
     pub adds: u64,
-    /// How often a key was to come back later, as client-go counts it: after a failure, or because somebody said when.
+    /// The number of delayed requeues, after a failure or on request, as client-go counts them.
     pub retries: u64,
     /// For how long keys were ready.
     pub waited: Times,
     /// For how long they were worked on.
     pub worked: Times,
-    /// For how long what is being worked on now is, all together.
+    /// The total time spent so far on the keys in progress.
     pub unfinished: Duration,
     /// The longest of these.
     pub longest: Duration,

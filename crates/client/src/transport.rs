@@ -1,4 +1,4 @@
-//! What carries requests.
+//! The transport of requests.
 
 use crate::Error;
 use bytes::Bytes;
@@ -9,16 +9,16 @@ use std::pin::Pin;
 /// A future that a trait object can return.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// The body of an answer, as its pieces come.
+/// A streamed response body.
 pub type Body = Pin<Box<dyn Stream<Item = Result<Bytes, Error>> + Send>>;
 
-/// An answer.
+/// An HTTP response.
 pub type Response = http::Response<Body>;
 
-/// Carries one request to a server and brings its answer, whose body may go on for ever.
+/// Sends one request to a server and returns its response, whose body may be an endless stream.
 pub trait Transport: Send + Sync + 'static {
-    /// Sends a request. Its URI is a path with a query; the transport knows the server. An answer of any code is no
-    /// error; an error is that there is no answer.
+    /// Sends a request. Its URI is a path with a query, because the transport knows the server. It fails only if there
+    /// is no response, regardless of the status code.
     fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<Response, Error>>;
 }
 

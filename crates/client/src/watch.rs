@@ -7,7 +7,7 @@ use bytes::{Buf, BytesMut};
 use futures_util::StreamExt;
 use object::{Status, Value};
 
-/// What a watch tells.
+/// An event of a watch.
 #[derive(Clone, Debug, PartialEq)]
 pub enum WatchEvent {
     /// An object came, or came into the selection.
@@ -16,7 +16,7 @@ pub enum WatchEvent {
     Modified(Value),
     /// An object went, or left the selection: as it was last.
     Deleted(Value),
-    /// Everything up to this version was told.
+    /// All events up to this version were delivered.
     Bookmark(String),
 }
 
@@ -36,7 +36,7 @@ impl std::fmt::Debug for Watch {
 }
 
 impl Watch {
-    /// `identity` is what objects are called that come as mere metadata.
+    /// `identity` is the type to set on objects that arrive as metadata only.
     pub(crate) fn new(response: Response, identity: Option<Identity>) -> Self {
         Watch { body: response.into_body(), buffer: BytesMut::new(), searched: 0, identity }
     }

@@ -76,7 +76,7 @@ pub(crate) fn note(api: &Api, namespace: &str, name: &str, write: &Write<'_>, ou
 
 impl Written {
     fn note(&mut self, api: &Api, namespace: &str, name: &str, write: &Write<'_>, outcome: &Result<Value>) {
-        // Subresources such as `scale` and `eviction` answer with another kind.
+        // Subresources such as `scale` and `eviction` respond with another kind.
         let object = outcome.as_ref().ok().filter(|it| it.str_at(&["kind"]) == Some(&*api.resource().kind));
         if let (Write::Change(Some(named)), Some(object)) = (write, object) {
             let version = object.meta_str("resourceVersion");

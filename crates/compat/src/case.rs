@@ -1,4 +1,4 @@
-//! The cases: their files, and the references from one step to the answers before it.
+//! Case files, and the references from a step to earlier responses.
 
 use object::{Value, json};
 use regex::{Captures, Regex};
@@ -19,7 +19,7 @@ pub struct Theme {
 pub struct Case {
     /// The case's name, unique within its theme.
     pub id: String,
-    /// What it is about.
+    /// The description of the case.
     pub about: String,
     /// The case as it stands in the file.
     pub value: Value,
@@ -41,7 +41,7 @@ impl Case {
         self.value.get("hooks").is_some()
     }
 
-    /// Patterns whose matches in an answer are replaced by `<x>`.
+    /// Returns the patterns whose matches in a response are replaced by `<x>`.
     pub fn scrub(&self) -> Vec<Regex> {
         let patterns = self.value.get("scrub").and_then(Value::as_array).unwrap_or_default();
         patterns.iter().filter_map(Value::as_str).filter_map(|p| Regex::new(p).ok()).collect()
@@ -68,8 +68,8 @@ pub fn read(path: &Path) -> Result<Theme, String> {
 
 static REFERENCE: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"\{\{(.*?)\}\}").ok());
 
-/// Replaces `{{K.a.b}}` in all strings by that field of the answer to step K. A string that is nothing but a reference
-/// becomes the field itself, whatever its type.
+/// Replaces `{{K.a.b}}` in all strings with that field of the response to step K. A string that consists only of a
+/// reference becomes the field itself, with its type.
 pub fn fill(value: &Value, answers: &[Value]) -> Value {
     match value {
         Value::Object(members) => Value::Object(members.iter().map(|(k, v)| (k, fill(v, answers))).collect()),
@@ -101,7 +101,7 @@ fn fill_string(text: &str, answers: &[Value]) -> Value {
     filled.into_owned().into()
 }
 
-/// A field of an answer, null where it is missing; nothing when this is no reference to a step.
+/// Returns a field of a response, or null if it is missing. Returns `None` if this is not a reference to a step.
 fn look_up(reference: &str, answers: &[Value]) -> Option<Value> {
     let mut parts = reference.split('.');
     let step: usize = parts.next()?.parse().ok()?;

@@ -1,4 +1,4 @@
-//! A small HTTP client that keeps one connection and sends what it is told, well formed or not.
+//! A small HTTP client that keeps one connection and sends requests verbatim, even malformed ones.
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
@@ -16,7 +16,7 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 const PATIENCE: Duration = Duration::from_secs(90);
 /// How much is read from a connection at once, in bytes. TLS by itself reads four kilobytes at a time.
 const READS: usize = 32 * 1024;
-/// How many headers an answer may have; warnings are a header each.
+/// The maximum number of response headers. Each warning is a header.
 const MOST_HEADERS: usize = 5_000;
 
 /// Where a server is and how it is spoken to.
@@ -41,7 +41,7 @@ pub struct Request {
     pub body: Option<Vec<u8>>,
 }
 
-/// An answer in full.
+/// A complete response.
 #[derive(Clone, Debug)]
 pub struct Response {
     /// The code.
@@ -97,7 +97,7 @@ impl Client {
         Client { target, sender: None }
     }
 
-    /// Sends a request and reads the whole answer. A connection that was closed meanwhile is made anew once.
+    /// Sends a request and reads the whole response. It reconnects once if the connection was closed.
     pub async fn send(&mut self, request: &Request) -> Result<Response, String> {
         match self.attempt_in_time(request).await {
             Ok(response) => Ok(response),
@@ -108,7 +108,7 @@ impl Client {
         }
     }
 
-    /// Like [`Client::send`], but what fails is not tried again.
+    /// Like [`Client::send`], but without a retry.
     pub async fn send_once(&mut self, request: &Request) -> Result<Response, String> {
         let outcome = self.attempt_in_time(request).await;
         if outcome.is_err() {
@@ -127,7 +127,7 @@ impl Client {
         }
     }
 
-    /// Sends a request and gives the body while it comes, for a watch.
+    /// Sends a request and returns the body as a stream, for a watch.
     pub async fn stream(&mut self, request: &Request) -> Result<Incoming, String> {
         self.exchange(request).await.map(hyper::Response::into_body)
     }
@@ -138,7 +138,7 @@ impl Client {
         Ok(Response { code: parts.status.as_u16(), headers: parts.headers, body })
     }
 
-    /// Sends a request and gives the head of the answer as soon as it is there, with the body to come.
+    /// Sends a request and returns as soon as the response headers arrive.
     pub async fn exchange(&mut self, request: &Request) -> Result<hyper::Response<Incoming>, String> {
         if self.sender.as_ref().is_none_or(SendRequest::is_closed) {
             self.sender = Some(self.connect().await?);

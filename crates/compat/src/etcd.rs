@@ -1,4 +1,4 @@
-//! An etcd for a test: on free ports of loopback, with its data in a folder of its own, ended with the test.
+//! An etcd for one test, on free loopback ports and with its own data directory. It stops with the test.
 
 use crate::ports::free_port;
 use std::path::PathBuf;
@@ -11,7 +11,7 @@ pub struct Etcd {
     program: PathBuf,
     flags: Vec<String>,
     folder: TempDir,
-    /// Where it answers: `HOST:PORT`.
+    /// The client endpoint, as `HOST:PORT`.
     pub endpoint: String,
 }
 
@@ -69,7 +69,7 @@ impl Etcd {
         let _ = self.child.wait();
     }
 
-    /// Starts etcd anew after its end, with the data that it left, on the same port. False if that fails.
+    /// Restarts a stopped etcd with its data, on the same port. Returns false on failure.
     pub fn restart(&mut self) -> bool {
         self.kill();
         match spawn(&self.program, &self.flags) {

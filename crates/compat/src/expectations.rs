@@ -12,7 +12,7 @@ const SOMETIMES: &str = "sometimes";
 #[derive(Debug, Default)]
 pub struct KnownFailures(BTreeMap<String, String>);
 
-/// What came of a theme, beside what was expected.
+/// The results of a theme, compared with the expectations.
 #[derive(Debug, Default)]
 pub struct Verdict {
     /// How many cases passed.

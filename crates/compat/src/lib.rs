@@ -1,8 +1,8 @@
-//! Replays recorded requests against a server and compares the answers with those of a real one.
+//! Replays recorded requests against a server and compares the responses with those of kube-apiserver.
 //!
-//! A case file is `{"theme": NAME, "cases": [CASE...]}`; a case is a list of steps, each a request and the answer that a
-//! real server gave. [`run`] replays the cases of a file in parallel; [`expectations`] says which of them are known to
-//! fail. The crate is for tests only.
+//! A case file is `{"theme": NAME, "cases": [CASE...]}`. A case is a list of steps, each with a request and the
+//! recorded response. [`run`] replays the cases of a file in parallel, and [`expectations`] lists the known failures.
+//! The crate is for tests only.
 
 pub mod case;
 pub mod client;

@@ -1,4 +1,4 @@
-//! What differs from run to run is taken out of answers before they are compared.
+//! Removes the parts of responses that differ between runs before they are compared.
 
 use object::{Value, json};
 use regex::Regex;
@@ -31,8 +31,8 @@ pub fn scrub(text: &str) -> String {
     out
 }
 
-/// An answer without what differs from run to run: uids, versions, times and, unless `keep` names `managedFields`, field
-/// ownership; the status of a definition unless `keep` names `crdStatus`.
+/// Removes UIDs, versions and times from a response. Field ownership is also removed unless `keep` names
+/// `managedFields`, and the status of a CRD unless `keep` names `crdStatus`.
 pub fn normalise(answer: &Value, keep: &[&str]) -> Value {
     let mut out = walk(answer, keep);
     let kind = out.get("kind").and_then(Value::as_str).unwrap_or_default().to_owned();
@@ -59,7 +59,7 @@ pub fn normalise(answer: &Value, keep: &[&str]) -> Value {
     out
 }
 
-/// How old an object is depends on how fast it was asked for: every age in seconds is that of a new one.
+/// Replaces every age in seconds with that of a new object, because ages depend on timing.
 fn normalise_ages(table: &mut Value) {
     let columns = table.get("columnDefinitions").and_then(Value::as_array).unwrap_or_default();
     let ages: Vec<usize> = (0..columns.len()).filter(|i| columns[*i].str_at(&["name"]) == Some("Age")).collect();
@@ -145,7 +145,7 @@ fn is_true(value: &Value) -> bool {
     }
 }
 
-/// The parts of a value at a dotted path, where `*` stands for every item; null for what is not there.
+/// Returns the parts of a value at a dotted path, where `*` matches every item. Missing parts are null.
 pub fn pick(value: &Value, path: &str) -> Value {
     let (key, rest) = path.split_once('.').unwrap_or((path, ""));
     let deeper = |v: &Value| if rest.is_empty() { v.clone() } else { pick(v, rest) };

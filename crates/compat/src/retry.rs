@@ -19,7 +19,7 @@ pub fn retry(
     for (i, second) in indices.iter().zip(replay(&indices)) {
         let first = std::mem::replace(&mut outcomes[*i], second);
         if outcomes[*i].differences.is_empty() {
-            // Written directly, because the test harness hides what a passing test prints.
+            // Write directly, because the test harness hides the output of a passing test.
             let _ = writeln!(std::io::stderr(), "passed on retry: {}\n{}", first.id, first.differences.join("\n"));
             flaky.push(first.id);
         }

@@ -9,18 +9,18 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::OnceCell;
 
-/// What came of a case.
+/// The outcome of a case.
 #[derive(Debug)]
 pub struct Outcome {
     /// The case's name.
     pub id: String,
-    /// What it is about.
+    /// The description of the case.
     pub about: String,
     /// The differences, none when it passed.
     pub differences: Vec<String>,
 }
 
-/// Replays cases, `jobs` at a time, and gives their outcomes in the order of the cases.
+/// Replays cases, `jobs` at a time, and returns their outcomes in order.
 pub async fn replay(target: &Target, cases: Vec<Case>, jobs: usize) -> Vec<Outcome> {
     let count = cases.len();
     let queue =
@@ -51,7 +51,7 @@ pub async fn replay(target: &Target, cases: Vec<Case>, jobs: usize) -> Vec<Outco
     outcomes.into_iter().map(|(_, outcome)| outcome).collect()
 }
 
-/// Runs the steps, compares each answer, and removes what the case made.
+/// Runs the steps, compares each response, and deletes the objects that the case created.
 async fn run(client: &mut Client, case: &Case, hooks: &OnceCell<Hooks>) -> Result<Vec<String>, String> {
     let mut made = Vec::new();
     let differences = if case.has_hooks() {
@@ -83,7 +83,7 @@ async fn steps(
             continue;
         }
         let request = request(step, &answers)?;
-        // What took the recorded server its time may take this one longer, on a machine that has much to do.
+        // On a busy machine, this server may need longer than the recorded one did.
         let patience = if std::mem::take(&mut slept) && request.method == "GET" { EVENTUALLY } else { Duration::ZERO };
         let end = Instant::now() + patience;
         loop {
@@ -106,10 +106,10 @@ async fn steps(
     Ok(differences)
 }
 
-/// How long what follows a pause may take to become as recorded.
+/// The time within which the response after a pause must match the recording.
 const EVENTUALLY: Duration = Duration::from_secs(15);
 
-/// In what an answer differs from the recorded one.
+/// Returns the differences between a response and the recorded one.
 fn compare(
     step: &Value,
     response: &Response,
@@ -120,7 +120,7 @@ fn compare(
     let got = observe(step, response, answer, hooks, scrubs);
     let Some(want) = step.get("expect").filter(|_| !is_quiet(step)) else { return Vec::new() };
 
-    // Recorded answers carry the address of the server that gave them.
+    // Recorded responses contain the address of the recorded server.
     let mut want = scrub_all(want);
     if let (Some(how), Some(Value::Array(wanted))) = (step.get("received"), want.remove_at(&["received"])) {
         want.set_at(&["received"], arrange(how, wanted).into());
@@ -138,7 +138,7 @@ pub(crate) fn is_quiet(step: &Value) -> bool {
     step.get("quiet") == Some(&Value::Bool(true))
 }
 
-/// Returns what a step's `expect` is compared with.
+/// Returns the value to compare with a step's `expect`.
 pub(crate) fn observe(
     step: &Value,
     response: &Response,
@@ -172,7 +172,7 @@ pub(crate) fn pause(step: &Value) -> Option<Duration> {
     Some(Duration::from_secs_f64(seconds.clamp(0.0, 60.0)))
 }
 
-/// What the case's webhooks were asked, where the step compares that.
+/// Returns the requests that the case's webhooks received, if the step compares them.
 fn received(step: &Value, hooks: Option<(&Hooks, &str)>) -> Option<Vec<Value>> {
     let (how, (hooks, key)) = (step.get("received")?, hooks?);
     let keep = list(step, "keep");
@@ -283,7 +283,7 @@ pub(crate) async fn clean_up(client: &mut Client, mut made: Vec<String>) -> Resu
     Ok(())
 }
 
-/// Lists where two values differ, each place with what was wanted and what came.
+/// Lists the paths at which two values differ, with the expected and actual values.
 pub(crate) fn difference(path: &str, want: &Value, got: &Value, out: &mut Vec<String>) {
     match (want, got) {
         (Value::Object(a), Value::Object(b)) => {

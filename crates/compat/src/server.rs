@@ -1,4 +1,4 @@
-//! A server for a test: the built program on a free port, with its data in a folder of its own, ended with the test.
+//! A server for one test: the built binary on a free port, with its own data directory. It stops with the test.
 
 use crate::client::Target;
 use rustls::RootCertStore;
@@ -57,8 +57,7 @@ impl Server {
         let _ = self.child.wait();
     }
 
-    /// Starts the server anew after its end, with the data that it left, on another port. Gives how long it took until
-    /// the server was ready.
+    /// Restarts a stopped server with its data, on another port. Returns the time until it was ready.
     pub fn restart(&mut self) -> Result<Duration, String> {
         self.restart_on("127.0.0.1:0")
     }
@@ -82,7 +81,7 @@ impl Server {
         self.restart()
     }
 
-    /// Waits for the server's end by itself, at most so long; says whether it ended well.
+    /// Waits up to `patience` for the server to exit, and returns whether it succeeded.
     pub fn ended_within(&mut self, patience: Duration) -> Result<bool, String> {
         let start = Instant::now();
         loop {
@@ -96,7 +95,7 @@ impl Server {
         }
     }
 
-    /// The folder with the server's data.
+    /// Returns the server's data directory.
     pub fn folder(&self) -> &Path {
         self.folder.path()
     }
@@ -141,7 +140,7 @@ impl Drop for Manager {
     }
 }
 
-/// Starts the program and waits until it is ready; gives its URL.
+/// Starts the binary, waits until it is ready, and returns its URL.
 fn spawn(program: &Path, folder: &Path, flags: &[String], listen: &str) -> Result<(Child, String), String> {
     let mut child = Command::new(program)
         .args(["server", "--listen", listen])

@@ -1,4 +1,4 @@
-//! Decides what is confidential, for encryption at rest, traces, the audit log, statuses and the command line.
+//! Identifies confidential data for encryption at rest, traces, the audit log, statuses and the command line.
 //!
 //! - [`HOLDERS`] are the resources that keep copies of Secrets.
 //! - [`Exposure`] specifies the fields of an object that a record may show.

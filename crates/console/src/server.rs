@@ -48,7 +48,7 @@ const SECURITY_HEADERS: [(&str, &str); 6] = [
     ("x-content-type-options", "nosniff"),
 ];
 
-/// What a console shows.
+/// The content of a console.
 pub struct Options {
     /// The cluster, unless the console shows only a trace.
     pub cluster: Option<Cluster>,

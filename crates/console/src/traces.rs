@@ -61,7 +61,7 @@ pub(crate) fn report_json(directory: &Path) -> std::result::Result<String, analy
     }
 }
 
-/// Returns as JSON what a timeline adds to an earlier one, which it must extend.
+/// Returns as JSON the additions of a timeline to an earlier one, which it must extend.
 pub(crate) fn additions_json(timeline: &Timeline, earlier: &Timeline) -> String {
     fn after<'a, T>(all: &'a [T], earlier: &[T]) -> &'a [T] {
         all.get(earlier.len()..).unwrap_or_default()

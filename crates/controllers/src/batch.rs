@@ -9,7 +9,7 @@ use std::time::Duration;
 const PER_WRITE: Duration = Duration::from_millis(5);
 /// The number of objects to which [`PER_WRITE`] applies.
 pub(crate) const FEW: usize = 10;
-/// The delay for every other object, which is about thirty times what reading it from a cache takes.
+/// The delay for every other object, which is about thirty times the duration of a cache read.
 const PER_READ: Duration = Duration::from_micros(100);
 const LONGEST: Duration = Duration::from_secs(15);
 

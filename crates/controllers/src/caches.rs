@@ -1,4 +1,4 @@
-//! One cache a resource, whoever asks.
+//! Shared caches, one for each resource.
 
 use client::cache::Selection;
 use client::{Cache, Client, Resource};
@@ -11,7 +11,7 @@ use std::sync::{Arc, Weak};
 pub(crate) struct Caches(Mutex<HashMap<(Resource, Selection), Weak<Cache>>>);
 
 impl Caches {
-    /// The cache of a selection of a resource; opened if nobody holds it.
+    /// Returns the cache of a selection of a resource, and opens it if necessary.
     pub(crate) fn get(&self, client: &Client, resource: &Resource, selection: Selection) -> Arc<Cache> {
         let mut held = self.0.lock();
         let slot = held.entry((resource.clone(), selection.clone())).or_default();

@@ -1,4 +1,4 @@
-//! What controllers are given.
+//! The dependencies of controllers.
 
 use crate::autoscaler::AutoscalerSettings;
 use crate::caches::Caches;
@@ -18,14 +18,14 @@ pub(crate) fn paged(metadata_only: bool) -> ListParams {
     ListParams { metadata_only, limit: 250, ..ListParams::default() }
 }
 
-/// What the controllers need to know of the cluster.
+/// The cluster settings that the controllers need.
 #[derive(Clone)]
 pub struct Settings {
     /// The time.
     pub clock: Clock,
     /// The authority of the server's certificate, in PEM form; empty where there is none.
     pub root_ca: String,
-    /// The authority that signs what CertificateSigningRequests ask for; without one nothing is signed.
+    /// The CA that signs CertificateSigningRequests. Without one, nothing is signed.
     pub authority: Option<Arc<Authority>>,
     /// The settings of simulated workloads.
     pub simulated: Simulated,
@@ -46,7 +46,7 @@ impl Default for Settings {
     }
 }
 
-/// What controllers are given. Cheap to clone.
+/// The dependencies of controllers. Cloning is cheap.
 #[derive(Clone)]
 pub struct Context {
     server: Arc<Server>,
@@ -201,7 +201,7 @@ impl Context {
         &self.settings.clock
     }
 
-    /// What is known of the cluster.
+    /// Returns the cluster settings.
     pub fn settings(&self) -> &Settings {
         &self.settings
     }

@@ -1,4 +1,4 @@
-//! What a controller is.
+//! The controller interface.
 
 use crate::context::Context;
 use client::cache::Selection;
@@ -18,11 +18,11 @@ pub trait Controller: Send + Sync + Sized + 'static {
     /// The longest wait after failures.
     const LONGEST_WAIT: Duration = client::queue::LONGEST_WAIT;
 
-    /// Makes the controller: opens its caches and says which of their changes mean work.
+    /// Creates the controller, opens its caches and registers the handlers that enqueue work.
     fn new(wiring: &mut Wiring) -> Self;
 
-    /// Does the work for one key; no two calls for the same key overlap. The caches were filled before the first call.
-    /// Gives after which time there will be work again; after an error there is, ever later.
+    /// Reconciles one key. Calls for the same key never overlap, and the caches are synced before the first call.
+    /// Returns the requeue delay. Errors are retried with exponential backoff.
     fn sync(&self, key: &str) -> impl Future<Output = Result<Option<Duration>>> + Send;
 }
 
@@ -49,7 +49,7 @@ impl Wiring {
         Wiring { context, queue, caches: Vec::new(), handlers: Vec::new() }
     }
 
-    /// What the controller is given.
+    /// Returns the controller's dependencies.
     pub fn context(&self) -> &Context {
         &self.context
     }
@@ -71,7 +71,7 @@ impl Wiring {
         cache
     }
 
-    /// Calls this for every change in a cache, beginning with what is there. It should only put keys into the queue.
+    /// Calls `handler` for every change in a cache, starting with the existing objects. It should only enqueue keys.
     pub fn on(&mut self, cache: &Arc<Cache>, handler: impl Fn(&Change, &Queue) + Send + Sync + 'static) {
         self.handlers.push((cache.clone(), Box::new(handler)));
     }

@@ -1,4 +1,4 @@
-//! Which nodes the spec of a pod asks for, and which taints it bears.
+//! The nodes that a Pod's spec selects, and the taints that it tolerates.
 
 use kinds::read::Read;
 use object::Value;
@@ -18,7 +18,7 @@ pub(crate) fn tolerates(toleration: &Value, taint: &Value) -> bool {
         }
 }
 
-/// Whether a node is what the selector and the required affinity of a pod's spec ask for.
+/// Returns whether a node matches the selector and the required affinity of a Pod's spec.
 pub(crate) fn is_selected(spec: &Value, node: &Value) -> bool {
     let labels = node.sub("metadata").members("labels");
     if !spec.members("nodeSelector").iter().all(|(key, value)| labels.get(key) == Some(value)) {

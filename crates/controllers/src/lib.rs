@@ -18,8 +18,8 @@
 //! # });
 //! ```
 //!
-//! A controller changes objects by requests to the server as everybody does; they only have no socket between.
-//! The rules of a controller (what to create, what to delete, which status) are functions without I/O.
+//! A controller changes objects through API requests like any other client, but without a socket. Its rules for
+//! creation, deletion and status are functions without I/O.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod autoscaler;

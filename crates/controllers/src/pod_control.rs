@@ -1,4 +1,4 @@
-//! How controllers make and delete pods, with the events that they tell of it.
+//! Creates and deletes Pods for controllers, and records events.
 
 use client::events::{EventType, Recorder};
 use client::resources::PODS;
@@ -6,7 +6,7 @@ use client::{Api, Client, DeleteParams, Error, Patch, PatchParams, Result};
 use object::{Value, map};
 use runtime::internal::controller::Handle;
 
-/// Makes and deletes pods for their owners, who are told of it by events.
+/// Creates and deletes Pods, and records events on their owners.
 #[derive(Clone, Debug)]
 pub struct PodControl {
     api: Api,
@@ -54,13 +54,13 @@ impl PodControl {
         }
     }
 
-    /// Takes a finalizer off a pod. Gives the pod as it is then, or nothing if it is gone.
+    /// Removes a finalizer from a Pod. Returns the updated Pod, or `None` if it is gone.
     pub async fn release(&self, pod: &Value, finalizer: &str) -> Result<Option<Value>> {
         let patch = map! { "metadata" => map! { "$deleteFromPrimitiveList/finalizers" => vec![finalizer] } };
         self.patch(pod, patch.into()).await
     }
 
-    /// Changes a pod by a strategic merge patch. Gives the pod as it is then, or nothing if it is gone.
+    /// Applies a strategic merge patch to a Pod. Returns the updated Pod, or `None` if it is gone.
     pub async fn patch(&self, pod: &Value, patch: Value) -> Result<Option<Value>> {
         let patch = Patch::Strategic(patch);
         match self.api.patch(pod.namespace(), pod.name(), &patch, &PatchParams::default()).await {

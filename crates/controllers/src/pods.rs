@@ -1,4 +1,4 @@
-//! What controllers ask of pods, whoever owns them.
+//! Predicates on Pods that all controllers share.
 
 use jiff::Timestamp;
 use kinds::read::Read;
@@ -79,7 +79,8 @@ pub fn compare_for_removal(a: &Value, b: &Value) -> Ordering {
     removal_rank(a).cmp(&removal_rank(b))
 }
 
-/// Sorts before what is kept longer: unassigned, pending, unready, ready for a shorter time, restarted more often, younger.
+/// Ranks Pods for removal. These sort first: unassigned, pending, unready, ready for a shorter time, restarted more
+/// often, younger.
 fn removal_rank(pod: &Value) -> impl Ord + '_ {
     let assigned = !pod.sub("spec").text("nodeName").is_empty();
     let phase = match phase(pod) {

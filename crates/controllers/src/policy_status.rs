@@ -1,5 +1,5 @@
-//! `validatingadmissionpolicy-status-controller`: says in the status of a ValidatingAdmissionPolicy what is odd about its
-//! expressions, given the schemas of what it is about.
+//! `validatingadmissionpolicy-status-controller`: type-checks the expressions of a ValidatingAdmissionPolicy against
+//! the schemas of its resources, and reports warnings in its status.
 
 use crate::context::Context;
 use crate::controller::{Controller, Wiring};

@@ -4,10 +4,10 @@ use crate::context::Context;
 use crate::controller::Controller;
 use crate::runner::{Running, run};
 
-/// What a controller is for.
+/// The area of a controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Area {
-    /// What every cluster needs.
+    /// Controllers that every cluster needs.
     Base,
     /// Workloads: Deployments, Jobs, Services and the like.
     Workloads,
@@ -20,7 +20,7 @@ pub enum Area {
 pub struct Entry {
     /// Upstream's name, as in `--controllers`.
     pub name: &'static str,
-    /// What it is for.
+    /// Its area.
     pub area: Area,
     /// Starts it; nothing for those that run inside the server itself.
     pub(crate) start: Option<fn(&Context) -> Running>,

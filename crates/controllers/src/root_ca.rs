@@ -80,7 +80,7 @@ fn wanted(certificate: &str) -> Value {
     )
 }
 
-/// Whether the ConfigMap says what it should, and nothing else.
+/// Returns whether the ConfigMap has exactly the expected data.
 fn is_right(held: &Value, certificate: &str) -> bool {
     held.get("data").and_then(Value::as_object) == Some(&data(certificate))
         && held.annotation(DESCRIPTION) == Some(DESCRIPTION_TEXT)

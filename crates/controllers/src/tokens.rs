@@ -1,5 +1,4 @@
-//! `serviceaccount-token-controller`: fills the Secrets that ask for the token of a service account, and deletes them
-//! with the account.
+//! `serviceaccount-token-controller`: fills the token Secrets of a ServiceAccount, and deletes them with it.
 
 use crate::context::Context;
 use crate::controller::{Controller, Wiring};
@@ -82,7 +81,7 @@ impl Tokens {
         Handle::new(&self.context.api(&SECRETS), secret.clone()).delete(DeleteParams::default()).await.map(drop)
     }
 
-    /// Puts into a Secret what it lacks.
+    /// Adds the missing data to a Secret.
     async fn fill(&self, secret: &Value, account: &str) -> Result<()> {
         if Lacks::of(secret, &self.context.settings().root_ca).is_nothing() {
             return Ok(());
@@ -141,7 +140,7 @@ impl Tokens {
     }
 }
 
-/// What a token Secret lacks.
+/// The data that a token Secret lacks.
 #[derive(Debug, PartialEq, Eq)]
 struct Lacks {
     authority: bool,

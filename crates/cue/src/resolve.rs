@@ -68,7 +68,7 @@ impl Resolver<'_> {
         Ok(())
     }
 
-    /// Resolves the operands of `expr`, and returns what replaces the expression itself.
+    /// Resolves the operands of `expr`, and returns the replacement for the expression itself.
     fn replacement(&mut self, expr: &mut Expr) -> Parsed<Option<ExprKind>> {
         match &mut expr.kind {
             ExprKind::Identifier(name) => return self.identifier(name, expr.at).map(Some),

@@ -1,4 +1,4 @@
-//! What the fields of built-in kinds are, in words: the texts that `kubectl explain` shows.
+//! The descriptions of the fields of built-in kinds, which `kubectl explain` shows.
 //!
 //! The texts come from the types of the crate `k8s-openapi`, which is read when this crate is built. Those of the newest
 //! Kubernetes version serve for all. They lie compressed in the program and are unpacked on demand.

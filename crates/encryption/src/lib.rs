@@ -19,7 +19,7 @@ use store::{Decoded, TransformError, Transformer};
 /// The start of every encrypted value.
 const ENCRYPTED: &str = "k8s:enc:";
 
-/// What encryption needs to know about the store's keys and values.
+/// The layout of the store's keys and values, as far as encryption needs it.
 #[derive(Clone, Copy)]
 pub struct Layout {
     /// Returns the resource that a storage key belongs to.

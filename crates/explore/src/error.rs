@@ -22,7 +22,7 @@ pub enum Error {
     /// The scenario fails without any perturbation.
     #[error("the undisturbed run failed: {reason}\n{output}")]
     Undisturbed {
-        /// What went wrong, and the remedy.
+        /// The cause and the remedy.
         reason: String,
         /// The operator's last output, with a heading.
         output: String,

@@ -1,4 +1,4 @@
-//! What is injected into a run.
+//! The faults that are injected into a run.
 
 use crate::state::Symptom;
 use serde::{Deserialize, Serialize};

@@ -35,7 +35,7 @@ func init() {
 }
 "#;
 
-/// What the kustomization of the project in the working directory deploys.
+/// The objects that the kustomization of the project in the working directory deploys.
 pub(crate) struct Project {
     /// Its objects, except for the manager's Deployment and the kinds that other products define.
     pub setup: Action,
@@ -43,7 +43,7 @@ pub(crate) struct Project {
     pub service_account: String,
     /// The environment of the manager's container.
     pub variables: Vec<(String, OsString)>,
-    /// What was left out.
+    /// Warnings about the parts that were left out.
     pub warnings: Vec<String>,
     arguments: Vec<String>,
 }

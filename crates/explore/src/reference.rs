@@ -39,7 +39,7 @@ impl Reference {
         }
     }
 
-    /// Returns what a perturbed run has to reach.
+    /// Returns the states that a perturbed run has to reach.
     pub fn guide(&self, runner: &Runner<'_>, perturbation: &Perturbation) -> Result<Guide, Error> {
         let Some(actions) = perturbation.early_step.then(|| self.alternative(perturbation.step)).flatten() else {
             return Ok(guide(&self.runs.read(), None));
@@ -82,7 +82,7 @@ impl Reference {
     }
 }
 
-/// Returns what some complete runs predict. There must be at least one.
+/// Returns the prediction from some complete runs. There must be at least one.
 pub(crate) fn guide(runs: &[Recording], alternative: Option<&Recording>) -> Guide {
     let checkpoints: Vec<_> = runs.iter().map(|run| run.checkpoints.as_slice()).collect();
     Guide {

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 /// The number of requests that a finding shows between two steps or faults.
 const MAX_REQUESTS: usize = 4;
 
-/// The findings, and what was left out.
+/// The findings, and the limits of the result.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
@@ -22,7 +22,7 @@ pub struct Report {
     pub runs: usize,
     /// The number of planned perturbations.
     pub planned: usize,
-    /// The number of those that were injected and judged.
+    /// The number of those that were injected and evaluated.
     pub tested: usize,
     /// The perturbations whose write did not occur, or whose next step could not be taken early.
     pub inapplicable: Vec<String>,
@@ -30,7 +30,7 @@ pub struct Report {
     pub not_run: usize,
     /// The fields that differ between undisturbed runs, and whose values are not compared.
     pub masked: BTreeSet<String>,
-    /// Whatever else limits the result.
+    /// Other limits of the result.
     pub warnings: BTreeSet<String>,
 }
 

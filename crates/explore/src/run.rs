@@ -30,7 +30,7 @@ const KOPF_BACKOFF: Duration = Duration::from_secs(60);
 const MAX_EXTRA_WRITES: usize = 20;
 const LOG: &str = "operator.log";
 
-/// What the runs of an exploration share.
+/// The state that the runs of an exploration share.
 pub(crate) struct Runner<'a> {
     pub environment: &'a Environment,
     pub scenario: &'a Scenario,
@@ -43,7 +43,7 @@ pub(crate) struct Runner<'a> {
     pub runs: AtomicUsize,
 }
 
-/// What earlier runs predict. With it, a step ends as soon as the expected state is reached.
+/// The prediction from earlier runs. With it, a step ends as soon as the expected state is reached.
 pub(crate) struct Guide {
     pub baseline: Baseline,
     /// The last step that it predicts.

@@ -1,4 +1,4 @@
-//! What the user does, and the sequences that are derived from it.
+//! The user's actions, and the sequences that are derived from them.
 
 use crate::Error;
 use crate::edit::Edit;
@@ -27,7 +27,7 @@ pub struct Scenario {
     pub setup: Vec<PathBuf>,
     /// The steps.
     pub steps: Vec<Step>,
-    /// What is not compared.
+    /// The fields and objects that are not compared.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ignore: Vec<Ignore>,
     /// Further kinds whose objects must not be recreated.

@@ -30,7 +30,7 @@ pub struct Comparison {
     pub masked: Vec<String>,
 }
 
-/// Compares a trace with references. What differs between the references is masked.
+/// Compares a trace with references. Differences between the references are masked.
 pub fn compare(references: &[PathBuf], trace: &Path, ignore: Vec<Ignore>) -> Result<Comparison, Error> {
     let rules = Rules { ignore, ..Rules::default() };
     let expected = references.iter().map(|path| read(path, &rules)).collect::<Result<Vec<_>, _>>()?;

@@ -37,7 +37,7 @@ pub enum Verdict {
 pub struct Doubt {
     /// The name by which the user can accept it, if that is possible.
     pub limit: Option<Limit>,
-    /// What has happened, and the remedy.
+    /// The cause and the remedy.
     pub message: String,
 }
 
@@ -59,7 +59,7 @@ pub enum Limit {
     MissingWork,
 }
 
-/// What the generated edits have shown about a field. If a field has several edits, the last variant counts.
+/// The result of the generated edits of a field. If a field has several edits, the last variant counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Coverage {

@@ -126,8 +126,8 @@ fn simple_element(kind: u8, text: &str) -> Option<PathElement> {
     }
 }
 
-/// Upstream reads every number of a key as a float, which conflicts then print (`1e+06`). Integers that a float cannot
-/// hold stay what they are, so that the ownership of such items is not lost.
+/// Upstream reads every number in a key as a float, which conflicts then print (`1e+06`). Integers that a float cannot
+/// represent are preserved, so that the ownership of such items is not lost.
 fn number_as_read(value: Value) -> Value {
     match value {
         Value::Int(i) if i.unsigned_abs() <= 1 << 53 => Value::Float(i as f64),

@@ -1,11 +1,11 @@
-//! Field ownership: who set which field of an object, and what server-side apply makes of that.
+//! Field ownership: which manager set each field of an object, and how server-side apply uses that.
 //!
 //! * [`path`], [`set`]: paths into an object, and sets of them;
 //! * [`fields_v1`]: the wire form of a set;
 //! * [`schema`], [`openapi`]: how the values of a kind merge, and where that comes from;
 //! * [`typed`]: operations on values by their schema: validate, compare, merge, remove;
-//! * [`managed`]: the managers of an object, and what each write does to them;
-//! * [`explain`]: the owners of an object's fields, and what an apply would do, for people.
+//! * [`managed`]: the managers of an object, and the effect of each write on them;
+//! * [`explain`]: human-readable views of the owners of fields and of the effect of an apply.
 //!
 //! It behaves as structured-merge-diff v4.6 and the `managedfields` package of Kubernetes 1.33, texts included.
 //!

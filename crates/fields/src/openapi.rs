@@ -5,9 +5,9 @@ use compact_str::CompactString;
 use object::{Map, Value};
 use std::collections::BTreeMap;
 
-/// The schema of a custom resource from the `openAPIV3Schema` of one version of its definition. `apiVersion`, `kind`
-/// and `metadata` are typed here and in embedded resources whatever the schema says. `preserve_unknown_fields` is the
-/// definition's old field of this name.
+/// Builds the schema of a custom resource from the `openAPIV3Schema` of one CRD version. `apiVersion`, `kind` and
+/// `metadata` always have their standard types, here and in embedded resources. `preserve_unknown_fields` is the
+/// deprecated CRD field of that name.
 ///
 /// ```
 /// use fields::{openapi, typed};
@@ -42,10 +42,10 @@ pub fn definitions_schema(definitions: &Map, root: &str) -> Option<TypeSchema> {
     Some(c.builder.build(root))
 }
 
-/// What a new, empty object of a built-in kind has in it besides `apiVersion` and `kind`: upstream creates the Go
-/// struct, and every field of it that is written even when empty is there before anybody set it, so that its creator
-/// does not own it. Those are the structs held by value (`default: {}`), and all required fields: null where they are
-/// lists, maps or pointers. `None` where there is no definition `root`.
+/// Returns the content of a new, empty object of a built-in kind, other than `apiVersion` and `kind`. Upstream starts
+/// from the Go struct, so fields that are written even when empty already exist and the creator does not own them.
+/// These are the structs held by value (`default: {}`) and all required fields, which are null for lists, maps and
+/// pointers. Returns `None` if `root` is not defined.
 pub fn empty_object(definitions: &Map, root: &str) -> Option<Value> {
     Some(empty_struct(definitions, definitions.get(root)?, root, 0))
 }
@@ -186,7 +186,7 @@ impl<'d> Converter<'d> {
         ListType { element, kind: list_kind(schema) }
     }
 
-    /// Types what every object has.
+    /// Adds the types of the fields that every object has.
     fn type_as_object(&mut self, atom: &mut Atom) {
         if let Some(map) = &mut atom.map {
             for (name, ty) in [("apiVersion", self.string), ("kind", self.string), ("metadata", self.metadata)] {
@@ -211,7 +211,7 @@ fn is_true(schema: &Map, key: &str) -> bool {
     schema.get(key) == Some(&Value::Bool(true))
 }
 
-/// Whether a map type is atomic; `None` where the schema says nothing.
+/// Returns whether a map type is atomic, or `None` if the schema does not specify it.
 fn map_type(schema: &Map) -> Option<bool> {
     match schema.get("x-kubernetes-map-type")?.as_str()? {
         "atomic" => Some(true),
@@ -220,7 +220,7 @@ fn map_type(schema: &Map) -> Option<bool> {
     }
 }
 
-/// `x-kubernetes-list-type`, else what strategic merge patches do.
+/// Reads `x-kubernetes-list-type`, falling back to the strategic merge patch strategy.
 fn list_kind(schema: &Map) -> ListKind {
     if let Some(kind) = schema.get("x-kubernetes-list-type").and_then(Value::as_str) {
         let keys = || {

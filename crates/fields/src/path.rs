@@ -6,7 +6,7 @@ use object::{Value, go};
 use std::cmp::Ordering;
 use std::fmt;
 
-/// One step into an object: how a child is chosen within what holds it.
+/// One step of a path, which selects a child of a container.
 ///
 /// Elements are ordered as upstream orders them: fields, then list-map keys, then set values, then indices; numbers
 /// compare by value, so `1` and `1.0` are the same element.

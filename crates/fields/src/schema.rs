@@ -20,7 +20,7 @@ pub struct TypeSchema {
     deduced: bool,
 }
 
-/// What a value may be. Several may be allowed at once; the value decides which one counts.
+/// The forms that a value may have. If several are allowed, the value determines which one applies.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Atom {
     /// The scalar it may be.
@@ -133,14 +133,14 @@ impl MapType {
         self.fields.is_empty()
     }
 
-    /// The type of what stands at a name, declared or not.
+    /// Returns the type of a field, whether it is declared or not.
     pub fn type_of(&self, name: &str) -> Option<TypeId> {
         self.field(name).map(|f| f.ty).or(self.element)
     }
 }
 
-/// Of the length and the bytes at both ends, which tell nearly all names apart. Schemas come from administrators and have
-/// few fields, so that nothing is gained by making names collide.
+/// Hashes the length and the bytes at both ends, which distinguish nearly all names. Schemas come from administrators
+/// and have few fields, so deliberate collisions are not a concern.
 fn hash(name: &str) -> u32 {
     let bytes = name.as_bytes();
     let ends = match (bytes.first_chunk(), bytes.last_chunk(), bytes.first_chunk(), bytes.last_chunk()) {
@@ -155,7 +155,7 @@ fn hash(name: &str) -> u32 {
 }
 
 impl TypeSchema {
-    /// The schema of what has no schema: maps merge key by key, lists are atomic.
+    /// Returns the schema for untyped values: maps merge key by key, and lists are atomic.
     pub fn deduced() -> Self {
         TypeSchema { deduced: true, ..SchemaBuilder::new().build(DEDUCED) }
     }
@@ -165,7 +165,7 @@ impl TypeSchema {
         self.root
     }
 
-    /// What a type allows.
+    /// Returns the forms that a type allows.
     pub fn atom(&self, ty: TypeId) -> &Atom {
         &self.atoms[ty.0 as usize]
     }
@@ -202,7 +202,7 @@ impl Default for SchemaBuilder {
 }
 
 impl SchemaBuilder {
-    /// A builder that knows the two types of what is not described.
+    /// Creates a builder with the two types for untyped values.
     pub fn new() -> Self {
         let any = |element, atomic| Atom {
             scalar: Some(Scalar::Untyped),

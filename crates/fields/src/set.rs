@@ -19,7 +19,7 @@ pub struct Node {
     pub element: PathElement,
     /// Whether the path that ends here is in the set.
     pub member: bool,
-    /// What is in the set below.
+    /// The members below this one.
     pub children: FieldSet,
 }
 
@@ -128,7 +128,7 @@ impl FieldSet {
         }
     }
 
-    /// What is in either set.
+    /// Returns the members of either set.
     pub fn union(&self, other: &FieldSet) -> FieldSet {
         if other.is_empty() {
             return self.clone();
@@ -168,7 +168,7 @@ impl FieldSet {
         FieldSet { nodes }
     }
 
-    /// What is in both sets; elements are those of `self`.
+    /// Returns the members of both sets, with the path elements of `self`.
     pub fn intersection(&self, other: &FieldSet) -> FieldSet {
         let mut out = FieldSet::new();
         if !self.is_empty() && !other.is_empty() {
@@ -181,12 +181,12 @@ impl FieldSet {
         out
     }
 
-    /// What is in `self` and not in `other`. A member of `other` does not take away what is below it.
+    /// Returns the members of `self` that are not in `other`. A member of `other` does not remove its descendants.
     pub fn difference(&self, other: &FieldSet) -> FieldSet {
         self.subtract(other, false)
     }
 
-    /// What is in `self` and neither in `other` nor below a member of `other`.
+    /// Returns the members of `self` that are neither in `other` nor below one of its members.
     pub fn recursive_difference(&self, other: &FieldSet) -> FieldSet {
         self.subtract(other, true)
     }
@@ -208,7 +208,7 @@ impl FieldSet {
         out
     }
 
-    /// Takes the members of `other` away, and with `recursive` what is below them.
+    /// Removes the members of `other`, and with `recursive` also their descendants.
     pub(crate) fn take_away(&mut self, other: &FieldSet, recursive: bool) {
         let mut emptied = false;
         for b in &other.nodes {
@@ -266,7 +266,7 @@ impl FieldSet {
         out
     }
 
-    /// The members' paths: on each level the members first, then what is below, as upstream walks a set.
+    /// Returns the paths in upstream's order: on each level, the members come before their descendants.
     pub fn paths(&self) -> Vec<FieldPath> {
         let mut out = Vec::new();
         self.collect(&mut Vec::new(), &mut out);
@@ -323,9 +323,9 @@ fn zip<'s>(a: &'s FieldSet, b: &'s FieldSet, mut visit: impl FnMut(Option<&'s No
 /// Which fields an endpoint may own at all; the rest is taken out of every comparison and set.
 #[derive(Clone, Debug, PartialEq)]
 pub enum FieldFilter {
-    /// Everything but these fields and what is below them (upstream's reset fields).
+    /// Everything except these fields and their descendants (upstream's reset fields).
     Exclude(FieldSet),
-    /// Only what one of these patterns leads to: the steps towards it, itself, and all below it.
+    /// Only the fields that match one of these patterns, with their ancestors and descendants.
     Include(Vec<Vec<Pattern>>),
 }
 

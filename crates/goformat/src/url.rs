@@ -7,7 +7,7 @@ use crate::quote;
 pub struct Url {
     /// The scheme in lower case; empty in a relative reference.
     pub scheme: String,
-    /// What follows the scheme if it does not start with a slash, as in `mailto:a@b`.
+    /// The part after the scheme if it does not start with a slash, as in `mailto:a@b`.
     pub opaque: String,
     /// `user` or `user:password`, escaped as Go prints it.
     pub user: Option<String>,
@@ -15,9 +15,9 @@ pub struct Url {
     pub host: String,
     /// The path with its escapes.
     pub escaped_path: String,
-    /// What follows `?`.
+    /// The part after `?`.
     pub query: Option<String>,
-    /// What follows `#`, unescaped.
+    /// The part after `#`, unescaped.
     pub fragment: Option<String>,
     /// `scheme:/path`, which is not equal to `scheme:///path`.
     omit_host: bool,

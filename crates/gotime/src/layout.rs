@@ -216,7 +216,7 @@ pub fn zone_name(t: &ZonedDateTime) -> String {
     t.time_zone().to_offset_info(t.timestamp()).abbreviation().to_owned()
 }
 
-/// What has been read of a time.
+/// The components of a time that have been parsed.
 struct Fields {
     year: i64,
     month: i64,
@@ -361,7 +361,7 @@ fn read(part: Part<'_>, f: &mut Fields, rest: &mut &str, after: &str) -> Option<
         Part::ZeroMinute => f.minute = fixed(rest, 2)?,
         Part::Second | Part::ZeroSecond => {
             f.second = if part == Part::Second { loose(rest)? } else { fixed(rest, 2)? };
-            // A fraction may follow that the layout does not tell of.
+            // A fraction may follow even if the layout has none.
             let expected = matches!(next_element(after), Some(("", Part::Fraction { .. }, _)));
             if !expected && rest.starts_with(['.', ',']) {
                 let digits = rest[1..].bytes().take_while(u8::is_ascii_digit).count();

@@ -27,10 +27,10 @@ use crate::run::{Done, Work, digest, manager};
 use crate::secrets;
 use crate::tracking::{self, Operations, Others};
 
-/// When what waits for others is looked at again.
+/// The retry delay for a target that waits for others.
 pub(crate) const SOON: Duration = Duration::from_secs(2);
 
-/// What one attempt came to.
+/// The outcome of one attempt.
 enum Attempt {
     /// The target is done with.
     Done(Box<Done>),
@@ -44,7 +44,7 @@ impl Attempt {
     }
 }
 
-/// What is written, and on which grounds.
+/// A planned write and its basis.
 struct Plan<'a> {
     live: Option<&'a Value>,
     created: bool,
@@ -53,7 +53,7 @@ struct Plan<'a> {
 }
 
 impl Work<'_> {
-    /// Applies one target; what became of it is in its item.
+    /// Applies one target, and records the outcome in its item.
     pub async fn apply(&self, mut item: Item, desired: &Desired) -> Done {
         let key = item.identity.object();
         let manager = manager(self.parent, &item);
@@ -213,7 +213,7 @@ impl Work<'_> {
         let written = match self.write(target, desired, &plan, rivals).await {
             Ok(written) => written,
             Err(error) if cluster::is_namespace_gone(&error) => return Attempt::done(Done::dropped(0)),
-            // A conditional target is decided on anew in the next run, with everything that belongs to it.
+            // A conditional target is evaluated again from the start in the next run.
             Err(error) if error.is_conflict() && FieldConflict::read(&error).is_empty() && !conditional => {
                 return Attempt::Again(error);
             }
@@ -282,7 +282,7 @@ impl Work<'_> {
         }
     }
 
-    /// What keeps the target from being applied, although nothing is wrong.
+    /// Returns the reason, other than an error, why the target cannot be applied.
     fn hindrance(&self, item: &Item, desired: &Desired, live: Option<&Value>) -> Option<Done> {
         let live_version = live.map_or("", |live| live.meta_str("resourceVersion"));
         if desired.rendered_from.as_ref().is_some_and(|version| version != live_version) {
@@ -322,7 +322,7 @@ impl Work<'_> {
                 object.set_at(&["metadata", "resourceVersion"], live.meta_str("resourceVersion").into());
             }
         }
-        // What is believed absent is never taken from somebody who made it meanwhile.
+        // If the object is believed absent, never force: another client may have created it meanwhile.
         let force = desired.policy.force && plan.live.is_some();
         if let Some(live) = plan.live.filter(|_| force && !plan.created && self.parent.family == Family::ResourcePermit)
         {
@@ -366,10 +366,12 @@ impl Work<'_> {
         }
     }
 
-    /// What was believed absent was made by somebody else at the same moment, and now has fields of both.
+    /// Handles an object that was believed absent but that another client created concurrently. It now has the fields
+    /// of both.
     async fn lost_race(&self, target: Target<'_>, desired: &Desired, written: &Value, writes: &mut usize) -> Attempt {
         let item = target.item.clone();
-        // The mark of who made it as well, which is somebody else: times, of one second each, would not tell.
+        // Also withdraw the creator mark, because another client created the object. Timestamps have a resolution of
+        // one second and cannot show that.
         if let Err(error) = self.take_fields(target, written).await {
             return Attempt::done(self.request_failed(item, "applying object failed", &error));
         }
@@ -426,7 +428,7 @@ impl Work<'_> {
         Done::kept(item, 0)
     }
 
-    /// A condition said no: content stays as it is, while the policy is carried out on what is the parent's.
+    /// Handles a false condition. The content is unchanged, but the policy still applies to an object of the parent.
     async fn skip(
         &self,
         target: Target<'_>,
@@ -485,7 +487,7 @@ impl Work<'_> {
         self.noting(id, self.cluster.patch(id, &Patch::Json(operations.into()), &params)).await
     }
 
-    /// Applies nothing but the identity: all fields of the parent that nobody else owns go. Never makes an object.
+    /// Applies only the identity, which removes all fields that the parent alone owns. It never creates an object.
     pub(crate) async fn take_fields(&self, target: Target<'_>, live: &Value) -> Result<Value, Error> {
         // The recorded version may no longer be served.
         let id = &Identity::of(live).unwrap_or_else(|| target.item.identity.clone());

@@ -1,4 +1,5 @@
-//! Clean-up on behalf of a tenant. It finishes when the tenant has lost its permissions, but overrides no other refusal.
+//! Cleanup on behalf of a tenant. It finishes when the tenant has lost its permissions, but overrides no other
+//! rejection.
 
 use std::sync::Arc;
 
@@ -109,8 +110,8 @@ fn forbidden(message: String) -> Error {
     Status::new(403, "Forbidden", message).into()
 }
 
-/// Asks the API server whether the user of a client has the permission for a verb on an object. A 403 alone does not tell a
-/// missing permission from a rejection by admission.
+/// Checks with the API server whether the user of a client has the permission for a verb on an object. A 403 alone does
+/// not distinguish a missing permission from a rejection by admission.
 async fn is_authorized(client: &Client, verb: &str, id: &Identity) -> Result<bool, Error> {
     let resource = client.preferred_resource(&id.kind.group, &id.kind.kind).await?;
     let resource = resource.ok_or_else(|| Error::Content(format!("the kind {} is not served", id.kind)))?;

@@ -1,4 +1,4 @@
-//! What the keeper asks of a cluster.
+//! The keeper's interface to a cluster.
 
 use client::{
     Api, BoxFuture, Client, DeleteParams, Error, List, ListParams, Patch, PatchParams, Resource, WatchEvent,
@@ -9,7 +9,7 @@ use object::{Status, Value};
 
 use crate::identity::{Identity, Kind};
 
-/// The answer to one request.
+/// The response to one request.
 pub type Answer<'a, T> = BoxFuture<'a, Result<T, Error>>;
 
 /// How many objects come in one piece of a list.
@@ -24,7 +24,7 @@ pub enum Scope {
     Cluster,
 }
 
-/// What a deletion did.
+/// The result of a deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Deleted {
     /// The object is gone.
@@ -60,8 +60,8 @@ pub trait Cluster: Send + Sync {
     /// for no token, the next one for the token of the page before.
     fn list_metadata<'a>(&'a self, kind: &'a Kind, selector: &'a str, token: &'a str) -> Answer<'a, List>;
 
-    /// What happens to those objects after `resource_version`. The stream ends when the server ends it, and then, or
-    /// after an error, may be opened again where it left off; after one that is expired only after another list.
+    /// Watches those objects after `resource_version`. When the stream ends or fails, it can be resumed from its last
+    /// version. An expired version requires a relist.
     fn watch_metadata<'a>(&'a self, kind: &'a Kind, selector: &'a str, resource_version: &'a str)
     -> Answer<'a, Events>;
 }
@@ -113,7 +113,7 @@ impl Cluster for Client {
         Box::pin(async move {
             let delete = |api: Api| async move { api.delete(&id.namespace, &id.name, params).await };
             let answer = in_any_version(self, &id.kind, delete).await?;
-            // What is deleted at once is answered by a status, or by the object without a time of deletion.
+            // An immediate deletion returns a Status, or the object without a deletion timestamp.
             let waits = answer.at(&["metadata", "deletionTimestamp"]).is_some();
             Ok(if waits { Deleted::Waiting } else { Deleted::Gone })
         })

@@ -26,7 +26,7 @@ struct Displaced {
 pub(crate) fn record(object: &mut Value, live: &Value, result: &Value, manager: &str) {
     let Some(key) = annotation(manager).filter(|_| live.str_at(&["kind"]) != Some("Secret")) else { return };
     let mut all = read(live.annotation(&key));
-    // What healing replaces may have been derived from the permit's own values.
+    // The values that drift correction replaces may have been derived from the permit's own.
     if all.is_empty() && managed::applied(live, manager).is_none() {
         let fields = managed::applied(result, manager).and_then(|entry| entry.get("fieldsV1"));
         compare(&mut Vec::new(), [live, result], fields, &mut all);

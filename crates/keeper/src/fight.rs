@@ -19,7 +19,7 @@ pub(crate) struct Fight {
 impl Fight {
     /// The object was repaired.
     pub fn repaired(&mut self, now: Timestamp) {
-        // After a wait the window begins anew at its end, or a long wait would always look like peace.
+        // The window restarts at the end of a wait. Otherwise, a long wait would always look like a quiet period.
         let quiet = WINDOW.saturating_add(self.wait());
         self.repairs = if now.duration_since(self.last) > quiet { 1 } else { self.repairs.saturating_add(1) };
         self.last = now;

@@ -1,4 +1,4 @@
-//! Uses the watches to tell whether a copy of an object is still current, so that it need not be read again.
+//! Uses the watches to determine whether a copy of an object is still current, so that it need not be read again.
 
 use crate::identity::Identity;
 use crate::keeper::Keeper;

@@ -58,7 +58,7 @@ impl Identity {
         (!name.is_empty()).then(|| Identity { kind, namespace: object.namespace().into(), name: name.into() })
     }
 
-    /// The object, whatever the version.
+    /// Returns the version-independent key of the object.
     pub fn object(&self) -> ObjectKey {
         ObjectKey {
             group: self.kind.group.clone(),
@@ -87,7 +87,7 @@ impl fmt::Display for Identity {
     }
 }
 
-/// An object, whatever the version in which it is written: two items with one key are about one object.
+/// The version-independent identity of an object. Two items with the same key refer to the same object.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ObjectKey {
     /// The group.

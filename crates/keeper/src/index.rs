@@ -1,5 +1,5 @@
-//! What the keeper knows of all objects under management: who claims them, how they were last seen, how often they had
-//! to be repaired. Memory grows with the inventories, not with the cluster.
+//! The index of all managed objects: their claims, their last observed state, and how often they were repaired. Its
+//! memory grows with the inventories, not with the cluster.
 
 mod claims;
 mod drift;
@@ -27,7 +27,7 @@ pub(crate) struct Claim {
     pub parent: Arc<str>,
     /// The field manager; shared by the claims in one namespace.
     pub manager: Arc<str>,
-    /// Whether the item says that its parent created the object, and would not leave it behind as an orphan.
+    /// Whether the item records that its parent created the object, and would not orphan it.
     pub created: bool,
     /// Whether `created` is recorded, so that a crash does not lose it.
     pub is_recorded: bool,
@@ -37,9 +37,9 @@ pub(crate) struct Claim {
     pub leaving: Option<Timestamp>,
     /// Whether the parent is releasing the object with the policy `Orphan`.
     pub orphans: bool,
-    /// A digest of what was last applied; 0 if it is not known.
+    /// A digest of the last applied content, or 0 if it is unknown.
     pub content: u64,
-    /// Somebody else changed or deleted the object since: what was applied last need not be there any more.
+    /// Whether another client has since changed or deleted the object, so that the applied content may be gone.
     pub disturbed: bool,
 }
 
@@ -48,11 +48,11 @@ struct Entry {
     claims: Vec<Claim>,
     /// The object as it was after the keeper's last write or look; `None` while it is not known to be as it should be.
     clean: Option<Seen>,
-    /// What a watch told while a write was under way.
+    /// The state that a watch reported during a write.
     during_write: Option<Box<Seen>>,
     /// Whether the list that is under way has it.
     is_listed: bool,
-    /// That a watch told during a write that the object is gone: its last state, if that was told.
+    /// Set if a watch reported the object's deletion during a write. It holds the last state, if that was reported.
     gone_during_write: Option<Option<Box<Seen>>>,
     /// Writes under way.
     writing: u32,
@@ -95,8 +95,8 @@ pub(crate) struct Index {
 }
 
 impl Index {
-    /// Replaces the claims of a parent. `claims` are the objects, the version in which they are written and the claims;
-    /// what is known of a claim that stays stays known.
+    /// Replaces the claims of a parent. `claims` lists each object, its API version and the claim. A claim that remains
+    /// keeps its state.
     pub fn claim(&mut self, parent: &Arc<str>, claims: Vec<(ObjectKey, CompactString, Claim)>) {
         let before = self.parents.remove(parent).unwrap_or_default();
         let mut now: HashMap<ObjectKey, Vec<Claim>> = HashMap::with_capacity(claims.len());
@@ -158,7 +158,7 @@ impl Index {
         }
     }
 
-    /// Gives up the claims of a parent that `keep` does not want, told by object and manager.
+    /// Drops the claims of a parent for which `keep`, called with the object and the manager, returns false.
     pub fn retain(&mut self, parent: &str, keep: impl Fn(&ObjectKey, &str) -> bool) {
         let Some((parent, keys)) = self.parents.remove_entry(parent) else { return };
         let mut kept = HashSet::with_capacity(keys.len());
@@ -235,8 +235,8 @@ impl Index {
         self.objects.len()
     }
 
-    /// Whether nothing has to be asked: a watch covers the kind, the object is as it was left, and `content` is what
-    /// was applied last.
+    /// Returns whether no request is needed: a watch covers the kind, the object is unchanged, and `content` was
+    /// applied last.
     pub fn is_settled(&self, key: &ObjectKey, manager: &str, content: u64) -> bool {
         let kind = (key.group.clone(), key.kind.clone());
         self.kinds.get(&kind).is_some_and(|watched| watched.is_live)
@@ -315,7 +315,7 @@ impl Index {
         }
     }
 
-    /// What `manager` applied last; 0 if it is not known.
+    /// Returns the digest of the content that `manager` applied last, or 0 if it is unknown.
     pub fn content(&self, key: &ObjectKey, manager: &str) -> u64 {
         self.claims(key).find(|claim| *claim.manager == *manager).map_or(0, |claim| claim.content)
     }

@@ -6,10 +6,10 @@ use object::{Map, Value};
 use crate::identity::{Identity, Kind};
 use crate::policy::{Deletion, Policy};
 
-/// What is known of one target: what it is, where it comes from, whose it is, when it was applied.
+/// The record of one target: its identity, origin, owner and time of application.
 ///
-/// The items of a parent are its inventory: the only record of what it has to clean up one day. An item is written
-/// before its target is, and goes after the target has gone.
+/// The items of a parent are its inventory, the only record of the objects that it must eventually clean up. An item is
+/// written before its target, and is removed after it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Item {
     /// The target. Cluster-scoped targets have no namespace.
@@ -18,18 +18,19 @@ pub struct Item {
     pub tenant: CompactString,
     /// The place in the parent from which it was rendered, for example `0/raw-1`: for people only.
     pub origin: CompactString,
-    /// Tells the items of one parent about one object apart; nearly always 0. Part of the field manager's name.
+    /// Distinguishes the items of one parent for the same object, and is nearly always 0. It is part of the field
+    /// manager's name.
     pub slot: u32,
-    /// What became of it.
+    /// Its outcome.
     pub state: State,
 }
 
-/// What became of a target.
+/// The outcome of a target.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct State {
     /// Whether it is as it should be; `None` as long as nothing was tried.
     pub ready: Option<bool>,
-    /// What is wrong, or why nothing was done; empty when all is well.
+    /// The error, or the reason why nothing was done. It is empty on success.
     pub message: String,
     /// When its content was last applied (RFC 3339); `None` if it never was.
     pub last_apply: Option<CompactString>,

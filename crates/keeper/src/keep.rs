@@ -1,5 +1,5 @@
-//! For controllers that write their objects in another way than [`Keeper::reconcile`] does, but want them watched: they
-//! claim objects, note their writes, and hear of what others do by [`Keeper::drifted`].
+//! This is for controllers that write their objects without [`Keeper::reconcile`] but want them watched. They claim
+//! objects, record their writes, and learn of drift through [`Keeper::drifted`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::keeper::{Keeper, Shared};
 use crate::seen::Seen;
 
 impl Keeper {
-    /// Replaces what `parent` claims. What is known of an object that stays claimed stays known.
+    /// Replaces the claims of `parent`. An object that stays claimed keeps its state.
     pub fn claim_objects<'a>(&self, parent: &str, objects: impl IntoIterator<Item = &'a Identity>) {
         let key: Arc<str> = Arc::from(parent);
         let claims = objects.into_iter().map(|id| {
@@ -34,8 +34,8 @@ impl Keeper {
         self.shared.watching.notify_one();
     }
 
-    /// Whether an object need not be asked for: a watch covers its kind, nobody changed it, and `content` (a digest,
-    /// not 0) is what `parent` settled last.
+    /// Returns whether an object need not be read: a watch covers its kind, it is unchanged, and `parent` last settled
+    /// it with `content`, a nonzero digest.
     pub fn is_settled(&self, parent: &str, id: &Identity, content: u64) -> bool {
         self.shared.index.lock().is_settled(&id.object(), parent, content)
     }
@@ -52,8 +52,8 @@ impl Keeper {
         index.applied(&key, parent, content, false);
     }
 
-    /// A digest of the versions of all that `parent` claims, as watches tell them: while it stays the same, nobody changed
-    /// anything, statuses neither. `None` unless watches cover everything and all of it is settled.
+    /// Returns a digest of the watched versions of all objects that `parent` claims. While it is the same, none of them
+    /// has changed, including their statuses. Returns `None` unless all of them are watched and settled.
     pub fn versions(&self, parent: &str) -> Option<u64> {
         self.shared.index.lock().versions(parent)
     }
@@ -65,8 +65,8 @@ impl Keeper {
         Some(Duration::try_from(until.duration_since(now)).unwrap_or_default())
     }
 
-    /// Does work that looks at an object or writes it, and gives it as it then is (`None` if it is gone or unknown): an
-    /// event that a watch tells meanwhile is not taken for somebody else's, unless it is a later one.
+    /// Runs work that reads or writes an object and returns its resulting state, or `None` if it is gone or unknown. A
+    /// watch event during the work counts as drift only if it is newer than that state.
     pub async fn noting<E>(
         &self,
         id: &Identity,
@@ -81,7 +81,7 @@ impl Keeper {
     }
 }
 
-/// Notes the end of a write, even if whoever waited for it went away.
+/// Records the end of a write, even if its future is dropped.
 struct WriteEnds<'a> {
     shared: &'a Shared,
     key: &'a ObjectKey,

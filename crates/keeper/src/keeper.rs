@@ -1,4 +1,4 @@
-//! The engine: what is declared is applied, what is no longer declared is released, what others change is put back.
+//! The engine. It applies declared objects, releases those that are no longer declared, and corrects drift.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -23,8 +23,8 @@ use crate::policy::Policy;
 use crate::prune::{Guard, Rules};
 use crate::tracking;
 
-/// Decides from the live object (`None` if there is none) whether a target may be applied. An error is not shown: it
-/// could hold what the object holds.
+/// Decides from the live object, if there is one, whether a target may be applied. Errors are not shown, because they
+/// could contain the object's data.
 pub type Condition = Arc<dyn Fn(Option<&Value>) -> Result<bool, String> + Send + Sync>;
 
 /// One rendered target.
@@ -36,9 +36,9 @@ pub struct Desired {
     pub tenant: CompactString,
     /// The place in the parent from which it was rendered.
     pub origin: CompactString,
-    /// What its block asks for.
+    /// The policy of its block.
     pub policy: Policy,
-    /// What its block's condition says.
+    /// The condition of its block.
     pub condition: Option<Condition>,
     /// If the live object went into the rendering, the version that was seen; empty if there was none.
     pub rendered_from: Option<CompactString>,
@@ -47,7 +47,7 @@ pub struct Desired {
 /// How much of the parent's targets a run is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extent {
-    /// All of them: what is in the inventory and not among the desired is released.
+    /// All of them. Items of the inventory that are not desired are released.
     Whole,
     /// Some of them: nothing is released. For a new namespace, or objects that drifted.
     Part,
@@ -55,21 +55,22 @@ pub enum Extent {
     DryRun,
 }
 
-/// What a run is to do.
+/// The input of a run.
 pub struct Run<'a> {
     /// Who declares it.
     pub parent: &'a Parent,
     /// The inventory as it was recorded last.
     pub inventory: Vec<Item>,
-    /// What is declared. A run is only started when all of it could be rendered: what failed to render is not missing.
+    /// The declared objects. A run starts only if all could be rendered, so that a rendering failure never looks like a
+    /// removal.
     pub desired: Vec<Desired>,
     /// How much of it this is.
     pub extent: Extent,
-    /// Whether everything is asked for, even what a watch says is unchanged.
+    /// Whether to read every object, even those that a watch reports as unchanged.
     pub verify: bool,
 }
 
-/// What a run did.
+/// The outcome of a run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Outcome {
     /// The inventory as it is to be recorded now.
@@ -88,7 +89,7 @@ pub struct Outcome {
     pub retry_after: Option<Duration>,
 }
 
-/// Records an inventory in the parent's status. It must be durable when it is answered.
+/// Records an inventory in the parent's status. It must be durable when the call returns.
 pub trait Journal: Send + Sync {
     /// Records `items`, and sets the parent's finalizer. It is called before the write for a target that is new or has
     /// become an orphan, and before another parent releases an object that it hands over.
@@ -129,7 +130,7 @@ pub struct Keeper {
 
 pub(crate) struct Shared {
     pub index: Mutex<Index>,
-    /// The kinds under management, or what is delayed, may have changed.
+    /// Signals that the managed kinds or the delayed work may have changed.
     pub watching: Notify,
     /// Something drifted.
     pub drifted: Notify,
@@ -161,8 +162,8 @@ impl Keeper {
         Keeper { shared: Arc::new(shared) }
     }
 
-    /// Makes known what a parent manages. At the start of a program this is done for all parents before the first run,
-    /// so that no run takes an object away from a parent that is yet unknown.
+    /// Registers the inventory of a parent. On start, do this for all parents before the first run, so that no run
+    /// takes an object from a parent that is still unknown.
     pub fn load(&self, parent: &Parent, inventory: &[Item]) {
         let items = inventory.iter().map(|item| (item, false, item.state.may_protect()));
         self.claim(parent, items, true);
@@ -206,7 +207,7 @@ impl Keeper {
         self.shared.held.lock().clone()
     }
 
-    /// Forgets a parent that is gone, with what it claimed.
+    /// Forgets a deleted parent and its claims.
     pub fn forget(&self, parent: &str) {
         self.set_restricted(parent, false);
         self.shared.held.lock().remove(parent);
@@ -215,7 +216,7 @@ impl Keeper {
         self.shared.watching.notify_one();
     }
 
-    /// The keys of the parents that protect an object from now on, although no status may say so yet.
+    /// Returns the keys of the parents that protect an object from now on, even if no status shows that yet.
     pub fn protectors(&self, object: &ObjectKey) -> Vec<Arc<str>> {
         self.shared.index.lock().protectors(object)
     }
@@ -235,7 +236,7 @@ impl Keeper {
         self.shared.index.lock().live_kinds()
     }
 
-    /// Waits until objects of some parent are no longer as they were left. Everything is told once, to one caller.
+    /// Waits until the objects of some parent have drifted. Each drift is reported once, to one caller.
     pub async fn drifted(&self) -> Drift {
         loop {
             let next = self.shared.index.lock().next_drift();
@@ -246,12 +247,12 @@ impl Keeper {
         }
     }
 
-    /// Carries out what is declared: records what is new, applies, then releases what is no longer wanted. The caller
+    /// Records new items, applies the declared objects, and then releases those that are no longer wanted. The caller
     /// records the outcome's items afterwards.
     ///
-    /// Runs of one parent do not overlap; runs of several parents may. Every failure of a target is noted in its item
-    /// and stops no other; the only error is that the inventory could not be recorded: then nothing was written that it
-    /// should have said before.
+    /// Runs of one parent do not overlap, but runs of different parents may. The failure of a target is recorded in its
+    /// item and does not stop the others. The only error is a failure to record the inventory, in which case no
+    /// unrecorded object was written.
     pub async fn reconcile(
         &self,
         cluster: &dyn Cluster,

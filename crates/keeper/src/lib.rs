@@ -1,15 +1,15 @@
-//! The managed-resource engine: what is declared stays as declared.
+//! The managed-resource engine, which keeps objects in their declared state.
 //!
-//! A *parent* (a tenant's resources, a permit) declares objects. The [`Keeper`] makes the cluster so: it applies what is
-//! declared by server-side apply, lets go of what no longer is, and puts back what others change, told by one
-//! metadata-only watch for each kind under management.
+//! A *parent*, such as a TenantResource or a permit, declares objects. The [`Keeper`] applies them with server-side
+//! apply, releases those that are no longer declared, and corrects drift. It detects drift with one metadata-only watch
+//! for each managed kind.
 //!
-//! * [`Keeper`], [`Run`], [`Outcome`]: the engine, a run for one parent, and what came of it;
+//! * [`Keeper`], [`Run`], [`Outcome`]: the engine, a run for one parent, and its result;
 //! * [`Item`]: an entry of the inventory, recorded through the [`Journal`] before its target is written;
 //! * [`Parent`], [`Naming`], [`Family`]: who declares, under which field manager and labels;
-//! * [`Desired`], [`Policy`], [`Condition`]: what is declared, and what may be done for it;
+//! * [`Desired`], [`Policy`], [`Condition`]: a declared object, and the actions that are allowed for it;
 //! * [`plan`], [`tracking`], [`matching`], [`managed`]: the decisions, as pure functions;
-//! * [`Cluster`]: what the keeper asks of a cluster.
+//! * [`Cluster`]: the keeper's interface to a cluster.
 //!
 //! ```
 //! use keeper::{Naming, Policy};

@@ -1,4 +1,4 @@
-//! What `metadata.managedFields` tells of who manages an object.
+//! Reads the managers of an object from `metadata.managedFields`.
 
 use object::{Map, Value};
 
@@ -9,7 +9,7 @@ pub fn applied<'a>(live: &'a Value, manager: &str) -> Option<&'a Value> {
     entries(live).iter().find(|entry| is_applied_by(entry, manager))
 }
 
-/// When `manager` last changed something by apply, as the object says.
+/// Returns the time at which an apply by `manager` last changed the object.
 pub fn last_apply<'a>(live: &'a Value, manager: &str) -> Option<&'a str> {
     applied(live, manager)?.get("time")?.as_str()
 }
@@ -24,8 +24,8 @@ pub fn owns_provenance(live: &Value, manager: &str) -> bool {
     applied(live, manager).is_some_and(|entry| keys(entry, "labels").iter().any(|key| key == names::CREATED_BY))
 }
 
-/// Whether an object that `manager` just applied, and believed absent, was indeed made by that apply: then nobody else
-/// owns anything of it.
+/// Returns whether an object that was believed absent was indeed created by the apply of `manager`. It then has no
+/// other owner.
 pub fn is_sole(live: &Value, manager: &str) -> bool {
     entries(live).iter().all(|entry| is_applied_by(entry, manager))
 }
@@ -41,8 +41,8 @@ pub fn inherits(live: &Value, heir: &str, leaving: &str) -> bool {
     owns_provenance(live, heir) && came_first_without(live, heir, leaving)
 }
 
-/// Returns whether later writes cannot change what [`came_first`] says of `manager`. Anyone who writes in the second of the
-/// creation looks like the creator, and an apply that changed nothing has no time.
+/// Returns whether later writes cannot change the result of [`came_first`] for `manager`. Any writer in the second of
+/// the creation looks like the creator, and an apply that changed nothing has no time.
 pub(crate) fn is_origin_final(live: &Value, manager: &str, now: jiff::Timestamp) -> bool {
     let created = live.meta_str("creationTimestamp").parse::<jiff::Timestamp>();
     applied(live, manager).is_some_and(|entry| is_first(live, entry))

@@ -18,10 +18,9 @@ pub struct Matched {
 
 /// Finds for each of `rendered` (items with the identity, tenant, origin and an empty state) its entry of the inventory.
 ///
-/// What counts is the object, not the place in the parent: a target that moved to another block, or is written in
-/// another version of its kind, is still the same entry, and nothing is deleted and made again. Several targets of one
-/// object (a raw item and a generator that each render a part) are told apart by their slots; those that render from
-/// the place they had before keep theirs.
+/// Items match by object, not by their position in the parent. A target that moves to another block or API version is
+/// still the same entry, and is not recreated. Slots distinguish several targets for one object, such as a raw item and
+/// a generator that each render a part. Targets that render from the same position as before keep their slots.
 pub fn match_items(inventory: Vec<Item>, rendered: Vec<Item>) -> Matched {
     let mut known: HashMap<ObjectKey, Vec<Item>> = HashMap::with_capacity(inventory.len());
     for mut item in inventory {

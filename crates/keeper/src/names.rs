@@ -9,7 +9,7 @@ use compact_str::CompactString;
 pub const CREATED_BY: &str = "projectcapsule.dev/created-by";
 /// Label: the family that manages the object.
 pub const MANAGED_BY: &str = "projectcapsule.dev/managed-by";
-/// Value of [`MANAGED_BY`] on what another controller keeps as it is: that is adopted by nobody.
+/// The value of [`MANAGED_BY`] on objects that another controller manages. They are never adopted.
 pub const OF_ANOTHER: &str = "controller";
 /// Label: the family that protects the object.
 pub const PROTECTED_BY: &str = "projectcapsule.dev/protected-by";
@@ -54,7 +54,7 @@ pub fn is_tracking_label(key: &str) -> bool {
     matches!(key, CREATED_BY | MANAGED_BY | PROTECTED_BY | LEGACY) || key.starts_with(PROTECTION_PREFIX)
 }
 
-/// The controllers that mark what they manage, each with its own value of the tracking labels.
+/// The controllers that mark their managed objects, each with its own value of the tracking labels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Family {
     /// TenantResource and GlobalTenantResource.
@@ -67,7 +67,7 @@ impl Family {
     /// Every family.
     pub const ALL: [Family; 2] = [Family::Replications, Family::ResourcePermit];
 
-    /// What the label `app.kubernetes.io/managed-by` says on what the family renders, if it does.
+    /// Returns the value of `app.kubernetes.io/managed-by` on the objects that the family renders, if it sets one.
     pub fn application(self) -> Option<&'static str> {
         match self {
             Family::Replications => None,
@@ -101,7 +101,7 @@ pub enum Naming {
     },
 }
 
-/// What every manager of a permit begins with.
+/// The prefix of every permit's field manager.
 const PERMIT_PREFIX: &str = "projectcapsule.dev/resource/resourcepermit/";
 
 impl Naming {
@@ -113,8 +113,8 @@ impl Naming {
 
     /// The field manager for a target in `namespace` (empty for a cluster-scoped one) that was rendered for `tenant`.
     ///
-    /// It does not depend on the place of the item in its parent, only on `slot`, which distinguishes one parent's items
-    /// for the same object. It never exceeds [`MANAGER_LENGTH`]: what is too long is hashed.
+    /// It does not depend on the position of the item in its parent, only on `slot`, which distinguishes one parent's
+    /// items for the same object. A name longer than [`MANAGER_LENGTH`] is hashed.
     pub fn manager(&self, namespace: &str, tenant: &str, slot: u32) -> String {
         match self {
             Naming::Replication { namespace: parent, name } => {

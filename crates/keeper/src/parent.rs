@@ -5,10 +5,10 @@ use object::Value;
 
 use crate::names::{Family, Naming};
 
-/// What manages a set of targets. Everything about it that the keeper has to know.
+/// The object that manages a set of targets, as far as the keeper needs to know it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Parent {
-    /// Its name within one keeper; never that of another parent, never changing. Also what drift is reported under.
+    /// Its unique and immutable name within one keeper. Drift is reported under this key.
     pub key: CompactString,
     /// The family whose labels its targets carry.
     pub family: Family,
@@ -18,6 +18,6 @@ pub struct Parent {
     pub owner_reference: Option<Value>,
     /// The user name of the service account that writes its protected targets, for the annotation of permits.
     pub service_account: Option<String>,
-    /// What becomes of items of older versions, which have no stored policy: whether the object is deleted.
+    /// Whether to delete the objects of items from older versions, which have no stored policy.
     pub prune_without_policy: bool,
 }

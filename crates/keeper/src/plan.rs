@@ -1,4 +1,4 @@
-//! What to do with one target: pure functions of the live object, the inventory and the policy.
+//! The decisions on one target, as pure functions of the live object, the inventory and the policy.
 
 use compact_str::CompactString;
 use object::Value;
@@ -24,10 +24,10 @@ pub struct Target<'a> {
     pub parent: &'a Parent,
 }
 
-/// What other claims on the object mean for this one.
+/// The effect of other claims on the object on this one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rivals {
-    /// Another item says that it created the object, and stays.
+    /// Whether another item, which remains, records that it created the object.
     pub created: bool,
     /// The item that created the object is being released, or was: the object is handed over.
     pub handed_over: bool,
@@ -35,10 +35,10 @@ pub struct Rivals {
 
 /// Whether `target` created the object that lives, rather than adopted it.
 ///
-/// The inventory knows, unless a crash came between the write and its record. Then the object tells: its provenance is
-/// part of what the parent applied when it made it, or shares with the parent, of whatever family, that made it and left.
-/// The label alone proves nothing; nor does the inventory, once the object was replaced by one that bears no trace of the
-/// parent.
+/// The inventory records this, unless a crash came between the write and its record. In that case the object shows it:
+/// the provenance label is among the fields that the parent applied on creation, or that it shares with a former parent
+/// of any family that created it. The label alone proves nothing. Neither does the inventory, once the object has been
+/// replaced by one with no trace of the parent.
 pub fn is_created(live: &Value, target: Target<'_>, rivals: Rivals) -> bool {
     let Target { item, manager, .. } = target;
     if rivals.handed_over {
@@ -51,15 +51,16 @@ pub fn is_created(live: &Value, target: Target<'_>, rivals: Rivals) -> bool {
         || !rivals.created && managed::owns_provenance(live, manager) && managed::came_first(live, manager)
 }
 
-/// Whether the object bears a trace of the parent: fields it applied, or the mark of its making where the inventory
-/// says that it made it. An object without is a replacement that somebody else made.
+/// Returns whether the object has a trace of the parent: applied fields, or the creation mark if the inventory records
+/// the creation. An object without one is a replacement that another client created.
 pub fn is_ours(live: &Value, target: Target<'_>) -> bool {
     let Target { item, manager, parent } = target;
     managed::applied(live, manager).is_some()
         || item.state.created && live.label(tracking::CREATED_BY) == Some(parent.family.label())
 }
 
-/// Whether `target` may be applied to what lives: `created` of the outcome, or why not.
+/// Decides whether `target` may be applied to the live object. Returns `created` for the outcome, or the reason why
+/// not.
 pub fn adopt(live: Option<&Value>, target: Target<'_>, creation: Creation, rivals: Rivals) -> Result<bool, String> {
     let Some(live) = live else { return Ok(true) };
     if is_created(live, target, rivals) {
@@ -93,9 +94,9 @@ pub(crate) fn is_unrecorded(live: &Value, Target { manager, parent, .. }: Target
         && !managed::owns_provenance(live, manager)
 }
 
-/// Whether a conflict about fields may be settled by force although the policy does not ask for it: when those who own
-/// the fields only edited what this parent created (drift, to be repaired), changed nothing but tracking, or are
-/// leaving. Whoever applies declaratively or scales keeps what he has.
+/// Returns whether a field conflict may be forced although the policy does not request it. That is the case if the
+/// other owners only edited an object that this parent created (drift), changed only tracking, or are leaving. A
+/// manager that applies or scales keeps its fields.
 pub fn is_drift(
     live: &Value,
     created: bool,
@@ -113,7 +114,7 @@ pub fn is_drift(
 /// Who else wants an object that a parent lets go of.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Heirs {
-    /// Nobody.
+    /// There are none.
     #[default]
     None,
     /// Another item that was not applied yet, or did not record yet that the object is its own: it is given time to take
@@ -123,7 +124,7 @@ pub enum Heirs {
     Holding,
 }
 
-/// What releasing a target takes.
+/// The action that releases a target.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Release {
     /// Nothing: the object is gone, or is not the parent's.
@@ -157,7 +158,7 @@ pub fn deletion(Item { state, .. }: &Item, parent: &Parent) -> Deletion {
     }
 }
 
-/// Returns what releasing `target` takes if nothing else is known about it. `live` is the object as it is.
+/// Returns the action that releases `target` if nothing else is known about it. `live` is the current object.
 ///
 /// `family_protects`: another of the parent's family protects the object.
 pub fn release(
@@ -187,7 +188,7 @@ pub fn release(
 /// The message of an item whose object is being deleted.
 pub(crate) const DELETING: &str = "waiting for resource deletion";
 
-/// What the other claims on an object mean for its release.
+/// The effect of the other claims on an object on its release.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Sharing {
     pub heirs: Heirs,
@@ -234,7 +235,8 @@ pub(crate) fn disowning(verdict: Verdict, live: &Value, target: Target<'_>, shar
     }
 }
 
-/// What a condition that says no leaves to do: the tracking that follows the policy, on an object that is the parent's.
+/// Returns the work that remains if a condition is false: updating the tracking of the parent's object to match the
+/// policy.
 pub fn skip(live: Option<&Value>, target: Target<'_>, policy: Policy, family_protects: bool) -> Option<Operations> {
     let live = live.filter(|live| managed::applied(live, target.manager).is_some())?;
     let mut operations = tracking::reprotect(live, target.parent, policy.protect, family_protects);

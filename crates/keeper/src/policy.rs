@@ -1,18 +1,18 @@
-//! What a block of resources asks for: who may own an object, and what becomes of it.
+//! The policy of a block of resources: who may own an object, and how it is released.
 
 use object::{Map, Value};
 
 /// Whether an object that somebody else made may be managed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Creation {
-    /// Only what the parent itself creates.
+    /// Only objects that the parent itself creates.
     #[default]
     Owner,
-    /// What exists is adopted, what does not is created.
+    /// Existing objects are adopted, and missing ones are created.
     Merge,
 }
 
-/// What becomes of an object that its parent no longer wants.
+/// The treatment of an object that its parent no longer wants.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Deletion {
     /// A created object is deleted, an adopted one loses the parent's fields.
@@ -31,7 +31,7 @@ pub struct Policy {
     pub protect: bool,
     /// Whether fields are taken from other managers.
     pub force: bool,
-    /// What becomes of the object when the parent lets go of it.
+    /// The treatment of the object when the parent releases it.
     pub deletion: Deletion,
 }
 
@@ -42,7 +42,7 @@ impl Default for Policy {
 }
 
 impl Policy {
-    /// Reads `policy` of a specification or a status; what is missing or unknown has its default.
+    /// Reads the `policy` of a spec or a status. Missing and unknown values get their defaults.
     pub fn read(policy: &Value) -> Self {
         let text = |key| policy.get(key).and_then(Value::as_str);
         let flag = |key, default| policy.get(key).and_then(Value::as_bool).unwrap_or(default);

@@ -257,7 +257,7 @@ pub(crate) struct Done {
     pub writes: usize,
     pub fought_over: bool,
     pub retry_after: Option<Duration>,
-    /// Whether the object was handed over, which its inventory does not say yet.
+    /// Whether the object was handed over, which its inventory does not record yet.
     pub inherited: bool,
     /// Whether the target has to be applied again, after the item has been recorded with its policy.
     pub needs_record: bool,

@@ -1,4 +1,4 @@
-//! How an object was last seen: a few numbers that tell whether it changed, and whether that matters.
+//! The last observed state of an object: a few numbers that show whether it changed, and whether that matters.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -7,7 +7,7 @@ use object::{Value, json};
 
 use crate::identity::ObjectKey;
 
-/// The state of an object, as far as its metadata tells.
+/// The state of an object, as far as its metadata shows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Seen {
     version: CompactString,

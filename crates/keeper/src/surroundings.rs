@@ -23,7 +23,7 @@ pub trait Surroundings: Send + Sync {
 pub struct Survey {
     /// The completed facts.
     pub facts: Facts,
-    /// What the removal waits for, if it has to.
+    /// The reason why the removal has to wait, if it does.
     pub message: Option<String>,
     /// The parents that declare the object, if it is data and their policy is known.
     pub declarers: Vec<Declarer>,
@@ -36,7 +36,7 @@ impl Survey {
     }
 }
 
-/// What a namespace is to the tenant of a parent.
+/// The relation of a namespace to the tenant of a parent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Location {
     /// Whether it belongs to another tenant.

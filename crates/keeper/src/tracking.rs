@@ -1,8 +1,8 @@
-//! The labels and annotations that say who manages an object: what is taken out of rendered objects, what an apply
-//! puts in, what goes in the end.
+//! The labels and annotations that identify the manager of an object. They are stripped from rendered objects, added on
+//! apply, and removed on release.
 //!
-//! They are part of what a parent applies, so that the server counts who still says so: a label of two parents stays
-//! until the second leaves. Where a label names one family and two want it, the later joins the value that is there.
+//! They are part of a parent's applied configuration, so the server tracks their owners: a label of two parents stays
+//! until the second leaves. If two families want a label that can name only one, the later adopts the existing value.
 
 use object::{Map, Value, map};
 
@@ -23,8 +23,8 @@ pub(crate) fn is_tracking_field(field: &str) -> bool {
     }
 }
 
-/// Takes what a rendered object says of its own tracking out of it, so that nothing rendered can forge provenance;
-/// and what no apply may say: version, uid, managed fields, times, status.
+/// Removes tracking from a rendered object, so that it cannot forge provenance. Also removes the fields that no apply
+/// may set: the resource version, UID, managed fields, timestamps and status.
 pub fn strip(object: &mut Value) {
     if let Some(labels) =
         object.get_mut("metadata").and_then(|meta| meta.get_mut("labels")).and_then(Value::as_object_mut)
@@ -49,7 +49,7 @@ pub fn strip(object: &mut Value) {
 /// Who else has to do with the object, as far as the tracking depends on it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Others {
-    /// Another parent's item says that it created the object.
+    /// Whether another parent's item records that it created the object.
     pub created: bool,
 }
 
@@ -84,11 +84,11 @@ pub fn mark(object: &mut Value, live: Option<&Value>, parent: &Parent, created: 
     }
 }
 
-/// What a JSON patch of the tracking is made from: the operations, or nothing if the object is as it should be.
+/// The operations of a JSON patch of the tracking. There are none if the object is up to date.
 pub type Operations = Vec<Value>;
 
-/// The patch that takes all tracking off an object that nobody manages any more, and the parent's owner reference;
-/// guarded by the version of `live`.
+/// Returns the patch that removes all tracking and the parent's owner reference from an object that is no longer
+/// managed. The version of `live` is a precondition.
 pub fn forget(live: &Value, parent: &Parent) -> Operations {
     forget_except(live, parent, None)
 }
@@ -110,8 +110,8 @@ pub(crate) fn rename_manager(live: &Value, position: usize, manager: &str) -> Op
     guarded(live, vec![operation("replace", &path, Some(manager.into()))])
 }
 
-/// Returns the patch that gives the fields at `position` of `managedFields` to `heir`. It removes the owner references to
-/// replications, through which the garbage collector would delete the object with its former parent.
+/// Returns the patch that transfers the fields at `position` of `managedFields` to `heir`. It removes the owner
+/// references to replications, through which the garbage collector would delete the object with its former parent.
 pub(crate) fn inherit(live: &Value, position: usize, heir: &str) -> Operations {
     let references = live.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
     let former = references.iter().enumerate().filter(|(_, it)| it.str_at(&["kind"]) == Some("GlobalTenantResource"));
@@ -140,8 +140,8 @@ pub fn forget_legacy(live: &Value) -> Operations {
     guarded(live, operations)
 }
 
-/// The patch that makes the tracking of an object whose content is left alone what `policy` asks for: protection on,
-/// or off unless `keep_protection` says that another of the family needs it.
+/// Returns the patch that updates the protection of an object without changing its content. Protection is not removed
+/// if `keep_protection` indicates that another parent of the family needs it.
 pub fn reprotect(live: &Value, parent: &Parent, protect: bool, keep_protection: bool) -> Operations {
     let own = parent.family.label();
     let marker = format!("{PROTECTION_PREFIX}{own}");
@@ -176,9 +176,9 @@ pub fn reprotect(live: &Value, parent: &Parent, protect: bool, keep_protection: 
     guarded(live, operations)
 }
 
-/// The patch by which `manager` stops owning the tracking, while its content stays and stays its own: for an orphaned
-/// object that others manage too. Labels that only `manager` owned are taken off, and so is, if its parent `created` the
-/// object, the provenance: what is orphaned is nobody's to delete.
+/// Returns the patch with which `manager` releases the tracking but keeps its content, for an orphaned object that
+/// others also manage. It removes the labels that only `manager` owned. If its parent `created` the object, it also
+/// removes the provenance, so that no parent deletes the orphan.
 pub fn disown(live: &Value, manager: &str, created: bool) -> Operations {
     let Some(index) = managed::position(live, manager) else { return Vec::new() };
     let Some(entry) = live.at(&["metadata", "managedFields"]).and_then(Value::as_array).and_then(|all| all.get(index))

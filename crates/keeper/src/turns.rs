@@ -9,8 +9,8 @@ use futures_util::stream::FuturesUnordered;
 /// Which part of all that is worked on at a time one tenant has at most, if there are others.
 const SHARE: usize = 4;
 
-/// Does `work` for all of `all`, pieces of tenants, `width` at a time. Tenants take turns, and of one that is slow only a
-/// part is worked on at a time while others have something to do. What became of each is told as it is done.
+/// Runs `work` for each element of `all`, `width` at a time, with fair queuing between tenants. A slow tenant gets only
+/// a share of the capacity while others have work. Each result is reported as it completes.
 pub(crate) async fn in_turns<T, O, F>(
     all: impl IntoIterator<Item = (CompactString, T)>,
     width: usize,
@@ -53,7 +53,7 @@ pub(crate) async fn in_turns<T, O, F>(
             if *busy == 0 && pieces.is_empty() {
                 lanes.remove(&tenant);
                 if lanes.len() == 1 {
-                    // The last one gets what all others had, also if it had no turn.
+                    // The last tenant gets the capacity of all others, even if it has had no turn.
                     share = share_of(width, 1);
                     turns = lanes.keys().cloned().collect();
                 }
@@ -96,7 +96,7 @@ mod tests {
         let run = in_turns(pieces(&[("a", 100), ("b", 5), ("c", 1)]), 8, work, |piece| done.push(piece));
         assert_eq!(run.now_or_never(), None);
         done.sort();
-        // Nobody is left whom it could keep waiting.
+        // No other tenant is left for it to delay.
         assert_eq!((hanging.get(), done.join(" ")), (8, "b0 b1 b2 b3 b4 c0".to_owned()));
     }
 

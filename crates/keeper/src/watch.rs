@@ -19,8 +19,8 @@ use crate::seen::Seen;
 const WAITS: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
 
 impl Keeper {
-    /// Watches everything under management, and tells of it by [`Keeper::drifted`]. Never ends; dropping it closes the
-    /// watches. `cluster` is the keeper's own view, which may list and watch every kind that is managed.
+    /// Watches all managed objects, and reports drift through [`Keeper::drifted`]. It never returns, and dropping it
+    /// closes the watches. `cluster` is the keeper's own view, which may list and watch every managed kind.
     pub async fn watch(&self, cluster: Arc<dyn Cluster>) {
         let mut tasks = JoinSet::new();
         let mut open: HashMap<Kind, AbortHandle> = HashMap::new();
@@ -45,7 +45,7 @@ impl Keeper {
             tokio::select! {
                 () = shared.watching.notified() => {}
                 () = tokio::time::sleep(wait.unwrap_or(WAITS.1).min(WAITS.1)) => {}
-                // A finished task frees its place; it only ends by being told to.
+                // A finished task frees its slot. Tasks end only when they are stopped.
                 Some(_) = tasks.join_next() => {}
             }
         }
@@ -73,7 +73,7 @@ async fn follow(shared: Arc<Shared>, cluster: Arc<dyn Cluster>, kind: Kind) {
     }
 }
 
-/// Lists a kind, and tells what is missing or different; where the watch goes on.
+/// Lists a kind and reports missing or changed objects. Returns the version from which to watch.
 async fn list(shared: &Shared, cluster: &dyn Cluster, kind: &Kind) -> Result<String, Error> {
     shared.index.lock().list_begins(kind);
     let mut token = String::new();
@@ -126,7 +126,7 @@ async fn stay(shared: &Shared, cluster: &dyn Cluster, kind: &Kind, mut version: 
             shared.drifted.notify_one();
         }
         if is_empty {
-            // Servers that end a watch at once are not asked again and again.
+            // Avoid a hot loop against a server that ends watches immediately.
             tokio::time::sleep(WAITS.0).await;
         }
     }

@@ -1,5 +1,5 @@
-//! Who may say what in the status of a CertificateSigningRequest: approvals come through `approval` alone, certificates
-//! through `status` alone, and neither is taken back.
+//! The rules for writing the status of a CertificateSigningRequest. Approvals are written only through `approval`, and
+//! certificates only through `status`. Neither can be revoked.
 
 use crate::check::Errors;
 use crate::read::{Read, list_mut};
@@ -7,15 +7,15 @@ use crate::resource::{Context, Parts};
 use object::Value;
 use object::field::{FieldError, Path};
 
-/// What nobody owns through `approval`.
+/// The fields that cannot be owned through `approval`.
 pub const RESET_BY_APPROVAL: Parts = &[&["spec"], &["status", "certificate"]];
-/// What nobody owns through `status`.
+/// The fields that cannot be owned through `status`.
 pub const RESET_BY_STATUS: Parts = &[&["spec"], &["status", "conditions"]];
 
 /// Conditions that only `approval` sets.
 const APPROVALS: [&str; 2] = ["Approved", "Denied"];
 
-/// Takes from what was sent to `approval` nothing but the conditions.
+/// Takes only the conditions from a write to `approval`.
 pub fn prepare(object: &mut Value, old: &Value, context: &Context<'_>) {
     object.set_at(&["spec"], old.sub("spec").clone());
     let conditions = object.at(&["status", "conditions"]).cloned();
@@ -29,7 +29,7 @@ pub fn prepare(object: &mut Value, old: &Value, context: &Context<'_>) {
     stamp(object, old, context);
 }
 
-/// Keeps the approvals that are there as they are in what was sent to `status`.
+/// Preserves the existing approvals in a write to `status`.
 pub(crate) fn prepare_status(object: &mut Value, old: &Value, context: &Context<'_>) {
     for kind in APPROVALS {
         let held = of(old, kind);
@@ -48,7 +48,7 @@ fn of<'v>(object: &'v Value, kind: &str) -> Vec<&'v Value> {
     object.sub("status").list("conditions").iter().filter(|c| c.text("type") == kind).collect()
 }
 
-/// Gives conditions the times that they lack.
+/// Sets the missing timestamps of conditions.
 fn stamp(object: &mut Value, old: &Value, context: &Context<'_>) {
     let now = context.now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
     let Some(status) = object.get_mut("status") else { return };
@@ -64,12 +64,12 @@ fn stamp(object: &mut Value, old: &Value, context: &Context<'_>) {
     }
 }
 
-/// An error about the bytes of a request for a certificate, which whoever can read them finds.
+/// Returns an error about the bytes of a certificate request, for the code that parses them.
 pub fn unfit_request(bytes: &[u8], path: &Path<'_>, why: String) -> FieldError {
     crate::groups::certificates::unfit_request(bytes, path, why)
 }
 
-/// Checks what was sent to `approval`.
+/// Validates a write to `approval`.
 pub fn validate(new: &Value, old: &Value) -> Vec<FieldError> {
     let mut out = crate::groups::certificates::validate(new, Some(old));
     kept(new, old, &mut out);
@@ -77,7 +77,7 @@ pub fn validate(new: &Value, old: &Value) -> Vec<FieldError> {
     out
 }
 
-/// Checks what was sent to `status`.
+/// Validates a write to `status`.
 pub(crate) fn validate_status(new: &Value, old: &Value) -> Errors {
     let mut out = crate::groups::certificates::validate(new, Some(old));
     kept(new, old, &mut out);

@@ -64,7 +64,7 @@ fn shown_source(spec: &Path<'_>) -> Shown {
     Shown::by_version(|| spec.child("dataSource").to_string(), || "{}".to_owned())
 }
 
-/// Warnings about parts of bytes of storage, which nobody can give.
+/// Warns about fractional bytes of storage, which cannot be allocated.
 pub(crate) fn warnings(spec: &Value, path: &Path<'_>, out: &mut Vec<String>) {
     let resources = path.child("resources");
     for part in ["requests", "limits"] {
@@ -73,7 +73,7 @@ pub(crate) fn warnings(spec: &Value, path: &Path<'_>, out: &mut Vec<String>) {
     }
 }
 
-/// Checks the ways in which a volume can be mounted; `none` is what is said where there are none.
+/// Validates the access modes of a volume. `none` is the message for an empty list.
 pub(crate) fn access_modes(spec: &Value, none: &str, path: &Path<'_>, out: &mut Errors) {
     let at = path.child("accessModes");
     let list = spec.strings("accessModes");

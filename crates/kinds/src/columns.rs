@@ -1,14 +1,14 @@
-//! What a server says of the columns of its tables.
+//! The descriptions of table columns.
 
 use crate::resource::Resource;
 use std::borrow::Cow;
 
-/// A line a column, `RESOURCE|COLUMN|TEXT`, with `*` for every resource; `\n` and `\\` are escaped. The texts are those
-/// of a 1.33 server's answers.
+/// One line per column, `RESOURCE|COLUMN|TEXT`, where `*` matches every resource. `\n` and `\\` are escaped. The texts
+/// come from the responses of kube-apiserver 1.33.
 static TEXT: &str = include_str!("columns.txt");
 
 impl Resource {
-    /// The descriptions of [`Resource::columns`], in their order; empty where a server gives none.
+    /// Returns the descriptions of [`Resource::columns`] in order. They are empty where upstream has none.
     pub fn column_descriptions(&self) -> Vec<Cow<'static, str>> {
         let mut out = vec![Cow::Borrowed(""); self.columns.len()];
         for line in TEXT.lines() {

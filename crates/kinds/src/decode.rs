@@ -1,8 +1,8 @@
 //! JSON into a built-in type, as Go's decoder reads it and its encoder writes it back.
 //!
-//! What comes out has the fields that Go always writes (`status: {}`, `creationTimestamp: null`), quantities and times
-//! in canonical form, and none of the scalars that Go leaves out. Unknown fields are dropped and reported. Empty lists
-//! and maps are still there, because checks tell them from absent ones; [`finish`] takes them away.
+//! The result has the fields that Go always writes (`status: {}`, `creationTimestamp: null`), quantities and times in
+//! canonical form, and none of the scalars that Go omits. Unknown fields are dropped and reported. Empty lists and maps
+//! remain, because validation distinguishes them from absent ones; [`finish`] removes them.
 
 mod decoder;
 mod source;
@@ -23,11 +23,11 @@ pub use unstructured::conform;
 pub struct Decoded {
     /// The object.
     pub object: Value,
-    /// What strict reading does not let pass.
+    /// The violations of strict decoding.
     pub issues: Vec<Issue>,
 }
 
-/// What strict reading does not let pass. It is printed in Go's words: `unknown field "spec.containers[0].x"`.
+/// A violation of strict decoding. It prints in Go's wording: `unknown field "spec.containers[0].x"`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Issue {
     /// The path of a field that the type does not have.
@@ -64,9 +64,9 @@ pub fn decode(definition: &'static Definition, value: Value) -> Result<Decoded, 
     Decoder::default().document(definition, value.open())
 }
 
-/// Decodes the value of a JSON text, which is given too, as Go does, that goes by the order of the text: the first value
-/// of a wrong type is the one told, issues come in the order of the text, of repeated scalars the last counts, and
-/// repeated structures are merged. `repeats` says whether anything is repeated, see [`object::json::parse_noting`].
+/// Decodes a parsed JSON value in the order of its source text, as Go does. The first value of a wrong type is
+/// reported, issues are in source order, the last duplicate scalar wins, and duplicate structs are merged. `repeats`
+/// indicates whether there are duplicates; see [`object::json::parse_noting`].
 ///
 /// # Errors
 /// As those of [`decode`].
@@ -86,16 +86,16 @@ pub fn decode_text(
     }
     let ordered = Ordered::parse(text).map_err(|e| e.to_string())?;
     let mut decoded = Decoder::default().document(definition, ordered.open())?;
-    // What a text leaves out of its type is known by where it was sent.
+    // Missing type fields are inferred from the endpoint.
     for (key, value) in type_meta {
         decoded.object.set_at(&[key], value.unwrap_or_default());
     }
     Ok(decoded)
 }
 
-/// Gives a checked object the shape that a real server stores and serves: empty lists and maps, which the storage's
-/// encoding does not keep, are gone (null where Go always writes the field), and what hooks left out or emptied is as
-/// Go writes it.
+/// Converts a validated object to the form that kube-apiserver stores and serves. Empty lists and maps, which the
+/// storage encoding does not preserve, are removed, or become null if Go always writes the field. Fields that hooks
+/// omitted or emptied are written as Go writes them.
 pub fn finish(definition: &Definition, object: &mut Value) {
     let Some(members) = object.as_object_mut() else { return };
     // Both the members and the fields are sorted: one walk over both, and another one only if something goes or comes.
@@ -139,8 +139,8 @@ fn is_empty(field: &Field, value: &Value) -> bool {
     }
 }
 
-/// Takes empty lists and maps out that Go leaves out when it writes an object (`omitempty`): nobody owns them. Those
-/// within lists that are owned as a whole stay: upstream compares such lists as Go values, which tells empty from absent.
+/// Removes the empty lists and maps that Go omits (`omitempty`), so that they have no owner. Those inside atomic lists
+/// remain, because upstream compares such lists as Go values, which distinguishes empty from absent.
 pub fn drop_empty(definition: &Definition, object: &mut Value) {
     let Some(members) = object.as_object_mut() else { return };
     members.retain(|key, value| {

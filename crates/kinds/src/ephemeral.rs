@@ -7,16 +7,16 @@ use object::field::{FieldError, Path};
 use object::{Value, go};
 use std::collections::HashMap;
 
-/// Takes from a sent pod nothing but its ephemeral containers: the rest stays as in `old`. The metadata that says who
-/// writes which version is kept.
+/// Takes only the ephemeral containers from a submitted Pod, and the rest from `old`. The metadata that identifies the
+/// writer and the version is retained.
 pub fn prepare(object: &mut Value, old: &Value) {
     take(object, old, |sent, kept| {
         put(kept, &["spec", "ephemeralContainers"], sent.at(&["spec", "ephemeralContainers"]).cloned());
     });
 }
 
-/// Takes from a sent pod what `copy` takes (from the first pod to the second) and the metadata that says who writes
-/// which version; the rest stays as in `old`. The generation counts changes of the spec.
+/// Takes from a submitted Pod the fields that `copy` copies from its first argument to its second, and the metadata
+/// that identifies the writer and the version. The rest comes from `old`. The generation increases if the spec changes.
 pub(crate) fn take(object: &mut Value, old: &Value, copy: impl FnOnce(&Value, &mut Value)) {
     let mut kept = old.clone();
     copy(object, &mut kept);

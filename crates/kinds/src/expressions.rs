@@ -1,7 +1,7 @@
-//! CEL expressions in built-in kinds. Here it is known where they are, what they may name and what they are to give;
-//! whether a text is right is asked of a [`Compiler`], so that its errors stand among the others in upstream's order.
+//! CEL expressions in built-in kinds. This module knows their locations, variables and result types. A [`Compiler`]
+//! validates each one, so that its errors appear among the others in upstream's order.
 
-/// What an expression is for.
+/// The purpose of an expression.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose<'a> {
     /// Whether a webhook or policy applies: a boolean, without variables.
@@ -10,11 +10,11 @@ pub enum Purpose<'a> {
     Variable(&'a str),
     /// Whether a request is right: a boolean.
     Validation,
-    /// What is said of one that is not: a string, without the authorizer.
+    /// The message for a failed validation: a string, without the authorizer.
     Message,
-    /// What is recorded: a string or null.
+    /// An audit annotation: a string or null.
     Annotation,
-    /// What is applied: an `Object`.
+    /// An apply configuration: an `Object`.
     Apply,
     /// Which operations are carried out: a list of `JSONPatch`.
     JsonPatch,
@@ -25,7 +25,7 @@ pub enum Purpose<'a> {
 pub struct Expression<'a> {
     /// The text to compile, never blank.
     pub text: &'a str,
-    /// What it is for.
+    /// Its purpose.
     pub purpose: Purpose<'a>,
     /// Whether it may name `params`.
     pub params: bool,
@@ -44,7 +44,7 @@ pub enum Fault {
     Internal(String),
 }
 
-/// What compiles the expressions of one object, one after the other.
+/// Compiles the expressions of one object in order.
 pub trait Compiler {
     /// Compiles an expression; the error is upstream's text.
     fn compile(&mut self, expression: &Expression<'_>) -> Result<(), Fault>;

@@ -4,12 +4,12 @@
 //!
 //! * [`resources`], [`find`]: the [`Resource`]s, their versions, verbs, subresources, columns and [`Strategy`];
 //! * [`definitions()`]: the published types with their list keys, merge keys and defaults;
-//! * [`decode`], [`decode_text`], [`finish`]: JSON into a built-in type as Go's decoder does it, with its texts, and the form that is
-//!   stored and served; [`conform`]: what a strategic merge patch made, as upstream's converter reads it;
+//! * [`decode`], [`decode_text`], [`finish`]: decode JSON into a built-in type like Go's decoder, with its messages,
+//!   and produce the stored form; [`conform`]: reads the result of a strategic merge patch like upstream's converter;
 //! * [`protobuf`]: objects from the form that typed Go clients send;
 //! * [`mod@expressions`]: where CEL expressions are, for a compiler that comes from outside;
-//! * [`mod@table`], [`mod@scale`], [`mod@admission`]: the cells of tables, the subresource `scale`, what the simple admission plugins
-//!   change.
+//! * [`mod@table`], [`mod@scale`], [`mod@admission`]: table cells, the `scale` subresource, and the mutations of the
+//!   simple admission plugins.
 //!
 //! ```
 //! use object::json;
@@ -81,7 +81,7 @@ pub mod internal {
         pub use crate::prerelease::{passes_gate, resources};
     }
 
-    /// The Kubernetes versions that have what the selected one lacks.
+    /// The Kubernetes versions that have the features that the selected one lacks.
     pub mod other_versions {
         pub use crate::other_versions::{of_field, of_kind, of_resource, resources};
     }

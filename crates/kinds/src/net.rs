@@ -79,7 +79,7 @@ pub(crate) fn tolerate_stored(errors: &mut Errors, old: &Value) {
     errors.retain(|error| !(is_ambiguous(error) && is_stored(error)));
 }
 
-/// Returns what a warning says about a non-standard value.
+/// Returns the wording of the warning about a non-standard value.
 fn verdict() -> &'static str {
     if crate::check::is_revised() { "is invalid" } else { "will be considered invalid in a future Kubernetes release" }
 }
@@ -89,7 +89,7 @@ pub(crate) fn is_valid_ip(text: &str) -> bool {
     parse_ip(text).is_some() && (ambiguous_ip(text).is_none() || !is_strict())
 }
 
-/// What is wrong with an address that must be in the one form that all write it in.
+/// Returns the errors in an address that must be in canonical form.
 pub(crate) fn canonical_ip(text: &str) -> Vec<String> {
     let Some(ip) = parse_ip(text) else {
         return vec!["must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)".to_owned()];
@@ -117,7 +117,7 @@ pub(crate) fn load_balancer_warnings(object: &Value) -> Vec<String> {
     out
 }
 
-/// The warning about an address that is in no standard form; of one that cannot be read nothing is said.
+/// Warns about an address in a non-standard form. An unparsable address causes no warning.
 pub(crate) fn ip_warning(text: &str, path: &Path<'_>, out: &mut Vec<String>) {
     let Some(ip) = parse_ip(text) else { return };
     let plain = unmapped(ip);

@@ -1,8 +1,8 @@
-//! What strategic merge patches need to know of a type: strategies and merge keys, by the path of a field.
+//! The type information for strategic merge patches: strategies and merge keys, by field path.
 
 use crate::definitions::{Definition, Schema, Type};
 
-/// Where in a type a walk is: what is known of the field that it came by, and the structure below it.
+/// A position in a type: the field that led there, and the struct below it.
 #[derive(Clone, Copy, Debug)]
 pub struct PatchSchema {
     definition: Option<&'static Definition>,
@@ -52,7 +52,7 @@ impl PatchSchema {
         self.schema.map_or("", |s| s.patch_merge_key)
     }
 
-    /// What is published about the field, if the walk came by one.
+    /// Returns the published schema of the field that led here, if there is one.
     pub fn schema(self) -> Option<&'static Schema> {
         self.schema
     }

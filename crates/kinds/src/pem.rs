@@ -1,4 +1,4 @@
-//! Blocks of PEM as Go finds them: what is around them or is not whole is passed over.
+//! Finds PEM blocks as Go does, skipping surrounding text and incomplete blocks.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -10,7 +10,7 @@ const DASHES: &str = "-----";
 /// A block of PEM.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Block<'t> {
-    /// What it is called: `CERTIFICATE`, `RSA PRIVATE KEY`.
+    /// The type of the block, such as `CERTIFICATE` or `RSA PRIVATE KEY`.
     pub label: &'t str,
     /// Whether there are lines like `Key: value` before the content.
     pub has_headers: bool,
@@ -55,7 +55,7 @@ fn begins_line(text: &str, at: usize) -> bool {
     text.get(..at).is_some_and(|before| before.is_empty() || before.ends_with('\n'))
 }
 
-/// What the lines within a block say, if they are headers (whether there are any is told) and base64.
+/// Decodes the lines of a block if they are headers and base64. Also returns whether there are headers.
 fn content(lines: &str) -> Option<(bool, Vec<u8>)> {
     let mut lines = lines.lines().peekable();
     let mut has_headers = false;

@@ -98,7 +98,7 @@ impl Quantity {
         self.syntax(&self.to_string())
     }
 
-    /// Returns the fields of Go's struct, under the names that `gostruct/types.txt` gives them.
+    /// Returns the fields of Go's struct, under their names in `gostruct/types.txt`.
     pub(crate) fn go_fields(self) -> object::Value {
         let text = self.to_string();
         let (value, scale, format) = self.go_parts(&text);
@@ -190,7 +190,7 @@ fn magnitude(whole: &str, fraction: &str, base: u32, power: i64) -> i128 {
     if digits.is_empty() {
         return 0;
     }
-    // What is left of the last nano only matters for rounding up.
+    // The digits after the last nano matter only for rounding up.
     let integral = digits.len() as i64 + scale;
     if integral > 29 {
         return MAX;
@@ -202,7 +202,7 @@ fn magnitude(whole: &str, fraction: &str, base: u32, power: i64) -> i128 {
         let up = dropped.bytes().any(|b| b != b'0');
         return (value + i128::from(up)).min(MAX);
     }
-    // Digits beyond what 128 bits hold cannot matter once they are behind the nano.
+    // Digits that exceed 128 bits cannot matter once they are below the nano.
     let value: i128 = match digits.get(..36).unwrap_or(digits).parse() {
         Ok(value) if digits.len() <= 36 => value,
         Ok(value) => {

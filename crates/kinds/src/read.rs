@@ -1,11 +1,11 @@
-//! Short ways to the fields of decoded objects: the zero value stands for what is absent, as in Go.
+//! Accessors for the fields of decoded objects. As in Go, an absent field has its zero value.
 
 use object::{Map, Value};
 
 static NULL: Value = Value::Null;
 static EMPTY: Map = Map::new();
 
-/// Fields of an object by their names; whatever has another type counts as absent.
+/// Reads the fields of an object by name. A field of another type counts as absent.
 pub trait Read {
     /// The field, null where it is absent.
     fn sub(&self, key: &str) -> &Value;

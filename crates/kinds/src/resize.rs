@@ -11,7 +11,7 @@ use object::internal::version::{Behavior, gate_enabled};
 
 /// The lists of containers that can be resized.
 const LISTS: [&str; 2] = ["containers", "initContainers"];
-/// What of a container a resize takes.
+/// The container fields that a resize may change.
 const PARTS: [&str; 2] = ["resources", "resizePolicy"];
 /// The resources that can be resized.
 const MUTABLE: [&str; 2] = ["cpu", "memory"];
@@ -98,7 +98,7 @@ fn resizes_pod_level() -> bool {
     gate_enabled("InPlacePodLevelResourcesVerticalScaling")
 }
 
-/// Validates a change of Pod-level resources, and reverts what may change in `spec`.
+/// Validates a change of Pod-level resources, and reverts the mutable fields in `spec`.
 fn pod_level(spec: &mut Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
     let at = path.child("resources");
     if !spec.has("resources") {
@@ -119,7 +119,7 @@ fn pod_level(spec: &mut Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// Gives a container the amounts again that it had of what may be resized.
+/// Restores the old amounts of a container's resizable resources.
 fn take_back(container: &mut Value, old: &Value) {
     for part in ["requests", "limits"] {
         for name in MUTABLE {

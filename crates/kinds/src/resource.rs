@@ -1,4 +1,4 @@
-//! What the catalogue says of one built-in resource; its rules for writing are a [`Strategy`].
+//! The catalog entry of one built-in resource. A [`Strategy`] has its rules for writes.
 
 mod strategy;
 
@@ -43,9 +43,9 @@ pub struct Resource {
     pub columns: &'static [Column],
     /// The cells of one object's row, at least as many as there are columns.
     pub cells: fn(&Value, Timestamp) -> Vec<Value>,
-    /// Whether what an object stands for has come to its end: what its row says of that.
+    /// Returns the completion condition of an object's table row, if it has finished.
     pub ended: fn(&Value) -> Option<Ended>,
-    /// What tables of many objects are sorted by, before their names.
+    /// The primary sort key of table rows, before the name.
     pub rank: fn(&Value) -> i64,
     /// Field selectors beside `metadata.name` and `metadata.namespace`.
     pub selectable: &'static [SelectableField],
@@ -62,7 +62,7 @@ pub struct Version {
     pub definition: &'static str,
     /// Fills in defaults, after decoding and before conversion.
     pub default: fn(&mut Value),
-    /// Says why an object cannot be converted, in Go's words; `Ok` where it can.
+    /// Returns an error in Go's wording if an object cannot be converted.
     pub readable: fn(&Value) -> Result<(), String>,
     /// The warning for each request to this version; empty where it is not deprecated.
     pub deprecation: &'static str,
@@ -79,7 +79,7 @@ pub struct Conversion {
     pub from_stored: fn(&mut Value),
 }
 
-/// Where and as what objects are kept.
+/// The location and format in which objects are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Storage {
     /// The group of the stored form.
@@ -120,7 +120,7 @@ pub struct Column {
     pub priority: i32,
 }
 
-/// What the condition `Completed` of a table's row says.
+/// The content of the `Completed` condition of a table row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ended {
     /// Why, in one word.
@@ -158,12 +158,12 @@ impl Version {
         Version { default, ..self }
     }
 
-    /// This version with a function that says what cannot be converted.
+    /// Returns this version with a check for objects that cannot be converted.
     pub const fn with_check(self, readable: fn(&Value) -> Result<(), String>) -> Self {
         Version { readable, ..self }
     }
 
-    /// This version with a warning for whoever uses it.
+    /// Returns this version with a deprecation warning.
     pub const fn deprecated(self, deprecation: &'static str) -> Self {
         Version { deprecation, ..self }
     }
@@ -237,7 +237,7 @@ impl Resource {
         }
     }
 
-    /// A resource that only answers what is posted to it.
+    /// Returns a resource that only responds to posted objects.
     pub const fn review(
         group: &'static str,
         kind: &'static str,
@@ -273,8 +273,8 @@ impl Resource {
         definitions().of_kind(storage.group, storage.version, self.kind)
     }
 
-    /// Makes a decoded object ready for a create: drops what a client may not set, sets the generation. The object has
-    /// its namespace, name, uid and time of creation by then.
+    /// Prepares a decoded object for a create: drops the fields that a client may not set, and sets the generation. The
+    /// object already has its namespace, name, UID and creation time.
     pub fn prepare_create(&self, object: &mut Value, context: &Context<'_>) {
         let zero = Value::Object(self.stored_definition().map(Definition::zero).unwrap_or_default());
         for part in self.strategy.reset.iter().filter(|_| self.strategy.drops_on_create) {
@@ -313,7 +313,8 @@ impl Resource {
             .map_or(Cow::Borrowed(old), |definition| crate::equality::comparable(definition, old, new))
     }
 
-    /// Makes a decoded object ready for an update: restores what a client may not change, moves the generation.
+    /// Prepares a decoded object for an update: restores the fields that a client may not change, and updates the
+    /// generation.
     pub fn prepare_update(&self, object: &mut Value, old: &Value, context: &Context<'_>) {
         restore(object, old, self.strategy.reset);
         // The generation of these kinds also counts changes to fields that are then dropped.
@@ -385,7 +386,7 @@ impl Resource {
         }
     }
 
-    /// Gives a checked object the form that is stored and served, see [`crate::finish`]: the last step of each write.
+    /// Converts a validated object to its stored form, as the last step of each write. See [`crate::finish`].
     pub fn finish(&self, object: &mut Value) {
         if let Some(definition) = self.stored_definition() {
             crate::finish(definition, object);
@@ -397,7 +398,7 @@ impl Resource {
         self.validate_with(object, &mut Unchecked)
     }
 
-    /// Checks an object to be created, metadata first. `compiler` says which expressions are right.
+    /// Validates a new object, starting with its metadata. `compiler` validates its expressions.
     pub fn validate_with(&self, object: &Value, compiler: &mut dyn Compiler) -> Vec<FieldError> {
         let own = match self.strategy.compiled {
             Some(checks) => checks(object, None, compiler),
@@ -419,7 +420,7 @@ impl Resource {
         self.validate_update_with(object, old, &mut Unchecked)
     }
 
-    /// Checks an updated object against the old one, metadata first. `compiler` says which expressions are right.
+    /// Validates an update against the old object, starting with its metadata. `compiler` validates its expressions.
     pub fn validate_update_with(&self, object: &Value, old: &Value, compiler: &mut dyn Compiler) -> Vec<FieldError> {
         let old = &*self.comparable(old, object);
         let checks = self.strategy.metadata;
@@ -502,7 +503,7 @@ impl Resource {
     }
 }
 
-/// Gives an object the parts of another; what that one has not goes.
+/// Copies parts of another object, and removes those that it lacks.
 pub(crate) fn restore(object: &mut Value, from: &Value, parts: Parts) {
     for part in parts {
         put(object, part, from.at(part).cloned());

@@ -81,7 +81,7 @@ fn joined(template: &Value, key: &str) -> Value {
     names.join(",").into()
 }
 
-/// What stands for labels, or a selector, of which there are none.
+/// The placeholder for empty labels or an empty selector.
 pub(crate) const NONE: &str = "<none>";
 
 /// Labels as people write them, `a=b,c=d`; `<none>` where there are none.

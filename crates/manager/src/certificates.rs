@@ -17,7 +17,7 @@ pub fn params(common_name: &str, organisation: Option<&str>, now: OffsetDateTime
     }
     name.push(DnType::CommonName, common_name);
     params.distinguished_name = name;
-    // A clock that is a little behind must not refuse a certificate just made.
+    // A peer whose clock is slightly behind must not reject a new certificate.
     params.not_before = now - Duration::hours(1);
     params.not_after = now + life;
     params

@@ -39,7 +39,7 @@ pub async fn lead(
         let _ = state.wait_for(|state| *state != State::Leading).await;
         led && !stopping.get()
     };
-    // Whatever a term left behind in memory is not for a second one.
+    // The in-memory state of one term must not be reused in a second one.
     let mut manager = Some(manager);
     let lead = || {
         let manager = manager.take();

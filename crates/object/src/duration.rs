@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// Go's notation: `1h30m`, `0.5s`. Negative ones are refused.
+/// Parses Go's notation, such as `1h30m` or `0.5s`. Negative durations are rejected.
 ///
 /// # Errors
 ///

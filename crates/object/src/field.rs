@@ -82,7 +82,7 @@ impl fmt::Display for Path<'_> {
     }
 }
 
-/// What is wrong with a field.
+/// The type of a field error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ErrorKind {
     /// A value is missing.
@@ -101,7 +101,7 @@ pub enum ErrorKind {
     TooMany,
     /// A value is of the wrong type.
     TypeInvalid,
-    /// What a value refers to does not exist.
+    /// The target of a reference does not exist.
     NotFound,
     /// The server is at fault.
     Internal,
@@ -220,13 +220,13 @@ impl From<&[String]> for Shown {
 /// An error about one field. Prints as `spec.replicas: Invalid value: -1: must be positive`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FieldError {
-    /// What is wrong.
+    /// The type of the error.
     pub kind: ErrorKind,
     /// The field, rendered; empty for an error without one.
     pub field: String,
     /// The offending value, where the kind shows one.
     pub value: Option<Shown>,
-    /// What people are told beside it.
+    /// A human-readable explanation.
     pub detail: String,
 }
 
@@ -296,7 +296,7 @@ impl FieldError {
         Self::new(ErrorKind::Internal, path, None, detail)
     }
 
-    /// The message without the field: what a `Status` cause carries.
+    /// Returns the message without the field, as in a `Status` cause.
     pub fn body(&self) -> String {
         let mut out = self.kind.text().to_owned();
         if let Some(Shown(value)) = &self.value {

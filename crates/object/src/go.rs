@@ -5,8 +5,8 @@ use std::fmt::Write;
 
 pub use goformat::{is_print, quote, quote_char};
 
-/// A float as `strconv.FormatFloat(f, 'g', -1, 64)` writes it, which is what `%v` prints: shortest digits, with an
-/// exponent below 1e-4 and from 1e+06 on.
+/// Formats a float like `strconv.FormatFloat(f, 'g', -1, 64)` and `%v`: the shortest digits, with an exponent below
+/// 1e-4 and from 1e+06 on.
 pub fn float(f: f64) -> String {
     let (digits, exp, negative) = match shortest(f) {
         Ok(parts) => parts,
@@ -80,7 +80,7 @@ fn positional(digits: &str, exp: i32, negative: bool) -> String {
     out
 }
 
-/// A value as `fmt`'s `%v` prints what Go's JSON decoder made of it: `map[a:1 b:[x y]]`, `<nil>` for null.
+/// Formats a value as `%v` prints the output of Go's JSON decoder: `map[a:1 b:[x y]]`, and `<nil>` for null.
 pub fn plain(value: &Value) -> String {
     let mut out = String::new();
     push_plain(&mut out, value);
@@ -175,7 +175,7 @@ pub fn type_name(value: &Value) -> &'static str {
     }
 }
 
-/// What Go's JSON decoder calls the kind of a value in its errors.
+/// Returns the name of a value's kind in the errors of Go's JSON decoder.
 pub fn json_kind(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
@@ -187,7 +187,7 @@ pub fn json_kind(value: &Value) -> &'static str {
     }
 }
 
-/// A pointer in Go's syntax is where its target happens to be, which tells nobody anything: this address stands for all.
+/// Go prints a pointer as an arbitrary, meaningless address. This one stands for all.
 pub const ADDRESS: &str = "0xc000000000";
 
 /// Bytes in Go's syntax: `[]byte{0x1, 0xff}`.

@@ -1,6 +1,6 @@
 //! Kubernetes objects as dynamic values.
 //!
-//! Everything that the API server, its libraries and its controllers say about an object starts here:
+//! The object model that the API server, its libraries and its controllers share:
 //!
 //! * [`Value`] and [`Map`]: one JSON value, integers and floats apart as Go keeps them, keys sorted;
 //! * [`json`]: reading with Go's error texts and duplicate detection, writing as Go writes;
@@ -10,7 +10,7 @@
 //! * [`yaml`]: reading YAML 1.1 as Go programs do;
 //! * [`metadata`], [`names`]: the rules that hold for every kind; [`webhook`]: those for places of webhooks, with [`url`];
 //! * [`selector`]: label and field selectors;
-//! * [`status`]: the `Status` that answers a failed request.
+//! * [`status`]: the `Status` response to a failed request.
 //!
 //! ```
 //! use object::{json, Value};

@@ -286,7 +286,7 @@ pub fn is_qualified_finalizer(name: &str) -> bool {
     name.contains('/') || matches!(name, "kubernetes" | "orphan" | "foregroundDeletion")
 }
 
-/// Checks the finalizers' names, and that not both garbage collection policies are asked for.
+/// Validates the names of the finalizers, and rejects the combination of both garbage collection policies.
 pub fn validate_finalizers(meta: &Map, path: &Path<'_>) -> Vec<FieldError> {
     let finalizers = strings(meta.get("finalizers"));
     let mut out = Vec::new();

@@ -1,6 +1,6 @@
-//! The rules for names, and the sentences that say how a name breaks them (apimachinery's `validation` package).
+//! The rules for names, and the messages for their violations (apimachinery's `validation` package).
 //!
-//! Each check gives the list of complaints; an empty list means the name is good.
+//! Each check returns a list of errors, which is empty for a valid name.
 
 use crate::version::Behavior;
 
@@ -166,7 +166,7 @@ pub type NameCheck = fn(&str) -> Vec<String>;
 /// Applies `check` to a `generateName`: a trailing dash is taken for the random part that will follow it.
 pub fn generate_name(prefix: &str, check: NameCheck) -> Vec<String> {
     match prefix.strip_suffix('-') {
-        // Upstream replaces the last two bytes by an `a`, whatever the first of them is.
+        // Upstream replaces the last two bytes with an `a`, regardless of the first of them.
         Some(rest) if !rest.is_empty() => {
             let end = rest.char_indices().next_back().map_or(0, |(i, _)| i);
             check(&format!("{}a", &rest[..end]))

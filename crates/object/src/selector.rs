@@ -13,11 +13,11 @@ pub struct Labels(Vec<Requirement>);
 pub struct Requirement {
     /// The label's key.
     pub key: String,
-    /// What must hold of its value.
+    /// The condition on its value.
     pub condition: Condition,
 }
 
-/// What a requirement asks of a label.
+/// The condition that a requirement puts on a label.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Condition {
     /// The label is there with one of these values.
@@ -40,8 +40,8 @@ impl Labels {
         Parser { tokens: tokens(text), at: 0 }.selector().map(Labels)
     }
 
-    /// Reads the object form (`matchLabels`, `matchExpressions`), which matches everything when empty. Its types are
-    /// right; an unknown operator is told as upstream does.
+    /// Parses the object form (`matchLabels`, `matchExpressions`), which matches everything when empty. Its types must
+    /// be valid. An unknown operator is reported as upstream does.
     pub fn from_object(selector: &Value) -> Result<Self, String> {
         let mut out = Vec::new();
         for (key, value) in selector.get("matchLabels").and_then(Value::as_object).iter().flat_map(|m| m.iter()) {
@@ -385,12 +385,12 @@ impl Fields {
         &self.0
     }
 
-    /// The value that a field must have, if the selector says so.
+    /// Returns the value that the selector requires for a field, if any.
     pub fn required(&self, field: &str) -> Option<&str> {
         self.0.iter().find(|t| t.equal && t.field == field).map(|t| t.value.as_str())
     }
 
-    /// Whether all terms hold; `get` gives the text of a field (empty where it is absent).
+    /// Returns whether all terms match. `get` returns the value of a field, or an empty string if it is absent.
     pub fn matches<'a>(&self, get: impl Fn(&str) -> std::borrow::Cow<'a, str>) -> bool {
         self.0.iter().all(|t| (get(&t.field) == t.value.as_str()) == t.equal)
     }

@@ -1,4 +1,4 @@
-//! The `Status` that answers a request.
+//! The `Status` response to a request.
 
 use crate::field::{FieldError, aggregate};
 use crate::{Map, Value, map};
@@ -29,7 +29,7 @@ pub struct Cause {
     pub field: String,
 }
 
-/// What a failure is about.
+/// The details of a failure.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Details {
     /// The object's name.
@@ -42,20 +42,20 @@ pub struct Details {
     pub uid: String,
     /// The causes.
     pub causes: Vec<Cause>,
-    /// When a client may try again, in seconds; 0 says nothing.
+    /// The seconds after which a client may retry. 0 means unspecified.
     pub retry_after_seconds: i64,
 }
 
-/// The answer to a request that failed (or, for some deletions, succeeded).
+/// The response to a failed request, and to some successful deletions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
     /// The HTTP code.
     pub code: u16,
-    /// The machine-readable reason; empty where upstream gives none.
+    /// The machine-readable reason. It is empty where upstream has none.
     pub reason: &'static str,
     /// The message for people.
     pub message: String,
-    /// What it is about.
+    /// The details of the failure.
     pub details: Option<Details>,
 }
 
@@ -83,7 +83,7 @@ impl Status {
         self
     }
 
-    /// Says when to try again.
+    /// Sets the retry delay.
     pub fn retry_after(mut self, seconds: i64) -> Self {
         self.details.get_or_insert_default().retry_after_seconds = seconds;
         self
@@ -157,12 +157,12 @@ impl Status {
         Self::new(500, "InternalError", format!("Internal error occurred: {why}")).with_cause("", "", why.to_string())
     }
 
-    /// 500 without a reason: what upstream makes of an error that is no `Status`.
+    /// Returns a 500 without a reason, as upstream does for an error that is not a `Status`.
     pub fn unknown(message: impl Into<String>) -> Self {
         Self::new(500, "", message)
     }
 
-    /// 410 `Expired`: what was asked for is compacted away.
+    /// Returns a 410 `Expired`, for a version that has been compacted.
     pub fn expired(message: impl Into<String>) -> Self {
         Self::new(410, "Expired", message)
     }

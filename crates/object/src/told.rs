@@ -1,10 +1,10 @@
-//! What is told of what strict reading does not let pass, with a bound.
+//! A bounded report of the violations of strict decoding.
 
-/// How many bytes are told at most: a long key stands in the path of everything that is in it, so that a small text
-/// could make very many long paths.
+/// The maximum size of the report. A long key appears in the path of all its descendants, so a small input could
+/// produce very many long paths.
 const MAX_BYTES: usize = 1 << 20;
 
-/// Paths or sentences to tell, up to about a megabyte.
+/// The paths or messages to report, up to about a megabyte.
 ///
 /// ```
 /// let mut told = object::Told::default();
@@ -27,7 +27,7 @@ impl Told {
         }
     }
 
-    /// Whether nothing is told.
+    /// Returns whether there is nothing to report.
     pub fn is_empty(&self) -> bool {
         self.texts.is_empty()
     }

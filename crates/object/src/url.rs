@@ -9,9 +9,9 @@ pub struct Url {
     pub user: Option<String>,
     /// The host with its port.
     pub host: String,
-    /// What follows `?`.
+    /// The part after `?`.
     pub query: Option<String>,
-    /// What follows `#`, decoded.
+    /// The part after `#`, decoded.
     pub fragment: Option<String>,
 }
 

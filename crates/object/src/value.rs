@@ -96,7 +96,7 @@ impl Value {
         self.as_object_mut()?.get_mut(key)
     }
 
-    /// What stands at a path of member names.
+    /// Returns the value at a path of field names.
     pub fn at(&self, path: &[&str]) -> Option<&Value> {
         path.iter().try_fold(self, |v, key| v.get(key))
     }
@@ -111,7 +111,7 @@ impl Value {
         self.make_object().object_entry(key)
     }
 
-    /// Sets what stands at a path of member names; objects on the way are made where they are missing.
+    /// Sets the value at a path of field names, creating any missing objects along it.
     pub fn set_at(&mut self, path: &[&str], value: Value) {
         match path {
             [] => *self = value,
@@ -124,7 +124,7 @@ impl Value {
         }
     }
 
-    /// Takes away what stands at a path of member names.
+    /// Removes the value at a path of field names.
     pub fn remove_at(&mut self, path: &[&str]) -> Option<Value> {
         match path {
             [] => None,

@@ -1,4 +1,4 @@
-//! What is checked of where a webhook is, be it one of admission or of conversion.
+//! Validates the client configuration of an admission or conversion webhook.
 //!
 //! Source: `k8s.io/apiserver/pkg/util/webhook/validation.go`.
 
@@ -8,7 +8,7 @@ use crate::internal::version::Behavior;
 use crate::names::dns1123_subdomain;
 use crate::url::Url;
 
-/// Checks the `url` of a webhook, which is at `path`; what is wrong is added to `errors`.
+/// Validates the `url` of a webhook at `path`, and appends to `errors`.
 pub fn check_url(text: &str, path: &Path<'_>, errors: &mut Vec<FieldError>) {
     const FORM: &str = "; desired format: https://host[/path]";
     let url = match Url::parse(text) {
@@ -37,7 +37,7 @@ pub fn check_url(text: &str, path: &Path<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-/// Checks the `service` of a webhook, which is at `path`; what is wrong is added to `errors`.
+/// Validates the `service` of a webhook at `path`, and appends to `errors`.
 pub fn check_service(service: &Value, path: &Path<'_>, errors: &mut Vec<FieldError>) {
     let text = |key: &str| service.get(key).and_then(Value::as_str).unwrap_or_default();
     // Upstream hands over name and namespace in the wrong order: each is reported as the other.
@@ -64,7 +64,7 @@ pub fn check_service(service: &Value, path: &Path<'_>, errors: &mut Vec<FieldErr
     if !url_path.starts_with('/') {
         invalid("must start with a '/'".to_owned());
     }
-    // Whatever the first byte is, the rest is looked at.
+    // The rest is validated regardless of the first byte.
     let rest = String::from_utf8_lossy(url_path.as_bytes().get(1..).unwrap_or_default());
     for (i, segment) in rest.strip_suffix('/').unwrap_or(&rest).split('/').enumerate() {
         if segment.is_empty() {

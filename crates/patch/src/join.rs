@@ -2,8 +2,8 @@
 
 use object::{Map, Value};
 
-/// The members of both maps by key, each key once, in order. Members that `each` answers with a value make the
-/// result. One pass: inserting into a map one by one would cost its length each time.
+/// Visits each key of both maps once, in order, and collects the values that `each` returns. It takes one pass, because
+/// each single insertion into a map would take linear time.
 pub(crate) fn join<E>(
     left: Map,
     right: Map,

@@ -8,7 +8,7 @@ use std::fmt;
 
 use object::{Map, Value, go, json};
 
-/// What all copies of one patch may add to the document, in bytes of JSON: the API server's limit.
+/// The API server's limit on the bytes of JSON that the copies of one patch may add.
 pub const MAX_COPIED: usize = 3 << 20;
 
 /// A patch that was read but not checked: operations that make no sense fail when they are reached.
@@ -17,8 +17,8 @@ pub struct JsonPatch {
     operations: Vec<Map>,
 }
 
-/// Why a patch does not apply. (The API server keeps this to itself and says `the server rejected our request due to
-/// an error in our request`.)
+/// The reason why a patch does not apply. The API server hides it and responds with
+/// `the server rejected our request due to an error in our request`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Error(String);
 
@@ -83,7 +83,8 @@ impl JsonPatch {
     /// Carries out the operations in order; all or, after an error, none.
     pub fn apply(&self, mut document: Value) -> Result<Value, Error> {
         let mut copied = 0;
-        // No document nests deeper than this: what is added is added to the sum, and counted when that is too much.
+        // An upper bound on the document's depth. Additions increase it, and the depth is measured when it exceeds the
+        // limit.
         let mut bound = depth(&document);
         for operation in &self.operations {
             let parts = |name| operation.get(name).and_then(Value::as_str).map_or(0, |path| path.matches('/').count());
@@ -148,7 +149,7 @@ fn cannot_read(value: &Value, target: &str) -> String {
 
 /// Why an operation fails within the document.
 enum Failed {
-    /// Nothing is at the path, or at what leads there.
+    /// The path or one of its ancestors does not exist.
     Missing,
     /// The rest of the text.
     Because(String),
@@ -274,7 +275,7 @@ fn replace(document: &mut Value, path: &str, value: Value) -> Result<(), Failed>
     Ok(())
 }
 
-/// What is at a path; `None` for a missing member of an object.
+/// Returns the value at a path, or `None` for a missing field of an object.
 fn get<'a>(document: &'a mut Value, path: &str) -> Result<Option<&'a Value>, Failed> {
     let (container, key) = container(document, path)?;
     match container {
@@ -286,10 +287,10 @@ fn get<'a>(document: &'a mut Value, path: &str) -> Result<Option<&'a Value>, Fai
     }
 }
 
-/// What holds the last part of a path, and that part.
+/// Returns the container of the last segment of a path, and that segment.
 fn container<'a>(document: &'a mut Value, path: &str) -> Result<(&'a mut Value, String), Failed> {
     let missing = || Failed::Missing;
-    // The first part is what stands before the leading slash: nothing, and ignored if it is something.
+    // The part before the leading slash should be empty, and is ignored otherwise.
     let (_, parts) = path.split_once('/').ok_or_else(missing)?;
     let (way, key) = parts.rsplit_once('/').map_or((None, parts), |(way, key)| (Some(way), key));
     let mut container = document;

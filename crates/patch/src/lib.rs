@@ -1,7 +1,7 @@
 //!
 //! * [`json_patch`]: a list of operations (RFC 6902), with the quirks of the library the API server uses;
 //! * [`merge`]: a partial object laid over another (RFC 7386), and the patches that clients make of differences;
-//! * [`strategic`]: the same for built-in kinds, whose types say how lists are merged.
+//! * [`strategic`]: the same for built-in kinds, whose types specify how lists are merged.
 //!
 //! ```
 //! use object::json;
@@ -11,7 +11,7 @@
 //! assert_eq!(json::to_string(&patched), r#"{"labels":{"b":"2","c":"3"}}"#);
 //! ```
 //!
-//! The crate knows nothing of HTTP and of kinds: what a type says about merging comes through [`strategic::Schema`].
+//! The crate is independent of HTTP and of kinds. [`strategic::Schema`] supplies the merge rules of a type.
 
 mod join;
 pub mod json_patch;

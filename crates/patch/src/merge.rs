@@ -57,9 +57,9 @@ pub fn diff(original: &Map, modified: &Map) -> Map {
     patch.into_iter().collect()
 }
 
-/// The merge patch of a client-side apply: takes away what `original` (the configuration applied last) has and
-/// `modified` (the new one) has not, sets what differs between `current` (the live object) and `modified`, and leaves
-/// alone what only `current` has.
+/// Returns the merge patch of a client-side apply. It removes the fields that are in `original` (the last applied
+/// configuration) but not in `modified` (the new one), and sets those that differ between `current` (the live object)
+/// and `modified`. Fields that only `current` has are retained.
 pub fn three_way(original: &Map, modified: &Map, current: &Map) -> Map {
     let changes = keep(diff(current, modified), false);
     let deletions = keep(diff(original, modified), true);

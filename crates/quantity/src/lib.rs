@@ -1,7 +1,7 @@
 //! Amounts of resources as Kubernetes writes them: `1500m`, `2Gi`, `1e3`.
 //!
-//! The rules are those of `k8s.io/apimachinery/pkg/api/resource`, including which amounts are held as a 64-bit
-//! integer with a scale and which as a decimal of any size: [`Quantity::as_i64`] answers for the former only.
+//! The rules are those of `k8s.io/apimachinery/pkg/api/resource`, including which amounts are stored as a scaled 64-bit
+//! integer and which as an arbitrary-precision decimal. [`Quantity::as_i64`] succeeds only for the former.
 //!
 //! ```
 //! use quantity::Quantity;
@@ -288,7 +288,7 @@ impl PartialOrd for Quantity {
 }
 
 impl Ord for Quantity {
-    /// Amounts compare whatever their formats.
+    /// Compares amounts regardless of their formats.
     fn cmp(&self, other: &Self) -> Ordering {
         if let (Amount::Integer { value: a, scale: sa }, Amount::Integer { value: b, scale: sb }) =
             (&self.amount, &other.amount)

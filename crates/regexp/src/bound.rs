@@ -1,8 +1,8 @@
-//! How large a program can get, told from the tree alone.
+//! Bounds the size of a program from its syntax tree alone.
 
 use regex_syntax::hir::{Class, Hir, HirKind};
 
-/// More than any state of a program takes, with what it points to, in bytes.
+/// An upper bound on the bytes of a program state, including the data that it points to.
 const STATE: u64 = 64;
 /// More states than one range of code points takes: it is a dozen sequences of UTF-8 at most, of up to four bytes.
 const STATES_OF_RANGE: u64 = 48;
@@ -47,7 +47,7 @@ mod tests {
             let hir = parse::parse(pattern).unwrap();
             let most = bound(&hir);
             let took = build(&hir).unwrap().memory_usage();
-            // The program is held forwards and backwards, beside what does not depend on its size.
+            // The program is stored forwards and backwards, plus a fixed overhead.
             assert!(took as u64 <= 2 * most + (64 << 10), "{pattern}: {took} of {most}");
         }
     }

@@ -180,7 +180,7 @@ pub(crate) fn ranges(ranges: &[(char, char)]) -> ClassUnicode {
     ClassUnicode::new(ranges.iter().map(|&(from, to)| ClassUnicodeRange::new(from, to)))
 }
 
-/// Adds what differs only in case.
+/// Adds the characters that differ only in case.
 pub(crate) fn fold(class: &mut ClassUnicode) {
     // Fails only without Unicode tables, which this crate always has.
     let _ = class.try_case_fold_simple();
@@ -224,7 +224,7 @@ pub(crate) fn unicode(name: &str) -> Option<ClassUnicode> {
         "Any" => Some(ranges(&[('\0', char::MAX)])),
         // Surrogates do not occur in UTF-8.
         "Cs" => Some(ClassUnicode::empty()),
-        // Go's C leaves out what is unassigned.
+        // Go's category C excludes unassigned code points.
         "C" => {
             let mut class = table("gc=Cc")?;
             class.union(&table("gc=Cf")?);

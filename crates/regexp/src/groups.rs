@@ -1,10 +1,11 @@
-//! Patterns whose groups are asked for.
+//! Patterns with capture groups.
 
 use crate::{Error, MAX_PROGRAM, parse, too_large};
 use regex_automata::meta;
 use std::ops::Range;
 
-/// A compiled regular expression that says what its groups matched. Takes more memory and time than [`crate::Regexp`].
+/// A compiled regular expression that reports the matches of its groups. It needs more memory and time than
+/// [`crate::Regexp`].
 #[derive(Clone, Debug)]
 pub struct Groups {
     program: meta::Regex,

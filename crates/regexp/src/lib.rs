@@ -1,9 +1,9 @@
 //! Regular expressions in Go's RE2 syntax, with Go's error texts and Go's meaning.
 //!
 //! Kubernetes compiles the patterns of schemas and of CEL's `matches` with Go's `regexp` package. Rust's `regex` crate
-//! reads another dialect: `\d` and `\b` know Unicode, `[a&&b]` is an intersection, `\Q..\E` and `\123` are errors. This
-//! crate parses Go's syntax itself and hands the result to `regex-automata`, so patterns mean here what they mean there,
-//! and a wrong one is refused in the same words:
+//! has another dialect: `\d` and `\b` are Unicode-aware, `[a&&b]` is an intersection, and `\Q..\E` and `\123` are
+//! errors. This crate parses Go's syntax itself and passes the result to `regex-automata`. Patterns therefore have the
+//! same meaning as in Go, and invalid ones fail with the same message:
 //!
 //! ```
 //! use regexp::Regexp;
@@ -46,12 +46,12 @@ pub struct Regexp(Arc<Compiled>);
 #[derive(Debug)]
 struct Compiled {
     pattern: String,
-    /// What matches, once it has been asked for; none for a pattern that matches nothing because it is too large, which
-    /// [`Regexp::new`] has ruled out.
+    /// The matcher, compiled on first use. It is `None` for a pattern that is too large and matches nothing, which
+    /// [`Regexp::new`] rules out.
     program: OnceLock<Option<meta::Regex>>,
 }
 
-/// Why a pattern is refused. Prints as Go does: ``error parsing regexp: missing closing ): `(a` ``.
+/// The reason why a pattern is invalid. It prints as in Go: ``error parsing regexp: missing closing ): `(a` ``.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Error(String);
 
@@ -105,7 +105,7 @@ impl Regexp {
         self.program()?.find(text).map(|m| m.range())
     }
 
-    /// All successive non-overlapping matches, as Go's `FindAllStringIndex` gives them.
+    /// Returns all successive non-overlapping matches, like Go's `FindAllStringIndex`.
     pub fn find_iter<'t>(&'t self, text: &'t str) -> impl Iterator<Item = std::ops::Range<usize>> + 't {
         self.program().into_iter().flat_map(move |p| p.find_iter(text)).map(|m| m.range())
     }
@@ -121,7 +121,7 @@ fn too_large(pattern: &str) -> Error {
 
 /// The program of a parsed pattern; none if it is too large.
 fn build(hir: &Hir) -> Option<meta::Regex> {
-    // Only the place of the whole match is ever asked for.
+    // Only the position of the whole match is needed.
     let config = meta::Config::new().nfa_size_limit(Some(MAX_PROGRAM)).which_captures(WhichCaptures::Implicit);
     meta::Builder::new().configure(config).build_from_hir(hir).ok()
 }

@@ -10,7 +10,7 @@ use regex_syntax::hir::{Capture, ClassUnicode, ClassUnicodeRange, Dot, Hir, Look
 /// The most ranges of classes a pattern may have. Go allows eight times as many.
 const MAX_RANGES: usize = 2 << 20;
 
-/// What is wrong, and the part of the pattern to show.
+/// An error, and the part of the pattern to show.
 pub(crate) type Wrong = (&'static str, String);
 
 /// The names of groups from 1 on, where they have one.
@@ -37,7 +37,7 @@ struct Group {
     /// The flags outside.
     flags: Flags,
     captures: bool,
-    /// Its number, if groups are asked for.
+    /// Its number, if groups are captured.
     number: Option<u32>,
     /// The finished alternatives.
     ways: Vec<Node>,
@@ -55,14 +55,14 @@ struct Parser<'p> {
     groups: Vec<Group>,
     /// The innermost group.
     group: Group,
-    /// How many nodes Go would have made, less those it would have made anew from old ones.
+    /// The number of nodes that Go would have allocated, excluding those that it would have reused.
     nodes: u64,
     /// The product of all counts seen.
     repeats: u64,
     /// Whether the cheap bounds on the size no longer do.
     sized: bool,
     ranges: usize,
-    /// The names of the groups so far, if they are asked for.
+    /// The names of the groups so far, if groups are captured.
     names: Option<Names>,
 }
 
@@ -71,7 +71,7 @@ pub(crate) fn parse(pattern: &str) -> Result<Hir, Wrong> {
     Ok(parser(pattern).parse()?.0)
 }
 
-/// Parses a pattern whose groups are asked for. The names are those of the groups from 1 on.
+/// Parses a pattern with capture groups. The names start at group 1.
 pub(crate) fn parse_groups(pattern: &str) -> Result<(Hir, Names), Wrong> {
     let (hir, names) = Parser { names: Some(Vec::new()), ..parser(pattern) }.parse()?;
     Ok((hir, names.unwrap_or_default()))
@@ -226,7 +226,7 @@ impl<'p> Parser<'p> {
         self.push(node)
     }
 
-    /// The part as a group that is asked for.
+    /// Wraps the node in a capture group.
     fn numbered(&self, node: Node, number: Option<u32>) -> Node {
         let Some(index) = number else { return node };
         let name = self.names.as_ref().and_then(|names| names.get(index as usize - 1).cloned().flatten());
@@ -333,7 +333,7 @@ impl<'p> Parser<'p> {
         Some(number.parse().ok().filter(|n| *n < 1_000_000_000))
     }
 
-    /// Reads what starts with `(?`: a named group, flags, or a group with flags.
+    /// Parses a construct that starts with `(?`: a named group, flags, or a group with flags.
     fn perl_group(&mut self) -> Result<(), Wrong> {
         let (start, rest) = (self.at, self.rest());
         let name_at = if rest.starts_with("(?P<") && rest.len() > 4 {
@@ -575,7 +575,7 @@ impl<'p> Parser<'p> {
         Err((INVALID_ESCAPE, self.from(start)))
     }
 
-    /// Reads what follows `\x`; on an error, up to where Go would.
+    /// Parses the digits after `\x`. On an error, it consumes as much as Go would.
     fn hexadecimal(&mut self) -> Option<u32> {
         let first = self.next_char()?;
         if first != '{' {

@@ -68,7 +68,7 @@ impl Node {
         Node { is_char: true, ..Node::leaf(hir) }
     }
 
-    /// A group that captures in Go. What is captured is never asked for, so only the figures know of it.
+    /// Marks a group that captures in Go. The capture is never read, so it affects only the size figures.
     pub fn capture(self) -> Node {
         Node { is_char: false, size: self.size + 2, height: self.height + 1, ..self }
     }

@@ -1,4 +1,4 @@
-//! What Go's `regexp` package answers for patterns on which dialects differ.
+//! The results of Go's `regexp` package for patterns on which dialects differ.
 
 use regexp::Regexp;
 

@@ -29,7 +29,7 @@ pub struct Request<'a> {
     pub kind: &'a str,
     /// The subresource; often empty.
     pub subresource: &'a str,
-    /// The namespace; empty for what is in none.
+    /// The namespace, or an empty string for a cluster-scoped object.
     pub namespace: &'a str,
     /// The name; empty until one is generated.
     pub name: &'a str,
@@ -44,7 +44,7 @@ pub struct Request<'a> {
 }
 
 impl Request<'_> {
-    /// Whoever writes, as permits record it.
+    /// Returns the requesting user, as permits record it.
     pub fn actor(&self) -> Value {
         let kind = if self.user.starts_with("system:serviceaccount:") { "ServiceAccount" } else { "User" };
         let groups: Vec<&str> = self.groups.iter().map(String::as_str).collect();

@@ -24,7 +24,7 @@ pub trait Controller: Send + Sync + 'static {
     /// The controller's name in logs and metrics.
     const NAME: &'static str;
 
-    /// What is remembered about an object between reconciliations. A restart loses it, so it may only save work.
+    /// The state of an object between reconciliations. A restart loses it, so it may only save work.
     type State: Default + Send;
 
     /// Returns the caches of the objects to reconcile. Their keys must be distinct.
@@ -42,7 +42,8 @@ pub trait Controller: Send + Sync + 'static {
         std::future::ready(Ok(None))
     }
 
-    /// Drops what the controller keeps outside [`Controller::State`] about an object that was deleted or replaced.
+    /// Drops the data that the controller keeps outside [`Controller::State`] about an object that was deleted or
+    /// replaced.
     fn forget(&self, _key: &str) {}
 
     /// Restores an object that the cache holds in a packed form.
@@ -106,7 +107,8 @@ struct Bound<C: Controller> {
 
 impl<C: Controller> Bound<C> {
     /// Returns whether a change queues its key now. An event can overtake the response to the write that caused it, so
-    /// [`Logic::end`] judges those that arrive during a reconciliation. An edit is queued anyway, to raise its priority.
+    /// [`Logic::end`] evaluates those that arrive during a reconciliation. An edit is queued anyway, to raise its
+    /// priority.
     fn queues(&self, change: &Change) -> bool {
         if change.old.is_none() && self.controller.postpones(change.object()) {
             return false;

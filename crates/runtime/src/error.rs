@@ -19,7 +19,7 @@ pub enum Error {
     /// A request failed. It is retried with backoff even if it was rejected, because no watch reports a new permission.
     #[error(transparent)]
     Request(#[from] client::Error),
-    /// Another client changed what a decision was based on.
+    /// Another client changed the state on which a decision was based.
     #[error("{0} was changed by another client")]
     Stale(String),
     /// An object was deleted, or replaced by another one of the same name.
@@ -28,9 +28,9 @@ pub enum Error {
     /// The same attempt may succeed later.
     #[error("{cause}")]
     Transient {
-        /// What failed.
+        /// The cause of the failure.
         cause: Cause,
-        /// The delay that the peer asked for.
+        /// The delay that the peer requested.
         retry_after: Option<Duration>,
     },
     /// Only an edit can help.
@@ -66,7 +66,8 @@ impl Error {
         }
     }
 
-    /// Returns whether another writer was faster. Such an error says nothing about the object, and belongs in no status.
+    /// Returns whether another writer was faster. Such an error reveals nothing about the object, and belongs in no
+    /// status.
     pub fn is_race(&self) -> bool {
         match self {
             Error::Request(error) => {

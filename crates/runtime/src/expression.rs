@@ -11,7 +11,7 @@ use cel_object::dynamic;
 use object::Value;
 use std::sync::LazyLock;
 
-/// What one evaluation may cost: Kubernetes' limit for one call.
+/// The cost limit of one evaluation, which is Kubernetes' limit for one call.
 const COST: u64 = 1_000_000;
 
 /// A rule over `self`.
@@ -47,13 +47,13 @@ impl Rule {
     ///
     /// # Errors
     ///
-    /// The evaluation fails, costs too much, or gives something else than a boolean.
+    /// The evaluation fails, exceeds the cost limit, or does not return a boolean.
     pub fn evaluate(&self, value: &Value) -> Result<bool, String> {
         verdict(&self.program, &[("self", dynamic(value))])
     }
 }
 
-/// What an expression over `self` says, if it is a text.
+/// Evaluates an expression over `self`, and returns the result if it is a string.
 pub fn text(expression: &str, value: &Value) -> Option<String> {
     let parsed = parse(expression, &ParserOptions::default()).ok()?;
     let program = Program::new(&check(&SELF, parsed).ok()?).ok()?;

@@ -1,4 +1,4 @@
-//! Writes that name what they saw.
+//! Writes that are conditional on the observed state.
 
 use crate::conflict::ATTEMPTS;
 use crate::error::{Error, ignore_gone};
@@ -112,7 +112,7 @@ impl Handle {
         if is_wanted { outcome } else { ignore_gone(outcome) }
     }
 
-    /// Sends a patch of any type, which `build` derives from the latest object. `build` can refuse with an error.
+    /// Sends a patch of any type, which `build` derives from the latest object. `build` can abort with an error.
     pub async fn write(
         &self,
         params: &PatchParams,
@@ -184,7 +184,7 @@ impl Handle {
     }
 }
 
-/// Returns whether an error says that the named object is missing, rather than its resource.
+/// Returns whether an error means that the named object is missing, rather than its resource.
 fn is_about(error: &client::Error, name: &str) -> bool {
     error.is_not_found() && error.status().and_then(|it| it.details.as_ref()).is_some_and(|it| it.name == name)
 }

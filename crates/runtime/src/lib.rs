@@ -32,7 +32,7 @@ pub mod internal {
             record, require, warning,
         };
     }
-    /// What a controller is written with.
+    /// The framework for writing controllers.
     pub mod controller {
         pub use crate::conflict::{WriteError, retry_on_conflict};
         pub use crate::controller::{Controller, is_declared_change, start};

@@ -120,12 +120,12 @@ impl Metrics {
         }
     }
 
-    /// Others changed what a key manages.
+    /// Records that another client has changed the objects that a key manages.
     pub fn drifted(&self, controller: &'static str, key: &str) {
         self.inner.drifts.lock().entry((controller, key.to_owned())).or_insert_with(Instant::now);
     }
 
-    /// A review was answered (`webhook`: `mutate` or `validate`) with a code.
+    /// Records the code and duration of a review. `webhook` is `mutate` or `validate`.
     pub fn reviewed(&self, webhook: &str, code: u16, took: Duration) {
         if let Some(reviews) = &self.inner.reviews {
             reviews.with_label_values(&[webhook, code.to_string().as_str()]).inc();

@@ -28,7 +28,7 @@ pub enum Principal {
     Manager,
 }
 
-/// What is known about a parent.
+/// The facts about a parent.
 #[derive(Clone, Debug, Default)]
 pub struct Claims {
     /// The namespace and the name of the ServiceAccount that it names, if it may use that.

@@ -48,7 +48,7 @@ pub trait Reconciler: Send + Sync + 'static {
     fn sync(&self, key: &str) -> impl Future<Output = Result<Option<Duration>, Error>> + Send;
 }
 
-/// What the runner needs of a [`Reconciler`] or a [`Controller`](crate::controller::Controller).
+/// The runner's interface to a [`Reconciler`] or a [`Controller`](crate::controller::Controller).
 pub(crate) trait Logic: Send + Sync + 'static {
     const NAME: &'static str;
 

@@ -73,7 +73,7 @@ pub fn with_conditions(old: Option<&Value>, changed: &[Condition], generation: i
     Value::Array(all)
 }
 
-/// Whether an object says that it is ready as it is now declared.
+/// Returns whether an object reports that it is ready for its current spec.
 pub fn is_ready(object: &Value) -> bool {
     condition(object, "Ready").is_some_and(|c| c.str_at(&["status"]) == Some("True"))
 }
@@ -84,7 +84,7 @@ pub fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
     all.iter().find(|c| c.str_at(&["type"]) == Some(kind))
 }
 
-/// Whether the status of an object is about what is declared now.
+/// Returns whether the status of an object describes its current spec.
 pub fn is_observed(object: &Value) -> bool {
     object.at(&["status", "observedGeneration"]).and_then(Value::as_int) == Some(generation(object))
 }
@@ -99,7 +99,7 @@ pub fn rfc3339(time: Timestamp) -> String {
     Timestamp::from_second(time.as_second()).unwrap_or(time).to_string()
 }
 
-/// What of `wanted` is not yet in a status: a merge patch for it; `None` if there is nothing to change.
+/// Returns a merge patch with the parts of `wanted` that a status lacks, or `None` if it is up to date.
 pub fn difference(current: Option<&Value>, wanted: Map) -> Option<Value> {
     let changed: Map = wanted
         .into_iter()

@@ -1,4 +1,4 @@
-//! What a running reconciliation can request from its worker.
+//! The services that a worker offers to a running reconciliation.
 
 use parking_lot::Mutex;
 use std::collections::HashMap;

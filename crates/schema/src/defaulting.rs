@@ -5,8 +5,8 @@ use crate::structural::{Node, Structural};
 use budget::Exceeded;
 use object::Value;
 
-/// Sets what is missing (or null where null is not allowed) to its default, from the top down, so that a default is
-/// completed by the defaults inside it.
+/// Sets the defaults of missing fields, and of nulls that are not allowed. It works top down, so that nested defaults
+/// complete a default.
 ///
 /// Stops once the defaults exceed the [`budget`].
 pub fn default(schema: &Structural, object: &mut Value) {
@@ -29,7 +29,7 @@ pub(crate) fn default_stored(schema: &Structural, object: &mut Value) {
     });
 }
 
-/// Charges what [`default_at`] would, without changing the value.
+/// Charges the cost of [`default_at`] without changing the value.
 fn estimate(node: &Node, value: &Value) -> Result<(), Exceeded> {
     let fill = |node: &Node, key_bytes: usize, value: Option<&Value>| match (value, node.default_value()) {
         (Some(value), _) if !is_forbidden_null(value, node) => estimate(node, value),

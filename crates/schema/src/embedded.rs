@@ -1,4 +1,4 @@
-//! Checks of embedded resources: they must say what they are, and their metadata must be valid.
+//! The validation of embedded resources, which must have a type and valid metadata.
 
 use crate::found::Found;
 use crate::structural::Node;
@@ -77,7 +77,7 @@ fn validate_resource(members: &Map, path: &Path<'_>, found: &mut Found) {
                 meta.insert("name", "fakename");
             }
             let namespaced = meta.get("namespace").is_some();
-            // There may be very many of them: the place of the resource is put before each that is told.
+            // There may be very many errors, so the resource's path is prepended only to those that are reported.
             for error in metadata::validate(&meta, namespaced, names::path_segment, &Path::ROOT.child("metadata")) {
                 found.add_with(|| match path.is_root() {
                     true => error,

@@ -1,5 +1,5 @@
-//! Equal parts of a schema are kept once. Most properties are plain strings, integers and booleans, so this is what
-//! makes schemas small.
+//! Equal parts of a schema are stored once. Most properties are plain strings, integers and booleans, so this keeps
+//! schemas small.
 
 use crate::structural::Node;
 use object::Value;
@@ -8,12 +8,12 @@ use std::collections::hash_map::{DefaultHasher, RandomState};
 use std::hash::{BuildHasher, Hasher};
 use std::sync::Arc;
 
-/// What a schema says, in 128 bits. Two schemas with one id are taken to be equal: the hashes are keyed at random, so
-/// nobody can make them collide.
+/// A 128-bit hash of a schema. Schemas with the same ID are assumed equal. The hashes have random keys, so collisions
+/// cannot be forced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Id(u64, u64);
 
-/// The nodes of one schema, by what they say.
+/// The nodes of one schema, by content.
 pub(crate) struct Interner {
     seeds: (RandomState, RandomState),
     nodes: HashMap<Id, Arc<Node>>,
@@ -29,7 +29,7 @@ impl Interner {
         Digest(self.seeds.0.build_hasher(), self.seeds.1.build_hasher())
     }
 
-    /// The node that says the same, or this one from now on.
+    /// Returns the existing equal node, or stores and returns this one.
     pub(crate) fn keep(&mut self, id: Id, node: Node) -> Arc<Node> {
         self.nodes.entry(id).or_insert_with(|| Arc::new(node)).clone()
     }

@@ -14,7 +14,7 @@ pub(crate) struct Found<'s> {
 const NO_FIELD: &str = "does not refer to a valid field";
 const END: &str = "unexpected end of JSON path";
 
-/// Follows `path` from `node`. With `brackets` false `['a']` is refused. The error is upstream's.
+/// Follows `path` from `node`. Without `brackets`, `['a']` is rejected. Errors use upstream's wording.
 pub(crate) fn resolve<'s>(path: &str, node: &'s Node, brackets: bool) -> Result<Found<'s>, String> {
     let mut found = Found { field: String::new(), node };
     let mut tokens = Tokens { rest: path };
@@ -58,7 +58,7 @@ impl Found<'_> {
     }
 }
 
-/// Single delimiters (`.`, `[`, `]`), quoted strings, and what stands between.
+/// Single delimiters (`.`, `[`, `]`), quoted strings, and the text between them.
 struct Tokens<'t> {
     rest: &'t str,
 }

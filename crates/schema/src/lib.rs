@@ -2,8 +2,7 @@
 //! selected Kubernetes version does it, to the word of each message.
 //!
 //! * [`crd`]: definitions: reading, defaults, validation on create and update, names, conditions, the cost of rules;
-//! * [`Version`]: one version of a definition, compiled: what happens to its objects on the way in, and whether they
-//!   are valid;
+//! * [`Version`]: one compiled version of a CRD, which prunes, defaults and validates its objects;
 //! * [`Structural`] and [`Node`]: the schema itself, for those who walk it;
 //! * [`prune`], [`drop_nulls`], [`default`]: the single steps;
 //! * [`openapi`]: schemas as OpenAPI documents show them;

@@ -49,7 +49,7 @@ fn set(items: &[Value], path: &Path<'_>, found: &mut Found) {
 }
 
 fn map(items: &[Value], keys: &[CompactString], path: &Path<'_>, found: &mut Found) {
-    // Of what is no object only the first is told, and nothing else about the list.
+    // Only the first item that is not an object is reported, and no other error in the list.
     let stranger = items.iter().enumerate().find(|(_, item)| !matches!(item, Value::Object(_) | Value::Null));
     if let Some((i, item)) = stranger {
         let why = "must be an object for an array of list-type map";

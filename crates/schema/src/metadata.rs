@@ -5,17 +5,17 @@ use crate::typed;
 use object::field::{FieldError, Path};
 use object::{Map, Told, Value};
 
-/// What is done about metadata that has no such shape.
+/// The treatment of malformed metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Malformed {
-    /// It is an error: what a request sends.
+    /// It is an error, as in a request.
     Refuse,
-    /// What does not fit is dropped: what the storage holds.
+    /// Malformed parts are dropped, as in a stored object.
     Drop,
 }
 
-/// Brings the `metadata` of an object into shape and gives the paths of members that it does not have
-/// (`metadata.foo`). The error is Go's text.
+/// Coerces the `metadata` of an object, and returns the paths of its unknown fields (`metadata.foo`). Errors use Go's
+/// wording.
 pub(crate) fn coerce_object(object: &mut Value, malformed: Malformed) -> Result<Vec<String>, String> {
     let Some(members) = object.as_object_mut() else { return Ok(Vec::new()) };
     coerce_member(members, malformed)
@@ -50,8 +50,8 @@ fn salvage(metadata: &Value) -> Map {
     out
 }
 
-/// Brings the metadata of embedded resources into shape, and checks that their `apiVersion` and `kind` are strings.
-/// Gives the paths of unknown members.
+/// Coerces the metadata of embedded resources, and checks that their `apiVersion` and `kind` are strings. Returns the
+/// paths of unknown fields.
 pub(crate) fn coerce_embedded(node: &Node, value: &mut Value, malformed: Malformed) -> Result<Vec<String>, FieldError> {
     coerce_part(node, value, malformed, false, &Path::ROOT)
 }

@@ -7,7 +7,7 @@ use object::{Map, Value, map};
 /// The version of OpenAPI.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dialect {
-    /// 2.0, in which much of a schema cannot be said.
+    /// 2.0, which cannot express much of a schema.
     V2,
     /// 3.0
     V3,
@@ -22,7 +22,7 @@ const LIST_METADATA: &str = "Standard list metadata. More info: https://git.k8s.
 const OBJECT_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta";
 const LIST_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.ListMeta";
 
-/// What a document knows of one version of a definition.
+/// One version of a CRD, as a document publishes it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Published {
     /// The name of the object's schema: `com.example.v1.Foo`.
@@ -135,7 +135,7 @@ impl Publisher {
         };
         let v2 = self.dialect == Dialect::V2;
         let keeps_unknown = flag(schema, "x-kubernetes-preserve-unknown-fields");
-        // Clients of 2.0 cannot cope with fields or items of what has no type, or may hold others.
+        // Clients of 2.0 cannot handle the fields or items of a node that is untyped or may hold unknown ones.
         let bare = v2 && (flag(schema, "nullable") || keeps_unknown);
         let has_items = schema.get("items").is_some() && !bare;
         let untyped = v2 && (flag(schema, "nullable") || schema.str_at(&["type"]) == Some("array") && !has_items);

@@ -1,11 +1,11 @@
-//! Taking away what a schema does not know, and nulls that it does not allow.
+//! Prunes the fields that a schema does not declare, and the nulls that it does not allow.
 
 use crate::stack;
 use crate::structural::{Additional, Node, Structural};
 use object::{Map, Told, Value};
 
-/// Drops unknown members of a whole object and, where `track` is true, gives their paths (`spec.a[0].b`). `apiVersion`,
-/// `kind` and `metadata` stay.
+/// Drops the unknown fields of a whole object, and returns their paths (`spec.a[0].b`) if `track` is true.
+/// `apiVersion`, `kind` and `metadata` are retained.
 pub fn prune(schema: &Structural, object: &mut Value, track: bool) -> Vec<String> {
     let mut pruner = Pruner { track: track.then(Vec::new), unknown: Told::default() };
     stack::with_room(schema.depth(), || {
@@ -14,7 +14,7 @@ pub fn prune(schema: &Structural, object: &mut Value, track: bool) -> Vec<String
     })
 }
 
-/// Drops unknown members of a part of an object, which may be a resource itself; tells whether there were any.
+/// Drops the unknown fields of a part of an object, which may itself be a resource. Returns whether there were any.
 pub(crate) fn prune_part(node: &Node, part: &mut Value, resource: bool) -> bool {
     let mut pruner = Pruner { track: Some(Vec::new()), unknown: Told::default() };
     pruner.prune(part, Some(node), resource);
@@ -76,7 +76,7 @@ impl Pruner {
         });
     }
 
-    /// Inside a node that preserves what it does not know, only declared parts are judged.
+    /// Prunes only the declared parts of a node that preserves unknown fields.
     fn skip(&mut self, value: &mut Value, node: &Node, resource: bool) {
         match value {
             Value::Object(members) => {

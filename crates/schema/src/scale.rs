@@ -3,7 +3,7 @@
 use object::field::{FieldError, Path};
 use object::{Value, go};
 
-/// Where an object keeps what its scale shows. Each path is written `.spec.replicas`.
+/// The paths of an object's scale fields, each written like `.spec.replicas`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scale {
     /// The wanted number of replicas.

@@ -59,7 +59,7 @@ pub enum ListType {
     Atomic,
     /// Scalars, each at most once.
     Set,
-    /// Objects, told apart by the values of their keys.
+    /// Objects that are identified by the values of their keys.
     Map,
 }
 
@@ -148,9 +148,9 @@ pub(crate) struct Pattern {
 pub struct Rule {
     /// The CEL expression.
     pub rule: Box<str>,
-    /// What people are told when it fails.
+    /// The message for a failure.
     pub message: Box<str>,
-    /// A CEL expression that makes what people are told.
+    /// A CEL expression that builds the message.
     pub message_expression: Box<str>,
     /// The reason of the error.
     pub reason: Option<Box<str>>,
@@ -161,7 +161,7 @@ pub struct Rule {
 }
 
 impl Rule {
-    /// Reads a rule of a definition; what is missing or of another type is empty.
+    /// Reads a rule of a CRD. Fields that are missing or have another type are empty.
     pub fn from_value(value: &Value) -> Self {
         let text = |key: &str| value.get(key).and_then(Value::as_str).unwrap_or_default().into();
         Rule {
@@ -176,7 +176,7 @@ impl Rule {
 }
 
 impl Node {
-    /// `type`; none for int-or-string and for nodes that only preserve what they hold.
+    /// Returns `type`. It is `None` for int-or-string and for nodes that only preserve their content.
     pub fn typ(&self) -> Option<Type> {
         self.typ
     }
@@ -331,8 +331,8 @@ impl Node {
     }
 }
 
-/// A version's schema, compiled. Share it: it is immutable, and what it compiles later (regular expressions, rules) is
-/// kept inside.
+/// The compiled schema of a version. It is immutable and meant to be shared, and caches its lazily compiled regular
+/// expressions and rules.
 #[derive(Debug, Default)]
 pub struct Structural {
     root: Node,
@@ -364,7 +364,7 @@ impl Structural {
     }
 }
 
-/// What has no structural form, in the order in which upstream looks, and whether it counts when it is empty.
+/// The keywords that have no structural form, in the order in which upstream checks them.
 const UNSUPPORTED: [&str; 7] =
     ["id", "$schema", "$ref", "additionalItems", "patternProperties", "definitions", "dependencies"];
 

@@ -28,12 +28,12 @@ pub struct Version {
     pub schema: Structural,
 }
 
-/// What validation says of an object.
+/// The result of validating an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
-    /// What is wrong; nothing when the object is valid.
+    /// The errors. There are none if the object is valid.
     pub errors: Vec<FieldError>,
-    /// What is wrong but was so before, for people to see.
+    /// Warnings about errors that the old object also had.
     pub warnings: Vec<String>,
 }
 
@@ -71,18 +71,18 @@ impl Version {
         }))
     }
 
-    /// What happens to an object that a request sends, before anything else looks at it: metadata is brought into
-    /// shape, unknown members and forbidden nulls go, defaults come.
+    /// Prepares the object of a request before any other step: coerces its metadata, prunes unknown fields and
+    /// forbidden nulls, and sets defaults.
     ///
-    /// Gives the paths of unknown members where `track` is true.
+    /// Returns the paths of unknown fields if `track` is true.
     pub fn receive(&self, object: &mut Value, track: bool) -> Result<Vec<String>, Unfit> {
         let unknown = self.bring_into_shape(object, Malformed::Refuse, track)?;
         self.apply_defaults(object)?;
         Ok(unknown)
     }
 
-    /// What happens to an object that admission changed: metadata is brought into shape and defaults come, everything
-    /// else stays to be judged.
+    /// Prepares an object that admission has changed: coerces its metadata and sets defaults. Everything else is left
+    /// to validation.
     pub fn complete(&self, object: &mut Value) -> Result<(), Unfit> {
         metadata::coerce_object(object, Malformed::Refuse).map_err(Unfit)?;
         self.apply_defaults(object)
@@ -93,10 +93,10 @@ impl Version {
             .map_err(|exceeded| Unfit(format!("failed to apply schema defaults: {exceeded}")))
     }
 
-    /// What happens to an object that comes from the storage or from a converter, so that it shows the schema's
-    /// present defaults and nothing that the schema does not know.
+    /// Prepares an object from storage or from a converter, so that it has the schema's current defaults and no unknown
+    /// fields.
     pub fn restore(&self, object: &mut Value) {
-        // With malformed metadata dropped nothing is left that could be refused.
+        // This cannot fail, because malformed metadata is dropped.
         let _ = self.bring_into_shape(object, Malformed::Drop, false);
         defaulting::default_stored(&self.schema, object);
         if object.at(&["metadata", "generation"]).is_none() && object.get("metadata").is_some() {
@@ -104,10 +104,10 @@ impl Version {
         }
     }
 
-    /// What happens to an object that was converted from another version: it shows nothing that the schema does not
-    /// know, and no null that it forbids. Its defaults are those of the version that it comes from.
+    /// Prepares an object that was converted from another version by pruning unknown fields and forbidden nulls. It
+    /// keeps the defaults of its original version.
     pub fn coerce(&self, object: &mut Value) {
-        // With malformed metadata dropped nothing is left that could be refused.
+        // This cannot fail, because malformed metadata is dropped.
         let _ = self.prune(object, Malformed::Drop, false);
         prune::drop_nulls(&self.schema, object);
     }
@@ -137,7 +137,7 @@ impl Version {
         stack::with_room(self.schema.depth(), || self.validate_object(object, None))
     }
 
-    /// Checks what is to take the place of `old`. What was wrong before and did not change is let pass.
+    /// Validates an update of `old`. Existing errors in unchanged fields are tolerated.
     pub fn validate_update(&self, object: &Value, old: &Value) -> Outcome {
         stack::with_room(self.schema.depth(), || self.validate_object(object, Some(old)))
     }
@@ -158,7 +158,8 @@ impl Version {
         self.rules(object, old, errors)
     }
 
-    /// Checks a write of the status subresource. The schema judges `status` alone, rules see all of the object.
+    /// Validates a write of the status subresource. The schema applies only to `status`, but rules see the whole
+    /// object.
     pub fn validate_status_update(&self, object: &Value, old: &Value) -> Outcome {
         stack::with_room(self.schema.depth(), || {
             let mut errors = self.type_errors(object);

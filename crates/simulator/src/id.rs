@@ -1,6 +1,6 @@
 //! The names of objects, and access to their JSON.
 //!
-//! The oracles read objects with `serde_json`, so that they share no code with what they judge.
+//! The oracles read objects with `serde_json`, so that they share no code with the system under test.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

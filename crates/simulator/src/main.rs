@@ -1,8 +1,8 @@
 //! The deterministic simulator: the real server and controllers on one thread and a paused clock, where a seed decides
 //! everything. docs/simulator.md describes its use.
 //!
-//! [`generate`] turns a seed into a [`scenario`]. A [`child`] process executes that in a [`session`] on a [`world`], while
-//! the [`oracle`] judges each commit.
+//! [`generate`] turns a seed into a [`scenario`]. A [`child`] process executes that in a [`session`] on a [`world`],
+//! while the [`oracle`] checks each commit.
 
 mod backup;
 mod child;

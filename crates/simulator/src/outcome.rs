@@ -41,7 +41,7 @@ impl fmt::Display for Violation {
 pub struct Report(Arc<Mutex<Outcome>>);
 
 impl Report {
-    /// Counts an operation that was accepted, a fault that hit, or a case that an invariant judged.
+    /// Counts an operation that was accepted, a fault that hit, or a case that an invariant checked.
     pub fn count(&self, name: impl Into<String>) {
         *self.0.lock().counters.entry(name.into()).or_default() += 1;
     }

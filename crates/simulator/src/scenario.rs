@@ -18,7 +18,7 @@ pub struct Scenario {
     /// Whether the final state depends on history, so that a fresh installation must not be compared with it.
     #[serde(default)]
     pub has_history: bool,
-    /// How many steps may have no effect. With more, a replay no longer tests what was saved.
+    /// How many steps may have no effect. With more, a replay no longer tests the saved scenario.
     #[serde(default)]
     pub ineffective: usize,
     pub steps: Vec<Step>,
@@ -111,7 +111,7 @@ pub enum User {
     Operator,
 }
 
-/// What a user does. The server may reject it; the user then goes on.
+/// An action of a user. The server may reject it; the user then continues.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Operation {
     /// Declares an object with server-side apply.
@@ -176,7 +176,7 @@ pub enum Cascade {
     Orphan,
 }
 
-/// What becomes of a held object.
+/// The decision on a held object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Decision {
     Delete,

@@ -191,7 +191,7 @@ impl Session {
         let Some(manifest) = operation.manifest() else { return };
         let id = operation.id();
         let uid = self.state().get(&id).map(uid).unwrap_or_default().to_owned();
-        // What a member has written stays confined after an administrator's edit.
+        // A member's content stays confined after an administrator's edit.
         let earlier = self.declared.get(&id).filter(|earlier| earlier.uid == uid && earlier.user == User::Member);
         let user = earlier.map_or(user, |earlier| earlier.user);
         self.declared.insert(id, Declaration { user, manifest: manifest.clone(), uid });

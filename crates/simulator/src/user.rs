@@ -19,7 +19,7 @@ const PRUNED_KINDS: [&str; 5] = ["Application", "GlobalTenantResource", "TenantR
 /// The status code of a write whose response was lost.
 const TIMEOUT: u16 = 504;
 
-/// What a user has seen and done in an operation that the server has accepted.
+/// A user's observations and writes in an operation that the server has accepted.
 #[derive(Default)]
 pub struct Accepted {
     /// The object as the user read it before the operation, or null.

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 /// The flag that names the file.
 const FLAG: &str = "config";
 
-/// What is wrong with a file.
+/// An error in a configuration file.
 #[derive(Debug, thiserror::Error)]
 #[error("{}{}: {what}", file.display(), line.map(|l| format!(":{l}")).unwrap_or_default())]
 pub struct ConfigError {
@@ -29,11 +29,11 @@ pub struct Words {
     file: PathBuf,
 }
 
-/// Gives the words of a command line with those flags added that its configuration file sets and nothing else does.
-/// `command` knows the flags; without `--config` the words stay as they are.
+/// Returns the arguments with the flags that only the configuration file sets. `command` defines the flags. Without
+/// `--config`, the arguments are unchanged.
 pub fn expand(command: &Command, given: Vec<OsString>) -> Result<Words, ConfigError> {
     let mut words = Words { given, added: Vec::new(), file: PathBuf::new() };
-    // What is wrong with the words is told when they are read for good.
+    // Invalid arguments are reported when they are finally parsed.
     let Ok(matches) = command.clone().try_get_matches_from(&words.given) else { return Ok(words) };
     let Some((name, matches)) = matches.subcommand() else { return Ok(words) };
     let Some(command) = command.find_subcommand(name) else { return Ok(words) };

@@ -70,7 +70,7 @@ async fn join_command(client: &Client, ttl: Duration) -> Result<String, Failure>
     let (id, secret, secrets) = (random_word(6)?, random_word(16)?, client.api(&SECRETS));
     let token = secrets.create("kube-system", &token(&id, &secret, ttl)?).await?;
     if let Err(error) = verify(client, &id, &secret).await {
-        // If this fails too, the token stays unused, because nobody has seen it.
+        // If this fails too, the token stays unused, because it was never shown.
         _ = secrets.delete(token.namespace(), token.name(), &DeleteParams::default()).await;
         return Err(error);
     }

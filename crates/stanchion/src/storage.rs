@@ -20,14 +20,14 @@ use std::time::{Duration, SystemTime};
 use store::{ListOptions, OpenError, Range, Store, Transformer};
 use store_etcd::{Etcd, Hooks, TlsSource};
 
-/// What every key begins with.
+/// The prefix of every key.
 pub const ROOT: &str = "/registry/";
 const EVENTS: &str = "/registry/events/";
 /// How long an Event lasts after an import or in a backup.
 const EVENT_TTL: Duration = Duration::from_secs(3600);
 /// The port of etcd's clients.
 const PORT: u16 = 2379;
-/// What values of upstream's server begin with.
+/// The prefix of the values that kube-apiserver writes.
 const UPSTREAM: &[u8] = b"k8s\0";
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
@@ -183,8 +183,8 @@ pub fn lock(data_dir: &Path) -> Result<std::fs::File, Error> {
     })
 }
 
-/// Gives a file or a directory, with all its content, to the owner of the directory that contains it. A service could not
-/// read what root has created for it otherwise.
+/// Transfers a file or a directory, with all its content, to the owner of the directory that contains it. Otherwise, a
+/// service could not read the files that root has created for it.
 pub fn inherit_owner(path: &Path) -> Result<(), Error> {
     fn give(path: &Path, owner: &std::fs::Metadata) -> std::io::Result<()> {
         // The content comes first, so that the new owner cannot replace it with links meanwhile.
@@ -209,7 +209,7 @@ pub async fn open_etcd(options: store_etcd::Options, hooks: Hooks) -> Result<Etc
     Ok(store)
 }
 
-/// What to do about a damaged data directory.
+/// The remedy for a damaged data directory.
 pub const REMEDY: &str = "Restore a backup, or run `stanchion store salvage` to save all readable objects.";
 
 fn with_remedy(error: OpenError) -> Error {
@@ -235,7 +235,7 @@ async fn refuse_upstream(store: &Etcd, prefix: &str) -> Result<(), Error> {
     }
 }
 
-/// The folder for the data where none is given.
+/// Returns the default data directory.
 pub fn default_folder() -> Result<PathBuf, Error> {
     let set = |name: &str| std::env::var_os(name).filter(|v| !v.is_empty()).map(PathBuf::from);
     set("XDG_DATA_HOME")

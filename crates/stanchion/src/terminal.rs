@@ -1,4 +1,4 @@
-//! What the commands for people have in common: tables, colours, progress, waiting.
+//! The output helpers of interactive commands: tables, colors, progress and waiting.
 
 mod escape;
 
@@ -56,7 +56,7 @@ pub enum Document {
 }
 
 impl Document {
-    /// The document that somebody asked for; `None` if it is a table for people.
+    /// Returns the requested document format, or `None` for a human-readable table.
     pub fn of(output: Option<Output>) -> Option<Self> {
         match output? {
             Output::Wide => None,
@@ -66,7 +66,7 @@ impl Document {
         }
     }
 
-    /// A value as text. An object's managed fields, which nobody asks for, are left out.
+    /// Formats a value. An object's managed fields are omitted.
     pub fn one(self, mut value: Value) -> String {
         value.remove_at(&["metadata", "managedFields"]);
         match self {
@@ -84,7 +84,7 @@ impl Document {
     }
 }
 
-/// `KIND.GROUP/NAME` of an object, and of each that a list holds; of what is no object the name that it has.
+/// Returns `KIND.GROUP/NAME` for an object or each item of a list. For any other value, it returns its name.
 fn names(value: &Value) -> String {
     if let Some(all) = value.as_array().or_else(|| value.get("items").and_then(Value::as_array)) {
         return all.iter().map(names).collect();
@@ -141,7 +141,7 @@ impl Progress {
         Progress { what: escape(what), said: String::new(), is_terminal: std::io::stderr().is_terminal() }
     }
 
-    /// Tells how far it has come, if that is news.
+    /// Reports the progress if it has changed.
     pub fn say(&mut self, text: &str) {
         if text == self.said {
             return;
@@ -149,7 +149,7 @@ impl Progress {
         text.clone_into(&mut self.said);
         let text = escape(text);
         let mut out = std::io::stderr().lock();
-        // Whoever does not listen misses nothing that the result does not say.
+        // A write error loses nothing that the result does not also contain.
         let _ = if self.is_terminal {
             write!(out, "\r\x1b[K{}: {text}", self.what).and_then(|()| out.flush())
         } else {
@@ -157,7 +157,7 @@ impl Progress {
         };
     }
 
-    /// What was told last.
+    /// Returns the last reported text.
     pub fn said(&self) -> &str {
         &self.said
     }
@@ -174,13 +174,13 @@ impl Drop for Progress {
 /// A colour of a terminal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Colour {
-    /// What is wrong, or goes.
+    /// Errors and removals.
     Red,
-    /// What is well, or comes.
+    /// Successes and additions.
     Green,
-    /// What waits.
+    /// Pending states.
     Yellow,
-    /// What leads to something else.
+    /// References to something else.
     Cyan,
     /// Headings.
     Bold,

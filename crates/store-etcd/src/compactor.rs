@@ -1,4 +1,4 @@
-//! Tells etcd what to forget, as upstream's servers do: of several, one does it in each interval.
+//! Compacts etcd as kube-apiserver does. Among several servers, one compacts in each interval.
 
 use crate::etcd::Inner;
 use crate::grpc::{Error, Repeat};
@@ -14,7 +14,7 @@ use tokio::time::sleep;
 
 const COMPACT: &str = "/etcdserverpb.KV/Compact";
 
-/// What a server knows of the last time.
+/// A server's record of the previous round.
 #[derive(Debug, Default)]
 struct Round {
     /// How often somebody took a turn.
@@ -38,8 +38,8 @@ pub(crate) async fn run(inner: Arc<Inner>) {
     }
 }
 
-/// Who writes the key first in an interval has it forgotten what is older than the interval. The key says from which
-/// revision on everything stays until the next turn.
+/// The first server that writes the key in an interval compacts the history that is older than the interval. The key
+/// holds the revision from which everything is retained until the next round.
 async fn turn(inner: &Inner, round: &Round) -> Result<Round, Error> {
     let (key, patience) = (inner.names.own(COMPACTION), inner.options.patience);
     let now = inner.etcd_revision();
@@ -52,7 +52,7 @@ async fn turn(inner: &Inner, round: &Round) -> Result<Round, Error> {
         failure: vec![Op::Range(RangeRequest { key, ..RangeRequest::default() }).into()],
     };
     let response: TxnResponse = match inner.channel.call(TXN, &request, patience, Repeat::Freely).await {
-        // The servers cannot take turns without writing, but compaction is what frees space.
+        // The servers cannot coordinate without writing, but only compaction frees space.
         Err(error) if error.is_no_space() => {
             compact(inner, round.revision).await?;
             return Ok(Round { turn: round.turn, revision: now });

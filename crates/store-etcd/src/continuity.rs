@@ -1,7 +1,7 @@
 //! Detecting that etcd was restored from a backup.
 //!
 //! A restored etcd reuses revisions, so its revision proves nothing. After every loss of contact, the replica is
-//! compared with what etcd holds at the replica's revision.
+//! compared with etcd's content at the replica's revision.
 
 use crate::decoding::is_same_write;
 use crate::etcd::Inner;

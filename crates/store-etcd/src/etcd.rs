@@ -22,25 +22,25 @@ use tokio::time::timeout;
 
 /// How many of the writes that come together are under way at the same time.
 const WRITES: usize = 128;
-/// What a request is told that waited in vain, in etcd's words.
+/// etcd's message for a request that timed out.
 pub(crate) const TIMED_OUT: &str = "etcdserver: request timed out";
 
 /// Where the store is, and how it behaves.
 #[derive(Clone)]
 pub struct Options {
-    /// etcd's members, as `HOST:PORT`. One is asked at a time; when it fails, the next one is.
+    /// etcd's members, as `HOST:PORT`. One is used at a time, with failover to the next.
     pub endpoints: Vec<String>,
     /// How to talk TLS; nothing for plain connections. It has to offer `h2`.
     pub tls: Option<Arc<rustls::ClientConfig>>,
-    /// What all keys of the store begin with. Others cannot be written.
+    /// The prefix of all keys in the store. Other keys cannot be written.
     pub root: String,
-    /// What stands for the root in etcd. The store expects to be alone below it.
+    /// The prefix that replaces the root in etcd. The store expects to be the only writer below it.
     pub prefix: String,
     /// How long old revisions can be read and watched, as far as this process has seen them.
     pub history_age: Duration,
     /// How much memory may be held only for old revisions, in bytes.
     pub history_bytes: u64,
-    /// How often etcd is told to forget what is older than as much; zero leaves that to others.
+    /// The compaction interval, which is also the retained age. Zero leaves compaction to others.
     pub compaction: Duration,
     /// How long a request waits for etcd.
     pub patience: Duration,
@@ -102,12 +102,12 @@ pub enum OpenError {
     /// No member is named.
     #[error("no etcd endpoint is specified")]
     NoEndpoint,
-    /// No member answers as it should.
+    /// No member responds correctly.
     #[error("etcd at {endpoints} is unreachable: {why}")]
     Unreachable {
         /// The members.
         endpoints: String,
-        /// What went wrong last.
+        /// The last error.
         why: String,
     },
     /// An import is running or was interrupted.
@@ -128,7 +128,7 @@ pub struct Etcd {
     reads: mpsc::UnboundedSender<reads::Waiting>,
 }
 
-/// What the store's tasks share.
+/// The state that the store's tasks share.
 pub(crate) struct Inner {
     pub(crate) options: Options,
     pub(crate) channel: Channel,
@@ -237,7 +237,7 @@ impl Etcd {
     }
 }
 
-/// Returns what clients are told about a failure. An unreachable etcd is a timeout, as with kube-apiserver.
+/// Returns the message that clients receive for a failure. An unreachable etcd is a timeout, as with kube-apiserver.
 pub(crate) fn explain(error: &Error) -> String {
     let is_unreachable = matches!(error, Error::Unsent(_) | Error::Broken(_)) || error.says("no leader");
     if is_unreachable { TIMED_OUT.to_owned() } else { error.to_string() }
@@ -412,10 +412,10 @@ impl Store for Etcd {
     }
 }
 
-/// What questions are counted as.
+/// The operation label for reads.
 pub(crate) const READ: &str = "get";
 
-/// How long etcd took for what it was asked, by that and the kind of object, whatever came of it.
+/// The durations of etcd requests by operation and kind of object, including failed ones.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Durations(BTreeMap<(&'static str, String), Histogram>);
 

@@ -23,8 +23,7 @@ use tokio_rustls::TlsConnector;
 const CONNECT: Duration = Duration::from_secs(2);
 /// How long to wait before a call is tried again.
 const PAUSE: Duration = Duration::from_millis(50);
-/// How often a silent connection is asked whether it is alive, and how long it has to say so. etcd takes no more than one
-/// such question in five seconds.
+/// The keepalive interval and timeout of an idle connection. etcd accepts at most one ping in five seconds.
 const ALIVE: Duration = Duration::from_secs(6);
 /// How much an endpoint may send before it has to wait.
 const WINDOW: u32 = 8 << 20;
@@ -33,21 +32,21 @@ const HEAD: usize = 5;
 
 type Body = UnsyncBoxBody<Bytes, Infallible>;
 
-/// Why a call was not answered.
+/// The reason why a call failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum Error {
     /// It was never sent.
     #[error("{0}")]
     Unsent(String),
-    /// It was sent, and what became of it is not known.
+    /// It was sent, and its outcome is unknown.
     #[error("{0}")]
     Broken(String),
-    /// It was refused.
+    /// It was rejected.
     #[error("{message}")]
     Refused {
         /// gRPC's code.
         code: u32,
-        /// What etcd says.
+        /// etcd's message.
         message: String,
     },
     /// A value cannot be encoded or decoded.
@@ -94,7 +93,7 @@ impl Error {
         self.says("request is too large") || is(RESOURCE_EXHAUSTED) && self.says("larger than max")
     }
 
-    /// Whether it is not known what the call did.
+    /// Returns whether the outcome of the call is unknown.
     pub(crate) fn is_uncertain(&self) -> bool {
         match self {
             Error::Unsent(_) | Error::Transform(_) => false,
@@ -113,7 +112,7 @@ pub(crate) enum Repeat {
     IfUndone,
 }
 
-/// One connection at a time to one of several endpoints; when it breaks, the next one is asked.
+/// A connection to one of several endpoints, which fails over to the next when it breaks.
 pub(crate) struct Channel {
     /// `HOST:PORT`, at least one.
     endpoints: Vec<String>,
@@ -189,7 +188,7 @@ impl Channel {
         outcome
     }
 
-    /// Sends one message and gives the stream of what comes back. The stream ends when it is dropped.
+    /// Sends one message and returns the stream of responses. Dropping the stream ends it.
     pub(crate) async fn stream<Q: Message, R: Message + Default>(
         &self,
         method: &'static str,
@@ -251,7 +250,7 @@ impl Channel {
         Ok((sender, connection.count))
     }
 
-    /// Gives a connection up that does not answer.
+    /// Abandons an unresponsive connection.
     async fn leave(&self, number: usize, error: &Error) {
         let mut connection = self.connection.lock().await;
         if connection.count == number && connection.sender.take().is_some() && !matches!(error, Error::Refused { .. }) {
@@ -394,7 +393,7 @@ fn unframed<R: Message + Default>(buffer: &mut BytesMut) -> Result<Option<R>, Er
     R::decode(message).map(Some).map_err(|error| Error::Broken(error.to_string()))
 }
 
-/// What headers or trailers say of how it went.
+/// Reads the status from headers or trailers.
 fn status(headers: &HeaderMap) -> Result<(), Error> {
     let text = |name: &str| headers.get(name).map(HeaderValue::as_bytes).unwrap_or_default();
     let code = text("grpc-status");

@@ -1,9 +1,9 @@
 //! A [`Store`](store::Store) in etcd (version 3.4 or later), which several servers can share.
 //!
-//! [`Etcd`] keeps a copy of everything under its prefix in memory, which one watch of etcd keeps up to date. Lists,
-//! reads and watches are answered from the copy; before a read at the latest revision etcd is asked how far it is, one
-//! question for all reads that wait, so that a read sees every write that was answered before it, whichever server
-//! wrote it. A write is a transaction that compares the key's revision, and is answered when the copy has it.
+//! [`Etcd`] keeps an in-memory copy of everything under its prefix, which one etcd watch updates. Lists, reads and
+//! watches are served from the copy. A read at the latest revision first fetches etcd's revision, in one request for
+//! all waiting reads, so it sees every write that any server acknowledged earlier. A write is a transaction that
+//! compares the key's revision, and is acknowledged once the copy has it.
 //!
 //! ```no_run
 //! use store::{Expect, Store, Write};

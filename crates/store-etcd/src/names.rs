@@ -5,15 +5,15 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 use store::Key;
 
-/// What the store keeps for itself, below the prefix.
+/// The location of the store's internal keys, below the prefix.
 const OWN: &str = ".stanchion/";
 
-/// The names of keys: in etcd a prefix stands in the place of what all keys begin with.
+/// Maps keys to their names in etcd, where a prefix replaces their common root.
 #[derive(Debug)]
 pub(crate) struct Names {
-    /// What all keys begin with.
+    /// The common root of all keys.
     root: String,
-    /// What they begin with in etcd.
+    /// Their prefix in etcd.
     prefix: String,
     /// The prefixes of other installations below this one, relative to it.
     nested: RwLock<Vec<String>>,
@@ -30,7 +30,8 @@ impl Names {
         Some(Bytes::from(format!("{}{rest}", self.prefix)))
     }
 
-    /// The key of a name in etcd; nothing for what the store keeps for itself, and for what it cannot have written.
+    /// Returns the key for a name in etcd. Returns `None` for internal keys, and for names that the store cannot have
+    /// written.
     pub(crate) fn ours(&self, name: &[u8]) -> Option<Key> {
         let rest = std::str::from_utf8(name).ok()?.strip_prefix(&self.prefix)?;
         let is_foreign = self.nested.read().iter().any(|nested| rest.starts_with(nested));

@@ -14,8 +14,8 @@ use store::{ReadError, Revision};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep};
 
-/// What the last segment of a probe's key starts with. No object can have such a name, and this release never loads
-/// such a key.
+/// The prefix of the last segment of a probe's key. No object can have such a name, and this release never loads such a
+/// key.
 pub const PROBE: &str = "%probe-";
 /// The internal keys of registrations.
 const SERVERS: &str = "servers/";

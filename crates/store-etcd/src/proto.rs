@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use prost::{Message, Oneof};
 
-/// What every answer says of the cluster.
+/// The cluster information in every response.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Header {
     #[prost(int64, tag = "3")]
@@ -68,7 +68,7 @@ pub(crate) struct PutRequest {
     pub(crate) lease: i64,
 }
 
-/// An answer of which only the header counts.
+/// A response of which only the header is read.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct HeaderOnly {
     #[prost(message, optional, tag = "1")]
@@ -103,7 +103,7 @@ impl From<Op> for RequestOp {
     }
 }
 
-/// The answer to a [`RequestOp`]; only that to a range is read.
+/// The response to a [`RequestOp`]. Only that to a range is read.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct ResponseOp {
     #[prost(message, optional, tag = "1")]
@@ -131,7 +131,7 @@ pub(crate) struct Compare {
     pub(crate) than: Option<Than>,
 }
 
-/// What a key is compared with. A zero has to be written, which plain fields would leave out.
+/// The operand with which a key is compared. A zero must be encoded, which plain fields would omit.
 #[derive(Clone, PartialEq, Oneof)]
 pub(crate) enum Than {
     #[prost(int64, tag = "4")]
@@ -255,7 +255,7 @@ pub(crate) struct CompactionRequest {
     pub(crate) revision: i64,
 }
 
-/// The revision that an answer was given at.
+/// Returns the revision of a response.
 pub(crate) fn revision(header: Option<&Header>) -> u64 {
     header.map_or(0, |header| unsigned(header.revision))
 }

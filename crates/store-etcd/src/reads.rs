@@ -1,4 +1,4 @@
-//! Reads see what was written before them, without writing to etcd.
+//! Makes reads see all earlier writes, without writing to etcd.
 
 use crate::etcd::{Inner, TIMED_OUT, explain};
 use crate::grpc::{Error, Repeat};
@@ -19,7 +19,7 @@ const BEFORE_COMPARING: Duration = Duration::from_millis(25);
 /// A read that waits.
 pub(crate) type Waiting = oneshot::Sender<Result<(), ReadError>>;
 
-/// Asks how far etcd is, once for all reads that wait, and waits until the copy is as far.
+/// Fetches etcd's revision once for all waiting reads, and waits until the copy has reached it.
 pub(crate) async fn run(inner: Arc<Inner>, mut receiver: mpsc::UnboundedReceiver<Waiting>) {
     while let Some(first) = receiver.recv().await {
         let mut waiting = vec![first];
@@ -28,7 +28,7 @@ pub(crate) async fn run(inner: Arc<Inner>, mut receiver: mpsc::UnboundedReceiver
         }
         let outcome = catch_up(&inner).await;
         for read in waiting {
-            // Who gave up waiting needs no answer.
+            // A read that has stopped waiting needs no result.
             let _ = read.send(outcome.clone());
         }
     }

@@ -22,7 +22,7 @@ const DELETE: &str = "/etcdserverpb.KV/DeleteRange";
 const FENCE_RETRIES: usize = 2;
 
 impl Inner {
-    /// Does a write, if its claim holds; answers when the copy has it.
+    /// Executes a write if its claim holds, and returns once the copy has it.
     pub(crate) async fn write(&self, write: &Write, claim: Option<&Claim>) -> Result<Revision, WriteError> {
         let Some(key) = self.names.theirs(&write.key) else {
             let root = &self.options.root;
@@ -115,7 +115,7 @@ impl Inner {
     }
 
     /// Deletes without a transaction, which etcd may reject once its file exceeds the quota. Checking first is enough,
-    /// because nobody can update the key in that state.
+    /// because no client can update the key in that state.
     async fn delete_over_quota(&self, key: &Bytes, expected: Option<i64>) -> Result<TxnResponse, Error> {
         let patience = self.options.patience;
         let read = RangeRequest { key: key.clone(), ..RangeRequest::default() };
@@ -143,7 +143,7 @@ pub(crate) fn transaction(key: &Bytes, revision: Option<i64>, value: Option<Byte
     let change = match value {
         Some(value) => Op::Put(PutRequest { key: key.clone(), value, lease }),
         None => {
-            // What is not there cannot be deleted, whatever is expected.
+            // A missing key cannot be deleted, regardless of the expectation.
             conditions.push(compare(GREATER, VERSION, Than::Version(0)));
             Op::Delete(DeleteRangeRequest { key: key.clone() })
         }
@@ -167,7 +167,7 @@ fn bind(request: &mut TxnRequest, key: Bytes, revision: Revision) {
     request.success.push(Op::Put(PutRequest { key, ..PutRequest::default() }).into());
 }
 
-/// A failure before the write itself: whatever it was, nothing was written.
+/// Converts a failure before the write itself, after which nothing can have been written.
 fn harmless(error: Error) -> Error {
     if error.is_uncertain() { Error::Unsent(error.to_string()) } else { error }
 }

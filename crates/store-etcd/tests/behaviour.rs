@@ -1,4 +1,4 @@
-//! What the interface promises, on etcd.
+//! The guarantees of the interface, on etcd.
 
 #![allow(clippy::unwrap_used, reason = "a test's helpers fail the test")]
 
@@ -76,7 +76,7 @@ async fn of_two_decisions_about_the_same_thing_one_is_written() {
     one.write_claimed(write("a"), held[0].clone()).await.unwrap();
     assert!(matches!(two.write_claimed(write("b"), held[1].clone()).await, Err(WriteError::Overtaken)));
     assert!(matches!(one.write_claimed(write("b"), held[0].clone()).await, Err(WriteError::Overtaken)));
-    // What is wrong with the key itself is told first.
+    // A conflict on the key itself is reported first.
     assert!(matches!(two.write_claimed(write("a"), held[1].clone()).await, Err(WriteError::Conflict { .. })));
     two.write_claimed(write("c"), elsewhere).await.unwrap();
     let again = two.claim("numbers").await.unwrap();
@@ -152,7 +152,7 @@ async fn requests_give_up_in_time() {
 #[ignore = "needs etcd"]
 async fn the_history_of_the_last_interval_is_there_after_opening_again() {
     let server = etcd::Etcd::require(&[]);
-    // The first turn of compaction says from where on everything stays.
+    // The first compaction round records the revision from which everything is retained.
     let long = Options { compaction: Duration::from_secs(300), ..options(&server) };
     let first = open(long.clone()).await;
     first.wait_for(2).await.unwrap();
@@ -173,7 +173,7 @@ async fn servers_compact_in_turn() {
     let often = Options { compaction: Duration::from_millis(200), ..options(&server) };
     let stores = [open(often.clone()).await, open(often).await];
     let early = put(&stores[0], "a", "0").await;
-    // A store that does not follow any more reads what etcd still has, and no more.
+    // A store that has stopped following etcd can read only the history that etcd still has.
     for n in 0..20 {
         put(&stores[n % 2], "a", "x").await;
         tokio::time::sleep(Duration::from_millis(50)).await;

@@ -1,4 +1,4 @@
-//! What can go wrong, by what was asked for.
+//! The errors of the store, by operation.
 
 use std::io;
 use std::path::PathBuf;
@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use crate::{Entry, Revision};
 
-/// Why a read was not answered.
+/// The reason why a read failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ReadError {
     /// The revision is older than the history that is kept.
     #[error("revision {requested} has been compacted; the oldest available is {oldest}")]
     Compacted {
-        /// The revision asked for.
+        /// The requested revision.
         requested: Revision,
         /// The oldest revision that can be read.
         oldest: Revision,
@@ -20,7 +20,7 @@ pub enum ReadError {
     /// The revision has not been reached yet.
     #[error("revision {requested} is in the future, the store is at {current}")]
     Future {
-        /// The revision asked for.
+        /// The requested revision.
         requested: Revision,
         /// The revision the store is at.
         current: Revision,
@@ -28,7 +28,7 @@ pub enum ReadError {
     /// The store was closed.
     #[error("the store is closed")]
     Closed,
-    /// The backend could not answer.
+    /// The backend is unavailable.
     #[error("failed to read from the store: {0}")]
     Unavailable(String),
 }
@@ -69,7 +69,7 @@ pub enum WriteError {
         /// The operating system's error.
         error: Arc<io::Error>,
     },
-    /// The backend could not be reached, or refused.
+    /// The backend was unreachable, or rejected the write.
     #[error("failed to write to the store: {0}")]
     Unavailable(String),
     /// It is not known whether the write took place.
@@ -102,7 +102,7 @@ pub enum WatchError {
     /// The store was closed.
     #[error("the store is closed")]
     Closed,
-    /// The backend could not answer.
+    /// The backend is unavailable.
     #[error("failed to watch the store: {0}")]
     Unavailable(String),
 }
@@ -118,14 +118,14 @@ pub enum OpenError {
         /// The process id found in the lock file.
         owner: Option<u32>,
     },
-    /// A file does not hold what was written to it.
+    /// A file is corrupted.
     #[error("{} is damaged at byte {offset}: {what}", path.display())]
     Damaged {
         /// The damaged file.
         path: PathBuf,
         /// Where in the file, in bytes.
         offset: u64,
-        /// What is wrong there.
+        /// The description of the damage.
         what: String,
     },
     /// A file is gone that data was written to.
@@ -157,10 +157,10 @@ pub enum OpenError {
     /// A stored value cannot be decoded.
     #[error("failed to read {0}")]
     Transform(#[from] crate::TransformError),
-    /// The operating system refused something.
+    /// An operating system call failed.
     #[error("cannot {action} {}: {error}", path.display())]
     Io {
-        /// What was tried, as in `cannot open …`.
+        /// The attempted action, as in `cannot open …`.
         action: &'static str,
         /// The file or directory concerned.
         path: PathBuf,

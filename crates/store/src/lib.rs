@@ -1,12 +1,12 @@
 //! A revisioned key-value store with watch: durable and embedded.
 //!
-//! Every write gets the next number of one counter, its revision. A read is at the latest or at an older revision, a
-//! write can require the key's state, a watch gives every write after a revision, in order. The store knows nothing
-//! of what its values mean.
+//! Every write gets the next number of one counter as its revision. A read uses the latest or an older revision, a
+//! write can have a precondition on its key, and a watch delivers every write after a revision in order. Values are
+//! opaque to the store.
 //!
-//! [`Store`] is the interface, object-safe, so that a program works with `Arc<dyn Store>` whatever is behind it.
-//! [`Embedded`] is the store in the process itself: it keeps everything in memory and every write on disk. Backends that
-//! keep everything in memory answer reads and watches from a [`Replica`].
+//! [`Store`] is the object-safe interface, so a program can use any backend through `Arc<dyn Store>`. [`Embedded`] is
+//! the in-process store, which keeps everything in memory and persists every write to disk. Backends that keep
+//! everything in memory serve reads and watches from a [`Replica`].
 //!
 //! ```
 //! use store::{Embedded, Expect, ListOptions, Options, Range, Store, Write};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// A picture of a store's sizes and of what it did since it was opened.
+/// A snapshot of a store's sizes, and of its activity since it was opened.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Stats {
     /// Keys that exist.
@@ -21,8 +21,8 @@ pub struct Stats {
     pub writes: u64,
     /// How long it took to make commits durable; `count` is the number of commits.
     pub sync: Histogram,
-    /// How long requests to a program behind the store took, by what it was asked and of which kind of object; empty
-    /// where there is none.
+    /// The durations of requests to an external backend, by operation and kind of object. It is empty if there is no
+    /// such backend.
     pub requests: Vec<(&'static str, String, Histogram)>,
 }
 
@@ -39,8 +39,8 @@ pub struct Histogram {
 }
 
 impl Histogram {
-    /// Upper bounds of the buckets in microseconds: upstream's for etcd, from 5 ms to a minute, and some for what is
-    /// faster.
+    /// The upper bounds of the buckets in microseconds: upstream's for etcd, from 5 ms to a minute, and some smaller
+    /// ones.
     pub const BOUNDS: [u64; 28] = [
         250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 200_000, 400_000, 600_000, 800_000, 1_000_000,
         1_250_000, 1_500_000, 2_000_000, 3_000_000, 4_000_000, 5_000_000, 6_000_000, 8_000_000, 10_000_000, 15_000_000,
@@ -58,7 +58,7 @@ impl Histogram {
         self.sum += duration;
     }
 
-    /// Adds what another one counted.
+    /// Adds the counts of another histogram.
     pub fn add(&mut self, other: &Histogram) {
         self.buckets.iter_mut().zip(other.buckets).for_each(|(bucket, more)| *bucket += more);
         self.count += other.count;

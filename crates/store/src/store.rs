@@ -14,7 +14,7 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// A revisioned key-value store. All methods may be called from any task at the same time.
 ///
-/// A write that was answered is durable and visible to every read and watch that starts afterwards.
+/// An acknowledged write is durable, and visible to every read and watch that starts afterwards.
 pub trait Store: Send + Sync + 'static {
     /// The entry of `key` at revision `at` (`None`: the latest), or `None` if it did not exist then.
     fn get<'a>(&'a self, key: &'a str, at: Option<Revision>) -> BoxFuture<'a, Result<Option<Entry>, ReadError>>;
@@ -25,31 +25,31 @@ pub trait Store: Send + Sync + 'static {
     /// How many keys there are in `range` at the latest revision.
     fn count<'a>(&'a self, range: &'a Range) -> BoxFuture<'a, Result<u64, ReadError>>;
 
-    /// Commits one write and gives its revision. Once called, the write takes place even if the future is dropped.
+    /// Commits one write and returns its revision. Once called, the write takes place even if the future is dropped.
     fn write(&self, write: Write) -> BoxFuture<'_, Result<Revision, WriteError>>;
 
-    /// Commits many writes in one trip. Each stands for itself: it succeeds or fails whatever the others do, and gets its
-    /// own revision; the answers are in the order of the writes. Writes of one key take place in their order; a backend
-    /// that is reached over a network need not keep it among different keys.
+    /// Commits many writes in one round trip. Each succeeds or fails independently and gets its own revision, and the
+    /// results are in the order of the writes. Writes to one key are applied in order, but a remote backend may reorder
+    /// writes to different keys.
     fn write_all(&self, writes: Vec<Write>) -> BoxFuture<'_, Vec<Result<Revision, WriteError>>>;
 
-    /// Begins a decision that depends on what is stored and that others must not make at the same time, such as which
-    /// of several numbers is free. What is read from now on is fit to decide by; [`Store::write_claimed`] writes the
-    /// decision. Nothing is held meanwhile. None where one process alone writes, which can take turns by itself.
+    /// Begins a decision that depends on the stored state and must not be made concurrently, such as allocating a free
+    /// number. Reads from now on are a valid basis for it, and [`Store::write_claimed`] writes the result. No lock is
+    /// held meanwhile. Returns `None` if only one process writes, because it can serialize its own decisions.
     fn claim<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<Claim>, ReadError>> {
         let _ = name;
         Box::pin(std::future::ready(Ok(None)))
     }
 
-    /// As [`Store::write`], if nobody wrote with a claim of that name since it was made; else the error is
-    /// [`WriteError::Overtaken`].
+    /// Like [`Store::write`], but fails with [`WriteError::Overtaken`] if another write has used a claim of that name
+    /// since this one was made.
     fn write_claimed(&self, write: Write, claim: Option<Claim>) -> BoxFuture<'_, Result<Revision, WriteError>> {
         let _ = claim;
         self.write(write)
     }
 
-    /// Watches `range` from just after revision `after`: every later event, in order, without gap or repetition.
-    /// A revision in the future is allowed: the watch starts silent and gives only events after it.
+    /// Watches `range` for every event after revision `after`, in order and without gaps or duplicates. The revision
+    /// may be in the future, in which case the watch is silent until then.
     fn watch<'a>(&'a self, range: &'a Range, after: Revision) -> BoxFuture<'a, Result<Watch, WatchError>>;
 
     /// The latest revision known to this process.
@@ -61,8 +61,8 @@ pub trait Store: Send + Sync + 'static {
     /// Ready as soon as the store has reached `revision`. Waits for ever if it never does: put a timeout around it.
     fn wait_for(&self, revision: Revision) -> BoxFuture<'_, Result<(), ReadError>>;
 
-    /// What this process holds of the store. Reads of it ask nobody and never fail for want of an answer; where other
-    /// processes write, too, it may be a little behind.
+    /// Returns this process's copy of the store. Reading it sends no request and cannot time out. It may lag slightly
+    /// if other processes also write.
     fn replica(&self) -> &Replica;
 
     /// Sizes and counters, for metrics.
@@ -83,8 +83,8 @@ pub trait Store: Send + Sync + 'static {
         Box::pin(std::future::ready(Ok(())))
     }
 
-    /// Finishes the writes that wait, flushes, ends all watches. Later writes and watches answer `Closed`. May be
-    /// called twice.
+    /// Finishes the pending writes, flushes, and ends all watches. Later writes and watches fail with `Closed`. It may
+    /// be called twice.
     fn close(&self) -> BoxFuture<'_, ()>;
 }
 
@@ -137,7 +137,7 @@ impl std::fmt::Debug for Watch {
     }
 }
 
-/// What a backend supplies for a [`Watch`].
+/// The backend's implementation of a [`Watch`].
 pub trait WatchSource: Send + Sync {
     /// See [`Watch::next`].
     fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Result<Batch, WatchError>>;

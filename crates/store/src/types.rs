@@ -12,11 +12,11 @@ pub type Revision = u64;
 /// The revision of a store nothing was ever written to.
 pub const FIRST_REVISION: Revision = 1;
 
-/// A key, shared between the store, its history and the answers. Ordered bytewise. Keys are paths: parts separated
-/// by `/`; watches are indexed by that.
+/// A key, shared between the store, its history and its results. Keys are ordered bytewise. They are paths with
+/// segments separated by `/`, by which watches are indexed.
 pub type Key = Arc<str>;
 
-/// One key's value with what the store knows of it. Cloning is cheap: key and value are shared.
+/// The value of one key with its metadata. Cloning is cheap, because the key and the value are shared.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
     /// The key.
@@ -68,7 +68,7 @@ impl Range {
     }
 }
 
-/// What part of a range a list returns.
+/// The part of a range that a list returns.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ListOptions {
     /// Only keys after this one (exclusive): the last key of the page before.
@@ -84,13 +84,13 @@ pub struct ListOptions {
 pub struct Page {
     /// The entries, in key order.
     pub entries: Vec<Entry>,
-    /// The revision the entries were read at: what was asked for, or the latest.
+    /// The revision at which the entries were read: the requested one, or the latest.
     pub revision: Revision,
     /// How many further keys of the range follow the last entry; 0 when the list is complete.
     pub remaining: u64,
 }
 
-/// What a write requires of the key's present state; otherwise it is refused with
+/// The precondition of a write on its key. If it does not hold, the write fails with
 /// [`WriteError::Conflict`](crate::WriteError::Conflict).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expect {
@@ -102,7 +102,7 @@ pub enum Expect {
     Any,
 }
 
-/// What a write does to its key.
+/// The change that a write makes to its key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
     /// Sets the value.
@@ -121,7 +121,7 @@ pub enum Change {
 /// A decision that is under way; see [`Store::claim`](crate::Store::claim).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Claim {
-    /// What is decided about.
+    /// The subject of the decision.
     pub name: String,
     /// When somebody last wrote such a decision; 0 for never.
     pub revision: Revision,
@@ -132,9 +132,9 @@ pub struct Claim {
 pub struct Write {
     /// The key to write.
     pub key: Key,
-    /// What must hold for the write to happen.
+    /// The precondition of the write.
     pub expect: Expect,
-    /// What to do.
+    /// The change to make.
     pub change: Change,
 }
 
@@ -159,7 +159,7 @@ impl Write {
     }
 }
 
-/// What an [`Event`] did.
+/// The type of an [`Event`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EventKind {
     /// The key got a value.

@@ -7,7 +7,7 @@
 
 use object::{Map, Value};
 
-/// What stands for a name; none is the same as nothing.
+/// Resolves a name to its value. An unknown name counts as empty.
 pub trait Lookup {
     /// The text for `name`.
     fn lookup(&self, name: &str) -> Option<String>;
@@ -19,8 +19,8 @@ impl<F: Fn(&str) -> Option<String>> Lookup for F {
     }
 }
 
-/// Replaces every `{{name}}` in a text, once: what is put in is not looked at again. Spaces in the braces do not count; an
-/// unknown name becomes nothing; braces that are not closed stay.
+/// Replaces every `{{name}}` in one pass, without rescanning the inserted text. Spaces in the braces are ignored, an
+/// unknown name becomes empty, and unclosed braces remain.
 pub fn render(text: &str, names: &impl Lookup) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;

@@ -1,4 +1,4 @@
-//! From text to tokens. Where a token starts and on which line decides what errors say, so both are Go's.
+//! The lexer. Token positions and line numbers appear in errors, so both match Go's.
 
 use object::go;
 
@@ -142,7 +142,7 @@ impl<'t> Lexer<'t> {
         Token { kind: Kind::Error, pos: self.start, line: self.start_line, text: message }
     }
 
-    /// Passes over what was not read by `next`.
+    /// Discards the input since the last token, which `next` has not read.
     fn ignore(&mut self) {
         self.count_lines();
         self.start = self.pos;
@@ -367,7 +367,7 @@ impl<'t> Lexer<'t> {
         }
     }
 
-    /// The rest of a text between quotes; what is in it the parser reads.
+    /// Scans the rest of a quoted string. The parser interprets its content.
     fn quoted(&mut self, quote: char, kind: Kind, unterminated: &str) -> Token {
         loop {
             match self.next() {

@@ -3,8 +3,8 @@
 //!
 //! * [`Template`]: a Go template, with Go's behaviour and Go's error texts;
 //! * [`fast`]: `{{name}}` replaced, nothing else;
-//! * [`Tree`]: a value whose strings are templates. Each is rendered by itself, so that what is filled in can never add a
-//!   field or a document;
+//! * [`Tree`]: a value whose strings are templates. Each is rendered separately, so that an inserted value can never
+//!   add a field or a document;
 //! * [`documents`]: the objects in a rendered text of YAML documents; [`yaml`]: values written as YAML.
 //!
 //! ```
@@ -22,8 +22,8 @@
 //! # Ok::<(), template::Error>(())
 //! ```
 //!
-//! Rendering does no I/O; the time and the randomness that functions see come with the [`Settings`]. Whatever the template,
-//! rendering ends: steps, nesting, values and output are limited.
+//! Rendering does no I/O, and [`Settings`] supplies the time and the randomness for functions. Rendering always
+//! terminates, because steps, nesting, values and output are limited.
 
 mod documents;
 mod escape;
@@ -58,7 +58,7 @@ pub mod internal {
 use object::Value;
 use std::fmt;
 
-/// Why a template is refused, or its rendering failed: one line, as Go prints it.
+/// A parse or rendering error. It prints as one line, as in Go.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Error(String);
 
@@ -80,7 +80,7 @@ pub struct Template {
 }
 
 impl Template {
-    /// Reads a template. `name` is what errors call it.
+    /// Parses a template. `name` identifies it in errors.
     ///
     /// # Errors
     ///

@@ -185,7 +185,7 @@ pub(crate) fn parse_int(text: &str) -> Option<i64> {
     if negative { 0i64.checked_sub_unsigned(magnitude) } else { i64::try_from(magnitude).ok() }
 }
 
-/// `strconv.ParseFloat(text, 64)`, infinite results refused.
+/// `strconv.ParseFloat(text, 64)`, rejecting infinite results.
 pub(crate) fn parse_float(text: &str) -> Option<f64> {
     if !underscores_are_fine(text) {
         return None;

@@ -26,7 +26,7 @@ pub(crate) enum Kind {
     Template(String, Option<Pipe>),
     Break,
     Continue,
-    // What follows stands in commands.
+    // The following variants occur in commands.
     Pipe(Box<Pipe>),
     Identifier(String),
     Variable(Vec<String>),
@@ -73,7 +73,7 @@ pub(crate) struct Number {
     pub complex: Option<(f64, f64)>,
 }
 
-/// What an error can be at.
+/// The location of an error.
 #[derive(Clone, Copy)]
 pub(crate) enum At<'t> {
     Node(&'t Node),

@@ -46,7 +46,7 @@ struct Parser<'t> {
     set: Set,
 }
 
-/// What each template has of its own.
+/// The state that is local to each template.
 struct Scope {
     variables: Vec<String>,
     range_depth: usize,
@@ -60,7 +60,7 @@ impl Scope {
     }
 }
 
-/// What an action is.
+/// The kind of an action.
 enum Action {
     Node(Node),
     End,

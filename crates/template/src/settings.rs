@@ -1,4 +1,4 @@
-//! What a rendering is given.
+//! The inputs of a rendering.
 
 use crate::value::{Heap, Result, Val};
 use jiff::Timestamp;
@@ -6,7 +6,7 @@ use object::Value;
 use std::collections::BTreeMap;
 use std::time::SystemTime;
 
-/// What a template finds at its dot.
+/// The value of a template's dot.
 #[derive(Clone, Debug)]
 pub enum Data<'a> {
     /// A value.
@@ -27,7 +27,7 @@ impl<'a> Data<'a> {
     }
 }
 
-/// What a key that is not there gives (Go's option `missingkey`).
+/// The result of a missing key (Go's option `missingkey`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MissingKey {
     /// No value; a field of it is no value again. Go's default.
@@ -42,19 +42,19 @@ pub enum MissingKey {
 /// How a template is rendered.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// What a missing key gives.
+    /// The result of a missing key.
     pub missing_key: MissingKey,
     /// Print nothing where Go prints `<no value>`.
     pub hide_no_value: bool,
     /// The time that `now` and `ago` go by.
     pub now: SystemTime,
-    /// Where random functions take their randomness from. The same seed gives the same output.
+    /// The seed for random functions. The same seed produces the same output.
     pub seed: [u8; 32],
-    /// What a rendering may take.
+    /// The limits of a rendering.
     pub limits: Limits,
 }
 
-/// What a rendering may take before it is an error.
+/// The limits beyond which a rendering fails.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// Bytes of output.

@@ -3,8 +3,8 @@
 use crate::{Data, Error, Functions, Settings, Template, is_literal};
 use object::{Map, Value};
 
-/// A value, read once, whose strings and keys are Go templates. Each is rendered by itself and stays one string, so that
-/// no parameter, whatever quotes or line breaks it holds, can add a field or change a type.
+/// A value, parsed once, whose strings and keys are Go templates. Each is rendered separately and stays one string, so
+/// that no parameter can add a field or change a type, even with quotes or line breaks.
 ///
 /// ```
 /// use template::{Data, Functions, Settings, Tree};
@@ -44,7 +44,7 @@ impl Tree {
         budget::scope(|| node(name, value, functions)).map(Tree)
     }
 
-    /// Renders every template and gives the value with the results in place.
+    /// Renders every template and returns the value with the results in place.
     ///
     /// # Errors
     ///

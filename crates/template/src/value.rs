@@ -1,7 +1,7 @@
 //! Values as templates see them.
 //!
-//! What comes from the caller is read in place. What functions make lives in a [`Heap`] for the length of one rendering:
-//! dictionaries are changed in place by `set` and may hold themselves, and nothing of that needs to be freed piece by piece.
+//! The caller's data is read in place. The values that functions create live in a [`Heap`] for one rendering. `set`
+//! modifies dictionaries in place and they may contain themselves, but nothing has to be freed individually.
 
 use compact_str::CompactString;
 use object::{Map, Value};
@@ -25,11 +25,11 @@ pub(crate) enum Val<'a> {
     Str(Str<'a>),
     List(List<'a>),
     Map(Dict<'a>),
-    /// What has a Go type of its own.
+    /// A value that has its own Go type.
     Special(Rc<Special>),
 }
 
-/// Which of Go's integer types a number has. Values are kept as `int64` whatever the type.
+/// The Go integer type of a number. All values are stored as `int64`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IntType {
     Int,
@@ -186,7 +186,7 @@ struct OwnDict<'a> {
     members: BTreeMap<CompactString, Val<'a>>,
 }
 
-/// What one rendering made, and what it may still make.
+/// The values that one rendering has created, and its remaining budget.
 pub(crate) struct Heap<'a> {
     lists: Vec<OwnList<'a>>,
     dicts: Vec<OwnDict<'a>>,
@@ -307,7 +307,7 @@ impl<'a> Heap<'a> {
         }
     }
 
-    /// The dictionary as it is now: the caller's, or what `set` made of it.
+    /// Returns the current state of a dictionary: the caller's, or its copy that `set` has modified.
     fn current(&self, dict: Dict<'a>) -> Dict<'a> {
         match dict {
             Dict::Data(m) if !self.changed.is_empty() => self.changed.get(&address(m)).map_or(dict, |i| Dict::Own(*i)),
@@ -350,7 +350,7 @@ impl<'a> Heap<'a> {
         }
     }
 
-    /// Changes a dictionary where it is; whoever holds it sees the change.
+    /// Modifies a dictionary in place, so that all references see the change.
     pub fn change(&mut self, dict: Dict<'a>) -> Result<&mut BTreeMap<CompactString, Val<'a>>> {
         self.charge(64)?;
         let index = match self.current(dict) {
@@ -374,7 +374,7 @@ impl<'a> Heap<'a> {
         }
     }
 
-    /// The value as a plain one. What JSON has no form for becomes what Go's encoder makes of it.
+    /// Converts to a plain value. Values without a JSON form are converted as by Go's encoder.
     pub fn export(&mut self, val: &Val<'a>) -> Result<Value> {
         self.export_at(val, 0)
     }

@@ -1,4 +1,4 @@
-//! What functions have at hand: the values of the rendering, the time, random bytes.
+//! The environment of functions: the values of the rendering, the time, and random bytes.
 
 use crate::value::Heap;
 use jiff::{Timestamp, tz::TimeZone};
@@ -6,7 +6,7 @@ use ring::digest;
 
 pub(crate) struct World<'a> {
     pub heap: Heap<'a>,
-    /// The time that `now` gives.
+    /// The time that `now` returns.
     pub now: Timestamp,
     /// The zone that stands for the local one.
     pub zone: TimeZone,

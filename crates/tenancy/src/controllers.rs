@@ -228,7 +228,7 @@ impl Controllers {
     }
 }
 
-/// Reports what the installed CRDs accept or prune without effect.
+/// Reports the fields that the installed CRDs accept or prune without effect.
 async fn inspect_crds(shared: Arc<Shared>) {
     match crate::api::unenforced::inspect_crds(&shared.client).await {
         Ok(warnings) => drop(shared.schema_warnings.set(warnings)),

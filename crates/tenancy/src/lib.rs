@@ -1,7 +1,7 @@
 //! Controllers and admission for Capsule's kinds.
 //!
 //! * [`api`]: the kinds and their CRDs;
-//! * [`tenant`], [`replication`], [`permit`]: one folder per controller;
+//! * [`tenant`], [`replication`], [`permit`]: one directory per controller;
 //! * `quota`: limits that several namespaces share;
 //! * `pool`: capacity that namespaces claim;
 //! * [`resources`]: the `resources` blocks that replications and permits share;

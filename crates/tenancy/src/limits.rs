@@ -113,7 +113,7 @@ impl std::fmt::Display for Limit {
     }
 }
 
-/// Indexes the synced caches of the limits, and connects them to what admission expects of them.
+/// Indexes the synced caches of the limits, and connects them to admission's expectations.
 pub fn follow(shared: &Shared) {
     shared.quotas.global.index(quota::BY_TENANT, |it| vec![quota::confined_to(it).unwrap_or_default().to_owned()]);
     for kind in Kind::ALL {
@@ -121,7 +121,7 @@ pub fn follow(shared: &Shared) {
     }
 }
 
-/// Returns why the status of a limit says that it is not fully enforced.
+/// Returns the reason in the status of a limit why it is not fully enforced.
 pub fn problem(limit: &Value) -> Option<&str> {
     let failure = condition(limit, "Ready").filter(|ready| ready.text("status") == "False");
     unenforced_message(limit).or(failure.map(|ready| ready.text("message")))

@@ -1,4 +1,4 @@
-//! What the simulator and the tests of controllers share: a server on Tokio's clock, seeded randomness, connections
+//! Utilities for the simulator and the tests of controllers: a server on Tokio's clock, seeded randomness, connections
 //! that fail on request, and polling.
 //!
 //! A test with `#[tokio::test(start_paused = true)]` sees time pass only while every task is idle, so the machine's load

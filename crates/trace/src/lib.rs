@@ -1,4 +1,4 @@
-//! Request traces: what each client requested, and what that changed.
+//! Request traces: the requests of each client, and their effects.
 //!
 //! A trace is a directory of JSON Lines files, which `docs/trace-format.md` specifies. The API server appends
 //! [records](record) with a [`Writer`], and tools stream them with a [`Reader`] into an [`analysis`].

@@ -122,11 +122,11 @@ pub enum PatchType {
     Apply,
 }
 
-/// What a request did to one object.
+/// The effect of a request on one object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Effect {
-    /// What happened to the object.
+    /// The action on the object.
     pub action: Action,
     /// The object's API group.
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -158,7 +158,7 @@ pub struct Effect {
     pub omitted: u32,
 }
 
-/// What happened to an object.
+/// The action on an object.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Action {

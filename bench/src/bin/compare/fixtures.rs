@@ -12,7 +12,7 @@ pub const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 pub const METADATA: &str = "application/vnd.kubernetes.protobuf;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
 pub const YAML: &str = "application/yaml";
 
-/// Creates what the rows need, and returns the token of a ServiceAccount that can read and patch Pods.
+/// Creates the objects that the rows need, and returns the token of a ServiceAccount that can read and patch Pods.
 pub async fn install(cluster: &Cluster) -> Result<String> {
     let mut admin = Connection::open(&cluster.target, Protocol::Http1).await?;
     for namespace in ["read", "write", "watch", "webhook", "policy"] {

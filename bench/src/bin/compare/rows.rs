@@ -61,7 +61,7 @@ pub async fn measure(
 
 impl Run<'_> {
     async fn reads(&mut self) -> Result<()> {
-        // resourceVersion=0 is what informers send, and kube-apiserver's fastest path.
+        // Informers send resourceVersion=0, which is kube-apiserver's fastest path.
         let cached = |path: &str, selector: &str| format!("{path}?resourceVersion=0&{selector}");
         for (name, clients, path, accept) in [
             ("Get ConfigMap", MANY, format!("{MAPS}/m1"), JSON),

@@ -1,4 +1,4 @@
-//! Tenants, their namespaces, and what is declared for them.
+//! Tenants, their namespaces, and their declared objects.
 
 use crate::Args;
 use bench::report;
@@ -12,7 +12,7 @@ const KINDS: &str = "/apis/capsule.clastix.io/v1beta2";
 /// How long is waited for one object.
 const PATIENCE: Duration = Duration::from_secs(1800);
 
-/// A server and what was put there.
+/// A server and the objects that were created in it.
 pub struct House {
     target: Target,
     tenants: usize,
@@ -32,7 +32,7 @@ impl House {
         House { target: target.clone(), tenants, namespaces, items, connections, revision: 0, disturbed: 0 }
     }
 
-    /// The server was started anew.
+    /// Updates the target after a restart of the server.
     pub fn moved(&mut self, target: &Target) {
         self.target = target.clone();
     }
@@ -142,7 +142,7 @@ impl House {
         Ok(())
     }
 
-    /// Makes objects that nobody manages, of the kind that is managed.
+    /// Creates unmanaged objects of the managed kind.
     pub async fn crowd(&self, count: usize) -> Result<(), String> {
         self.each(count, |n| {
             post("/api/v1/namespaces/default/configmaps".into(), format!(r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"foreign-{n}","labels":{{"app":"other"}}}},"data":{{"a":"b"}}}}"#))

@@ -1,6 +1,6 @@
-//! The manager under a full house: tenants with namespaces, and a TenantResource each that declares objects for them.
-//! Measures the first apply, a resync that finds nothing to do, a restart, the memory that the manager adds, how soon what
-//! others change is put back, and what objects cost that nobody manages.
+//! Benchmarks the manager with many tenants, each with namespaces and a TenantResource that declares objects for them.
+//! It measures the first apply, an idle resync, a restart, the manager's memory, drift correction latency, and the cost
+//! of unmanaged objects.
 //!
 //! `cargo run --release -p bench --bin tenants -- --tenants 100`
 
@@ -86,7 +86,7 @@ async fn measure(args: &Args) -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// The memory that the manager adds: what the server takes with it, without what it takes alone with the same data.
+/// Measures the manager's memory: the server's usage with the manager, minus its usage alone with the same data.
 async fn share(server: &mut Server, house: &mut House, what: &str, quiet: Duration) -> Result<(), String> {
     server.restart_with(&[])?;
     let mut meter = Meter::start(server)?;

@@ -1,4 +1,4 @@
-//! What a process used of the processor, and when it rests.
+//! Measures the CPU time of a process, and detects when it is idle.
 
 use bench::report;
 use compat::server::Server;
@@ -45,7 +45,7 @@ impl Meter {
         Ok(())
     }
 
-    /// Prints what was used since the start or the last time, and begins anew.
+    /// Prints the usage since the start or the previous call, and starts a new interval.
     pub fn tell(&mut self, what: &str, writes: u64) -> Result<(), String> {
         let (end, total) =
             self.rested.take().map_or_else(|| Ok((Instant::now(), used(self.process)?)), Ok::<_, String>)?;
@@ -63,7 +63,7 @@ impl Meter {
 /// The time of the processor that a process used so far.
 fn used(process: u32) -> Result<Duration, String> {
     let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).map_err(|e| e.to_string())?;
-    // What follows the name in parentheses, which may itself have spaces: the state is the first field.
+    // The name in parentheses may contain spaces. The state is the first field after it.
     let fields: Vec<&str> = stat.rsplit(") ").next().unwrap_or_default().split(' ').collect();
     let ticks = |field: usize| fields.get(field).and_then(|f| f.parse::<u64>().ok()).unwrap_or_default();
     Ok(Duration::from_millis((ticks(11) + ticks(12)) * 1000 / TICKS))

@@ -9,7 +9,7 @@ use object::Value;
 use std::future::ready;
 use std::sync::Arc;
 
-/// What admission plugins may use. They read from the registry, and write through the loopback client.
+/// The dependencies of admission plugins. They read from the registry, and write through the loopback client.
 pub(crate) struct Context {
     pub registry: Arc<Registry>,
     pub authorizer: Arc<dyn Authorizer>,

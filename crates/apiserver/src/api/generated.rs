@@ -43,7 +43,7 @@ pub(crate) fn random_suffix() -> Outcome<String> {
     Ok(random.iter().map(|b| char::from(ALPHABET[usize::from(*b) % ALPHABET.len()])).collect())
 }
 
-/// Gives metadata without a creation time the null that Kubernetes writes for it, in the versions that do.
+/// Adds the null creation time that some Kubernetes versions write for metadata without one.
 pub(crate) fn add_zero_creation_time(metadata: &mut Map) {
     if !Behavior::OmitZeroCreationTimestamp.is_active() {
         metadata.get_or_insert("creationTimestamp", || Value::Null);

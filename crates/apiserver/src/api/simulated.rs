@@ -32,7 +32,7 @@ pub(crate) fn was_simulated(node: &Value) -> bool {
     is_simulated(node) || node.str_at(&["status", "nodeInfo", "containerRuntimeVersion"]) == Some(RUNTIME)
 }
 
-/// Returns whether the simulation gives an address to Pods or nodes. A user must have set any other one.
+/// Returns whether the simulation assigns an address to Pods or nodes. A user must have set any other one.
 pub(crate) fn can_be_invented(address: IpAddr) -> bool {
     let (IpAddr::V4(address), (first, count)) = (address, POD_NETWORK) else { return false };
     address.to_bits().wrapping_sub(first.to_bits()) < count || address.octets().starts_with(&NODE_NETWORK)

@@ -16,7 +16,7 @@ const CACHE_SIZE: usize = 8192;
 /// Responses and their times, by the SHA-256 of the review.
 type Cache = HashMap<[u8; 32], (Option<Found>, Instant)>;
 
-/// Asks a webhook for the users of tokens. A failed call accepts nothing and is not cached.
+/// Authenticates tokens with a webhook. A failed call accepts nothing and is not cached.
 pub struct TokenWebhook {
     client: Box<dyn ReviewClient>,
     /// The version of TokenReview to send.

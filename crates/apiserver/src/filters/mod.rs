@@ -29,7 +29,7 @@ use parking_lot::Mutex;
 use std::sync::{Arc, OnceLock};
 use tokio::time::Instant;
 
-/// What the pipeline needs from the server that runs it.
+/// The interface between the pipeline and the server that runs it.
 pub(crate) trait Host: Dispatcher {
     /// Returns the response of an endpoint that reports on the server itself, such as `/readyz`, if the path is one.
     fn status_endpoint(&self, parts: &Parts, info: &RequestInfo, body: &Bytes) -> Option<Response>;

@@ -15,7 +15,7 @@ use trace::remarks::Remarks;
 /// The length in bytes at which a text from a client or an error message is cut.
 const MAX_TEXT: usize = 512;
 
-/// Records what the client requested.
+/// Records the client's request.
 pub(super) fn request(head: Head<'_>, sender: &UserInfo) {
     let Head { info, query, .. } = head;
     tracer::amend(|record| {

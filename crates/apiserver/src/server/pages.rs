@@ -14,7 +14,7 @@ const COMPONENT: &str = "apiserver";
 const GROUP: &str = "config.k8s.io";
 const DEPRECATED: &str = "v1alpha1";
 
-/// What the pages show.
+/// The data that the pages show.
 pub(super) struct Facts {
     pub started: Timestamp,
     pub flags: BTreeMap<String, String>,

@@ -1,4 +1,5 @@
-//! What a decision costs. `cargo test --release -p apiserver --test integration authorization_cost:: -- --ignored --nocapture` prints it.
+//! The cost of an authorization decision. `cargo test --release -p apiserver --test integration authorization_cost:: --
+//! --ignored --nocapture` prints it.
 
 use apiserver::auth::UserInfo;
 use apiserver::authorize::{Attributes, Authorizer, Decision};

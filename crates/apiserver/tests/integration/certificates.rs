@@ -1,4 +1,4 @@
-//! What is said of requests for certificates, and by whom first.
+//! The errors for CertificateSigningRequests, and which check reports first.
 
 use crate::support::Fixture;
 use apiserver::Options;

@@ -1,4 +1,4 @@
-//! What programs find in every cluster.
+//! The bootstrap objects that clients find in every cluster.
 
 use crate::support::Fixture;
 use apiserver::{Options, Server};
@@ -74,7 +74,7 @@ async fn each_group_and_version_is_an_apiservice() {
 async fn a_start_brings_back_what_must_be_so() {
     let f = Fixture::new(options()).await;
     let schema = |name: &str| format!("{FLOW}/flowschemas/{name}");
-    // What is fixed cannot be changed at all; proposals can.
+    // Mandatory objects cannot be changed; suggested ones can.
     let (code, why) = f.message("PATCH", &schema("catch-all"), r#"{"spec":{"matchingPrecedence":9000}}"#).await;
     assert!(code == 422 && why.ends_with("spec of 'catch-all' must equal the fixed value"), "{why}");
     let change = r#"{"spec":{"matchingPrecedence":8000}}"#;

@@ -1,4 +1,4 @@
-//! What happens when more requests come than are handled at the same time.
+//! The behavior when requests exceed the concurrency limit.
 
 use crate::support::Fixture;
 use apiserver::auth::UserInfo;

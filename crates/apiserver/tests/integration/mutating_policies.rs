@@ -1,4 +1,4 @@
-//! What MutatingAdmissionPolicies make of requests.
+//! The effect of MutatingAdmissionPolicies on requests.
 
 use crate::support::Fixture;
 use apiserver::Options;
@@ -197,7 +197,7 @@ async fn mutations_see_what_those_before_them_made() {
     assert_eq!(json::to_string(made.get("data").unwrap()), r#"{"a":"1m","b":"1m!","c":"1m!","n":"1"}"#);
     let made = f.make(MAPS, r#"{"metadata":{"name":"other"},"data":{}}"#).await;
     assert_eq!(json::to_string(made.get("data").unwrap()), r#"{"c":""}"#);
-    // What is written is owned by whoever wrote.
+    // The mutated fields belong to the manager of the request.
     let (code, updated) = f.send("PATCH", &format!("{MAPS}/m"), r#"{"data":{"z":"1"}}"#).await;
     assert_eq!((code, updated.at(&["data", "a"]).and_then(Value::as_str)), (200, Some("5m")));
     let (code, _) = f.send("DELETE", &format!("{MAPS}/m"), "").await;

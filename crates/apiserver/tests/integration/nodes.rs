@@ -1,4 +1,4 @@
-//! What the plugin NodeRestriction lets nodes do.
+//! The limits that the NodeRestriction plugin puts on nodes.
 
 use crate::support::Fixture;
 use apiserver::Options;
@@ -219,7 +219,7 @@ async fn a_node_asks_for_tokens_that_its_pods_need() {
         let body = format!(r#"{{"spec":{{"audiences":[{asked}],"boundObjectRef":{bound}}}}}"#);
         let (code, message) = send(&f, "POST", TOKEN, &body).await;
         if why.is_empty() {
-            // The server of this test signs no tokens; that it comes to say so is enough.
+            // This server cannot sign tokens. Reaching that error is enough.
             assert!(code == 500 && message.contains("token signing is not configured"), "{name}: {code} {message}");
         } else {
             assert!(code == 403 && message.contains(why), "{name}: {code} {message}");

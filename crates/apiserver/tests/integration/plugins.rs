@@ -1,4 +1,4 @@
-//! The built-in admission plugins, from requests to answers.
+//! End-to-end tests of the built-in admission plugins.
 
 use crate::support::Fixture;
 use apiserver::Options;

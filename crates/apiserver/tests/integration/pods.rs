@@ -176,12 +176,12 @@ async fn tables_tell_which_pods_ended_and_sort_flow_schemas() {
 async fn small_kinds_follow_their_registries() {
     let f = Fixture::new(Options::default()).await;
     let of = |plural: &str| format!("/api/v1/namespaces/default/{plural}");
-    // Events have no dependents, whatever a delete says of them.
+    // Events have no dependents, regardless of the delete options.
     f.make(&of("events"), r#"{"metadata":{"name":"e"},"involvedObject":{"namespace":"default"}}"#).await;
     let event = format!("{}/e", of("events"));
     assert_eq!(f.send("DELETE", &event, r#"{"propagationPolicy":"Foreground"}"#).await.0, 200);
     assert_eq!(f.send("GET", &event, "").await.0, 404);
-    // Limits need no name, and an update makes what is not there.
+    // LimitRanges need no name, and an update creates a missing one.
     let made = f.make(&of("limitranges"), r#"{"spec":{"limits":[]}}"#).await;
     assert_eq!(made.name().len(), 36);
     let limits = format!("{}/l", of("limitranges"));
@@ -203,7 +203,7 @@ async fn small_kinds_follow_their_registries() {
     f.make(&of("pods"), &pod("h")).await;
     let (_, list) = f.send("GET", &format!("{}?fieldSelector=spec.host%3D", of("pods")), "").await;
     assert_eq!(list.get("items").and_then(Value::as_array).map(<[Value]>::len), Some(1));
-    // A request for a token names its account, or nobody.
+    // A token request names its own ServiceAccount, or none.
     f.make(&of("serviceaccounts"), r#"{"metadata":{"name":"s"}}"#).await;
     let (code, why) =
         f.message("POST", &format!("{}/s/token", of("serviceaccounts")), r#"{"metadata":{"name":"t"}}"#).await;

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 const GROUP: &str = "/apis/admissionregistration.k8s.io";
 
-/// Lets everybody write policies and nobody read anything else; remembers what was asked of the latter.
+/// Allows all users to write policies, denies all other reads, and records the denied checks.
 #[derive(Debug, Default)]
 struct Writers(Mutex<Vec<String>>);
 
@@ -36,7 +36,7 @@ impl Asked {
         Asked { fixture: Fixture::new(options).await, writers }
     }
 
-    /// The code and message of a write by Bob, and what was asked for it.
+    /// Returns the code and message of a write by Bob, and the authorization checks that it caused.
     async fn write(&self, method: &str, path: &str, body: &str) -> (u16, String, Vec<String>) {
         self.writers.0.lock().unwrap().clear();
         let (code, answer) = self.fixture.send_as("bob", &["dev"], method, &format!("{GROUP}/{path}"), body).await;
@@ -75,18 +75,18 @@ async fn whoever_names_a_kind_of_parameters_may_read_them() {
     for (version, kind, question) in [
         ("v1", "ConfigMap", "get /v1 configmaps */*"),
         ("apps/v1", "Deployment", "get apps/v1 deployments */*"),
-        // What there is none of may be anything.
+        // An unknown kind requires permission on all resources.
         ("x.example.com/v1", "Nope", "get x.example.com/v1 * */*"),
     ] {
         let outcome = asked.write("POST", POLICIES, &policy(Some((version, kind)), "true")).await;
         assert_eq!(outcome, (422, refused(kind, version), vec![question.to_owned()]));
     }
-    // What is wrong in itself is said first.
+    // Validation errors are reported first.
     let (code, message, questions) = asked.write("POST", POLICIES, &policy(Some(("v1", "ConfigMap")), "1")).await;
     assert_eq!((code, questions), (422, vec![]));
     assert!(message.contains("must evaluate to bool") && !message.contains("paramKind"), "{message}");
     assert_eq!(asked.write("POST", POLICIES, &policy(None, "true")).await.0, 201);
-    // Only another kind is asked about.
+    // Authorization is checked only if the kind changes.
     asked.fixture.send_as("root", &["system:masters"], "DELETE", &format!("{GROUP}/{POLICIES}/p"), "").await;
     asked.make_as_master(POLICIES, &policy(Some(("v1", "ConfigMap")), "true")).await;
     let path = format!("{POLICIES}/p");
@@ -132,7 +132,7 @@ async fn whoever_binds_parameters_may_read_them() {
     let mutating = binding("p", r#""name":"n""#, "");
     let outcome = asked.write("POST", "v1alpha1/mutatingadmissionpolicybindings", &mutating).await;
     assert_eq!(outcome, (422, refused("Mutating", "get"), vec!["get /v1 secrets /n".to_owned()]));
-    // Every update of a binding with parameters is asked about.
+    // Every update of a binding with parameters is authorized.
     asked.make_as_master(BINDINGS, &binding("p", r#""name":"n""#, DENY)).await;
     let path = format!("{BINDINGS}/b");
     let (code, message, _) = asked.write("PATCH", &path, r#"{"spec":{"validationActions":["Audit"]}}"#).await;

@@ -1,4 +1,4 @@
-//! Answers in protobuf, as typed Go clients ask for them.
+//! Protobuf responses, as typed Go clients request them.
 
 use apiserver::answer::Body;
 use apiserver::auth::UserInfo;

@@ -1,4 +1,4 @@
-//! Requests and their answers, from the head of a request to the store and back, without sockets.
+//! Requests and responses through the whole pipeline and the store, without sockets.
 
 use apiserver::answer::Body;
 use apiserver::auth::UserInfo;
@@ -42,7 +42,7 @@ impl Fixture {
         (code, json::parse(&bytes).unwrap_or_default())
     }
 
-    /// Asks again and again until the code is another one; the controllers work in the background.
+    /// Polls until the response code changes, because the controllers work in the background.
     async fn until(&self, path: &str, code: u16) -> Value {
         for _ in 0..6000 {
             let (got, value) = self.send("GET", path, "").await;
@@ -247,7 +247,7 @@ async fn the_statuses_of_components_are_made_when_asked_for() {
     let (code, list) = f.send("GET", "/api/v1/componentstatuses", "").await;
     assert_eq!((code, list.str_at(&["kind"])), (200, Some("ComponentStatusList")));
     let items = list.get("items").and_then(Value::as_array).unwrap();
-    // Nothing of what the store holds is among them.
+    // None of the stored objects is among them.
     assert_eq!(items.len(), 1);
     assert_eq!(items[0].str_at(&["metadata", "name"]), Some("etcd-0"));
     let (code, one) = f.send("GET", "/api/v1/componentstatuses/etcd-0", "").await;

@@ -60,7 +60,7 @@ async fn a_scale_of_a_custom_object_needs_a_number() {
     let empty = "the spec replicas field \".spec.replicas\" cannot be empty";
     for (method, body, code, said) in [
         ("PATCH", r#"{"metadata":{"labels":{"a":"b"}}}"#, 400, empty),
-        // Nobody asks whose scale this is.
+        // The UID of the Scale is not checked.
         ("PATCH", r#"{"metadata":{"uid":"other"},"spec":{"replicas":2}}"#, 200, ""),
         ("PATCH", r#"{"metadata":{"labels":{"a":"b"}}}"#, 200, ""),
         ("PUT", r#"{"metadata":{"name":"a"}}"#, 200, ""),

@@ -303,7 +303,7 @@ impl Informer {
     async fn converge(&mut self, everything: &Value) {
         let expected = self.query.scan(everything).iter().map(|object| (identity(object), version(object))).collect();
         loop {
-            // Polling a watch that is up to date is what subscribes it to its router.
+            // Polling an up-to-date watch subscribes it to its router.
             let frame = match self.body.frame().now_or_never() {
                 Some(frame) => frame,
                 None if self.objects == expected => return,

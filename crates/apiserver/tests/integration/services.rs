@@ -1,4 +1,4 @@
-//! Addresses and node ports of services: nobody gets what somebody else has.
+//! Cluster IPs and node ports of Services are never allocated twice.
 
 use crate::support::Fixture;
 use apiserver::{Options, Server};
@@ -99,7 +99,7 @@ async fn further_ranges_give_addresses_as_long_as_they_are_ready() {
     assert!(code == 422 && why.ends_with("the provided network does not match the current range"), "{why}");
     f.make(RANGES, &range("more", r#""10.7.0.0/28","fd00::/112""#)).await;
     f.make(SERVICES, &with_address("a", "10.7.0.9")).await;
-    // One that is going away gives none, and neither does one that is not ready.
+    // A terminating ServiceCIDR provides no addresses, and neither does one that is not ready.
     let held = r#"{"metadata":{"finalizers":["example.com/held"]}}"#;
     assert_eq!(f.send("PATCH", &format!("{RANGES}/kubernetes"), held).await.0, 200);
     assert_eq!(f.send("DELETE", &format!("{RANGES}/kubernetes"), "").await.0, 200);
@@ -129,10 +129,10 @@ async fn an_address_that_somebody_else_holds_is_not_given() {
     assert_eq!(f.send("DELETE", &format!("{IP_ADDRESSES}/10.0.0.50"), "").await.0, 200);
     f.make(SERVICES, &with_address("a", "10.0.0.50")).await;
     assert_eq!(f.send("POST", IP_ADDRESSES, &ip_address("10.0.0.50")).await.0, 409);
-    // Even while the service's own object is not there, its address is nobody else's.
+    // The address stays reserved for the Service even while its IPAddress object is missing.
     assert_eq!(f.send("DELETE", &format!("{IP_ADDRESSES}/10.0.0.50"), "").await.0, 200);
     assert_eq!(f.send("POST", IP_ADDRESSES, &ip_address("10.0.0.50")).await.0, 409);
-    // What it is of does not change.
+    // The parent reference is immutable.
     f.make(IP_ADDRESSES, &ip_address("10.0.0.51")).await;
     let other = r#"{"spec":{"parentRef":{"name":"h"}}}"#;
     let (code, why) = f.message("PATCH", &format!("{IP_ADDRESSES}/10.0.0.51"), other).await;
@@ -171,7 +171,7 @@ async fn each_address_is_an_object(shared: bool) {
     f.make(SERVICES, r#"{"metadata":{"name":"none"},"spec":{"clusterIP":"None","ports":[{"port":80}]}}"#).await;
     assert_eq!(f.send("DELETE", &format!("{SERVICES}/a"), "").await.0, 200);
     assert_eq!(f.send("GET", &path, "").await.0, 404);
-    // One that gives its address back has none from then on.
+    // A Service that releases its address loses its IPAddress object.
     let path = format!("{IP_ADDRESSES}/{}", address(&f.make(SERVICES, &service("c", "")).await));
     assert_eq!(f.send("GET", &path, "").await.0, 200);
     let external =
@@ -179,7 +179,7 @@ async fn each_address_is_an_object(shared: bool) {
     let (code, why) = f.message("PATCH", &format!("{SERVICES}/c"), external).await;
     assert_eq!(code, 200, "{why}");
     assert_eq!(f.send("GET", &path, "").await.0, 404);
-    // What is missing is made when the server starts, and what nobody has goes.
+    // On start, the server creates missing IPAddress objects and deletes unused ones.
     f.make(SERVICES, r#"{"metadata":{"name":"b"},"spec":{"clusterIP":"10.0.0.20","ports":[{"port":80}]}}"#).await;
     let kept = format!("{IP_ADDRESSES}/10.0.0.20");
     assert_eq!(f.send("DELETE", &kept, "").await.0, 200);
@@ -201,7 +201,7 @@ async fn an_update_makes_a_service_and_a_delete_takes_its_endpoints_along() {
     f.make(endpoints, &own("")).await;
     assert_eq!(f.send("DELETE", &path, "").await.0, 200);
     assert_eq!(f.send("GET", &format!("{endpoints}/a"), "").await.0, 404);
-    // What finalizers hold is going; a service that goes by an update takes its endpoints along, too.
+    // An object with finalizers becomes terminating. A Service that an update deletes also loses its Endpoints.
     f.make(endpoints, &own(r#""a.io/b""#)).await;
     let held = service("a", "").replace(r#""name":"a""#, r#""name":"a","finalizers":["a.io/b"]"#);
     f.make(SERVICES, &held).await;

@@ -1,4 +1,4 @@
-//! The checker: gives every node a type, resolves names and overloads, and reports what does not fit.
+//! The type checker. It assigns a type to every node, resolves names and overloads, and reports mismatches.
 //!
 //! The algorithm, its messages and their places are those of cel-go 0.23: Hindley-Milner style unification with
 //! dyn as a wildcard, all overloads that may fit kept, no stop at the first error.
@@ -255,7 +255,7 @@ fn literal_type(literal: &Literal) -> Type {
     }
 }
 
-/// Whether a type is one the language gives a message name to, by its kind.
+/// Returns the well-known message name of a type, if its kind has one.
 fn is_well_known(ty: &Type) -> Option<&'static str> {
     let nullable = matches!(ty, Type::Wrapper(_));
     Some(match ty.kind() {

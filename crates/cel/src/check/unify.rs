@@ -37,7 +37,7 @@ impl Unifier {
         self.settle(holds)
     }
 
-    /// The type with every bound variable replaced by what it stands for, and with `to_dyn` every other by dyn.
+    /// Replaces every bound type variable with its binding. With `to_dyn`, unbound ones become dyn.
     pub(super) fn substitute(&self, ty: &Type, to_dyn: bool) -> Type {
         match ty {
             Type::Var(number) => match self.binding(*number) {

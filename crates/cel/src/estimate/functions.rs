@@ -1,4 +1,4 @@
-//! Costs of calls, and of what the language itself provides.
+//! The costs of calls and of the built-in functions.
 
 use crate::ast::{Call, Expr, ExprKind};
 use crate::types::Kind;

@@ -1,7 +1,8 @@
 //! The cost estimator: how dear an expression may get, before it is ever run.
 //!
-//! The model is that of cel-go 0.23 with the function costs of Kubernetes 1.33, peculiarities included, because a
-//! server refuses expressions by these numbers. Sizes of variables and their parts come from a [`SizeEstimator`].
+//! The model is that of cel-go 0.23 with the function costs of Kubernetes 1.33. It includes their quirks, because the
+//! API server rejects expressions by these numbers. A [`SizeEstimator`] provides the sizes of variables and their
+//! parts.
 
 mod bounds;
 mod functions;
@@ -20,7 +21,7 @@ pub use path::Step;
 
 use path::{Path, Paths};
 
-/// What is known of the sizes of variables and their parts.
+/// A source of size estimates for variables and their parts.
 pub trait SizeEstimator {
     /// The size of the value at a path, which is never empty, or nothing when it is not known.
     ///
@@ -117,7 +118,7 @@ struct Local {
     entry: Option<EntrySize>,
 }
 
-/// An argument or receiver, with what was known of it when its call was reached.
+/// An argument or receiver, with the facts that were known when its call was reached.
 #[derive(Clone, Copy)]
 struct Node<'a> {
     expr: &'a Expr,
@@ -207,7 +208,7 @@ impl<'a> Coster<'a> {
         cost
     }
 
-    /// Keeps what is known of a node, if asked to, without remembering its size: that would change the estimate.
+    /// Records the facts about a node if requested. It does not cache the size, which would change the estimate.
     fn note(&mut self, expr: &Expr, cost: CostEstimate) {
         if self.nodes.is_none() {
             return;
@@ -248,7 +249,7 @@ impl<'a> Coster<'a> {
         sum = sum.plus(self.cost(&fold.result));
         self.pop(&fold.accu_var);
 
-        // Asked for only now, when the body may have overwritten the path of the range: see `path`.
+        // This is computed only now, when the body may have overwritten the path of the range. See `path`.
         let count = self.size_or_unknown(&fold.range);
         sum = sum.plus(count.repetitions(step.plus(condition)));
         match &fold.accu_init.kind {
@@ -353,7 +354,8 @@ impl<'a> Coster<'a> {
         self.size(expr).unwrap_or(SizeEstimate::UNKNOWN)
     }
 
-    /// The size of a node's value. What a path says is remembered, because the path may be overwritten.
+    /// Returns the size of a node's value. A size that comes from a path is cached, because the path may be
+    /// overwritten.
     fn size(&mut self, expr: &'a Expr) -> Option<SizeEstimate> {
         match self.find_size(expr) {
             Found::ByPath(size) => {
@@ -364,8 +366,7 @@ impl<'a> Coster<'a> {
         }
     }
 
-    /// What was computed for a node before anything else, then of a literal, by path, by type, and of a local
-    /// variable.
+    /// Looks for a size in this order: already computed, of a literal, by path, by type, and of a local variable.
     fn find_size(&self, expr: &Expr) -> Found {
         if let Some(size) = self.computed.get(expr.id as usize).copied().flatten() {
             return Found::Otherwise(Some(size));

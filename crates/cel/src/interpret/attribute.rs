@@ -7,7 +7,7 @@ use super::eval::{Frame, constant};
 use super::plan::{Attribute, Key, Node, Root};
 use crate::value::{Error, Result, Value};
 
-/// What a chain of selections led to.
+/// The result of a chain of selections.
 enum Selected<'a> {
     /// A value, and whether an optional selection led to it.
     Value(Value<'a>, bool),
@@ -53,7 +53,7 @@ impl<'a> Frame<'a, '_> {
         }
     }
 
-    /// `has()`: the last selection asks for presence only.
+    /// Evaluates `has()`, whose last selection tests only presence.
     pub(super) fn has(&mut self, attribute: &'a Attribute) -> Result<Value<'a>> {
         let root = self.root(attribute)?;
         let Some((last, before)) = attribute.qualifiers.split_last() else { return Err(Error::no_such_overload()) };
@@ -123,7 +123,7 @@ impl<'a> Frame<'a, '_> {
 /// The result of one selection.
 enum Found<'a> {
     Value(Value<'a>),
-    /// Nothing, and the error that is unless absence is an answer.
+    /// No value, with the error to return unless absence is allowed.
     Nothing(Error),
 }
 

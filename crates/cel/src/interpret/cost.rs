@@ -1,4 +1,4 @@
-//! What calls cost when they run: cel-go's run-time tracker and the costs Kubernetes puts on its functions.
+//! The run-time cost of calls, following cel-go's tracker and the function costs of Kubernetes.
 
 use crate::library::lists::SORT_BY_KEYS;
 use crate::runtime::formats::Format;

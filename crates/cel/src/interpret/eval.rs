@@ -25,9 +25,9 @@ pub(super) struct Frame<'a, 'r> {
     patterns: Patterns,
 }
 
-/// What is known of a variable.
+/// The state of a variable.
 pub(super) enum State<'a> {
-    /// A variable from outside, not asked for yet.
+    /// An external variable that has not been resolved yet.
     Unknown,
     /// An accumulator whose first value has not been needed yet.
     Pending(&'a Node),
@@ -126,7 +126,7 @@ impl<'a, 'r> Frame<'a, 'r> {
         result
     }
 
-    /// Evaluates a step. Kept small: it is what recursion costs.
+    /// Evaluates a step. It is kept small, because its frame determines the cost of recursion.
     pub(super) fn eval(&mut self, node: &'a Node) -> Result<Value<'a>> {
         match node {
             Node::Constant(value) => Ok(constant(value)),
@@ -332,7 +332,7 @@ impl<'a, 'r> Frame<'a, 'r> {
         self.track(result)
     }
 
-    /// `or` and `orValue`; what is not needed is not evaluated, and the call costs nothing.
+    /// Evaluates `or` and `orValue` lazily. The call itself costs nothing.
     fn or_else(&mut self, [optional, other]: &'a [Node; 2], keep: bool) -> Result<Value<'a>> {
         match self.eval(optional)? {
             Value::Optional(Some(value)) if keep => Ok(Value::Optional(Some(value))),
@@ -466,7 +466,7 @@ fn not_optional(value: &Value<'_>) -> Error {
     Error::new(format!("cannot initialize optional value from non-optional value: {value}"))
 }
 
-/// What `==`, or `!=`, makes of a comparison. Values that cannot be compared are not equal, but only `!=` may say so.
+/// Returns the result of `==` or `!=` for a comparison. Incomparable values are unequal, but only `!=` may report that.
 fn equality<'a>(answer: Result<bool>, equals: bool) -> Result<Value<'a>> {
     match answer {
         Err(error) if !equals && !error.is_fatal() => Ok(Value::Bool(true)),

@@ -6,7 +6,7 @@ use super::eval::{Frame, State};
 use super::plan::{Fold, Quantifier, Vars};
 use crate::value::{Error, List, Map, Result, Value};
 
-/// What a loop goes over.
+/// The range of a loop.
 enum Range<'a> {
     List(List<'a>),
     Map(Map<'a>),
@@ -92,8 +92,8 @@ impl<'a> Frame<'a, '_> {
         result
     }
 
-    /// Runs the loop of `all` or `exists`, charging what the loop it stands for would cost: the condition, which
-    /// reads the accumulator, before each predicate, and the reading of the accumulator beside the predicate.
+    /// Runs `all` or `exists` at the cost of the expanded loop. That charges the condition, which reads the
+    /// accumulator, before each predicate, and one more read of the accumulator with the predicate.
     pub(super) fn quantifier(&mut self, quantifier: &'a Quantifier, all: bool) -> Result<Value<'a>> {
         let range = Range::new(self.eval(&quantifier.range)?, quantifier.vars)?;
         // `@not_strictly_false(@result)`; `exists` negates as well.

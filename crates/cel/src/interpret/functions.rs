@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::value::{Result, Value};
 
-/// A function the embedding program implements: an authorization check, say. Its cost is known by its name.
+/// A function that the host implements, such as an authorization check. Its name determines its cost.
 pub trait ExternalFunction: Send + Sync {
     /// Applies the function; the receiver comes first. Values it does not take are
     /// [`crate::value::Error::no_such_overload`].
@@ -25,7 +25,7 @@ pub trait ObjectTypes: Send + Sync {
     /// Whether objects of a type can be made.
     fn makes(&self, name: &str) -> bool;
 
-    /// Checks a value that a field is to have, where its declared type says too little.
+    /// Checks a value for a field whose declared type is not specific enough.
     fn check_field(&self, name: &str, field: &str, value: &Value<'_>) -> Result<()> {
         let _ = (name, field, value);
         Ok(())
@@ -38,7 +38,7 @@ impl fmt::Debug for dyn ObjectTypes {
     }
 }
 
-/// Functions of the embedding program, by name. They are asked where the language has none of the name.
+/// The host's functions by name. They are used if the language has no function of that name.
 #[derive(Clone, Default)]
 pub struct Functions {
     by_name: HashMap<Arc<str>, Arc<dyn ExternalFunction>>,
@@ -62,7 +62,7 @@ impl Functions {
         self
     }
 
-    /// What makes objects of a type.
+    /// Returns the constructor for objects of a type.
     pub(super) fn maker(&self, name: &str) -> Option<Arc<dyn ObjectTypes>> {
         self.objects.clone().filter(|objects| objects.makes(name))
     }

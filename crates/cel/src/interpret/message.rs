@@ -7,7 +7,7 @@ use super::eval::Frame;
 use super::plan::{Field, Message};
 use crate::value::{Duration, Error, Map, MapBuilder, Octets, Result, Timestamp, Value};
 
-/// What a message without fields stands for.
+/// Returns the value of a message without fields.
 fn empty(name: &str) -> Option<Value<'static>> {
     Some(match name.strip_prefix("google.protobuf.")? {
         "BoolValue" => Value::Bool(false),

@@ -1,7 +1,7 @@
 //! Running checked expressions.
 //!
-//! A [`Program`] is made once of a checked tree and evaluated many times, from any number of threads. Evaluation
-//! gives a value or an error, and what it cost by the rules of the Kubernetes API server.
+//! A [`Program`] is built once from a checked tree and can be evaluated many times, on any number of threads. An
+//! evaluation returns a value or an error, and its cost by the rules of the Kubernetes API server.
 //!
 //! ```
 //! use cel::check::check;
@@ -54,12 +54,12 @@ pub struct Program {
     slots: usize,
 }
 
-/// What an evaluation may use.
+/// The limits of an evaluation.
 #[derive(Clone, Copy)]
 pub struct Limits<'r> {
     /// The cost at which the evaluation ends with `operation cancelled: actual cost limit exceeded`.
     pub cost: u64,
-    /// Asked every hundred iterations; `true` ends the evaluation with `operation interrupted`.
+    /// Called every hundred iterations. `true` ends the evaluation with `operation interrupted`.
     pub interrupt: Option<&'r dyn Fn() -> bool>,
 }
 
@@ -79,7 +79,7 @@ impl fmt::Debug for Limits<'_> {
     }
 }
 
-/// The values of variables. Each variable is asked for at most once in an evaluation, when it is first used.
+/// The values of variables. Each variable is resolved at most once per evaluation, on first use.
 pub trait Activation<'a> {
     /// The value of the variable called `name`; `None` if there is no such variable.
     fn resolve(&self, name: &str) -> Option<Result<Value<'a>>>;
@@ -97,12 +97,12 @@ impl<'a, const N: usize> Activation<'a> for [(&str, Value<'a>); N] {
     }
 }
 
-/// What came of an evaluation.
+/// The outcome of an evaluation.
 #[derive(Clone, Debug)]
 pub struct Evaluation<'a> {
     /// The value or the error.
     pub result: Result<Value<'a>>,
-    /// The cost, whatever the result.
+    /// The cost, even if the evaluation failed.
     pub cost: u64,
 }
 
@@ -129,13 +129,12 @@ impl Program {
         Ok(Program { root, variables: planner.variables.into(), slots: planner.slots })
     }
 
-    /// The names of the variables the program may ask for.
+    /// Returns the names of the variables that the program may read.
     pub fn variables(&self) -> impl Iterator<Item = &str> {
         self.variables.iter().map(|(name, _)| &**name)
     }
 
-    /// Evaluates the program. What it borrows of the program and of the variables' values lives as long as the
-    /// result.
+    /// Evaluates the program. The result borrows from the program and from the values of the variables.
     pub fn eval<'a>(&'a self, activation: &(impl Activation<'a> + ?Sized), limits: Limits<'_>) -> Evaluation<'a> {
         // A sized pointer makes a trait object of any activation.
         let mut frame = Frame::new(self.slots, &self.variables, &activation, limits);

@@ -1,8 +1,8 @@
 //! The plan: a checked tree made ready to run.
 //!
-//! Names are resolved to slots, functions to pointers, constants folded and constant patterns compiled, once. As in
-//! cel-go, a chain of selections and indexes is one [`Attribute`]: this decides what run-time costs are charged and
-//! how far an optional selection reaches.
+//! Planning resolves names to slots and functions to pointers, folds constants and compiles constant patterns. As in
+//! cel-go, a chain of selections and indexes is one [`Attribute`]. That determines the run-time cost and how far an
+//! optional selection reaches.
 
 use std::sync::Arc;
 
@@ -68,7 +68,7 @@ pub(super) enum Node {
     Insert(Box<Insert>),
 }
 
-/// A value and what is selected from it.
+/// A value and the selections on it.
 #[derive(Debug)]
 pub(super) struct Attribute {
     /// The value.
@@ -77,7 +77,7 @@ pub(super) struct Attribute {
     pub(super) qualifiers: Vec<Qualifier>,
 }
 
-/// What an attribute starts from.
+/// The root of an attribute.
 #[derive(Debug)]
 pub(super) enum Root {
     /// A variable.
@@ -93,7 +93,7 @@ pub(super) enum Root {
 pub(super) struct Qualifier {
     /// The field, key or index.
     pub(super) key: Key,
-    /// Whether absence is an answer: `a.?b`, `a[?b]`.
+    /// Whether absence is allowed: `a.?b`, `a[?b]`.
     pub(super) optional: bool,
 }
 
@@ -128,7 +128,7 @@ pub(super) struct ManyCall {
     pub(super) args: Box<[Node]>,
 }
 
-/// A call of a function of the embedding program, or (without one) of a function nobody implements.
+/// A call of a host function, or of a function that has no implementation.
 #[derive(Debug)]
 pub(super) struct ExternalCall {
     pub(super) name: Arc<str>,
@@ -225,7 +225,7 @@ pub(super) struct Insert {
     pub(super) entry: Inserted,
 }
 
-/// What is added to a map.
+/// The entries that are added to a map.
 #[derive(Debug)]
 pub(super) enum Inserted {
     /// A key and a value.

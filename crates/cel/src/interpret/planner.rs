@@ -36,9 +36,9 @@ const TYPE_NAMES: [&str; 13] = [
     "uint",
 ];
 
-/// What plans are made with, and what has been found out on the way.
+/// The inputs and the state of planning.
 pub(super) struct Planner<'e> {
-    /// What the checker knows; nothing of an expression that was only parsed.
+    /// The checker's results. `None` if the expression was only parsed.
     checked: Option<&'e CheckedAst>,
     functions: &'e Functions,
     /// Variables of the loops around the current node, innermost last.
@@ -173,7 +173,7 @@ impl<'e> Planner<'e> {
         (self.local(root).is_none() && lookup(&name).is_some()).then_some(name)
     }
 
-    /// What is no plain call; gives the arguments back otherwise.
+    /// Plans an operator that is not a plain call. For any other name, it returns the arguments.
     fn operator(&mut self, name: &str, args: Vec<Node>) -> std::result::Result<Node, Vec<Node>> {
         match name {
             operators::LOGICAL_AND => two(args).map(|args| Node::And(Box::new(args))),
@@ -199,7 +199,7 @@ impl<'e> Planner<'e> {
         };
         let call_cost = CallCost::of(name, overload);
         if let Some(function) = RegexFunction::named(name) {
-            // The planner reports what the pattern's compiler says, without the words of the function.
+            // The planner reports the error of the pattern compiler without the function's prefix.
             let pattern = match args.get(1) {
                 Some(Node::Constant(Value::String(pattern))) => Some(RegexFunction::Matches.compile(pattern)?),
                 _ => None,

@@ -126,7 +126,7 @@ pub(super) fn sets() -> Library {
     Library::new("cel.lib.ext.sets", Version(1, 29), functions.collect())
 }
 
-/// What the macros of the two-variable comprehensions expand to.
+/// Declares the functions that the macros of two-variable comprehensions expand to.
 pub(super) fn two_variable_comprehensions() -> Library {
     let map = || Type::map(Type::param("K"), Type::param("V"));
     let insert = FunctionDecl::new(

@@ -77,7 +77,7 @@ impl Library {
 /// Which libraries an expression may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpressionSet {
-    /// Of an expression that is new or changed: what the compatibility version knows.
+    /// For a new or changed expression: the libraries of the compatibility version.
     New,
     /// Of an expression that is stored already, and of every expression that is run: all libraries.
     Stored,

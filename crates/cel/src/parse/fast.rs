@@ -1,7 +1,7 @@
 //! The parser for texts that are right.
 //!
-//! It gives up, without a word, at the first thing that is wrong or beyond a limit; finding the right words is the work
-//! of [`crate::parse::recover`]. Its recursion is bounded by [`MAX_DEPTH`].
+//! It stops without a message at the first error or exceeded limit, and [`crate::parse::recover`] then produces the
+//! messages. [`MAX_DEPTH`] bounds its recursion.
 
 use crate::ast::{Ast, Expr, ExprId, ExprKind, ListExpr, Literal, MapEntry, SourceInfo, StructExpr, StructField};
 use crate::parse::builder::{self, Builder};
@@ -38,7 +38,7 @@ struct Parser<'t> {
     token: Token,
     builder: Builder,
     keep_macro_calls: bool,
-    /// What was parsed and has no parent yet. Keeping it here keeps the recursive functions' frames small.
+    /// The parsed nodes that have no parent yet. Storing them here keeps the recursive functions' frames small.
     values: Vec<Node>,
     /// The operators of chains under way.
     ops: Vec<ExprId>,
@@ -48,7 +48,7 @@ struct Parser<'t> {
     calc_depth: u32,
 }
 
-/// Parses `text`, or gives up when there is anything to complain about.
+/// Parses `text`, and stops at the first problem.
 pub(crate) fn parse(text: &Arc<str>, keep_macro_calls: bool) -> Result<Ast> {
     let mut lexer = Lexer::new(text);
     let token = lexer.next_visible().map_err(|_| GiveUp)?;
@@ -316,7 +316,7 @@ impl<'t> Parser<'t> {
         matches!(last, Some(ExprKind::Ident(name)) if is_reserved(name.strip_prefix('.').unwrap_or(name)))
     }
 
-    /// An identifier or the call of a function; tells whether it is an identifier.
+    /// Parses an identifier or a function call. Returns whether it is an identifier.
     fn ident_or_call(&mut self) -> Result<bool> {
         let dot = self.eat(Kind::Dot)?;
         let token = self.expect(Kind::Ident)?;
@@ -342,7 +342,7 @@ impl<'t> Parser<'t> {
         self.push(expr, 0);
     }
 
-    /// A selection from the last value, or a call of its method; tells whether it may be a part of a name.
+    /// Parses a selection or a method call on the last value. Returns whether it may be part of a qualified name.
     fn select_or_call(&mut self) -> Result<bool> {
         let dot = self.token.start;
         self.advance()?;
@@ -419,7 +419,7 @@ impl<'t> Parser<'t> {
         Ok(())
     }
 
-    /// What is kept of a part of a macro call: an expansion is found again by its id.
+    /// Returns the stored form of a part of a macro call. An expansion is referenced by its ID.
     fn written(&self, part: &Expr) -> Expr {
         if self.builder.macro_calls.contains_key(&part.id) {
             Expr { id: part.id, kind: ExprKind::Ident(Arc::from("")) }

@@ -1,7 +1,7 @@
 //! The words of the language.
 //!
-//! [`Lexer::next`] finds the longest word at a place, as the lexer generated from cel-go's grammar does, and says where
-//! the search stopped when there is none.
+//! [`Lexer::next`] finds the longest token at a position, like the lexer generated from cel-go's grammar. If there is
+//! none, it reports where the search stopped.
 
 use std::fmt;
 

@@ -1,6 +1,6 @@
 //! Constants: from the way they are written to their values.
 
-/// Why a constant is refused; the text is cel-go's.
+/// The reason why a literal is invalid, in cel-go's wording.
 pub(crate) type LiteralError = &'static str;
 
 const UNABLE: LiteralError = "unable to unescape string";
@@ -72,7 +72,7 @@ fn unescape(quoted: &str, is_bytes: bool) -> Result<Vec<u8>, LiteralError> {
     Ok(out)
 }
 
-/// Reads what follows a backslash.
+/// Reads the escape sequence after a backslash.
 fn escape(chars: &mut std::str::Chars<'_>, is_bytes: bool, out: &mut Vec<u8>) -> Result<(), LiteralError> {
     let simple = match chars.next().ok_or("unable to unescape string, found '\\' as last character")? {
         'a' => 7,

@@ -1,4 +1,4 @@
-//! The macros: which calls are, which arguments they take, and what they expand to.
+//! The macros: the calls that they match, their arguments, and their expansions.
 //!
 //! The expansions are cel-go's, down to the order of ids; every made node stands at the position of the call's
 //! parenthesis.
@@ -9,7 +9,7 @@ use crate::parse::builder::{self, Builder};
 use crate::parse::names::{ACCUMULATOR, NAMES};
 use std::sync::Arc;
 
-/// The accumulator's older name, still refused as a variable's.
+/// The former name of the accumulator, which is still not allowed for a variable.
 const OLD_ACCUMULATOR: &str = "__result__";
 
 /// The most nodes a tree may have. `optMap` copies its receiver, so a chain of them doubles with each call.
@@ -35,7 +35,7 @@ pub(crate) enum Macro {
     SortBy,
 }
 
-/// What a macro sees of an argument.
+/// The shape of an argument, as a macro sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Shape<'a> {
     /// A plain name.

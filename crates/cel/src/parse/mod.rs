@@ -1,9 +1,8 @@
 //! From text to tree.
 //!
-//! [`parse`] reads cel-go's grammar with optional syntax (`a.?b`, `[?e]`, `{?k: v}`), expands the macros, and notes the
-//! position of every node. A right text takes one quick pass of a hand-written parser. A wrong one is read again by
-//! a second parser, which does what the parser generated for cel-go does on errors, so that the messages are the same
-//! to the letter.
+//! [`parse`] reads cel-go's grammar with optional syntax (`a.?b`, `[?e]`, `{?k: v}`), expands the macros, and records
+//! the position of every node. Valid input takes one fast pass of a recursive parser. Invalid input is read again by a
+//! second parser, which imitates the error handling of cel-go's generated parser so that the messages are identical.
 //!
 //! ```
 //! use cel::parse::{ParserOptions, parse};
@@ -37,7 +36,7 @@ const MAX_DEPTH: u32 = 250;
 /// The longest text, in code points.
 const MAX_CODE_POINTS: usize = 100_000;
 
-/// What the parser does besides parsing.
+/// The options of the parser.
 #[derive(Clone, Debug, Default)]
 pub struct ParserOptions {
     /// Keep the macro calls as they were written in [`SourceInfo::macro_calls`](crate::ast::SourceInfo::macro_calls), for

@@ -14,8 +14,8 @@ fn timestamp_overflow() -> Error {
     Error::new("timestamp overflow")
 }
 
-/// The error of an operator, or of `size`, that the type of `operand` does not have. Strings, timestamps and durations have functions
-/// of their own, which are asked for the operator and do not name it in their answer.
+/// Returns the error for an operator, or `size`, that the type of `operand` lacks. Strings, timestamps and durations
+/// dispatch to their own functions, whose error does not name the operator.
 fn undefined(operator: &str, operand: &Value<'_>) -> Error {
     match operand {
         Value::String(_) | Value::Timestamp(_) | Value::Duration(_) => Error::no_such_overload(),
@@ -180,7 +180,7 @@ pub(crate) fn contains<'a>(args: &[Value<'a>]) -> Result<Value<'a>> {
             let mut failure = None;
             for member in list.iter() {
                 let member = member?;
-                // A typed list asks its members, and does not forget that one could not answer.
+                // A typed list compares through its elements, and remembers if a comparison failed.
                 let answer = if list.is_typed() { member.equals(element) } else { element.equals(&member) };
                 match answer {
                     Ok(true) => return Ok(Value::Bool(true)),

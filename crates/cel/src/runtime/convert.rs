@@ -94,7 +94,7 @@ pub(crate) fn string<'a>(args: &[Value<'a>]) -> Result<Value<'a>> {
     }
 }
 
-/// The text a conversion to string gives; `None` where there is no such conversion.
+/// Converts a value to a string. Returns `None` if there is no such conversion.
 pub(crate) fn to_text(value: &Value<'_>) -> Option<Result<String>> {
     Some(Ok(match value {
         Value::String(text) | Value::Type(text) => text.to_string(),

@@ -7,7 +7,7 @@ use super::strings::MAX_TEXT;
 use crate::value::{Error, List, Map, Result, Value};
 
 const DEFAULT_PRECISION: usize = 6;
-/// Nesting of lists and maps at which formatting gives up.
+/// The maximum nesting of lists and maps that is formatted.
 const MAX_DEPTH: u32 = 1_000;
 
 /// Stands for the error of a text that grows too long.
@@ -50,7 +50,7 @@ pub(crate) fn format<'a>(args: &[Value<'a>]) -> Result<Value<'a>> {
     Ok(Value::shared(out))
 }
 
-/// What follows a `%`.
+/// The clause after a `%`.
 enum Clause {
     String,
     Decimal,

@@ -70,7 +70,7 @@ impl Format {
         }
     }
 
-    /// What is wrong with `text`; empty if nothing is.
+    /// Returns the errors in `text`, if any.
     fn check(self, text: &str) -> Vec<String> {
         let one = |valid: bool, message: &str| if valid { Vec::new() } else { vec![message.to_owned()] };
         match self {

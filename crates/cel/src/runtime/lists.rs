@@ -12,7 +12,7 @@ pub(crate) fn is_sorted<'a>(args: &[Value<'a>]) -> Result<Value<'a>> {
     let mut previous: Option<Value<'_>> = None;
     for element in list.iter() {
         let element = element?;
-        // What cannot be ordered (NaN) does not count as unsorted.
+        // Values without an order (NaN) do not count as unsorted.
         if previous.is_some_and(|previous| previous.compare(&element) == Ok(Ordering::Greater)) {
             return Ok(Value::Bool(false));
         }

@@ -1,5 +1,5 @@
-//! What functions do. The checker knows functions by their declarations, the planner finds them here by name;
-//! which overload runs is decided by the values.
+//! The implementations of functions. The checker uses their declarations, and the planner looks them up here by name.
+//! The argument values select the overload.
 
 pub(crate) mod arithmetic;
 pub(crate) mod convert;
@@ -188,8 +188,8 @@ fn kubernetes(name: &str) -> Option<Function> {
     })
 }
 
-/// The implementation an overload's declaration asks for where the function's name alone does not tell: the zero a
-/// sum starts from.
+/// Returns the implementation of an overload that the function name alone does not determine, such as the initial zero
+/// of a sum.
 pub(crate) fn lookup_overload(id: &str) -> Option<Function> {
     Some(match id {
         "list_uint_sum_uint" => lists::sum_uint,

@@ -22,8 +22,8 @@ pub(crate) fn format_shortest(value: f64) -> String {
     format!("{value}")
 }
 
-/// Reads what Go's `strconv.ParseFloat` reads: decimals with underscores only where Go allows them, hexadecimal
-/// floats, infinities and NaN. `None` also for values out of range.
+/// Parses like Go's `strconv.ParseFloat`: decimals with underscores only where Go allows them, hexadecimal floats,
+/// infinities and NaN. Also returns `None` for values out of range.
 pub(crate) fn parse_float(text: &str) -> Option<f64> {
     let (negative, unsigned) = match text.as_bytes().first()? {
         b'+' => (false, &text[1..]),
@@ -33,7 +33,7 @@ pub(crate) fn parse_float(text: &str) -> Option<f64> {
     let lower = unsigned.to_ascii_lowercase();
     let magnitude = match lower.as_str() {
         "inf" | "infinity" => f64::INFINITY,
-        // A sign before nan is refused.
+        // A sign before nan is rejected.
         "nan" if unsigned.len() == text.len() => f64::NAN,
         _ => {
             let value = match lower.strip_prefix("0x") {
@@ -104,7 +104,7 @@ fn parse_hex_float(text: &str) -> Option<f64> {
     Some(value as f64 * 2f64.powi(first) * 2f64.powi(rest))
 }
 
-/// Reads what Go's `strconv.ParseInt(text, 10, 64)` reads.
+/// Parses like Go's `strconv.ParseInt(text, 10, 64)`.
 pub(crate) fn parse_int(text: &str) -> Option<i64> {
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) {
@@ -113,7 +113,7 @@ pub(crate) fn parse_int(text: &str) -> Option<i64> {
     text.parse().ok()
 }
 
-/// Reads what Go's `strconv.ParseUint(text, 10, 64)` reads: no sign.
+/// Parses like Go's `strconv.ParseUint(text, 10, 64)`, which allows no sign.
 pub(crate) fn parse_uint(text: &str) -> Option<u64> {
     if text.is_empty() || !text.bytes().all(|b| b.is_ascii_digit()) {
         return None;

@@ -24,7 +24,7 @@ impl RegexFunction {
         })
     }
 
-    /// Compiles `pattern`, with the error text the function gives.
+    /// Compiles `pattern`, using this function's error message.
     pub(crate) fn compile(self, pattern: &str) -> Result<Regexp> {
         Regexp::new(pattern).map_err(|error| match self {
             RegexFunction::Matches => Error::new(error.to_string()),

@@ -2,8 +2,8 @@
 
 use crate::value::{Error, List, Result, Text, Value};
 
-/// The longest text a function makes: many times what a request holds. Prices do not count what `replace`, `join` and
-/// `format` make before it is made.
+/// The longest string that a function may build, which is many times the size of a request. Costs do not cover the
+/// output of `replace`, `join` and `format` until it has been built.
 pub(super) const MAX_TEXT: usize = 16 << 20;
 
 fn index_out_of_range(index: i64) -> Error {
@@ -173,7 +173,7 @@ pub(crate) fn replace<'a>(args: &[Value<'a>]) -> Result<Value<'a>> {
     Ok(Value::shared(text.replacen(&**old, new, limit)))
 }
 
-/// `text.split(separator[, limit])`; a negative limit is none, zero gives no parts.
+/// `text.split(separator[, limit])`. A negative limit means no limit, and zero returns no parts.
 pub(crate) fn split<'a>(args: &[Value<'a>]) -> Result<Value<'a>> {
     let (text, separator, limit) = match args {
         [Value::String(text), Value::String(separator)] => (text, separator, -1),

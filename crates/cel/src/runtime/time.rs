@@ -5,7 +5,7 @@ use jiff::tz::TimeZone;
 use super::number::quote;
 use crate::value::{Civil, Duration, Error, Result, Timestamp, Value};
 
-/// A getter, by what it reads.
+/// A getter, named after the component that it reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Getter {
     FullYear,

@@ -4,7 +4,7 @@ use crate::ast::{Call, Expr, ExprId, ExprKind, Literal};
 use crate::checked::CheckedAst;
 use crate::types::{Kind, Type};
 
-/// What is wrong with a call, if it is one of `format` on a literal with a list literal as its argument.
+/// Validates a call of `format` on a literal with a list literal as its argument. Other calls are ignored.
 pub(super) fn check(checked: &CheckedAst, id: ExprId, call: &Call) -> Option<(ExprId, String)> {
     if &*call.function != "format" || !checked.overloads(id).iter().any(|overload| &*overload.id == "string_format") {
         return None;
@@ -21,7 +21,7 @@ pub(super) fn check(checked: &CheckedAst, id: ExprId, call: &Call) -> Option<(Ex
     }
 }
 
-/// What is wrong, with the argument to blame if there is one.
+/// An error, with the offending argument if there is one.
 type Finding = (Option<ExprId>, String);
 
 /// The number of arguments the clauses take.

@@ -3,7 +3,7 @@
 use crate::ast::{Call, ExprId, ExprKind, Literal};
 use crate::value::{Duration, Timestamp};
 
-/// The first argument of a call of `duration`, `timestamp` or `matches`, if it is a literal the function refuses.
+/// Returns the first argument of `duration`, `timestamp` or `matches` if it is an invalid literal.
 ///
 /// Only the first argument is looked at, as in cel-go: in `matches(text, pattern)` that is the text.
 pub(super) fn malformed(call: &Call) -> Option<ExprId> {

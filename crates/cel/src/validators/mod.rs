@@ -9,7 +9,7 @@ use crate::checked::CheckedAst;
 use crate::env::Validators;
 use crate::types::Type;
 
-/// What is wrong, by the node to blame.
+/// Returns the errors, each with the offending node.
 pub(crate) fn run(validators: Validators, checked: &CheckedAst) -> Vec<(ExprId, String)> {
     let mut walk = Walk { validators, checked, findings: Vec::new() };
     walk.visit(checked.expr(), false);

@@ -5,10 +5,10 @@ use std::cmp::Ordering;
 use super::map::{TWO_63, TWO_64};
 use super::{Error, List, Map, Result, Value};
 
-/// Nesting at which comparing gives up: beyond what any request carries, within what the stack holds.
+/// The maximum nesting that is compared. It exceeds that of any request and fits on the stack.
 const MAX_DEPTH: u32 = 2_000;
-/// Parts compared at which comparing gives up. The language's price of `==` does not count the parts of lists within
-/// lists, and a list may hold one list many times: some lines of text make values of billions of parts.
+/// The maximum number of elements that are compared. The cost of `==` ignores the elements of nested lists, and a list
+/// may contain the same list many times, so a few lines can build a value with billions of elements.
 const MAX_PARTS: u32 = 4_000_000;
 
 impl Value<'_> {
@@ -18,7 +18,7 @@ impl Value<'_> {
         equal(self, other, &mut Effort { depth: 0, parts: 0 })
     }
 
-    /// Whether `self == other` is true: what cannot be compared is not the same.
+    /// Returns whether `self == other` is true. Incomparable values are not the same.
     pub(crate) fn is_same(&self, other: &Value<'_>) -> Result<bool> {
         decided(self.equals(other)).map(|equal| equal == Some(true))
     }
@@ -46,7 +46,7 @@ impl Value<'_> {
     }
 }
 
-/// The answer of a comparison; none where the values cannot be compared.
+/// Returns the result of a comparison, or `None` if the values are incomparable.
 pub(crate) fn decided(answer: Result<bool>) -> Result<Option<bool>> {
     match answer {
         Err(error) if !error.is_fatal() => Ok(None),

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
-/// Why an evaluation gave no value. Prints the text cel-go gives. One pointer wide, cheap to clone.
+/// An evaluation error, which prints in cel-go's wording. It is one pointer wide and cheap to clone.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Error(Arc<Inner>);
 
@@ -16,14 +16,14 @@ struct Inner {
     mismatch: bool,
 }
 
-/// What sort of error an [`Error`] is.
+/// The category of an [`Error`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorKind {
     /// An error of the expression or its data. `&&`, `||` and the macros may absorb it.
     Evaluation,
     /// The evaluation cost more than its limit. Never absorbed.
     CostLimit,
-    /// The embedding program asked for the evaluation to stop. Never absorbed.
+    /// The host has interrupted the evaluation. This error is never absorbed.
     Interrupted,
 }
 
@@ -38,12 +38,12 @@ impl Error {
         Error::new("no such overload")
     }
 
-    /// A function has no overload for the values it was handed. [`Error::named`] tells which.
+    /// Returns the error for arguments that match no overload. [`Error::named`] adds the function's name.
     pub(crate) fn mismatch() -> Self {
         Error(Arc::new(Inner { message: "no such overload".into(), kind: ErrorKind::Evaluation, mismatch: true }))
     }
 
-    /// The error a call of `function` gives: with the types of `args` where no overload takes them.
+    /// Returns the error for a call of `function`, with the types of `args` if no overload accepts them.
     pub(crate) fn named(self, function: &str, args: &[super::Value<'_>]) -> Self {
         if !self.0.mismatch {
             return self;
@@ -91,12 +91,12 @@ impl Error {
         &self.0.message
     }
 
-    /// What sort of error it is.
+    /// Returns the category of the error.
     pub fn kind(&self) -> ErrorKind {
         self.0.kind
     }
 
-    /// Whether the evaluation must end here, whatever surrounds the failed part.
+    /// Returns whether the error ends the evaluation, regardless of the enclosing expression.
     pub(crate) fn is_fatal(&self) -> bool {
         self.0.kind != ErrorKind::Evaluation
     }

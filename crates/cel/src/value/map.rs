@@ -75,7 +75,7 @@ impl<'a> MapBuilder<'a> {
         self.entries.is_empty()
     }
 
-    /// Sets `key` to `value`, over what it was.
+    /// Sets `key` to `value`, replacing any previous value.
     pub fn insert(&mut self, key: Value<'a>, value: Value<'a>) {
         if let Some(at) = self.position(&key) {
             if let Some(entry) = self.entries.get_mut(at) {
@@ -242,8 +242,8 @@ impl<'a> Map<'a> {
         })
     }
 
-    /// The name of the type of an object that the expression made with `Name{field: value}`; none for plain maps and
-    /// for what the embedding program has.
+    /// Returns the type name of an object that the expression built with `Name{field: value}`. Plain maps and the
+    /// host's data have none.
     pub fn object_type(&self) -> Option<&str> {
         match self {
             Map::Owned(map) => map.name.as_deref(),

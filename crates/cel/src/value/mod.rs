@@ -1,13 +1,12 @@
 //! Values at run time.
 //!
-//! A [`Value`] borrows: `'a` is the time for which both the program and the data of the embedding program are held.
-//! Strings, lists and maps that stand in the program's constants or in the embedding program's data are referred to,
-//! never copied; what an expression makes itself is reference counted. Cloning a value copies a few words.
-//! Borrowing was chosen over handles because a rule runs for microseconds over data that outlives it: no counter is
-//! touched and nothing is allocated on the way from a variable to a field.
+//! A [`Value`] borrows from both the program and the host's data for `'a`. Their strings, lists and maps are referenced
+//! and never copied, while values that an expression builds are reference counted. Cloning a value copies a few words.
+//! Borrowing is cheaper than handles, because a rule runs for microseconds over data that outlives it: reading a field
+//! of a variable touches no counter and allocates nothing.
 //!
-//! The embedding program shows its data through [`ListAdapter`] and [`MapAdapter`]: one adapter (say, a schema node)
-//! interprets any number of plain data nodes handed to it as [`Data`].
+//! The host exposes its data through [`ListAdapter`] and [`MapAdapter`]. One adapter, such as a schema node, interprets
+//! any number of plain data nodes that are passed to it as [`Data`].
 
 mod equality;
 mod error;
@@ -52,7 +51,7 @@ pub enum Value<'a> {
     List(List<'a>),
     /// A map, or an object of the embedding program, which behaves as a map from field names.
     Map(Map<'a>),
-    /// A type, by name: what `type(x)` gives and `int` names.
+    /// A type by name, such as the result of `type(x)` or the identifier `int`.
     Type(Text<'a>),
     /// A value that may be missing.
     Optional(Option<Arc<Value<'a>>>),
@@ -119,11 +118,11 @@ pub enum List<'a> {
     Adapted(AdaptedList<'a>),
     /// One list after another, joined without copying, because the language's price of `+` is that of one step.
     Joined(Arc<Joined<'a>>),
-    /// Elements with rules of their own for equality and `+`; what [`ListSemantics::add`] makes.
+    /// Elements with their own rules for equality and `+`. [`ListSemantics::add`] returns this.
     Ruled(Arc<Vec<Value<'a>>>, &'a dyn ListSemantics),
 }
 
-/// A node of the embedding program's data. Adapters downcast it to what they know it is.
+/// A node of the host's data. Adapters downcast it to its concrete type.
 pub type Data = dyn Any + Send + Sync;
 
 /// Two lists seen as one.
@@ -135,7 +134,7 @@ pub struct Joined<'a> {
     len: usize,
 }
 
-/// A list of the embedding program: data, and what interprets it.
+/// A list of the host: its data and its adapter.
 #[derive(Clone, Copy)]
 pub struct AdaptedList<'a> {
     /// Interprets the data.
@@ -154,8 +153,8 @@ pub trait ListAdapter: Send + Sync {
         self.len(data) == 0
     }
 
-    /// The element at `index`, which is below [`ListAdapter::len`]; an error where the data is not what its
-    /// description promises.
+    /// Returns the element at `index`, which is below [`ListAdapter::len`]. Fails if the data does not match its
+    /// declared type.
     fn get<'a>(&'a self, data: &'a Data, index: usize) -> Result<Value<'a>>;
 
     /// Rules for `==` and `+` that differ from the language's.
@@ -163,8 +162,8 @@ pub trait ListAdapter: Send + Sync {
         None
     }
 
-    /// Whether the list is of a declared type: to compare it with what is no list is an error then, and only integers
-    /// are indexes.
+    /// Returns whether the list has a declared type. If so, comparing it with a non-list is an error, and indexes must
+    /// be integers.
     fn is_typed(&self) -> bool {
         false
     }
@@ -189,10 +188,10 @@ pub trait MapAdapter: Send + Sync {
         self.len(data) == 0
     }
 
-    /// The value of `key` if present; an error where the data is not what its description promises.
+    /// Returns the value of `key` if it is present. Fails if the data does not match its declared type.
     fn get<'a>(&'a self, data: &'a Data, key: &str) -> Option<Result<Value<'a>>>;
 
-    /// Whether `key` is present. Asked by `has()` and `in`.
+    /// Returns whether `key` is present. `has()` and `in` call this.
     fn contains(&self, data: &Data, key: &str) -> bool {
         self.get(data, key).is_some()
     }
@@ -206,8 +205,8 @@ pub trait MapAdapter: Send + Sync {
         None
     }
 
-    /// Whether the map is of a declared type: to compare it with what is no map is an error then, and so is a key that
-    /// is no string.
+    /// Returns whether the map has a declared type. If so, comparing it with a non-map is an error, and so is a key
+    /// that is not a string.
     fn is_typed(&self) -> bool {
         false
     }
@@ -236,7 +235,7 @@ pub trait Opaque: Any + fmt::Debug + Send + Sync {
         None
     }
 
-    /// For functions: the value as what it is.
+    /// Lets functions downcast the value.
     fn as_any(&self) -> &dyn Any;
 }
 
@@ -304,7 +303,7 @@ impl<'a> List<'a> {
         }
         let (split, len) = (self.len(), self.len() + other.len());
         if split == 0 || split == len {
-            // What follows a list without rules of its own loses its rules.
+            // A list that is appended to a plain list loses its own rules.
             let kept = if split == 0 { other } else { self };
             if kept.semantics().is_none() {
                 return Ok(Value::List(kept.clone()));
@@ -400,7 +399,8 @@ impl<'a> Value<'a> {
         })
     }
 
-    /// The size run-time costs are computed from: code points, octets, elements or entries; 1 for what has none.
+    /// Returns the size for run-time costs: code points, bytes, elements or entries. A value without a size counts as
+    /// 1.
     pub fn cost_size(&self) -> u64 {
         match self {
             Value::String(text) => text_size(text),
@@ -412,7 +412,7 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// Whether the value is its type's zero value: what `optional.ofNonZeroValue` takes for none.
+    /// Returns whether this is the zero value of its type, which `optional.ofNonZeroValue` treats as none.
     pub fn is_zero(&self) -> bool {
         match self {
             Value::Null => true,

@@ -50,9 +50,8 @@ impl Timestamp {
         Timestamp { offset, ..self }
     }
 
-    /// Reads RFC 3339 as Go's `time.Parse(time.RFC3339, …)` does: one-digit hours, a comma before the fraction and
-    /// offsets up to `24:60` are accepted, digits of the fraction beyond nanoseconds dropped, lower-case `t` and `z`
-    /// refused.
+    /// Parses RFC 3339 like Go's `time.Parse(time.RFC3339, …)`. It accepts one-digit hours, a comma before the fraction
+    /// and offsets up to `24:60`, drops digits beyond nanoseconds, and rejects lowercase `t` and `z`.
     pub fn parse(text: &str) -> Option<Self> {
         let mut rest = text.as_bytes();
         let year = i64::from(digits(&mut rest, 4)?);
@@ -210,7 +209,7 @@ pub struct Duration(
 );
 
 impl Duration {
-    /// Reads what Go's `time.ParseDuration` reads: `1h30m`, `-1.5s`, `.5ms`, `0`.
+    /// Parses like Go's `time.ParseDuration`: `1h30m`, `-1.5s`, `.5ms`, `0`.
     pub fn parse(text: &str) -> Option<Self> {
         goformat::duration::parse(text).ok().map(Duration)
     }

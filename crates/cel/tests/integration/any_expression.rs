@@ -1,4 +1,4 @@
-//! Properties every expression has, whatever it says.
+//! Properties that hold for every expression.
 
 use cel::check::check;
 use cel::env::{Env, VariableDecl};
@@ -111,7 +111,7 @@ proptest! {
             VariableDecl::new("l", Type::list(Type::String)),
             VariableDecl::new("m", Type::map(Type::String, Type::list(Type::String))),
         ]);
-        // Only a checked search in an empty list skips what it looks for; see the test below.
+        // Only a checked search in an empty list skips its operand. See the test below.
         prop_assume!(!text.contains(" in [])"));
         let Ok(ast) = parse(&text, &ParserOptions::default()) else { return Ok(()) };
         let Ok(checked) = check(&env, ast.clone()) else { return Ok(()) };
@@ -133,8 +133,8 @@ proptest! {
     }
 }
 
-/// cel-go's planner makes `false` of a search in an empty constant list, whatever is looked for, where the checker chose
-/// the overload `in_list` (`maybeOptimizeSetMembership`); without a checker no overload is known and the search is run.
+/// cel-go's planner folds a search in an empty constant list to `false` if the checker chose the overload `in_list`
+/// (`maybeOptimizeSetMembership`). Without a checker, no overload is known and the search runs.
 #[test]
 fn a_checked_search_in_an_empty_list_does_not_evaluate_what_it_looks_for() {
     let env = Env::kubernetes(ExpressionSet::Stored).with_variables([VariableDecl::new("self", Type::Dyn)]);

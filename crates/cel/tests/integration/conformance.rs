@@ -26,7 +26,7 @@ const SHADOWING: &str = "cel-go 0.23 resolves these names the other way";
 const STRINGS_3: &str = "newer than version 2 of the strings extension";
 const UNCHECKED: &str = "Kubernetes checks every expression before it runs";
 
-/// Cases that ask for what a Kubernetes 1.33 server does not have, with the reason.
+/// The cases that need features that a Kubernetes 1.33 server lacks, with the reason.
 const NOT_APPLICABLE: &[(&str, &str)] = &[
     ("fields/quoted_map_fields/field_access_slash", QUOTED),
     ("fields/quoted_map_fields/field_access_dash", QUOTED),
@@ -167,7 +167,7 @@ fn run(case: &Json) -> Result<(), String> {
     if same(&got, &expected) { Ok(()) } else { Err(format!("gives {got:?}, not {expected:?}")) }
 }
 
-/// Equality that tells types apart and takes NaN for equal to itself.
+/// Compares strictly: types must match, and NaN equals itself.
 fn same(a: &Value<'_>, b: &Value<'_>) -> bool {
     match (a, b) {
         (Value::Double(a), Value::Double(b)) => a == b || (a.is_nan() && b.is_nan()),

@@ -1,4 +1,4 @@
-//! The public cel-spec suite as far as the checker is concerned: what must check, and the types it must deduce.
+//! The checker's part of the public cel-spec suite: the expressions that must pass, and their deduced types.
 
 use std::path::PathBuf;
 

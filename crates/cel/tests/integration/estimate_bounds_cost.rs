@@ -1,4 +1,4 @@
-//! What an evaluation costs never exceeds what was estimated, over data within the sizes the estimate assumed.
+//! The actual cost never exceeds the estimate, if the data is within the assumed sizes.
 
 use cel::check::check;
 use cel::env::VariableDecl;

@@ -1,10 +1,10 @@
-//! Texts a real server refused to parse are refused with the same words.
+//! Expressions that kube-apiserver failed to parse are rejected with the same messages.
 
 use cel::parse::{ParserOptions, parse};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// What only the parser complains about.
+/// Phrases that occur only in parser errors.
 const PARSER_WORDS: [&str; 12] = [
     "Syntax error",
     "reserved identifier",

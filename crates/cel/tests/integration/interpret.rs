@@ -1,4 +1,4 @@
-//! Evaluation as a whole: costs, limits, what is absorbed, what is evaluated at all.
+//! End-to-end evaluation: costs, limits, absorbed errors and short-circuiting.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ fn evaluations_cost_what_upstream_charges() {
         ("n[i - 6] == 2", 5),
         ("has(m.a)", 1),
         ("has(m.a) && has(m.b)", 2),
-        // A selection from what is no variable is charged for twice.
+        // A selection from anything but a variable is charged twice.
         ("{'a': i}.a == 7", 34),
         // Branches of a conditional are not charged for as variables.
         ("b ? i : i", 1),
@@ -414,7 +414,7 @@ fn the_deepest_expressions_run_on_a_small_stack() {
     let nested =
         [("[", "1", "]"), ("-(", "i", ")"), ("dyn(", "1", ")"), ("b ? (", "i", ") : i"), ("n.map(x, ", "i", ")")];
     for (open, inner, close) in nested {
-        // Reading the text is not what is tested.
+        // Parsing is not under test here.
         let checked = on_stack(64 << 20, move || {
             let sources = (10..250).rev().map(|depth| format!("{}{inner}{}", open.repeat(depth), close.repeat(depth)));
             let ast = sources.filter_map(|source| parse(&source, &ParserOptions::default()).ok()).next().unwrap();

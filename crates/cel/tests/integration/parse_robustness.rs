@@ -1,4 +1,4 @@
-//! Whatever the text, the parser ends with a tree or with words.
+//! For any input, the parser returns a tree or error messages.
 
 use cel::parse::{ParserOptions, parse};
 use proptest::prelude::*;

@@ -1,5 +1,5 @@
-//! What a real server computed: the value cases of the recorded theme `cel-eval`, evaluated over the objects' JSON read
-//! in place. The checker sees `self` as dyn here; the schema crate replays the cases with their types.
+//! Evaluates the value cases of the recorded theme `cel-eval` directly over the objects' JSON, and compares with
+//! kube-apiserver's results. The checker sees `self` as dyn here; the schema crate replays the cases with their types.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,7 +16,7 @@ use cel::value::{
 };
 use serde_json::Value as Json;
 
-/// Cases that need the schema crate: what lists that are sets or maps do, how preserved objects compare.
+/// The cases that need the schema crate: set and map lists, and comparisons of preserved objects.
 const NEEDS_SCHEMA: &[&str] = &["cel-eval-131", "cel-eval-132"];
 
 /// A part of a schema, as far as values depend on it.

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 /// The names of a kustomization file.
 pub(crate) const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
-/// What the user's paths contain.
+/// The contents of the user's paths.
 #[derive(Default)]
 pub(crate) struct Selection {
     pub files: Vec<File>,

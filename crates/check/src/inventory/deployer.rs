@@ -72,7 +72,7 @@ pub(crate) enum Method {
     ServerSide,
 }
 
-/// What happens to an object that exists.
+/// The way in which an existing object is updated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum Update {
     #[default]

@@ -22,7 +22,7 @@ use std::sync::Arc;
 pub struct Inventory {
     /// The objects, and the findings of reading and building them.
     pub input: Input,
-    /// What could not be built.
+    /// The parts that could not be built.
     pub coverage: Coverage,
     /// The deployers that were followed, including those without objects. Directories of plain files are not listed.
     pub(crate) deployers: Vec<Arc<Deployer>>,
@@ -96,7 +96,8 @@ pub(crate) fn entries(input: &Input, version: Version) -> Vec<Entry<'_>> {
 /// Group, kind, namespace and name.
 pub(crate) type Identity<'a> = [&'a str; 4];
 
-/// Returns what identifies an object within a cluster. The default namespace is empty, like that of a cluster-scoped kind.
+/// Returns the identity of an object within a cluster. The default namespace is empty, like that of a cluster-scoped
+/// kind.
 pub(crate) fn identity<'a>(object: &'a Value, default_namespace: &str) -> Identity<'a> {
     let (group, _, kind) = type_of(object);
     let namespace = object.namespace();

@@ -1,7 +1,7 @@
 //! Inputs whose effect on the deployed objects is unknown.
 //!
-//! Every step that leaves objects unknown records what they depend on. A review cannot compare those objects, but it can
-//! tell whether a change affects them.
+//! Every step that leaves objects unknown records their inputs. A review cannot compare those objects, but it can
+//! detect whether a change affects them.
 
 /// An input that was not evaluated. It is equal in two revisions if its content is.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -35,7 +35,7 @@ pub(crate) struct Planner<'a> {
 /// The entries of each deployer, by the names of its site and of itself.
 type Members<'a> = BTreeMap<(&'a str, &'a str), Vec<usize>>;
 
-/// What a set of deployers needs a server to store.
+/// The objects that a set of deployers needs a server to store.
 #[derive(Default)]
 struct Needs<'a> {
     members: Vec<usize>,

@@ -33,9 +33,9 @@ pub(super) struct Build {
     pub unrestricted: Vec<Place>,
     /// Whether a Flux Kustomization or an Argo CD Application deploys a path of this repository, even an unknown one.
     pub uses_repository: bool,
-    /// What reading a deployer's declaration has left unknown.
+    /// The uncertainty that remains after reading a deployer's declaration.
     pub doubt: Option<Doubt>,
-    /// What the unknown objects depend on.
+    /// The inputs of the unknown objects.
     pub unevaluated: Vec<Unevaluated>,
 }
 

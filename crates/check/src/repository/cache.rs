@@ -27,7 +27,7 @@ const DIGEST_LENGTH: usize = 64;
 pub(super) struct Cache {
     directory: Option<PathBuf>,
     timeout: Duration,
-    /// What each program prints as its version.
+    /// The version output of each program.
     versions: Mutex<HashMap<OsString, Option<Vec<u8>>>>,
     eviction: Once,
     /// The first failure to store an output.

@@ -46,9 +46,9 @@ pub(super) struct Deployments<'a> {
     files: &'a [Written<'a>],
     pub installation: Installation,
     pub nodes: Vec<Node>,
-    /// What Flux Kustomizations can refer to: the objects as they are written, and as they are built.
+    /// The objects that Flux Kustomizations can refer to, both as written and as built.
     pub declared: References,
-    /// What releases can refer to: the objects in their final form.
+    /// The objects that releases can refer to, in their final form.
     pub applied: References,
     sources: Vec<(usize, Source<'a>)>,
     /// HelmReleases wait, because any build can provide their sources and values.
@@ -78,7 +78,7 @@ impl<'a> Deployments<'a> {
         }
     }
 
-    /// Returns what a deploying object declares.
+    /// Returns the declaration of a deploying object.
     pub fn read(&self, manifest: &Manifest, tool: Tool) -> Declared<'a> {
         let references = if tool == Tool::Helm { &self.applied } else { &self.declared };
         Declared::of(self.context, self.files, references, manifest, tool)
@@ -145,7 +145,7 @@ impl<'a> Deployments<'a> {
         }
     }
 
-    /// Does what comes between building an overlay and applying it.
+    /// Performs the steps between building an overlay and applying it.
     fn substitute(&mut self, position: usize, source: &Source, build: &mut Build) {
         let Source::Overlay(overlay) = source else { return };
         let node = &mut self.nodes[position];

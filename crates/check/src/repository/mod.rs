@@ -50,7 +50,7 @@ use std::time::Duration;
 /// The names of the configuration file, which is not an input.
 pub(crate) const CONFIGURATION_FILES: [&str; 2] = [".stanchion-check.yaml", ".stanchion-check.yml"];
 
-/// What to read, and how to build it.
+/// The paths to read, and how to build them.
 #[derive(Clone, Debug)]
 pub struct Sources {
     /// Files, directories, and `-` for standard input.
@@ -100,7 +100,7 @@ pub struct Chart {
     pub namespace: Option<String>,
 }
 
-/// What the builds of one check share.
+/// The state that the builds of one check share.
 struct Context<'a> {
     sources: &'a Sources,
     names: paths::Names,

@@ -66,7 +66,7 @@ pub(super) struct Declared<'a> {
     pub generated: Vec<Declared<'a>>,
 }
 
-/// Returns the controller that deploys what an object declares.
+/// Returns the controller that deploys an object's declaration.
 pub(super) fn tool_of(manifest: &Manifest) -> Option<Tool> {
     let is_chart = |component| text(component, &["type"]) == "helmchart";
     match type_of(&manifest.value) {

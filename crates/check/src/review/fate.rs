@@ -6,7 +6,7 @@ use object::Value;
 use object::selector::{Condition, Labels};
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-/// What the previous deployer of an object does with it.
+/// The action that the previous deployer of an object takes on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
     Kept,

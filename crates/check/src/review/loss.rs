@@ -17,7 +17,7 @@ pub(super) enum Loss {
     Unknown,
 }
 
-/// What the objects of Applications depend on.
+/// The dependencies of the objects of Applications.
 pub(super) struct Losses<'a> {
     /// The definitions of the previous and the current revision.
     definitions: [Vec<&'a Value>; 2],

@@ -1,4 +1,4 @@
-//! The review of a change: what each cluster will add, change, recreate and delete.
+//! The review of a change: the objects that each cluster will add, change, recreate and delete.
 
 pub(crate) mod diff;
 mod fate;
@@ -19,7 +19,7 @@ use object::{Map, map};
 use std::collections::HashSet;
 use uncompared::Uncompared;
 
-/// What happens to an object.
+/// The action on an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Action {
     /// It is deleted.
@@ -59,7 +59,7 @@ pub struct Change {
     pub deployer: String,
     /// The object, as `Kind/namespace/name` or `Kind/name`.
     pub object: String,
-    /// What happens to it.
+    /// The action on it.
     pub action: Action,
     /// The fields that differ.
     pub fields: Vec<FieldChange>,

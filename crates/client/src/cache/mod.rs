@@ -1,4 +1,4 @@
-//! What a server has of one resource, kept up to date by a watch.
+//! A watch-backed cache of one resource.
 
 mod monitor;
 mod objects;
@@ -22,7 +22,7 @@ use tokio::task::AbortHandle;
 /// The index of every cache by the uids in `ownerReferences`; see [`Cache::owned_by`].
 const OWNER: &str = "owner";
 
-/// What a cache holds.
+/// The objects that a cache holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Selection {
     /// The namespace; empty for all.
@@ -31,7 +31,7 @@ pub struct Selection {
     pub label_selector: String,
     /// A field selector; empty for all.
     pub field_selector: String,
-    /// Only what `metadata` says.
+    /// Whether to cache only metadata.
     pub metadata_only: bool,
 }
 
@@ -64,10 +64,10 @@ impl Change {
 
 type Subscriber = Box<dyn Fn(&Change) + Send + Sync>;
 
-/// What a server has of one resource. Objects come without `managedFields`, and are shared, never changed.
+/// A watch-backed cache of one resource. Its objects have no `managedFields`, and are shared and immutable.
 ///
-/// The server is asked in the background for as long as the cache lives. After each failure the cache waits longer, up
-/// to half a minute; meanwhile it holds what it held.
+/// It lists and watches in the background until it is dropped. Failures are retried with a backoff of up to 30 seconds,
+/// during which it retains its objects.
 pub struct Cache {
     shared: Arc<Shared>,
     task: Option<AbortHandle>,
@@ -77,7 +77,8 @@ struct Shared {
     api: Option<Api>,
     progress: Mutex<Progress>,
     objects: RwLock<Objects>,
-    /// Also held while a change is made and told, so that a subscriber misses none and sees none twice.
+    /// This lock is also held while a change is applied and delivered, so that a subscriber sees each change exactly
+    /// once.
     subscribers: Mutex<Vec<Subscriber>>,
     synced: watch::Sender<bool>,
     /// Why the cache cannot follow the server.
@@ -148,7 +149,8 @@ impl Cache {
         Cache::open_reduced(api, selection, |_| {})
     }
 
-    /// Opens a cache like [`Cache::open`], which keeps of each object what `reduce` leaves. Indexes see it so, too.
+    /// Opens a cache like [`Cache::open`], but stores each object after applying `reduce`. Indexes also see the reduced
+    /// object.
     pub fn open_reduced(api: Api, selection: Selection, reduce: fn(&mut Value)) -> Arc<Cache> {
         let versions = if selection.metadata_only { Versions::Any } else { Versions::Fixed };
         Cache::start(api, selection, reduce, versions)
@@ -194,8 +196,8 @@ impl Cache {
         let _ = self.shared.synced.subscribe().wait_for(|synced| *synced).await;
     }
 
-    /// Tells every change from now on, beginning with everything that is there. The subscriber is called one change
-    /// after the other, while others wait: it should only note what there is to do, and must not subscribe.
+    /// Subscribes to all changes, starting with the existing objects. Calls are sequential and block others, so the
+    /// subscriber should only enqueue work, and must not subscribe.
     pub fn subscribe(&self, subscriber: impl Fn(&Change) + Send + Sync + 'static) {
         let mut subscribers = self.shared.subscribers.lock();
         for object in self.list() {
@@ -250,7 +252,7 @@ impl Cache {
         self.indexed(OWNER, uid)
     }
 
-    /// Keeps an index of this name, if there is none: an object is found by the texts that `texts` gives for it.
+    /// Adds an index unless one of this name exists. `texts` returns the index keys of an object.
     pub fn index(&self, name: &'static str, texts: fn(&Value) -> Vec<String>) {
         if !self.shared.objects.read().has_index(name) {
             self.shared.objects.write().add_index(name, texts);
@@ -276,7 +278,7 @@ fn owner_uids(object: &Value) -> Vec<String> {
     uids.map(str::to_owned).collect()
 }
 
-/// What the reflector makes of a failure: whether everything has to be listed again.
+/// Returns whether an error requires a relist.
 fn is_outdated(error: &Error) -> bool {
     error.is_expired() || error.reason() == "Gone"
 }

@@ -30,7 +30,7 @@ struct Index {
     found: HashMap<Box<str>, Found>,
 }
 
-/// What an index has under one text. Mostly that is one object, which takes a tenth of the memory of a map.
+/// The objects under one index key. Usually there is one, which needs a tenth of the memory of a map.
 enum Found {
     One(Arc<str>, Arc<Value>),
     Many(Sorted),

@@ -97,10 +97,10 @@ pub(crate) struct Follower {
     shared: Weak<Shared>,
 }
 
-/// What a cache has to show of one object. The default is always shown.
+/// The state of one object that a cache has to reach. The default is always satisfied.
 #[derive(Debug, Default)]
 pub(crate) struct Expected {
-    /// A list with a higher number shows the write, whatever has happened since.
+    /// A list with a higher number includes the write, regardless of later changes.
     list: u64,
     /// The resource version that the cache must reach.
     version: u64,
@@ -114,7 +114,7 @@ struct Departure {
     unless: Unless,
 }
 
-/// What else shows that a cache has seen a departure.
+/// Other evidence that a cache has seen a departure.
 #[derive(Debug, PartialEq)]
 enum Unless {
     Nothing,
@@ -209,7 +209,7 @@ fn is_terminating(object: &Value) -> bool {
     !object.meta_str("deletionTimestamp").is_empty()
 }
 
-/// Returns whether a write has removed an object. The server then answers with a state that it never stored.
+/// Returns whether a write has removed an object. The server then responds with a state that it never stored.
 fn is_finalized(object: &Value) -> bool {
     let is_empty = |path: &[&str]| object.at(path).and_then(Value::as_array).is_none_or(<[Value]>::is_empty);
     is_terminating(object)

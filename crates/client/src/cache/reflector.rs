@@ -220,7 +220,7 @@ async fn list(api: &Api, selection: &Selection, reduce: Reduce) -> Result<(Vec<V
     }
 }
 
-/// Nobody who reads a cache asks who owns which field, and the answer is long.
+/// Drops `managedFields`, which is large and which no reader of a cache needs.
 fn trimmed(mut object: Value, reduce: Reduce) -> Value {
     object.remove_at(&["metadata", "managedFields"]);
     reduce(&mut object);

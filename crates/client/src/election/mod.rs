@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep, timeout};
 /// A candidate waits up to so much longer than its period, in parts of it (client-go's factor).
 const JITTER: f64 = 1.2;
 
-/// How long what matters to an election takes.
+/// The durations of an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
     /// After how much silence a candidate takes the lease of another. In the lease it is written in whole seconds.
@@ -47,7 +47,7 @@ impl Default for Timing {
 pub enum State {
     /// This one leads.
     Leading,
-    /// Another one leads, or nobody is known to (empty).
+    /// Another candidate leads. The name is empty if no leader is known.
     Following(String),
 }
 
@@ -70,17 +70,17 @@ impl std::fmt::Debug for Election {
     }
 }
 
-/// What a candidate knows of the lease.
+/// A candidate's last observation of the Lease.
 struct Seen {
     lease: Value,
     record: Record,
-    /// Since when the lease says this, as far as the candidate knows.
+    /// The time at which the candidate first observed this record.
     since: Instant,
 }
 
 /// How a term ended.
 enum End<T> {
-    /// The candidate was told to stop.
+    /// The candidate was stopped.
     Stopped,
     /// The lease could not be renewed in time, or another one has it.
     Lost,
@@ -104,7 +104,8 @@ impl Election {
         }
     }
 
-    /// The same candidate, who tells events `LeaderElection` of the lease: "NAME became leader", "NAME stopped leading".
+    /// Returns the candidate with a recorder for `LeaderElection` events on the Lease: "NAME became leader" and "NAME
+    /// stopped leading".
     #[must_use]
     pub fn with_recorder(self, recorder: Recorder) -> Self {
         Election { recorder: Some(recorder), ..self }
@@ -125,7 +126,7 @@ impl Election {
     /// dropped at once and the candidate stands again. In the end the lease is released, so that another one can
     /// take it without waiting.
     ///
-    /// Gives what the work gave if it came to its end by itself, nothing after `stop`.
+    /// Returns the result of the work if it completed, or `None` after `stop`.
     pub async fn run<F: Future>(
         &self,
         stop: impl Future<Output = ()>,
@@ -157,7 +158,7 @@ impl Election {
                 End::Done(done) => break Some(done),
             }
         };
-        // A request that was under way may have taken the lease, so that the server is asked.
+        // An in-flight request may have acquired the Lease, so check with the server.
         let _ = timeout(self.timing.retry_period, self.release()).await;
         outcome
     }
@@ -200,7 +201,7 @@ impl Election {
 
     /// Tries once to take or to renew the lease; true if it is this candidate's then.
     async fn attempt(&self, seen: &mut Option<Seen>) -> bool {
-        // A leader knows what the lease says: it need not read it first.
+        // A leader knows the content of the Lease and need not read it first.
         if let Some(known) = seen.as_ref().filter(|seen| self.is_own(seen)) {
             let renewed = self.next(Some(known)).map(|next| next.write_to(&known.lease));
             if let Some(lease) = renewed
@@ -252,7 +253,7 @@ impl Election {
         self.wrote(seen, self.api.update(lease)).await
     }
 
-    /// Waits for a write of the lease, and takes note of what it says then.
+    /// Waits for a write of the Lease, and records the result.
     async fn wrote(
         &self,
         seen: &mut Option<Seen>,
@@ -265,7 +266,7 @@ impl Election {
         Ok(())
     }
 
-    /// Gives the lease up, if it is this candidate's.
+    /// Releases the Lease if this candidate holds it.
     async fn release(&self) {
         let Ok(Some(lease)) = self.api.find(&self.namespace, &self.name).await else { return };
         let record = Record::of(&lease);
@@ -276,7 +277,7 @@ impl Election {
         }
     }
 
-    /// Says who leads, if that has changed.
+    /// Reports the leader if it has changed.
     fn report(&self, seen: Option<&Seen>) {
         let holder = seen.map(|seen| seen.record.holder.clone()).unwrap_or_default();
         let state = State::Following(if holder == self.identity { String::new() } else { holder });

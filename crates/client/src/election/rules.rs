@@ -1,24 +1,24 @@
-//! What a lease says, and what a candidate may do about it: functions without I/O.
+//! The content of a Lease and the actions that it allows a candidate, as functions without I/O.
 
 use object::{Map, Value, map};
 use std::time::Duration;
 
-/// What a `Lease` says of who leads.
+/// The leader record of a `Lease`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Record {
-    /// Who leads; empty if nobody does.
+    /// The leader, or an empty string if there is none.
     pub(super) holder: String,
     pub(super) duration_seconds: i64,
     /// When the holder began to lead.
     pub(super) acquired: String,
-    /// When the holder last said that it leads.
+    /// The time of the holder's last renewal.
     pub(super) renewed: String,
     /// How often the holder changed.
     pub(super) transitions: i64,
 }
 
 impl Record {
-    /// What a lease says.
+    /// Reads the record of a Lease.
     pub(super) fn of(lease: &Value) -> Record {
         let text = |key: &str| lease.str_at(&["spec", key]).unwrap_or_default().to_owned();
         let number = |key: &str| lease.at(&["spec", key]).and_then(Value::as_int).unwrap_or_default();
@@ -36,7 +36,7 @@ impl Record {
         u64::try_from(self.duration_seconds).ok().filter(|seconds| *seconds > 0).map(Duration::from_secs)
     }
 
-    /// A lease that says this. What else stands in the one that is there stays.
+    /// Returns the Lease with this record. Its other fields are retained.
     pub(super) fn write_to(&self, lease: &Value) -> Value {
         let mut lease = lease.clone();
         let mut spec = lease.get("spec").and_then(Value::as_object).cloned().unwrap_or_else(Map::new);
@@ -61,7 +61,7 @@ impl Record {
     }
 }
 
-/// The lease of an election in which nobody has stood yet.
+/// Returns the Lease of an election that has had no candidate yet.
 pub(super) fn fresh(namespace: &str, name: &str) -> Value {
     Value::Object(map! {
         "apiVersion" => "coordination.k8s.io/v1",
@@ -70,9 +70,9 @@ pub(super) fn fresh(namespace: &str, name: &str) -> Value {
     })
 }
 
-/// What a candidate would write to lead, or to go on leading; nothing while somebody else leads. `held` is what the
-/// lease says (nothing if there is none), and `unchanged` for how long it has said just that, by the candidate's own
-/// clock: times in the record are other machines', and count for nothing.
+/// Returns the record that a candidate writes to acquire or renew leadership, or `None` while another one leads. `held`
+/// is the current record, if any, and `unchanged` is its age by the candidate's own clock. The times in the record come
+/// from other machines and are ignored.
 pub(super) fn next(
     identity: &str,
     lease: Duration,

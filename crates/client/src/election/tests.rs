@@ -13,7 +13,7 @@ use std::future::pending;
 struct Server {
     lease: Mutex<Option<Value>>,
     version: Mutex<u64>,
-    /// Who gets no answer: the user agent.
+    /// The user agent that receives no responses.
     cut_off: Mutex<Option<String>>,
 }
 

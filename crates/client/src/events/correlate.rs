@@ -8,15 +8,15 @@ use std::hash::Hash;
 
 /// How many events, groups and sources are remembered.
 const REMEMBERED: usize = 4096;
-/// From how many different messages on similar events are told as one.
+/// The number of distinct messages at which similar events are aggregated.
 const SIMILAR: usize = 10;
-/// Similar events farther apart than this, in seconds, are not told as one.
+/// Similar events that are more than this many seconds apart are not aggregated.
 const SIMILAR_SECONDS: i64 = 600;
-/// How many events of an object and a reason are told at once, and how many seconds each further one takes.
+/// The burst of events for one object and reason, and the interval in seconds between further ones.
 const BURST: f64 = 25.0;
 const SECONDS_EACH: f64 = 300.0;
 
-/// What becomes of an event.
+/// The action to take for an event.
 pub(super) enum Step {
     /// It is created.
     Create,
@@ -80,7 +80,7 @@ impl<K: Hash + Eq + Clone, V> Memory<K, V> {
 }
 
 impl Correlator {
-    /// The event as it is to be told, its key, and how; nothing if there were too many.
+    /// Returns the event to send, its key and the action, or `None` if it is rate limited.
     pub(super) fn correlate(&mut self, event: Value, now: Timestamp) -> Option<(Value, Key, Step)> {
         let (mut event, key) = self.gather(event, now);
         let seen = self.seen.get_or_insert(&key, || Seen { name: String::new(), count: 0, first: String::new() });
@@ -109,7 +109,7 @@ impl Correlator {
         seen.name = created.name().to_owned();
     }
 
-    /// Tells many events that differ in the message alone as one.
+    /// Aggregates events that differ only in their message.
     fn gather(&mut self, mut event: Value, now: Timestamp) -> (Value, Key) {
         let group = key(&event, &[&["type"], &["reason"], &["reportingComponent"], &["reportingInstance"]]);
         let message = event.str_at(&["message"]).unwrap_or_default().to_owned();

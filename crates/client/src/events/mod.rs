@@ -1,7 +1,7 @@
-//! Events: what happened to an object, for people.
+//! Events: human-readable reports about an object.
 //!
-//! As client-go's recorder: repeated events are counted, many similar ones are told as one, and no object gets more
-//! than a burst of 25 and one each five minutes.
+//! As in client-go's recorder, repeated events are counted and similar ones are aggregated. Each object is limited to a
+//! burst of 25 events, and then one every five minutes.
 
 mod correlate;
 
@@ -38,7 +38,7 @@ impl EventType {
     }
 }
 
-/// What an event bears beside what it tells.
+/// The additional attributes of an event.
 #[derive(Clone, Debug, Default)]
 pub struct Marks<'a> {
     /// Its labels.
@@ -83,17 +83,17 @@ impl Recorder {
         Recorder { sender: mpsc::channel(1).0, component: "".into(), clock: Arc::new(clock::now) }
     }
 
-    /// Tells an event of an object, which has its `apiVersion`, `kind` and `metadata`.
+    /// Records an event for an object, which must have `apiVersion`, `kind` and `metadata`.
     pub fn event(&self, object: &Value, ty: EventType, reason: &str, message: &str) {
         self.event_about(reference(object), ty, reason, message);
     }
 
-    /// Tells an event of what an object reference names.
+    /// Records an event for an object reference.
     pub fn event_about(&self, involved: Map, ty: EventType, reason: &str, message: &str) {
         self.tell(involved, Marks::default(), ty, reason, message);
     }
 
-    /// Tells an event that bears more than what is told of the object.
+    /// Records an event with additional attributes.
     pub fn event_with(&self, object: &Value, marks: Marks<'_>, ty: EventType, reason: &str, message: &str) {
         self.tell(reference(object), marks, ty, reason, message);
     }

@@ -28,7 +28,7 @@ struct Cached {
     expires: Option<Timestamp>,
 }
 
-/// What a request presents to the server.
+/// The credential that a request presents to the server.
 #[derive(Clone)]
 pub struct Credential {
     /// The `Authorization` header.

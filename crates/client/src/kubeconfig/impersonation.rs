@@ -5,7 +5,7 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::collections::BTreeMap;
 
-/// A kubeconfig's `as`, `as-uid`, `as-groups` and `as-user-extra`. The default impersonates nobody.
+/// A kubeconfig's `as`, `as-uid`, `as-groups` and `as-user-extra`. The default disables impersonation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Impersonation {
     /// The user name.

@@ -87,7 +87,7 @@ impl<K> Lanes<K> {
         }
     }
 
-    /// Gives a lane a turn if it can use one, or removes it if it is idle.
+    /// Schedules a lane if it can use a turn, or removes it if it is idle.
     fn update(&mut self, name: Arc<str>) {
         let Some(lane) = self.lanes.get_mut(&name) else { return };
         if lane.keys.is_empty() && lane.busy == 0 {

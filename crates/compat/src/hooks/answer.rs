@@ -1,11 +1,11 @@
-//! The answers of webhooks, as cases declare them:
+//! The responses of webhooks, as cases declare them:
 //!
 //! | member | meaning |
 //! |---|---|
 //! | `times` | applies to that many requests only |
 //! | `if` | `{DOTTED PATH: VALUE}`: applies only where the request has these values |
-//! | `delay` | seconds before the answer |
-//! | `close` | true: the connection is closed without an answer |
+//! | `delay` | seconds before the response |
+//! | `close` | true: the connection is closed without a response |
 //! | `status`, `headers`, `raw` | the HTTP status (200), more headers, the text of the body as it is |
 //! | `review` | fields laid over the review; null removes one |
 //! | `response` | fields laid over the response |
@@ -20,7 +20,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use object::{Map, Value, map};
 
-/// The review that answers a review.
+/// Returns the response to a review.
 pub fn review(body: &Value, rule: &Value) -> Value {
     let nothing = Value::Null;
     let request = body.get("request").unwrap_or(&nothing);
@@ -52,7 +52,7 @@ fn lay(mut base: Map, over: Option<&Value>) -> Map {
     base
 }
 
-/// The objects of a conversion request in the version that it asks for.
+/// Converts the objects of a conversion request to the desired version.
 fn convert(request: &Value, rules: &Value) -> Vec<Value> {
     let mut objects = request.get("objects").and_then(Value::as_array).unwrap_or_default().to_vec();
     let wanted = request.str_at(&["desiredAPIVersion"]).unwrap_or_default();

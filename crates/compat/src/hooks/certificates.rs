@@ -8,7 +8,7 @@ use rcgen::{
 use rustls_pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use std::sync::Arc;
 
-/// What [`make`] gives.
+/// The result of [`make`].
 pub(super) struct Certificates {
     /// The server's side of TLS.
     pub server: Arc<rustls::ServerConfig>,

@@ -1,9 +1,8 @@
-//! The webhooks that cases bring along: an HTTPS server on loopback that answers as the cases declare and remembers what
-//! it was asked.
+//! The webhooks of cases: an HTTPS server on loopback that responds as the cases declare and records its requests.
 //!
-//! A case declares `"hooks": {NAME: ANSWER or [ANSWER...]}`. In its steps `{{hook:NAME}}` is the URL, `{{ca}}` the
-//! `caBundle`, and `{{other-ca}}` that of an authority which did not sign. Of a list the first answer that still applies
-//! is given; [`answer`] says what an answer may hold.
+//! A case declares `"hooks": {NAME: ANSWER or [ANSWER...]}`. In its steps, `{{hook:NAME}}` is the URL, `{{ca}}` the
+//! `caBundle`, and `{{other-ca}}` the bundle of an unrelated CA. In a list, the first response that still applies is
+//! used. [`answer`] describes the fields of a response.
 
 pub mod answer;
 mod certificates;
@@ -26,7 +25,7 @@ pub struct Hooks {
     shared: Arc<Shared>,
 }
 
-/// What the server and the replay share.
+/// The state that the server and the replay share.
 #[derive(Debug, Default)]
 struct Shared {
     cases: Mutex<HashMap<String, State>>,
@@ -39,7 +38,7 @@ struct State {
     seen: Vec<Value>,
 }
 
-/// An answer, and how often it is still given.
+/// A response, and how many more times it is used.
 #[derive(Debug)]
 struct Rule {
     answer: Value,
@@ -89,7 +88,7 @@ impl Hooks {
         }
     }
 
-    /// A value without what differs from run to run: the port, the path of the case, the certificates.
+    /// Removes the parts that differ between runs: the port, the path of the case, and the certificates.
     pub fn clean(&self, key: &str, value: &Value) -> Value {
         let place = format!("{}{key}", self.base);
         map_strings(value, &|text| {
@@ -99,8 +98,8 @@ impl Hooks {
         })
     }
 
-    /// What a case's webhooks received since the last call, as far as `how` asks for it: `hooks` names webhooks, `if`
-    /// gives values of the body, `headers` is whether headers are kept.
+    /// Returns the requests that a case's webhooks received since the last call. In `how`, `hooks` selects webhooks,
+    /// `if` matches values in the body, and `headers` retains the headers.
     pub fn received(&self, key: &str, how: &Value) -> Vec<Value> {
         let mut cases = self.shared.cases.lock().unwrap_or_else(PoisonError::into_inner);
         let mut seen = cases.get_mut(key).map(|state| std::mem::take(&mut state.seen)).unwrap_or_default();
@@ -133,7 +132,7 @@ pub fn arrange(how: &Value, mut seen: Vec<Value>) -> Vec<Value> {
     seen
 }
 
-/// Whether a body has the values of an answer's `if`.
+/// Returns whether a body matches the `if` of a response.
 fn applies(rule: &Value, body: &Value) -> bool {
     let conditions = rule.get("if").and_then(Value::as_object);
     conditions.into_iter().flat_map(Map::iter).all(|(path, value)| at(body, path) == value)

@@ -1,4 +1,4 @@
-//! The webhooks' HTTPS server. It speaks just enough HTTP: answers may be malformed on purpose.
+//! The webhooks' HTTPS server. It implements minimal HTTP, so that responses can be deliberately malformed.
 
 use super::{Shared, answer, applies};
 use object::{Map, Value, json, map};
@@ -64,7 +64,7 @@ async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Option<Request> {
     Some(Request { target, headers, body })
 }
 
-/// The whole answer; none where the connection is to be closed without one.
+/// Returns the whole response, or `None` to close the connection without one.
 async fn respond(shared: &Shared, request: Request) -> Option<Vec<u8>> {
     let body = json::parse(&request.body)
         .unwrap_or_else(|_| Value::Object(map! { "raw" => String::from_utf8_lossy(&request.body).into_owned() }));
@@ -101,7 +101,7 @@ async fn respond(shared: &Shared, request: Request) -> Option<Vec<u8>> {
     Some(text.into_bytes())
 }
 
-/// Notes the request and gives the answer that applies.
+/// Records the request and returns the response that applies.
 fn choose(shared: &Shared, key: &str, name: &str, query: &str, headers: &[(String, String)], body: &Value) -> Value {
     let none = || Value::Object(map! { "status" => 404i64, "raw" => "no such webhook" });
     let mut cases = shared.cases.lock().unwrap_or_else(PoisonError::into_inner);

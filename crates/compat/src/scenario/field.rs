@@ -1,4 +1,4 @@
-//! Fields of answers: `status.conditions[type=Ready].status`, and what a predicate says of them.
+//! Field paths such as `status.conditions[type=Ready].status`, and predicates on them.
 
 use crate::case::{body_text, python_text};
 use object::Value;
@@ -35,7 +35,7 @@ pub(crate) fn select<'v>(object: &'v Value, field: &str) -> Vec<&'v Value> {
     values
 }
 
-/// Whether `[FIELD, OP, VALUE]` holds of an answer.
+/// Returns whether a response satisfies `[FIELD, OP, VALUE]`.
 pub(crate) fn holds(object: &Value, predicate: &Value) -> Result<bool, String> {
     let items = predicate.as_array().unwrap_or_default();
     let text = |i: usize| items.get(i).and_then(Value::as_str).unwrap_or_default();

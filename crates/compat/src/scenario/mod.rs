@@ -1,10 +1,10 @@
 //! Scenarios: sequences of requests whose outcome is produced by controllers, not by the request alone.
 //!
-//! A file is `{"group": NAME, "about": TEXT, "setup": [OBJECT...], "scenarios": [SCENARIO...]}`. A scenario has steps: it
-//! sends requests, waits until fields have values, plays scheduler and kubelet for its pods, and records objects, watches
-//! and events; each step carries what a real cluster made of it. Generated names, uids, times, hashes and addresses are
-//! written as what stands for them, so that two runs compare equal. Every scenario has a namespace of its own, so that
-//! all run side by side.
+//! A file is `{"group": NAME, "about": TEXT, "setup": [OBJECT...], "scenarios": [SCENARIO...]}`. The steps of a
+//! scenario send requests, wait for field values, simulate the scheduler and the kubelet, and record objects, watches
+//! and events. Each step includes its result on a real cluster. Generated names, UIDs, times, hashes and addresses are
+//! replaced by placeholders, so that two runs compare equal. Every scenario has its own namespace, so that all can run
+//! in parallel.
 
 mod endpoint;
 mod field;
@@ -28,7 +28,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-/// A scenario that waits at least so long by its own account runs beside the others, whatever their number.
+/// A scenario whose declared waits reach this duration runs outside the concurrency limit.
 const LONG: f64 = 60.0;
 /// How long a scenario may take beyond the waits it lists.
 const PATIENCE: Duration = Duration::from_secs(600);
@@ -46,12 +46,12 @@ pub struct Group {
     pub scenarios: Vec<Scenario>,
 }
 
-/// A sequence of steps with what a real cluster made of them.
+/// A sequence of steps with their results on a real cluster.
 #[derive(Clone, Debug)]
 pub struct Scenario {
     /// Its name, unique within its file.
     pub id: String,
-    /// What it is about.
+    /// The description of the scenario.
     pub about: String,
     /// The steps as they stand in the file.
     pub steps: Vec<Value>,
@@ -73,7 +73,7 @@ impl Group {
     }
 }
 
-/// Replays scenarios, `jobs` at a time (and beside them those that take minutes), and gives their outcomes in order.
+/// Replays scenarios, `jobs` at a time plus those that take minutes, and returns their outcomes in order.
 pub async fn replay(target: &Target, scenarios: Vec<Scenario>, jobs: usize) -> Vec<Outcome> {
     replay_on(&Endpoint::Network(target.clone()), scenarios, jobs).await
 }
@@ -106,7 +106,7 @@ pub async fn replay_on(target: &Endpoint, scenarios: Vec<Scenario>, jobs: usize)
     outcomes
 }
 
-/// Makes the objects of a file's set-up and waits until definitions are served; gives their paths.
+/// Creates the setup objects of a file, waits until CRDs are served, and returns the objects' paths.
 pub async fn set_up(target: &Target, objects: &[Value]) -> Result<Vec<String>, String> {
     set_up_on(&Endpoint::Network(target.clone()), objects).await
 }
@@ -144,7 +144,7 @@ pub async fn set_up_on(target: &Endpoint, objects: &[Value]) -> Result<Vec<Strin
     Ok(made)
 }
 
-/// Deletes what [`set_up`] made.
+/// Deletes the objects that [`set_up`] created.
 pub async fn tear_down(target: &Target, made: &[String]) -> Result<(), String> {
     let mut player = Player::new(Endpoint::Network(target.clone()).connect(), String::new());
     for path in made {
@@ -201,7 +201,7 @@ async fn replay_steps(player: &mut Player, scenario: &Scenario) -> Result<Vec<St
         if !lines.is_empty() {
             lines.truncate(12);
             differences.push(format!("step {number}: {}\n    {}", head(step), lines.join("\n    ")));
-            // What is not met within its time does not make the next steps any better.
+            // The later steps are meaningless after a wait has timed out.
             if step.get("wait").is_some() {
                 break;
             }
@@ -246,7 +246,7 @@ fn by_object(events: &Value) -> Value {
     out
 }
 
-/// Removes what the scenario made, whatever holds it.
+/// Removes the objects that the scenario created, even if they have finalizers.
 async fn clean_up(player: &mut Player) -> Result<(), String> {
     let free: (&str, Value) =
         ("application/merge-patch+json", map! { "metadata" => map! { "finalizers" => Value::Null } }.into());

@@ -1,4 +1,4 @@
-//! What one scenario knows about generated identities, and how it writes them.
+//! The generated identities of one scenario, and their placeholders.
 
 use super::field::select;
 use crate::case::body_text;
@@ -11,7 +11,7 @@ use std::sync::LazyLock;
 /// The letters of generated name ends.
 const LETTERS: &str = "bcdfghjklmnpqrstvwxz2456789";
 
-/// Generated names and what stands for them, the longest first.
+/// Generated names and their placeholders, longest first.
 #[derive(Clone, Default)]
 pub(crate) struct Generated(Vec<(String, String)>);
 
@@ -41,7 +41,7 @@ pub(crate) struct Names {
     /// IP -> name of the pod.
     pub(crate) addresses: HashMap<String, String>,
     uids: HashMap<String, String>,
-    /// Hash, or minute of a CronJob -> what stands for it.
+    /// The placeholder for each hash or scheduled minute of a CronJob.
     hashes: Vec<(String, String)>,
     /// Generated name -> its `generateName`.
     generated: Vec<(String, String)>,
@@ -155,7 +155,7 @@ impl Names {
         out
     }
 
-    /// A text without what differs from run to run.
+    /// Replaces the parts of a string that differ between runs.
     pub(crate) fn text(&self, text: &str, generated: &Generated) -> String {
         if text == self.namespace {
             return "<ns>".to_owned();
@@ -197,7 +197,7 @@ impl Names {
         s
     }
 
-    /// A value without what differs from run to run.
+    /// Replaces the parts of a value that differ between runs.
     pub(crate) fn value(&self, value: &Value, generated: &Generated) -> Value {
         self.member("", value, generated)
     }
@@ -261,7 +261,7 @@ pub(crate) fn name_of(object: &Value) -> &str {
     object.str_at(&["metadata", "name"]).unwrap_or_default()
 }
 
-/// The objects of an answer: the items of a list, each with its kind, or the object itself.
+/// Returns the objects of a response: the items of a list, each with its kind, or the object itself.
 pub(crate) fn items(answer: &mut Value) -> Vec<&Value> {
     let kind = answer.str_at(&["kind"]).unwrap_or_default().to_owned();
     match kind.strip_suffix("List") {

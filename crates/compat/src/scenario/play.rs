@@ -1,4 +1,4 @@
-//! The part of scheduler and kubelet: what they would do to pods.
+//! Simulates the actions of the scheduler and the kubelet on Pods.
 
 use super::field::select;
 use super::player::Player;
@@ -13,7 +13,7 @@ fn next_address() -> String {
     format!("10.{}.{}.{}", 88 + i / 62500 % 12, i / 250 % 250, i % 250 + 2)
 }
 
-/// Does one thing to the pods of a list; gives how many it was done to.
+/// Applies one action to the Pods of a list, and returns the number of affected Pods.
 pub(crate) async fn play(player: &mut Player, step: &Value) -> Result<i64, String> {
     let what = step.str_at(&["play"]).unwrap_or_default().to_owned();
     let (_, mut answer) = player.get(step.str_at(&["pods"]).unwrap_or("pods")).await?;

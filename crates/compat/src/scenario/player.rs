@@ -30,7 +30,7 @@ const SHORT: [(&str, bool, &str); 15] = [
     ("/apis/admissionregistration.k8s.io/v1", false, "validatingwebhookconfigurations"),
 ];
 
-/// One scenario's client, with what it knows.
+/// The client and the state of one scenario.
 pub(crate) struct Player {
     client: Connection,
     /// The identities met so far.
@@ -64,7 +64,7 @@ impl Player {
         Player { client, names: Names::new(namespace), marks: Vec::new(), made: Vec::new() }
     }
 
-    /// Sends a request as the administrator; gives the code and the answer.
+    /// Sends a request as the administrator, and returns the code and the response.
     pub(crate) async fn send(
         &mut self,
         method: &str,
@@ -106,7 +106,7 @@ impl Player {
         Ok((response.code, answer))
     }
 
-    /// Reads a path, in short form or not, and learns what it shows.
+    /// Reads a path, which may be abbreviated, and records the generated identities in the response.
     pub(crate) async fn get(&mut self, path: &str) -> Result<(u16, Value), String> {
         let path = self.path(path)?;
         let (code, mut answer) = self.send("GET", &path, None).await?;
@@ -133,7 +133,7 @@ impl Player {
         })
     }
 
-    /// A value with `{{NAME}}` replaced by what was saved.
+    /// Replaces `{{NAME}}` in a value with the saved value.
     pub(crate) fn fill(&self, value: &Value) -> Value {
         match value {
             Value::Object(members) => Value::Object(

@@ -1,4 +1,4 @@
-//! The steps of a scenario: what each does, and what it records.
+//! The steps of a scenario, with their actions and recordings.
 
 use super::field::{holds, select};
 use super::names::{Generated, items, sort_inner};
@@ -11,14 +11,14 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Seconds between two looks of a `wait`, unless the step says otherwise.
+/// The default polling interval of a `wait`, in seconds.
 const LOOK: f64 = 0.15;
 /// Between two looks of a `settle`.
 const SETTLE_LOOK: Duration = Duration::from_millis(150);
 /// No step takes longer, in seconds.
 const LONGEST: f64 = 600.0;
 
-/// Does a step; gives what it recorded.
+/// Runs a step and returns its recording.
 pub(crate) async fn run(player: &mut Player, step: &Value) -> Result<Option<Value>, String> {
     let has = |key: &str| step.get(key).is_some();
     if has("send") {
@@ -207,7 +207,7 @@ async fn wait(player: &mut Player, step: &Value) -> Result<Value, String> {
     }
 }
 
-/// What the fields of predicates were when patience ended.
+/// Describes the values of the predicates' fields at the timeout.
 fn last(player: &Player, predicates: &[Value], answer: &Value, code: u16) -> Value {
     if predicates.is_empty() {
         return i64::from(code).into();

@@ -1,11 +1,11 @@
-//! What a snapshot shows of objects.
+//! The view of objects in a snapshot.
 
 use super::field::select;
 use super::names::{Names, items, name_of, sort_inner};
 use crate::case::body_text;
 use object::{Map, Value};
 
-/// The fields of a pod's spec that are shown unless all are asked for.
+/// The fields of a Pod's spec that are shown unless all are requested.
 const POD_SPEC: [&str; 8] = [
     "nodeName",
     "hostname",
@@ -35,7 +35,7 @@ pub(crate) fn flag(step: &Value, key: &str) -> bool {
     step.get(key).and_then(Value::as_bool).unwrap_or(false)
 }
 
-/// One object without what differs from run to run, and brief unless the step asks otherwise.
+/// Returns an object without the parts that differ between runs. It is abbreviated unless the step specifies otherwise.
 pub(crate) fn view(object: &Value, step: &Value) -> Value {
     let mut o = object.clone();
     let kind = o.str_at(&["kind"]).unwrap_or_default().to_owned();

@@ -65,7 +65,7 @@ impl Controller for Autoscalers {
     fn new(wiring: &mut Wiring) -> Self {
         let (autoscalers, pods) = (wiring.cache(&AUTOSCALERS), wiring.cache(&PODS));
         wiring.on(&autoscalers, |change, queue| {
-            // Not every Kubernetes version gives an autoscaler a generation.
+            // Not every Kubernetes version sets the generation of an autoscaler.
             let [old, new] = [&change.old, &change.new].map(|object| object.as_deref().map(|it| it.sub("spec")));
             if old != new {
                 queue.add(change.key());

@@ -24,7 +24,7 @@ pub struct Proposal {
     pub status: Value,
 }
 
-/// The target's Pods by what their samples are worth. Failed and deleted Pods are left out.
+/// The target's Pods, grouped by how usable their samples are. Failed and deleted Pods are left out.
 #[derive(Default)]
 struct Groups<'i> {
     measured: BTreeMap<&'i str, i128>,

@@ -1,4 +1,5 @@
-//! `certificatesigningrequest-approving-controller`: approves what kubelets ask for themselves, if roles say that they may.
+//! `certificatesigningrequest-approving-controller`: approves kubelets' requests for their own certificates, if RBAC
+//! allows them.
 
 use super::{condition, conditions_and, has, is_issued, request_of, signers, usages, write};
 use crate::context::Context;
@@ -54,7 +55,7 @@ impl Controller for Approver {
 }
 
 impl Approver {
-    /// Whether who asks has the right to certificates of this sort.
+    /// Returns whether the requester has permission for certificates of this type.
     async fn may(&self, object: &Value, right: &str) -> Result<bool> {
         let asked = |key: &str| object.at(&["spec", key]).cloned().unwrap_or(Value::Null);
         let mut spec = map! {

@@ -1,4 +1,4 @@
-//! The authority that signs what is approved: the one that the server's own certificates are from.
+//! The CA that signs approved requests. It is the same one that issues the server's certificates.
 
 use super::request::{ALTERNATIVE_NAMES, Error, Request};
 use super::usages;
@@ -157,7 +157,7 @@ fn time(since_epoch: Duration) -> Result<Time, Error> {
         .map_err(|e| e.to_string())
 }
 
-/// A serial number that nobody has seen: 128 bits by chance, positive.
+/// Returns a random, positive 128-bit serial number.
 fn serial() -> Result<SerialNumber, Error> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).map_err(|e| e.to_string())?;

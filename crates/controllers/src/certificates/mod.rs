@@ -1,4 +1,5 @@
-//! What becomes of CertificateSigningRequests: a kubelet's own are approved, approved ones are signed, old ones go.
+//! The controllers of CertificateSigningRequests. They approve a kubelet's own requests, sign approved ones, and delete
+//! old ones.
 //!
 //! The rules are those of upstream's `pkg/controller/certificates`.
 
@@ -34,7 +35,7 @@ fn is_issued(object: &Value) -> bool {
     !object.sub("status").text("certificate").is_empty()
 }
 
-/// What a certificate is asked for.
+/// Returns the requested usages of a certificate.
 fn usages(object: &Value) -> Vec<&str> {
     object.sub("spec").strings("usages")
 }

@@ -1,4 +1,4 @@
-//! What somebody asks to be signed: a PKCS #10 request.
+//! PKCS #10 certificate requests.
 
 use apiserver::auth::{Subject, check_request, request_der};
 use std::net::IpAddr;
@@ -13,7 +13,7 @@ use x509_cert::spki::SubjectPublicKeyInfoOwned;
 use x509_parser::certification_request::X509CertificationRequest;
 use x509_parser::prelude::FromDer;
 
-/// What is wrong, for people.
+/// A human-readable error.
 pub(super) type Error = String;
 
 const EXTENSION_REQUEST: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.9.14");
@@ -28,7 +28,7 @@ pub(super) struct Request {
     pub name: Name,
     /// The key that the certificate is about.
     pub key: SubjectPublicKeyInfoOwned,
-    /// The further names that are asked for, of the sorts that are signed.
+    /// The requested alternative names, of the types that are signed.
     names: Vec<GeneralName>,
     der: Vec<u8>,
 }
@@ -57,7 +57,7 @@ impl Request {
         Ok(Request { subject, name: read.subject, key: read.public_key, names, der })
     }
 
-    /// Whether whoever asks has the key.
+    /// Verifies that the requester has the private key.
     pub fn verify(&self) -> Result<(), Error> {
         check_request(&self.der).map_err(|e| format!("unable to verify certificate request signature: {e}"))
     }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::warn;
 
-/// How long a certificate is good for, unless less is asked for.
+/// The lifetime of a certificate, unless a shorter one is requested.
 const LIFE: Duration = Duration::from_secs(365 * 24 * 3600);
 /// The least time for which one is signed.
 const LEAST: Duration = Duration::from_secs(10 * 60);
@@ -69,7 +69,7 @@ fn is_waiting(object: &Value) -> bool {
     has(object, "Approved") && !has(object, "Failed") && !is_issued(object)
 }
 
-/// For how long a certificate is asked for, within limits.
+/// Returns the requested lifetime of a certificate, within limits.
 fn life(object: &Value) -> Duration {
     match object.at(&["spec", "expirationSeconds"]).and_then(Value::as_int) {
         None => LIFE,

@@ -1,8 +1,8 @@
-//! What the signers of `kubernetes.io` sign.
+//! The rules of the `kubernetes.io` signers.
 
 use super::request::Request;
 
-/// What a signer says to a request.
+/// A signer's decision on a request.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     /// It is signed.

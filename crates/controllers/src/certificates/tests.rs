@@ -1,4 +1,4 @@
-//! What is signed, and what a certificate says.
+//! Tests which requests are signed, and the content of the certificates.
 
 use super::authority::Authority;
 use super::request::Request;
@@ -9,7 +9,7 @@ use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
 const NODE: &str = "system:node:one";
 
-/// A request for a subject with these organisations, and what else `change` asks for.
+/// Returns a request for a subject with these organizations, modified by `change`.
 fn request(name: &str, organisation: &str, change: impl FnOnce(&mut CertificateParams)) -> Request {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, name);

@@ -125,7 +125,7 @@ impl Work<'_> {
         Ok(())
     }
 
-    /// Notes what became of the Jobs, and makes one if it is time. Gives when it will be time again.
+    /// Records the outcomes of the Jobs, and creates one if it is due. Returns the delay until the next start.
     async fn run(&mut self) -> Result<Option<Duration>> {
         self.observe_jobs().await?;
         self.forget_missing_jobs().await?;
@@ -218,7 +218,7 @@ impl Work<'_> {
         Ok(())
     }
 
-    /// Creates the Job of a start. Tells whether it is there and ours.
+    /// Creates the Job for a start time. Returns whether it exists and belongs to this CronJob.
     async fn create(&mut self, start: Timestamp, zone: &TimeZone) -> Result<bool> {
         let wanted = rules::job(&self.cronjob, start, zone);
         let api = self.controller.context.api(&JOBS);

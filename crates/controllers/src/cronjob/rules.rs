@@ -1,4 +1,4 @@
-//! What a CronJob makes, keeps and says: rules without requests.
+//! The rules for a CronJob's Jobs, history and status, without I/O.
 
 use crate::pods;
 use jiff::Timestamp;
@@ -68,7 +68,7 @@ pub fn activate(cronjob: &mut Value, job: &Value, start: Timestamp) {
     status.insert("lastScheduleTime", start.to_string());
 }
 
-/// Notes when a Job succeeded, if that is later than what is known. Tells whether the status changed.
+/// Records the completion time of a Job if it is the latest. Returns whether the status changed.
 pub fn note_success(cronjob: &mut Value, job: &Value) -> bool {
     let Some(time) = pods::time(job.sub("status"), "completionTime") else { return false };
     let known = pods::time(cronjob.sub("status"), "lastSuccessfulTime");
@@ -102,7 +102,7 @@ pub fn job_name(cronjob: &Value, start: Timestamp) -> String {
     format!("{}-{}", cronjob.name(), start.as_second().div_euclid(60))
 }
 
-/// Whether the Job of a start was made already, as far as the status tells.
+/// Returns whether the status shows that the Job for a start time was already created.
 pub fn is_processed(cronjob: &Value, start: Timestamp) -> bool {
     let name = job_name(cronjob, start);
     let status = cronjob.sub("status");

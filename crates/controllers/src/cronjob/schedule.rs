@@ -29,8 +29,8 @@ pub struct Fields {
 const YEARS: i16 = 5;
 
 impl Schedule {
-    /// Reads a schedule; its times are those of `zone`, unless it names one itself (`TZ=…`, `CRON_TZ=…`). Texts that the
-    /// API server refuses give an error that says where reading ended.
+    /// Parses a schedule in `zone`, unless it names its own (`TZ=…`, `CRON_TZ=…`). For input that the API server
+    /// rejects, the error shows where parsing stopped.
     pub fn parse(text: &str, zone: &TimeZone) -> Result<Schedule, String> {
         let (schedule, named) = cron::parse(text)?;
         let zone = match named {
@@ -94,7 +94,7 @@ impl Fields {
         None
     }
 
-    /// The first moment of a date; where clocks skip midnight, what comes then.
+    /// Returns the first moment of a date, which is later than midnight if the clocks skip it.
     fn midnight(&self, date: DateTime) -> Option<ZonedDateTime> {
         date.date().to_datetime(time(0, 0, 0, 0)).to_zoned_datetime(self.zone.clone()).ok()
     }

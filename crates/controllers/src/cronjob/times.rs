@@ -3,13 +3,13 @@
 use super::schedule::Schedule;
 use jiff::{SignedDuration, Timestamp};
 
-/// What is added to the time of the next start, against clocks that differ a little.
+/// The margin that is added to the next start time to tolerate clock skew.
 const SLACK: SignedDuration = SignedDuration::from_millis(100);
 
-/// More missed starts than this are told to the user.
+/// More missed starts than this are reported to the user.
 const MANY: i64 = 100;
 
-/// What the next start depends on.
+/// The inputs that determine the next start.
 #[derive(Clone, Debug)]
 pub struct Times<'a> {
     /// The schedule.
@@ -41,7 +41,7 @@ impl Recent {
 }
 
 impl Times<'_> {
-    /// The latest start before now that is not yet done. An error says that the schedule never comes twice.
+    /// Returns the latest unhandled start before now. Fails if the schedule never fires twice.
     pub fn recent(&self, with_deadline: bool) -> Result<Recent, &'static str> {
         let mut earliest = self.last.unwrap_or(self.created);
         if let Some(deadline) = self.deadline.filter(|_| with_deadline) {

@@ -1,4 +1,4 @@
-//! `disruption-controller`: says in the status of each PodDisruptionBudget how many of its pods may go.
+//! `disruption-controller`: reports in the status of each PodDisruptionBudget how many of its Pods may be evicted.
 
 mod rules;
 mod scale;
@@ -33,7 +33,7 @@ pub struct Disruption {
 enum Failure {
     /// A request failed.
     Request(client::Error),
-    /// The budget or its pods are not as they should be; the status tells it.
+    /// A problem with the PodDisruptionBudget or its Pods, which the status reports.
     Told(String),
 }
 

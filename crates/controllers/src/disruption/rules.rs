@@ -1,4 +1,4 @@
-//! What a PodDisruptionBudget allows: rules without requests.
+//! The rules of a PodDisruptionBudget, without I/O.
 
 use crate::pods;
 use jiff::{SignedDuration, Timestamp};
@@ -17,13 +17,14 @@ pub struct Expected {
     pub healthy: i64,
 }
 
-/// Whether the budget is a share of what the pods' controllers want, so that their scale has to be asked for.
+/// Returns whether the budget is relative to the desired replicas of the Pods' controllers, so that their scale is
+/// needed.
 pub fn needs_scale(budget: &Value) -> bool {
     let spec = budget.sub("spec");
     spec.has("maxUnavailable") || spec.sub("minAvailable").as_str().is_some()
 }
 
-/// What a budget expects, if there are so many pods and their controllers want so many.
+/// Returns a budget's expected counts for a number of Pods and the scale of their controllers.
 pub fn expected(budget: &Value, pods: i64, scale: i64) -> Result<Expected, String> {
     let spec = budget.sub("spec");
     if spec.has("maxUnavailable") {

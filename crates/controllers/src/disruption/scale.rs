@@ -9,21 +9,21 @@ use object::{Value, go};
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// What controllers want altogether.
+/// The combined scale of some controllers.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Scale {
-    /// The sum of what they want.
+    /// The sum of their desired replicas.
     pub replicas: i64,
     /// Whether there are pods without a controller.
     pub unmanaged: bool,
 }
 
-/// Knows what the built-in controllers want; others are asked by their scale.
+/// Reads the desired replicas of built-in controllers directly, and those of others through the scale subresource.
 pub struct Scales {
     caches: Vec<(Resource, Arc<Cache>)>,
 }
 
-/// What became of looking for a controller.
+/// The result of looking up a controller.
 enum Found {
     /// It wants so many, and has this uid.
     Scale(String, i64),
@@ -39,7 +39,7 @@ impl Scales {
         Scales { caches: resources.into_iter().map(|r| (r.clone(), wiring.cache(&r))).collect() }
     }
 
-    /// What the controllers of pods want.
+    /// Returns the combined scale of the Pods' controllers.
     pub(super) async fn of(&self, context: &Context, pods: &[&Value]) -> Result<Scale, Failure> {
         let mut known: HashMap<String, i64> = HashMap::new();
         let mut seen: HashMap<&str, ()> = HashMap::new();
@@ -95,7 +95,7 @@ fn scale_of(owner: &Value) -> Found {
     Found::Scale(owner.meta_str("uid").to_owned(), replicas)
 }
 
-/// Asks a controller of any kind for its scale.
+/// Reads the scale subresource of a controller of any kind.
 async fn ask(context: &Context, reference: &Value, namespace: &str) -> Result<Found, Failure> {
     let (api_version, kind) = (reference.text("apiVersion"), reference.text("kind"));
     let Some(resource) = context.client().resource_of(api_version, kind).await? else {

@@ -3,8 +3,8 @@
 use super::identity::Coordinates;
 use std::collections::{HashSet, VecDeque};
 
-/// The most owners that are remembered. A uid is never given again, so one that is absent stays so; what is forgotten
-/// is only asked for again.
+/// The maximum number of remembered owners. UIDs are never reused, so an absent owner stays absent. A forgotten one is
+/// simply looked up again.
 const REMEMBERED: usize = 4096;
 
 /// The owners last found absent.

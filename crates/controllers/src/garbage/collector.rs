@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use runtime::internal::controller::{Handle, ignore_gone};
 use std::sync::Arc;
 
-/// What there is to do.
+/// A unit of work.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Task {
     /// Finds out whether an object has to go.
@@ -25,10 +25,10 @@ pub(super) struct Collector {
     pub(super) effects: Box<dyn Fn(Effects) + Send + Sync>,
 }
 
-/// What is found at an owner's place.
+/// The result of looking up an owner.
 enum Found {
     Owner(Owner),
-    /// A namespaced owner of an object without a namespace: nobody can say whether it is there.
+    /// A namespaced owner of a cluster-scoped object, whose existence cannot be determined.
     Nonsense,
 }
 
@@ -66,7 +66,7 @@ impl Collector {
         }
         self.judge(uid, &item, &served, &latest).await?;
         if self.item(uid).is_some_and(|item| item.virtual_) {
-            // Until it is seen: what comes and goes while nobody watches would stay in the graph.
+            // Retry until it is observed. An object that is created and deleted unobserved would stay in the graph.
             return Err(Error::Content(format!("{there} has not been observed yet")));
         }
         Ok(())
@@ -76,7 +76,7 @@ impl Collector {
         self.graph.lock().item(uid)
     }
 
-    /// Does what becomes of an object that has owners.
+    /// Decides on an object that has owners, and executes the decision.
     async fn judge(&self, uid: &Uid, item: &Item, served: &Served, latest: &Value) -> Result<()> {
         let references = verdict::references(latest);
         if references.is_empty() {
@@ -166,7 +166,7 @@ impl Collector {
         self.served(&there.api_version, &there.kind)?.remove_finalizer(there, super::ORPHAN).await
     }
 
-    /// The requests about a kind; an error if nobody serves it (yet).
+    /// Returns the API of a kind. Fails if the kind is not served yet.
     fn served(&self, api_version: &str, kind: &str) -> Result<Served> {
         let found = self.context.served(api_version, kind);
         let (resource, custom) =
@@ -231,7 +231,7 @@ impl Served {
         Ok(ignore_gone(handle.patch(|latest| verdict::without_finalizer(latest, finalizer)).await)?)
     }
 
-    /// Deletes an object as it was judged. If it changed meanwhile but has the same owners, that does not matter.
+    /// Deletes the object on which the decision was based. Later changes do not matter if its owners are the same.
     async fn delete(&self, there: &Coordinates, judged: &Value, propagation: Propagation) -> Result<()> {
         let params = DeleteParams {
             propagation: Some(propagation),
@@ -252,7 +252,7 @@ impl Served {
         }
     }
 
-    /// Deletes an object in whatever version it is.
+    /// Deletes an object regardless of its resource version.
     async fn delete_any(&self, there: &Coordinates, propagation: Propagation) -> Result<()> {
         let params = DeleteParams { propagation: Some(propagation), ..DeleteParams::default() };
         let params = params.with_uid(&there.uid.to_string());

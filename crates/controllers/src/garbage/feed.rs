@@ -1,4 +1,4 @@
-//! What the store tells of all objects.
+//! The feed of all objects from the store.
 
 use super::graph::{Deletion, Effects, Graph, Seen};
 use super::identity::{Type, Uid, references};
@@ -13,18 +13,18 @@ use std::sync::Arc;
 use std::time::Duration;
 use store::{Entry, Event, ListOptions, Range};
 
-/// What the keys of all objects start with.
+/// The key prefix of all objects.
 const ALL: &str = "/registry/";
 /// How many objects are read in one piece.
 const PAGE: usize = 1000;
 /// How long to wait when the store cannot be read.
 const PAUSE: Duration = Duration::from_secs(1);
-/// What a resource must be able to for its objects to be collected.
+/// The verbs that a resource must support for its objects to be collected.
 const VERBS: [&str; 3] = ["delete", "list", "watch"];
-/// What is read of an object.
+/// The metadata fields that are read.
 const PARTS: [&str; 4] = ["deletionTimestamp", "finalizers", "ownerReferences", "uid"];
 
-/// Keeps the graph as the store is, and hands on what that asks for.
+/// Keeps the graph in sync with the store, and passes on the resulting work.
 pub(super) struct Feed<F> {
     pub(super) server: Arc<Server>,
     pub(super) graph: Arc<Mutex<Graph>>,
@@ -32,7 +32,7 @@ pub(super) struct Feed<F> {
     pub(super) types: Types,
 }
 
-/// The resources whose objects are collected, by what their keys start with.
+/// The collected resources by key prefix.
 #[derive(Debug, Default)]
 pub(super) struct Types {
     generation: Option<u64>,
@@ -48,7 +48,7 @@ impl<F: Fn(Effects) + Send> Feed<F> {
         }
     }
 
-    /// Reads everything, then what changes; ends with the reason why it cannot go on.
+    /// Lists all objects and then follows changes. Returns the reason why it cannot continue.
     async fn follow(&mut self) -> String {
         self.types.refresh(&self.server);
         let revision = match self.load(ALL).await {
@@ -101,8 +101,9 @@ impl<F: Fn(Effects) + Send> Feed<F> {
         }
     }
 
-    /// Puts objects into the graph; their owners come when all objects are known, so that those that are there are not
-    /// looked for. Gives the objects of which there is more to say: `all` where some may have been known otherwise.
+    /// Inserts objects into the graph. Their owners are linked once all objects are known, so that existing owners are
+    /// not looked up. Returns the objects that need further processing, or all of them if `all` indicates that some may
+    /// be known in another state.
     fn insert(&self, entries: &[Entry], all: bool) -> Vec<Seen> {
         let mut graph = self.graph.lock();
         let mut out = Vec::new();
@@ -117,8 +118,8 @@ impl<F: Fn(Effects) + Send> Feed<F> {
         out
     }
 
-    /// Reads all objects whose keys start like this; gives the revision at which they were read. Objects of the graph
-    /// that should be there and are not are gone.
+    /// Reads all objects under a key prefix, and returns the revision of the read. Objects of the graph that are
+    /// missing from it count as deleted.
     async fn load(&self, prefix: &str) -> Result<u64, store::ReadError> {
         let range = Range::prefix(prefix);
         let mut options = ListOptions { limit: PAGE, ..ListOptions::default() };
@@ -170,7 +171,7 @@ fn link(
 }
 
 impl Types {
-    /// Takes over the resources that are served now; gives the prefixes of those that are new.
+    /// Updates the served resources, and returns the prefixes of the new ones.
     fn refresh(&mut self, server: &Server) -> Vec<String> {
         let served = server.catalogue();
         if self.generation == Some(served.generation()) {

@@ -1,15 +1,14 @@
 //! Who owns whom.
 //!
-//! The graph knows every object by its uid; what it does not know but heard of in a reference is a virtual node until
-//! somebody has looked. It follows upstream's `GraphBuilder`, event by event: [`Graph::seen`], [`Graph::gone`],
-//! [`Graph::absent`].
+//! The graph knows every object by its UID. An unknown object in a reference is a virtual node until it has been looked
+//! up. It follows upstream's `GraphBuilder` event by event: [`Graph::seen`], [`Graph::gone`], [`Graph::absent`].
 
 use super::absent::Absent;
 use super::identity::{Coordinates, Identity, Reference, Type, Uid};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-/// What an object says of itself.
+/// The observed metadata of an object.
 #[derive(Debug)]
 pub(super) struct Seen {
     pub(super) uid: Uid,
@@ -30,12 +29,12 @@ pub(super) struct Deletion {
     pub(super) foreground: bool,
 }
 
-/// What a change of the graph asks for.
+/// The work that results from a change of the graph.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Effects {
     /// Objects to be looked at: should they be deleted?
     pub(super) look: Vec<Uid>,
-    /// The same for what was only heard of: in a moment, as what is missing may be on its way.
+    /// The same for virtual nodes, after a short delay, because a missing object may be about to appear.
     pub(super) look_soon: Vec<Uid>,
     /// The same, after a while.
     pub(super) look_later: Vec<Uid>,
@@ -118,7 +117,7 @@ impl Links {
     }
 }
 
-/// What a worker has to know of an object that it looks at.
+/// The facts that a worker needs to process an object.
 #[derive(Clone, Debug)]
 pub(super) struct Item {
     pub(super) coordinates: Coordinates,
@@ -127,7 +126,7 @@ pub(super) struct Item {
     pub(super) deleting_dependents: bool,
 }
 
-/// What an object waits for whose dependents are being deleted.
+/// The wait state of an object whose dependents are being deleted.
 ///
 /// Upstream's owner does not wait for dependents that do not block it, but as a rule they are looked at before it is
 /// gone, and so see it waiting. Here that is no matter of luck.
@@ -255,8 +254,8 @@ impl Graph {
         }
     }
 
-    /// Makes an object the dependent of an owner. Tells whether the owner may be another one than the reference means;
-    /// that is not looked into when another reference was `mistaken` already.
+    /// Makes an object the dependent of an owner. Returns whether the owner may differ from the referenced one. That is
+    /// not checked if another reference was already `mistaken`.
     fn join(&mut self, uid: &Uid, reference: &Reference, mistaken: bool, effects: &mut Effects) -> bool {
         let namespace = self.nodes.get(uid).map(|n| n.identity.namespace().to_owned()).unwrap_or_default();
         let known = self.nodes.contains_key(&reference.uid);
@@ -412,7 +411,7 @@ impl Graph {
         self.item(uid).map_or_else(|| format!("[uid: {uid}]"), |item| item.coordinates.to_string())
     }
 
-    /// What a worker has to know of an object.
+    /// Returns the facts that a worker needs about an object.
     pub(super) fn item(&self, uid: &Uid) -> Option<Item> {
         let node = self.nodes.get(uid)?;
         Some(Item {
@@ -436,8 +435,8 @@ impl Graph {
         (node.has_dependents(), node.dependents().any(deleting))
     }
 
-    /// What an object waits for whose dependents are being deleted. Dependents that were looked at since their
-    /// reference last changed need not be looked at again: whatever comes of that comes by itself.
+    /// Returns the wait state of an object whose dependents are being deleted. Dependents that were processed since
+    /// their reference last changed are skipped, because their results arrive as events.
     pub(super) fn waits(&mut self, uid: &Uid) -> Waiting {
         let Some(links) = self.nodes.get_mut(uid).and_then(|node| node.links.as_mut()) else { return Waiting::Done };
         if links.blocking == 0 {

@@ -1,4 +1,4 @@
-//! What objects are called in the graph.
+//! The identities of objects in the graph.
 
 use object::Value;
 use std::fmt;
@@ -63,12 +63,12 @@ impl fmt::Display for Uid {
 pub(super) struct Type {
     pub(super) api_version: String,
     pub(super) kind: String,
-    /// What the keys of its objects start with.
+    /// The key prefix of its objects.
     pub(super) prefix: String,
     pub(super) namespaced: bool,
 }
 
-/// Where an object is: what a reference says, and the namespace.
+/// The location of an object: the fields of a reference, and the namespace.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Coordinates {
     pub(super) kind: String,
@@ -145,7 +145,7 @@ fn place<'k>(ty: &Type, key: &'k str) -> (&'k str, &'k str) {
     if ty.namespaced { rest.split_once('/').unwrap_or(("", rest)) } else { ("", rest) }
 }
 
-/// One of `ownerReferences`, without what the collector does not ask for.
+/// The fields of an entry in `ownerReferences` that the collector needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Reference {
     pub(super) kind: String,

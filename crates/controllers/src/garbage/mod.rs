@@ -1,9 +1,9 @@
 //! `garbage-collector-controller`: deletes objects whose owners are gone.
 //!
-//! As upstream's: a [`graph`] of owners and dependents is kept by what the [`feed`] tells of all objects; whatever may
-//! have to go is looked at by workers, who ask the server for the object and its owners and do what the [`verdict`]
-//! says. The feed is the store's own, so that there is no watch and no copy of metadata for each kind: the graph holds
-//! a uid and a key an object, and references only where there are some.
+//! As upstream, a [`graph`] of owners and dependents is maintained from a [`feed`] of all objects. Workers process each
+//! candidate for deletion: they read the object and its owners from the server, and execute the [`verdict`]. The feed
+//! comes directly from the store, so no kind needs a watch or a copy of its metadata. The graph holds a UID and a key
+//! for each object, and its references if it has any.
 
 mod absent;
 mod collector;

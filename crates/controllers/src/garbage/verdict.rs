@@ -1,9 +1,9 @@
-//! What becomes of an object with owners.
+//! The decision on an object with owners.
 
 use client::Propagation;
 use object::{Map, Value, map};
 
-/// What was found out about an owner.
+/// The state of an owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Owner {
     /// It is there.
@@ -14,7 +14,7 @@ pub(super) enum Owner {
     Waiting,
 }
 
-/// What becomes of an object.
+/// The decision on an object.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     /// It stays as it is.

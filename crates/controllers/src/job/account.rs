@@ -12,7 +12,7 @@ use std::collections::HashSet;
 /// The most uids that a status holds.
 const MOST: usize = 500;
 
-/// What is done about ended pods.
+/// The actions on finished Pods.
 #[derive(Clone, Debug, Default)]
 pub struct Accounting<'a> {
     /// The pods that lose their finalizer.
@@ -27,7 +27,7 @@ pub struct Accounting<'a> {
     pub with_finalizer: HashSet<&'a str>,
 }
 
-/// Puts what ended into the status.
+/// Adds finished Pods to the status.
 pub fn account<'a>(
     spec: &Spec<'_>,
     deleting: bool,
@@ -89,7 +89,7 @@ pub fn account<'a>(
     out
 }
 
-/// Tells the end to come in a condition of its own; the last one follows when all pods are counted.
+/// Adds the interim condition that announces the outcome. The final one follows when all Pods are counted.
 fn announce(out: &mut Accounting<'_>, status: &mut Status, now: Timestamp) {
     let Some(condition) = &out.finished else { return };
     let last = match condition.kind {
@@ -104,7 +104,7 @@ fn announce(out: &mut Accounting<'_>, status: &mut Status, now: Timestamp) {
     out.finished = Some(condition.turned(last));
 }
 
-/// Ends the Job if all its pods are counted and gone. Tells whether it has ended.
+/// Finishes the Job if all its Pods are counted and gone. Returns whether it has finished.
 pub fn finish(finished: Option<&Condition>, terminating: i64, status: &mut Status, now: Timestamp) -> bool {
     let Some(condition) = finished else { return false };
     if status.uncounted() > 0 || terminating > 0 {

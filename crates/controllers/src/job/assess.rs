@@ -11,10 +11,10 @@ use jiff::{SignedDuration, Timestamp};
 use kinds::read::Read;
 use std::collections::{HashMap, HashSet};
 
-/// What is known of a Job when its turn comes.
+/// The inputs for reconciling a Job.
 #[derive(Clone, Copy, Debug)]
 pub struct Input<'a> {
-    /// What it wants.
+    /// Its spec.
     pub spec: &'a Spec<'a>,
     /// Its pods; those of an indexed Job by index.
     pub pods: &'a [Pod<'a>],
@@ -39,7 +39,7 @@ pub struct Assessment {
     pub succeeded: i64,
     /// The failures so far.
     pub backoff: Backoff,
-    /// What ends the Job.
+    /// The condition that finishes the Job.
     pub finished: Option<Condition>,
     /// The indexes that the status knows to have succeeded.
     pub known_indexes: Indexes,

@@ -11,8 +11,8 @@ use object::{Value, map};
 use std::sync::Arc;
 
 impl Jobs {
-    /// The pods of a Job. Those that it selects and nobody owns come to belong to it; those that it does not select any
-    /// more are let go.
+    /// Returns the Pods of a Job. It adopts the orphans that it selects, and releases the Pods that it no longer
+    /// selects.
     pub(super) async fn claim(&self, job: &Value) -> Result<Vec<Arc<Value>>> {
         let Some(selector) = owned::selector(job) else {
             return Err(Error::Content("couldn't convert Job selector".to_owned()));

@@ -7,7 +7,7 @@ use std::fmt;
 pub struct Indexes(Vec<(i64, i64)>);
 
 impl Indexes {
-    /// Reads the text form. Indexes from `completions` on are left out, and so is what cannot be read.
+    /// Parses the text format. It skips indexes from `completions` on, and malformed entries.
     pub fn parse(text: &str, completions: i64) -> Indexes {
         let mut out = Indexes::default();
         for range in text.split(',').filter(|r| !r.is_empty()) {

@@ -12,7 +12,7 @@ use std::collections::HashSet;
 /// The most pods that are made or deleted at once.
 const MOST: usize = 500;
 
-/// What to do about a Job's pods.
+/// The action on a Job's Pods.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Plan {
     /// As many as there should be.
@@ -27,14 +27,14 @@ pub enum Plan {
     Wait(SignedDuration),
 }
 
-/// Decides what to do about the pods of a Job that goes on.
+/// Plans the changes to the Pods of a running Job.
 pub fn plan(spec: &Spec<'_>, pods: &[Pod<'_>], found: &Assessment, now: Timestamp) -> Plan {
     let active = found.active.len() as i64;
     if spec.suspended {
         return Plan::Delete(for_removal(spec, pods, &found.active, found.active.len()));
     }
     let wanted = match spec.completions {
-        // Once a pod has succeeded, what runs goes on, and nothing is added.
+        // Once a Pod has succeeded, running Pods continue and none is added.
         None if found.succeeded > 0 => active,
         None => spec.parallelism,
         Some(completions) => completions.saturating_sub(found.succeeded).min(spec.parallelism).max(0),

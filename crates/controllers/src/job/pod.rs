@@ -1,4 +1,4 @@
-//! What the job controller reads of a pod.
+//! The Job controller's view of a Pod.
 
 use super::policy::{self, Action};
 use crate::pods;
@@ -15,7 +15,7 @@ pub const FAILURES: &str = "batch.kubernetes.io/job-index-failure-count";
 /// How often they failed without counting.
 pub const IGNORED_FAILURES: &str = "batch.kubernetes.io/job-index-ignored-failure-count";
 
-/// A pod of a Job, with what is asked again and again.
+/// A Pod of a Job, with frequently used facts precomputed.
 #[derive(Clone, Copy, Debug)]
 pub struct Pod<'a> {
     /// The object.
@@ -70,7 +70,7 @@ impl<'a> Pod<'a> {
         }
     }
 
-    /// When it ended, as well as can be told.
+    /// Returns the best estimate of when it finished.
     pub fn finished_at(&self) -> Timestamp {
         let meta = self.object.sub("metadata");
         let unready = || {

@@ -4,7 +4,7 @@ use super::indexes::Indexes;
 use kinds::read::Read;
 use object::Value;
 
-/// What a rule of a failure policy does.
+/// The action of a failure policy rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     /// The failure does not count.
@@ -20,7 +20,7 @@ pub enum Action {
 /// The rule that a failed pod matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Match {
-    /// What happens.
+    /// The action to take.
     pub action: Action,
     /// Why, for the Job's condition.
     pub message: String,
@@ -80,7 +80,8 @@ fn match_condition<'p>(pod: &'p Value, patterns: &[Value]) -> Option<&'p Value> 
     })
 }
 
-/// The rule of a success policy (null: no policy) that the succeeded indexes satisfy, as the Job's condition tells it.
+/// Returns the rule of a success policy that the succeeded indexes satisfy, as the Job's condition reports it. Null
+/// means no policy.
 pub fn match_success(policy: &Value, completions: i64, succeeded: &Indexes) -> Option<String> {
     if succeeded.is_empty() {
         return None;

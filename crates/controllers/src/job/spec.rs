@@ -1,9 +1,9 @@
-//! What a Job wants.
+//! The spec of a Job.
 
 use kinds::read::Read;
 use object::Value;
 
-/// What a Job wants, with the defaults that the API server fills in.
+/// The spec of a Job, with the API server's defaults.
 #[derive(Clone, Copy, Debug)]
 pub struct Spec<'a> {
     /// How many pods run at a time.

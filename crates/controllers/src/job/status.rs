@@ -151,8 +151,7 @@ impl Status {
         self.conditions.push(condition.object(true, now));
     }
 
-    /// Makes a condition hold or not. One that is missing is not added just to say that it does not hold. Tells whether
-    /// that changed something.
+    /// Sets a condition to true or false. A missing condition is not added as false. Returns whether anything changed.
     pub fn ensure(&mut self, condition: &Condition, holds: bool, now: Timestamp) -> bool {
         let new = condition.object(holds, now);
         match self.conditions.iter_mut().find(|c| c.text("type") == condition.kind) {
@@ -172,7 +171,7 @@ impl Status {
         }
     }
 
-    /// Counts the pods that lost their finalizer. Tells whether there were some.
+    /// Counts the Pods that have lost their finalizer. Returns whether there were any.
     pub fn count_released(&mut self, with_finalizer: &HashSet<&str>) -> bool {
         let count = |uids: &mut Vec<String>, counter: &mut i64| {
             let before = uids.len();

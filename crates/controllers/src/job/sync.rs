@@ -29,13 +29,13 @@ struct Work<'a> {
     pods: &'a [Pod<'a>],
     found: Assessment,
     status: Status,
-    /// How many pods are active after what was done.
+    /// The number of active Pods after the actions.
     active: i64,
     now: Timestamp,
 }
 
 impl Jobs {
-    /// Counts the pods of a Job, makes or deletes some, and writes what came of it.
+    /// Counts the Pods of a Job, creates or deletes some, and writes the status.
     pub(super) async fn sync_job(&self, key: &str, job: &Value) -> Result<()> {
         let mode = job.sub("spec").text("completionMode");
         if !matches!(mode, "" | "NonIndexed" | "Indexed") {
@@ -77,7 +77,7 @@ impl Work<'_> {
         self.pods.get(at)
     }
 
-    /// Makes or deletes pods. Gives how that went, and whether the status has to be written for it.
+    /// Creates or deletes Pods. Returns the result, and whether the status has to be written.
     async fn act(&mut self) -> (Result<()>, bool) {
         if self.found.finished.is_some() {
             let doomed = self.found.active.clone();
@@ -103,7 +103,7 @@ impl Work<'_> {
         (outcome, manage && self.note_suspension())
     }
 
-    /// Says in the status whether the Job is suspended. Tells whether that is new.
+    /// Records in the status whether the Job is suspended. Returns whether that changed.
     fn note_suspension(&mut self) -> bool {
         let suspended = self.spec.suspended;
         let (reason, message) =
@@ -145,7 +145,7 @@ impl Work<'_> {
         }
     }
 
-    /// Creates pods, few at first: what fails for one fails for all.
+    /// Creates Pods with a slow start, because a failure of one usually affects all.
     async fn create(&mut self, places: Vec<Option<Place>>) -> Result<()> {
         let mut failure = None;
         let (mut left, mut size) = (places.as_slice(), 1);
@@ -233,7 +233,7 @@ impl Work<'_> {
         Ok(())
     }
 
-    /// Takes the finalizer off pods. Gives the first failure.
+    /// Removes the finalizer from Pods, and returns the first failure.
     async fn release(&self, pods: &[usize], with_finalizer: &mut HashSet<&str>) -> Option<Error> {
         let pods: Vec<&Pod<'_>> = pods.iter().filter_map(|at| self.pods.get(*at)).collect();
         let outcomes = join_all(pods.iter().map(|pod| self.controller.control.release(pod.object, TRACKING))).await;

@@ -10,7 +10,7 @@ const VARIABLE: &str = "JOB_COMPLETION_INDEX";
 /// Names are generated after at most so many bytes.
 const LONGEST_PREFIX: usize = 58;
 
-/// What a pod of an indexed Job has of its own.
+/// The values that are specific to a Pod of an indexed Job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Place {
     /// The completion index.
@@ -75,7 +75,7 @@ fn add_variable(container: &mut Value) {
     }
 }
 
-/// How the names of an index's pods begin, short enough for what is generated after it.
+/// Returns the name prefix for the Pods of an index, leaving room for the generated suffix.
 fn indexed_prefix(job: &str, index: i64) -> String {
     let end = format!("-{index}-");
     let room = LONGEST_PREFIX.saturating_sub(end.len()).min(job.len());

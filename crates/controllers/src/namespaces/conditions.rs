@@ -1,4 +1,4 @@
-//! What a namespace that is going away tells of its content.
+//! The conditions that report the content of a terminating namespace.
 
 use super::content::Remaining;
 use client::{Error, Result};
@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 const PATIENCE: SignedDuration = SignedDuration::from_secs(10);
 
-/// What was found in a namespace.
+/// The content that was found in a namespace.
 #[derive(Debug, Default)]
 pub(super) struct Content {
-    /// What is left, by resource.
+    /// The remaining objects, by resource.
     pub(super) left: Vec<(String, Remaining)>,
     errors: Vec<Error>,
     /// The messages about objects that remain without a reason.

@@ -13,17 +13,17 @@ use store::Range;
 
 /// How many objects are deleted side by side.
 const AT_ONCE: usize = 64;
-/// How many seconds are given to what has finalizers (upstream's estimate).
+/// The estimated seconds for objects with finalizers, as upstream.
 const FINALIZERS: u64 = 15;
 
 /// A kind whose objects live in namespaces.
 pub(super) struct Kind {
     resource: Resource,
-    /// What the keys of its objects start with.
+    /// The key prefix of its objects.
     prefix: String,
 }
 
-/// What is left of a kind.
+/// The remaining objects of a kind.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Remaining {
     /// How many objects.

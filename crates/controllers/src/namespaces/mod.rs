@@ -1,7 +1,7 @@
 //! `namespace-controller`: empties namespaces that are going away, then lets them go.
 //!
-//! As upstream's: pods first, then everything else; what stays is told in the namespace's conditions. Upstream looks
-//! again after a time that it estimates; here what is written in such a namespace is a reason, too.
+//! As upstream, Pods are deleted first and then everything else, and the namespace's conditions report the remainder.
+//! Upstream retries after an estimated delay. Here, a write in the namespace also triggers a retry.
 
 mod conditions;
 mod content;
@@ -74,7 +74,7 @@ impl Controller for Namespaces {
 }
 
 impl Namespaces {
-    /// Removes what is in a namespace; gives how long to wait for the rest.
+    /// Deletes the content of a namespace, and returns how long to wait for the remainder.
     async fn empty(&self, name: &str) -> Result<Option<Duration>> {
         let since = self.unexplained_since.lock().remove(name);
         let Some(namespace) = self.api.find("", name).await? else { return Ok(None) };
@@ -90,7 +90,7 @@ impl Namespaces {
             .await?;
         }
         let mut content = Content::default();
-        // What is written from here on is a reason to look again.
+        // Any write from here on triggers another reconciliation.
         self.follow(name, true);
         let estimate = self.remove_all(name, &namespace, &mut content).await;
         let now = self.context.now();
@@ -113,7 +113,7 @@ impl Namespaces {
         Ok(None)
     }
 
-    /// Removes the objects of all kinds; gives how many seconds the rest may take.
+    /// Deletes the objects of all kinds, and returns the estimated seconds for the remainder.
     async fn remove_all(&self, name: &str, namespace: &Value, content: &mut Content) -> u64 {
         let kinds = Kind::all(&self.context);
         let (pods, others): (Vec<&Kind>, Vec<&Kind>) = kinds.iter().partition(|kind| kind.is_pods());
@@ -141,8 +141,7 @@ impl Namespaces {
         estimate
     }
 
-    /// Begins to follow what is written in a namespace, or ends it. The store is followed only while some namespace
-    /// waits.
+    /// Starts or stops following the writes in a namespace. The store is followed only while some namespace waits.
     fn follow(&self, name: &str, waits: bool) {
         let mut waiting = self.waiting.lock();
         if waits {

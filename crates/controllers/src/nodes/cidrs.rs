@@ -1,4 +1,4 @@
-//! `node-ipam-controller`: gives each node its own subnet for the addresses of its Pods.
+//! `node-ipam-controller`: assigns each node its own subnet for the addresses of its Pods.
 
 use crate::{Context, Controller, Wiring};
 use client::events::{EventType, Recorder};

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The heartbeats by node name. A new process gives every node a whole grace period.
+/// The heartbeats by node name. A new process grants every node a whole grace period.
 pub(super) struct Heartbeats {
     nodes: HashMap<String, Heard>,
     /// Returns the time in which the store has been working.

@@ -24,7 +24,7 @@ use usage::{CHANGING, Meter};
 
 /// How long to wait for further deletions.
 const AFTER_DELETION: Duration = Duration::from_millis(20);
-/// When what was created is counted: admission has charged it already.
+/// The delay before a created object is counted. Admission has already charged it.
 const AFTER_CREATION: Duration = Duration::from_secs(1);
 /// How long a quota must be unchanged before its usage is lowered, because another server may have a pending charge.
 const SETTLED: Duration = Duration::from_millis(300);
@@ -32,7 +32,7 @@ const SETTLED: Duration = Duration::from_millis(300);
 /// Counts for quotas; the keys are theirs.
 pub struct ResourceQuotas {
     context: Arc<Context>,
-    /// The quotas of which less was counted than they say: in which version, and since when.
+    /// The quotas whose counted usage is below their status, with the version and the time of that observation.
     doubted: Mutex<HashMap<String, (String, Instant)>>,
     meters: Mutex<HashMap<String, Meter>>,
     /// Follows all writes while there are quotas.
@@ -67,7 +67,7 @@ impl Controller for ResourceQuotas {
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
         let Some((namespace, name)) = key.split_once('/') else { return Ok(None) };
         let api = self.context.api(&RESOURCE_QUOTAS);
-        // What is charged between this and the write makes the write fail, and is counted then.
+        // A charge between this read and the write causes a conflict, and is counted on the retry.
         let Some(mut quota) = api.find(namespace, name).await? else {
             self.doubted.lock().remove(key);
             self.meters.lock().remove(key);
@@ -121,7 +121,7 @@ fn follow(context: &Context, quotas: &Arc<Cache>, queue: &client::Queue) -> Runn
 }
 
 impl ResourceQuotas {
-    /// How long to wait before a quota is believed to take less than it says.
+    /// Returns how long to wait before lowering the usage in a quota's status.
     fn doubt(&self, key: &str, quota: &Value, counted: &BTreeMap<String, Quantity>) -> Option<Duration> {
         let mut doubted = self.doubted.lock();
         if !takes_less(quota, counted) {
@@ -143,14 +143,14 @@ impl ResourceQuotas {
     }
 }
 
-/// Whether less was counted than a quota says.
+/// Returns whether the counted usage is below the quota's status.
 fn takes_less(quota: &Value, counted: &BTreeMap<String, Quantity>) -> bool {
     let held = |name: &str| quota.at(&["status", "used", name]).and_then(Value::as_str);
     let held = |name: &str| held(name).and_then(|text| Quantity::parse(text).ok());
     counted.iter().any(|(name, amount)| held(name).is_some_and(|held| amount.minus(held).sign().is_lt()))
 }
 
-/// The status that a quota should have; nothing if it has it. What nobody counts keeps its value.
+/// Returns the desired status of a quota, or `None` if it is current. Resources that are not counted keep their values.
 fn status(quota: &Value, hard: Map, counted: BTreeMap<String, Quantity>) -> Option<Value> {
     let held = |part: &str| quota.at(&["status", part]).and_then(Value::as_object);
     let mut used: Map = held("used").cloned().unwrap_or_default();

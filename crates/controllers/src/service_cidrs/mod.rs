@@ -18,7 +18,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What holds a ServiceCIDR.
+/// The finalizer that protects a ServiceCIDR.
 const FINALIZER: &str = "networking.k8s.io/service-cidr-finalizer";
 /// How long after a deletion servers may still give addresses that are in it.
 const GRACE: Duration = Duration::from_secs(10);

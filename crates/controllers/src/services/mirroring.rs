@@ -1,4 +1,4 @@
-//! `endpointslicemirroring-controller`: keeps EndpointSlices that say the same as Endpoints objects made by hand.
+//! `endpointslicemirroring-controller`: mirrors manually managed Endpoints objects to EndpointSlices.
 
 use super::address::Family;
 use super::reconcile::{Changes, Frame, Group, reconcile};
@@ -83,12 +83,12 @@ impl Mirroring {
     }
 }
 
-/// Whether Endpoints are made by hand, and nobody asks for them to be left alone.
+/// Returns whether Endpoints are managed manually and have not opted out of mirroring.
 fn is_mirrored(endpoints: &Value) -> bool {
     endpoints.label(SKIP) != Some("true") && endpoints.annotation(LEADER).is_none()
 }
 
-/// What is to be mirrored.
+/// The endpoints to mirror.
 #[derive(Debug, Default, PartialEq)]
 struct Mirror {
     groups: Vec<Group>,

@@ -1,4 +1,4 @@
-//! The controllers that say where the pods of a Service are: `endpoints-controller`, `endpointslice-controller` and
+//! The controllers that publish the Pods of a Service: `endpoints-controller`, `endpointslice-controller` and
 //! `endpointslicemirroring-controller`.
 
 mod address;

@@ -1,4 +1,4 @@
-//! How EndpointSlices come to hold what they should, with few and small writes.
+//! Reconciles EndpointSlices with few and small writes.
 
 use crate::pods;
 use kinds::read::Read;
@@ -16,7 +16,7 @@ pub struct Group {
     pub endpoints: Vec<Value>,
 }
 
-/// What slices have besides endpoints and ports.
+/// The fields of slices other than endpoints and ports.
 #[derive(Clone, Debug)]
 pub struct Frame<'a> {
     /// The object that they are for.
@@ -31,7 +31,7 @@ pub struct Frame<'a> {
     pub most: usize,
 }
 
-/// What has to be done about the slices of an object.
+/// The required changes to the slices of an object.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Changes {
     /// Slices to create.
@@ -42,8 +42,8 @@ pub struct Changes {
     pub delete: Vec<Value>,
 }
 
-/// Compares what slices of one family hold with what they should hold. With `placeholder` there is always one, be it
-/// empty.
+/// Compares the slices of one address family with their desired content. With `placeholder`, at least one slice exists,
+/// even if it is empty.
 pub fn reconcile(
     frame: &Frame<'_>,
     family: &'static str,
@@ -60,7 +60,7 @@ pub fn reconcile(
         let held = by_ports.remove(&ports_key(&group.ports)).unwrap_or_default();
         frame.reconcile_group(&held, group, &mut out);
     }
-    // Nobody offers these ports any more.
+    // No endpoint offers these ports any more.
     let unwanted = existing.iter().filter(|s| by_ports.contains_key(&ports_key(s.list("ports"))));
     out.delete.extend(unwanted.map(|slice| (*slice).clone()));
     if placeholder && out.delete.len() == existing.len() && out.create.is_empty() {
@@ -80,7 +80,7 @@ fn ports_key(ports: &[Value]) -> String {
     texts.join(",")
 }
 
-/// What an endpoint is known by.
+/// Returns the identity of an endpoint.
 fn identity(endpoint: &Value) -> String {
     let mut addresses = endpoint.strings("addresses");
     addresses.sort_unstable();

@@ -1,4 +1,4 @@
-//! What belongs into the EndpointSlices of a Service: its pods as endpoints, by their ports.
+//! The desired content of a Service's EndpointSlices: its Pods as endpoints, grouped by ports.
 
 use super::address::{self, Family};
 use super::reconcile::Group;
@@ -7,7 +7,7 @@ use client::Cache;
 use kinds::read::Read;
 use object::{Map, Value, map};
 
-/// What belongs into the slices of a Service.
+/// The desired content of a Service's slices.
 #[derive(Debug, Default)]
 pub struct Desired {
     /// Endpoints by their ports.
@@ -105,6 +105,6 @@ pub fn labels(service: &Value, managed_by: &str) -> Map {
 
 /// The label with the name of the Service.
 pub const SERVICE_NAME: &str = "kubernetes.io/service-name";
-/// The label that says who keeps a slice.
+/// The label that names the manager of a slice.
 pub const MANAGED_BY: &str = "endpointslice.kubernetes.io/managed-by";
 const HEADLESS: &str = "service.kubernetes.io/headless";

@@ -74,7 +74,7 @@ impl Controller for EndpointSlices {
 }
 
 impl EndpointSlices {
-    /// What has to be done, and why pods are left out.
+    /// Returns the required changes, and the reasons why Pods are left out.
     fn changes(&self, service: &Value, pods: &[&Value], existing: &[Arc<Value>]) -> (Changes, Vec<String>) {
         let frame =
             Frame { owner: service, kind: "Service", labels: labels(service, MANAGER), annotations: None, most: MOST };
@@ -118,7 +118,7 @@ pub(super) struct Slices {
 }
 
 impl Slices {
-    /// Those whose label names this manager. What others do to them means work for the Service's key.
+    /// Tracks the slices whose label names this manager. A change by another client enqueues the Service's key.
     pub(super) fn new(wiring: &mut Wiring, manager: &'static str) -> Self {
         let cache = wiring.cache(&ENDPOINT_SLICES);
         cache.index(BY_SERVICE, |slice| Vec::from_iter(service_key(slice)));

@@ -76,7 +76,7 @@ fn address_of(service: &Value, pod: &Value) -> Option<Value> {
     let named = service.sub("spec").has("ipFamilies");
     let headless = service.sub("spec").text("clusterIP") == "None";
     let family = match address::families(service).first() {
-        // Nothing says which: the pod's first address does.
+        // No family is specified, so the Pod's first address decides.
         _ if !named && headless => addresses.first().and_then(|ip| Family::of(ip)),
         family => family.copied(),
     };
@@ -101,7 +101,7 @@ fn subset_port(port: &Value, number: i64) -> Map {
     out
 }
 
-/// Leaves out addresses beyond the most that there may be, those that are not ready first. Tells whether there were some.
+/// Drops the addresses beyond the limit, unready ones first. Returns whether any were dropped.
 pub fn truncate(subsets: &mut [Value]) -> bool {
     let count = |subsets: &[Value], field: &str| subsets.iter().map(|s| s.list(field).len()).sum::<usize>();
     let (ready, unready) = (count(subsets, "addresses"), count(subsets, "notReadyAddresses"));

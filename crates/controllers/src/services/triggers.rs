@@ -1,4 +1,4 @@
-//! When what changed a Service's endpoints happened, which an annotation tells for measurements.
+//! The time of the last change to a Service's endpoints, which an annotation reports for latency measurements.
 
 use crate::pods;
 use jiff::Timestamp;
@@ -18,13 +18,12 @@ pub struct Triggers(Mutex<HashMap<String, Known>>);
 struct Known {
     service: Option<Timestamp>,
     pods: HashMap<String, Timestamp>,
-    /// What was found and not told yet.
+    /// The time that was found but not reported yet.
     pending: Option<Timestamp>,
 }
 
 impl Triggers {
-    /// The earliest time among those that are new since they were last told: that of the Service's creation, and those
-    /// when its pods became ready or unready.
+    /// Returns the earliest unreported time among the Service's creation and the readiness changes of its Pods.
     pub fn newest<'p>(&self, service: &Value, pods: impl IntoIterator<Item = &'p Value>) -> Option<Timestamp> {
         let key = client::cache::key(service);
         let mut all = self.0.lock();
@@ -47,7 +46,7 @@ impl Triggers {
         earliest
     }
 
-    /// What was found of a Service is told, or need not be.
+    /// Marks the pending time of a Service as reported or unnecessary.
     pub fn told(&self, key: &str) {
         if let Some(known) = self.0.lock().get_mut(key) {
             known.pending = None;
@@ -89,7 +88,7 @@ mod tests {
         let triggers = Triggers::default();
         let newest = |pods: &[Value]| {
             let found = triggers.newest(&service, pods).map(|t| t.as_second() % 10);
-            // A write that failed tells it later.
+            // After a failed write, the time is reported later.
             assert_eq!(found, triggers.newest(&service, pods).map(|t| t.as_second() % 10));
             triggers.told("s");
             found

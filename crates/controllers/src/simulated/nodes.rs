@@ -95,8 +95,8 @@ impl Nodes {
         Ok(())
     }
 
-    /// Gives the nodes of an earlier Kubernetes version the selected one. This happens only at the start, so that a test
-    /// can still edit a node's version.
+    /// Upgrades the nodes of an earlier Kubernetes version to the selected one. This happens only at the start, so that
+    /// a test can still edit a node's version.
     async fn upgrade(&self) -> Result<()> {
         for node in self.nodes.list().into_iter().filter(|node| is_simulated(node)) {
             let reported = node.str_at(&KUBELET_VERSION).and_then(|text| text.parse::<Version>().ok());

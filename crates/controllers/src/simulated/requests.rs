@@ -73,7 +73,7 @@ impl HostPort {
     }
 }
 
-/// What a Pod occupies on its node.
+/// The resources that a Pod occupies on its node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Footprint {
     pub requests: Amounts,
@@ -86,7 +86,7 @@ impl Footprint {
     }
 }
 
-/// What the Pods of a node occupy.
+/// The resources that the Pods of a node occupy.
 #[derive(Debug, Default)]
 pub struct Usage {
     pub pods: u32,
@@ -94,7 +94,7 @@ pub struct Usage {
     pub ports: Vec<HostPort>,
 }
 
-/// What a node lacks for a Pod.
+/// A resource that a node lacks for a Pod.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Shortage<'f> {
     Port,
@@ -119,7 +119,8 @@ impl Usage {
         }
     }
 
-    /// Returns what a node with this usage lacks for one more Pod. A taken port hides the other shortages.
+    /// Returns the resources that a node with this usage lacks for one more Pod. A taken port hides the other
+    /// shortages.
     pub fn shortages<'f>(&self, pod: &'f Footprint, allocatable: &Amounts) -> Vec<Shortage<'f>> {
         if pod.ports.iter().any(|port| self.ports.iter().any(|used| used.conflicts_with(port))) {
             return vec![Shortage::Port];

@@ -16,7 +16,7 @@ use object::{Value, go};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often what is not bound is tried again.
+/// The retry period for unbound objects.
 const PERIOD: Duration = Duration::from_secs(15);
 /// Marks the keys of claims; other keys are volumes.
 const CLAIM: &str = "claim:";
@@ -200,7 +200,7 @@ impl Binder {
         }
     }
 
-    /// Asks whoever makes volumes of a class for one.
+    /// Requests a volume from the provisioner of a class.
     async fn provision(&self, claim: &Value, class_object: Option<&Value>) -> Result<()> {
         let why = match class_object {
             None => Err(format!("storageclass.storage.k8s.io {} not found", go::quote(class(claim)))),
@@ -225,7 +225,7 @@ impl Binder {
         Ok(())
     }
 
-    /// The user asked for this volume.
+    /// Binds the volume that the user has requested.
     async fn take(&self, claim: &Value, name: &str) -> Result<()> {
         let Some(volume) = self.volumes.get("", name) else {
             return self.claim_status(claim, "Pending", None).await.map(|_| ());

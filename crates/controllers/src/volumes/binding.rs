@@ -64,8 +64,8 @@ pub fn volume_unbound(volume: &Value) -> Value {
     out
 }
 
-/// The claim with its new status, for the volume that it has got; nothing if the status is so already. An error says
-/// that the volume has no capacity.
+/// Returns the claim with the status for its volume, or `None` if the status is current. Fails if the volume has no
+/// capacity.
 pub fn claim_status(claim: &Value, phase: &str, volume: Option<&Value>) -> Result<Option<Value>, String> {
     let status = claim.sub("status");
     let mut out = claim.clone();

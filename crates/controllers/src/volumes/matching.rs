@@ -22,7 +22,7 @@ pub fn class(object: &Value) -> &str {
     object.annotation(CLASS).unwrap_or_else(|| object.sub("spec").text("storageClassName"))
 }
 
-/// Whether a claim says which storage class it wants, be it none.
+/// Returns whether a claim specifies a storage class, even an empty one.
 pub fn has_class(claim: &Value) -> bool {
     claim.annotation(CLASS).is_some() || claim.sub("spec").has("storageClassName")
 }
@@ -41,7 +41,7 @@ fn quantity(object: &Value, list: &str) -> Option<Quantity> {
     Quantity::parse(object.sub(list).text("storage")).ok()
 }
 
-/// The capacity of a volume compared to what a claim asks for.
+/// Compares the capacity of a volume with the request of a claim.
 fn compare_size(volume: &Value, claim: &Value) -> Ordering {
     let size = quantity(volume.sub("spec"), "capacity");
     let wanted = quantity(claim.sub("spec").sub("resources"), "requests");

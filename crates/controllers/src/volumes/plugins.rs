@@ -19,7 +19,7 @@ const MIGRATED: [(&str, &str); 7] = [
     ("kubernetes.io/vsphere-volume", "csi.vsphere.vmware.com"),
 ];
 
-/// Who makes volumes of a class; an error says that nobody does.
+/// Returns the provisioner of a class. Fails if there is none.
 pub fn provisioner(class: &Value) -> Result<String, String> {
     let name = class.text("provisioner");
     match MIGRATED.iter().find(|(old, _)| *old == name) {
@@ -42,10 +42,10 @@ pub fn with_provisioner(claim: &Value, provisioner: &str) -> Option<Value> {
     Some(out)
 }
 
-/// How a volume that nobody claims any more is deleted.
+/// The way in which a released volume is deleted.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Deletion {
-    /// Whoever made it does it.
+    /// Its provisioner deletes it.
     ByOthers,
     /// At once.
     Now,

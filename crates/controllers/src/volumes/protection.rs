@@ -191,7 +191,7 @@ impl Controller for AttributesClassProtection {
 }
 
 impl AttributesClassProtection {
-    /// Asks the server, because a cache may lack a claim that was just created.
+    /// Queries the server, because a cache may lack a claim that was just created.
     async fn is_used(&self, class: &str) -> Result<bool> {
         for resource in [PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES] {
             let users = self.context.api(&resource).list("", &ListParams::default()).await?;

@@ -1,4 +1,5 @@
-//! Whose objects are whose: owners adopt orphans that their selector matches and release what it no longer matches.
+//! Controller references: owners adopt the orphans that their selector matches, and release the objects that it no
+//! longer matches.
 
 use super::meta;
 use client::{Api, Patch, PatchParams, Result};
@@ -12,7 +13,7 @@ use tokio::sync::OnceCell;
 enum Claim {
     /// It belongs to the owner.
     Owned,
-    /// It belongs to nobody, and should to the owner.
+    /// It has no controller, and the owner should adopt it.
     Orphan,
     /// It belongs to the owner, and should not.
     Stray,
@@ -50,7 +51,7 @@ pub(crate) struct Claimer<'a> {
 }
 
 impl<'a> Claimer<'a> {
-    /// For an owner; `owners` and `objects` are the requests about what it is and what it claims.
+    /// Creates a claimer for an owner. `owners` and `objects` are the APIs of its own kind and of the claimed kind.
     pub(crate) fn new(owner: &'a Value, owners: Api, objects: Api) -> Self {
         Claimer { owner, owners, objects, fresh: OnceCell::new() }
     }
@@ -82,7 +83,7 @@ impl<'a> Claimer<'a> {
         failure.map_or(Ok(claimed), Err)
     }
 
-    /// Makes the owner the object's; says whether the object is still there.
+    /// Adopts the object, and returns whether it still exists.
     pub(crate) async fn adopt(&self, object: &Value) -> Result<bool> {
         self.fresh.get_or_try_init(|| confirm_owner(&self.owners, self.owner)).await?;
         let metadata = map! {

@@ -1,4 +1,4 @@
-//! Short ways to what workloads read of metadata.
+//! Accessors for the metadata that workload controllers read.
 
 use client::Resource;
 use jiff::Timestamp;

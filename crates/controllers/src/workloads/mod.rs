@@ -1,6 +1,6 @@
 //! The controllers of workloads: ReplicaSets, ReplicationControllers, Deployments, StatefulSets and DaemonSets.
 //!
-//! Rules are functions of objects and the time; what fetches and writes is thin and beside them.
+//! The rules are pure functions of objects and the time. A thin layer beside them reads and writes.
 
 mod batches;
 pub(crate) mod claim;

@@ -28,8 +28,9 @@ pub(crate) fn to_delete(pods: &[Arc<Value>], related: &[Arc<Value>], count: usiz
     sorted
 }
 
-/// What decides when a pod goes, the weightiest first; lower goes first. Upstream lets the uid decide between two ages of
-/// the same power before it looks at restarts, which is no order; here it comes last.
+/// Returns the deletion rank of a Pod, most significant criterion first; lower ranks are deleted first. Upstream
+/// compares UIDs before restarts if two ages have the same magnitude, which is not a total order. Here the UID comes
+/// last.
 fn rank(pod: &Value, crowd: usize, now: Timestamp) -> impl Ord + use<> {
     let phase = match pods::phase(pod) {
         "Unknown" => 1,

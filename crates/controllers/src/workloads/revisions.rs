@@ -1,4 +1,4 @@
-//! ControllerRevisions: what a set's template was.
+//! ControllerRevisions: the earlier templates of a set.
 
 use super::{hash, meta};
 use client::{Api, Resource, Result};
@@ -15,7 +15,7 @@ pub(crate) const POD_REVISION: &str = "controller-revision-hash";
 /// The longest part of an owner's name in that of its revision.
 const LONGEST_PREFIX: usize = 223;
 
-/// What a revision keeps of a set: a patch that brings the template back.
+/// Returns the data of a revision: a patch that restores the set's template.
 pub(crate) fn data(set: &Value) -> Value {
     let mut template = meta::template(set).clone();
     template.set_at(&["$patch"], "replace".into());
@@ -84,8 +84,8 @@ pub(crate) fn name(owner: &str, hash: &str) -> String {
     format!("{}-{hash}", owner.get(..LONGEST_PREFIX).unwrap_or(owner))
 }
 
-/// Creates a revision under the name that its hash gives. Another revision of that name counts as a collision and makes
-/// another name. Gives the revision, and how many collisions there are.
+/// Creates a revision named after its hash. A different revision of that name counts as a collision and leads to
+/// another name. Returns the revision and the collision count.
 pub(crate) async fn create(api: &Api, owner: &Value, mut revision: Value, mut collisions: i64) -> Result<(Value, i64)> {
     let first = hash::of_revision(revision.sub("data"), Some(collisions));
     revision.metadata_mut().object_entry("labels").insert(HASH, first);

@@ -2,8 +2,8 @@
 
 use object::Value;
 
-/// The number that a value means of a total: itself, or a percentage of it, rounded up or down. What can be read as
-/// neither counts as 0. Numbers of pods have 31 bits.
+/// Resolves a number, or a percentage of `total` rounded up or down. Any other value counts as 0. Pod counts have 31
+/// bits.
 pub(crate) fn of(value: &Value, total: i64, round_up: bool) -> i64 {
     let number = match value {
         Value::Int(i) => *i,

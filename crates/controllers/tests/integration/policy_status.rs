@@ -1,4 +1,4 @@
-//! What is said in the status of ValidatingAdmissionPolicies.
+//! The status of ValidatingAdmissionPolicies.
 
 use apiserver::{Options, Server};
 use client::resources::VALIDATING_ADMISSION_POLICIES;

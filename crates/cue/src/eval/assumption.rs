@@ -10,7 +10,7 @@ use super::{Class, Evaluator, Node, Outcome};
 use crate::Selector;
 use std::ptr;
 
-/// What a task has decided.
+/// The decision of a task.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Decision<'a> {
     /// The number of times that a comprehension yielded its body.

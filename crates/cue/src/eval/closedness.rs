@@ -149,7 +149,7 @@ impl<'a> Evaluator<'a> {
             .collect();
         let mut seen = std::collections::BTreeSet::new();
         closers.retain(|closer| {
-            // What has not been evaluated may still declare any field.
+            // An unevaluated task may still declare any field.
             let tasks = node.tasks.iter().filter(|task| !task.is_done()).map(|task| task.origin.group);
             let disjunctions = node.undecided().map(|disjunction| disjunction.origin.group);
             let mut open = node.each(|details| &details.ellipses).chain(tasks).chain(disjunctions);

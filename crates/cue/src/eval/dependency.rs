@@ -22,7 +22,7 @@ pub enum Effect {
     Possible,
     /// By name.
     Declared,
-    /// Depending on the value that is asking for the field.
+    /// Depending on the value that requests the field.
     Circular,
     /// By a task that met a cycle and will run again.
     Postponed,

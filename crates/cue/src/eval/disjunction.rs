@@ -347,7 +347,7 @@ fn is_scalar(term: Term<'_>) -> bool {
     summary(term).is_some_and(|value| !value.kinds().intersects(Kinds::LIST | Kinds::STRUCT))
 }
 
-/// Returns what is known about a term without evaluating it.
+/// Returns the facts about a term that are known without evaluating it.
 fn summary(term: Term<'_>) -> Option<Summary<'_>> {
     match term {
         Term::Atom(atom) => Some(Summary::Atom(atom)),

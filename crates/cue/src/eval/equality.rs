@@ -3,7 +3,7 @@
 use super::{Check, Conjunct, Evaluator, Node, Operand, Term};
 use crate::Presence;
 
-/// What has to match for two values to be equal.
+/// The properties that must match for two values to be equal.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Strictness {
     /// Regular fields and items, after choosing defaults.

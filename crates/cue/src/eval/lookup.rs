@@ -15,7 +15,7 @@ impl<'a> Evaluator<'a> {
         let resolved = self.resolved(node);
         let is_tested = self.testing.get().is_some_and(|tester| tester.is(frame.node));
         if resolved.atom.get().is_none() && !(is_tested && resolved.shape.get() >= Shape::Struct) {
-            // What is added to a struct often leaves the set of its fields unchanged.
+            // An addition to a struct often leaves the set of its fields unchanged.
             let limit = if resolved.is_struct() { Effect::Possible } else { Effect::Declared };
             let (suppliers, place) = (self.supply(resolved, None)?, frame.place(expr));
             self.note_defaulting(&suppliers);
@@ -106,7 +106,7 @@ impl<'a> Evaluator<'a> {
             return Err(fault);
         }
         if base.label.is_none() && self.testing.get().zip(base.parent).is_some_and(|(tester, owner)| tester.is(owner)) {
-            // `(a & b).c != _|_` asks whether `a & b` is valid, too.
+            // `(a & b).c != _|_` also tests whether `a & b` is valid.
             self.validate(node)?;
         }
         let needed = if matches!(label, Selector::Index(_)) { Kinds::LIST } else { Kinds::STRUCT };

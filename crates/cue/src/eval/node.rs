@@ -104,7 +104,7 @@ pub enum State {
     Expanded,
 }
 
-/// What is known about a node's structure. Unification keeps the larger value.
+/// The known structure of a node. Unification keeps the larger value.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Shape {
     Unknown,

@@ -36,7 +36,7 @@ struct Run<'a> {
     is_operand: bool,
 }
 
-/// What the declarations have contributed to the fields of a node. Conjuncts are ranked in the order of those fields.
+/// The contributions of the declarations to the fields of a node. Conjuncts are ranked in the order of those fields.
 #[derive(Default)]
 struct Usage<'a> {
     /// The labels that each dynamic field has produced.

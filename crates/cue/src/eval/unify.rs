@@ -259,7 +259,7 @@ impl<'a> Evaluator<'a> {
         pattern.filter.is_none_or(|filter| self.admits(filter, Atom::String(name)))
     }
 
-    /// Returns what a pattern contributes to `field`.
+    /// Returns the conjunct that a pattern contributes to `field`.
     pub fn pattern_conjunct(&self, pattern: &Pattern<'a>, field: &'a Node<'a>) -> Conjunct<'a> {
         let Frame { env, origin, .. } = pattern.frame;
         let env = if pattern.field.key_alias.is_some() { self.bind(env, field) } else { env };

@@ -1,4 +1,4 @@
-//! The syntax tree. Name resolution replaces each identifier in place with what it refers to.
+//! The syntax tree. Name resolution replaces each identifier in place with its target.
 
 use crate::number::Number;
 use crate::{Kinds, Presence, Selector};

@@ -1,4 +1,4 @@
-//! What a host does with values: filling, navigation, schemas and errors.
+//! A host's operations on values: filling, navigation, schemas and errors.
 
 use crate::export;
 use cue::{Budget, ErrorKind, Kinds, Options, Presence, Program, Selector, Value};

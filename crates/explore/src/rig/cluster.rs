@@ -32,7 +32,7 @@ const USER: &str = "user";
 const ISSUER: &str = "https://kubernetes.default.svc.cluster.local";
 const MAX_TRACE: u64 = 64 << 20;
 
-/// What all runs share.
+/// The environment that all runs share.
 pub struct Environment {
     /// A private directory for the files of the runs.
     pub directory: PathBuf,

@@ -57,7 +57,7 @@ pub(crate) struct State {
     pub unresolved: BTreeMap<Purpose, String>,
 }
 
-/// What a request is meant to achieve. A create, an update and a patch of one object have the same purpose.
+/// The purpose of a request. A create, an update and a patch of one object have the same purpose.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Purpose {
     verb: &'static str,
@@ -75,7 +75,7 @@ impl Purpose {
     }
 }
 
-/// What happens to the events of the operator's watches.
+/// The treatment of the events of the operator's watches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Watches {
     Flowing,

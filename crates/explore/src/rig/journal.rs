@@ -1,4 +1,4 @@
-//! Follows the store of a run, and records who changed what.
+//! Follows the store of a run, and records the author of each change.
 
 use crate::invariant::Monitor;
 use crate::perturbation::Point;
@@ -101,7 +101,7 @@ impl Write {
     }
 }
 
-/// What the clients did during one step.
+/// The activity of the clients during one step.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Activity {
     /// The revision at the start.

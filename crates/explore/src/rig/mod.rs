@@ -1,4 +1,4 @@
-//! The parts of one run: a cluster, the operator's process, the user, and the record of what they did.
+//! The parts of one run: a cluster, the operator's process, the user, and the record of their actions.
 
 mod cluster;
 mod interceptor;

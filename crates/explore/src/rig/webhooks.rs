@@ -1,4 +1,4 @@
-//! Gives the operator of a run a port and a certificate, and routes the setup's webhooks there, as envtest does.
+//! Assigns a port and a certificate to the operator of a run, and routes the setup's webhooks there, as envtest does.
 
 use crate::error::Cause;
 use crate::scenario::{Action, Manifest};

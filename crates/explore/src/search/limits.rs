@@ -1,4 +1,4 @@
-//! Reports what the undisturbed runs keep from being tested.
+//! Reports the limits that the undisturbed runs put on testing.
 
 use super::Search;
 use crate::perturbation::Fault;

@@ -1,4 +1,4 @@
-//! Judges a run by several reference runs. Only what the references agree on is required.
+//! Evaluates a run against several reference runs. Only the values on which the references agree are required.
 
 use super::names::Names;
 use super::{Fields, Id, Object, Symptom, differing, is_within, text};

@@ -3,7 +3,7 @@
 use super::{Id, Object};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What several runs of one scenario reveal about the names that clients generate.
+/// The names that clients generate, as several runs of one scenario reveal them.
 #[derive(Debug, Default)]
 pub(super) struct Names {
     /// The words that occur in a name in every run.

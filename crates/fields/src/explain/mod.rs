@@ -1,7 +1,6 @@
-//! Who owns what, for people.
+//! Human-readable views of field ownership.
 //!
-//! [`Owners`] shows an object with the managers of each field beside it; [`Plan`] tells what an apply would do before
-//! it is done.
+//! [`Owners`] shows an object with the managers of each field. [`Plan`] previews the effect of an apply.
 
 mod owners;
 mod plan;

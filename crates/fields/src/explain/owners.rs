@@ -8,7 +8,7 @@ use crate::typed;
 use object::{Value, json};
 use std::fmt;
 
-/// An object as YAML, line by line, with the managers of what each line shows. `metadata.managedFields` is left out.
+/// An object as YAML, with the managers of the field on each line. `metadata.managedFields` is left out.
 ///
 /// Prints each line with its managers in a comment:
 ///
@@ -28,7 +28,7 @@ pub struct Owners {
 pub struct Line {
     /// The YAML, indented.
     pub text: String,
-    /// What the line shows: a field; for the first line of a list item the item and its first field.
+    /// The fields on the line. The first line of a list item has both the item and its first field.
     pub paths: Vec<FieldPath>,
     /// Who owns that; each once, in the order of their identifiers.
     pub managers: Vec<ManagerId>,
@@ -86,7 +86,7 @@ impl Walk<'_> {
         }
     }
 
-    /// The line that begins with `lead`, and what is below it.
+    /// Renders the line that begins with `lead`, and its children.
     fn value(&mut self, ty: Option<TypeId>, value: &Value, lead: &str, indent: usize, paths: Vec<FieldPath>) {
         match value {
             Value::Object(members) if !members.is_empty() => {

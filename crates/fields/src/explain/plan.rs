@@ -1,4 +1,4 @@
-//! What an apply would do.
+//! The preview of an apply.
 
 use super::{list, owners_of};
 use crate::managed::{ApplyError, FieldManager, ManagerId, Managers, Operation, decode_managers};
@@ -8,7 +8,7 @@ use crate::typed;
 use object::{Value, json};
 use std::fmt;
 
-/// What an apply would do to one field.
+/// The effect of an apply on one field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Effect {
     /// Set it to another value while others own it: a conflict. By force it would be taken from them.
@@ -21,9 +21,9 @@ pub enum Effect {
     Takes,
     /// Go on owning it; nothing changes.
     Keeps,
-    /// Own it no more; it stays, as others own it (or what it is part of).
+    /// Releases the field. It remains, because others own it or its parent.
     Releases,
-    /// Remove it: it is left out now, and nobody else owns it.
+    /// Removes the field, which is now omitted and has no other owner.
     Removes,
 }
 
@@ -47,7 +47,7 @@ impl Effect {
 pub struct PlannedField {
     /// The field.
     pub path: FieldPath,
-    /// What happens to it.
+    /// The effect on the field.
     pub effect: Effect,
     /// Its value now; `None` where it is not set.
     pub before: Option<Value>,
@@ -57,7 +57,7 @@ pub struct PlannedField {
     pub others: Vec<ManagerId>,
 }
 
-/// What an apply would do, field by field; containers are told only where nothing below them is.
+/// The effects of an apply, field by field. A container is listed only if none of its children is.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
     /// The fields, in the order of their effects, then of their paths.
@@ -117,7 +117,7 @@ impl Plan {
     }
 }
 
-/// A line for each field: what happens, the path, the values, and who else owns it.
+/// Prints one line per field: the effect, the path, the values, and the other owners.
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for field in &self.fields {

@@ -29,7 +29,7 @@ impl Conflicts {
         Conflicts(sets.iter().flat_map(of_manager).collect())
     }
 
-    /// The fields, whoever owns them.
+    /// Returns the conflicting fields of all owners.
     pub fn fields(&self) -> FieldSet {
         FieldSet::of(self.0.iter().map(|c| &c.path))
     }
@@ -57,7 +57,7 @@ impl Conflicts {
         out
     }
 
-    /// The answer: 409 with a cause for each conflict.
+    /// Returns the 409 response, with a cause for each conflict.
     pub fn to_status(&self) -> Status {
         let status = Status::new(409, "Conflict", self.message());
         self.0.iter().fold(status, |s, c| {

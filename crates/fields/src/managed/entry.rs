@@ -27,8 +27,8 @@ impl Operation {
     }
 }
 
-/// Who owns fields: what makes two entries the same one. An applier has one entry for each subresource, whichever
-/// version it used last; an updater has one for each version and subresource.
+/// The identity of an entry. An applier has one entry per subresource, regardless of the version that it used last. An
+/// updater has one per version and subresource.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ManagerId {
     /// The manager's name.
@@ -101,7 +101,7 @@ impl fmt::Display for ManagerId {
     }
 }
 
-/// What a manager owns.
+/// The fields that a manager owns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Owned {
     /// The fields.
@@ -206,7 +206,7 @@ pub fn decode_managers(object: &Value) -> Result<Managers, DecodeError> {
     decode(&raw_entries(object).unwrap_or_default())
 }
 
-/// Whether a client asks to forget all ownership: an empty list, or one entry without content.
+/// Returns whether a client requests a reset of all ownership, with an empty list or one empty entry.
 pub(super) fn is_reset(entries: &[RawEntry<'_>]) -> bool {
     match entries {
         [] => true,

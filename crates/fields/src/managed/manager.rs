@@ -1,4 +1,4 @@
-//! The field manager of one endpoint: what a write does to the ownership of an object.
+//! The field manager of one endpoint, which updates the ownership of an object on each write.
 
 use super::conflict::Conflicts;
 use super::entry::{ManagerId, Managers, Operation, decode, is_reset, raw_entries, remove_managers, set_managers};
@@ -27,7 +27,7 @@ pub struct Kind {
 }
 
 impl Kind {
-    /// What an object says it is; empty where it says nothing.
+    /// Reads the type of an object. Missing fields are empty.
     pub fn of(object: &Value) -> Self {
         let api_version = object.get("apiVersion").and_then(Value::as_str).unwrap_or_default();
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
@@ -48,12 +48,12 @@ impl fmt::Display for Kind {
     }
 }
 
-/// Why an apply is refused.
+/// The reason why an apply is rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ApplyError {
     /// 400: the request makes no sense.
     BadRequest(String),
-    /// 409: other managers own what it would change.
+    /// 409: other managers own fields that it would change.
     Conflict(Conflicts),
     /// 500 without a reason: upstream has no better word for a configuration that does not fit the schema.
     Failed(String),
@@ -80,7 +80,7 @@ impl From<ApplyError> for Status {
     }
 }
 
-/// What is never owned.
+/// The fields that are never owned.
 static STRIPPED: LazyLock<FieldSet> = LazyLock::new(|| {
     let metadata = [
         "name",
@@ -98,7 +98,8 @@ static STRIPPED: LazyLock<FieldSet> = LazyLock::new(|| {
     FieldSet::of(&paths)
 });
 
-/// The name under which an update is recorded first, to tell its changes from the fields that its manager already had.
+/// The temporary name under which an update is recorded, to separate its changes from the fields that its manager
+/// already had.
 static CURRENT_OPERATION: LazyLock<ManagerId> =
     LazyLock::new(|| ManagerId::new("current-operation", Operation::Update, "", ""));
 
@@ -123,8 +124,8 @@ impl fmt::Debug for FieldManager {
 }
 
 impl FieldManager {
-    /// A manager of objects of `kind`. `schemas` has a schema for each version of the resource (by `group/version`);
-    /// what is owned in other versions cannot be compared.
+    /// Creates a manager for objects of `kind`. `schemas` has a schema for each `group/version` of the resource.
+    /// Ownership in other versions cannot be compared.
     pub fn new(
         kind: Kind,
         schemas: impl IntoIterator<Item = (String, Arc<TypeSchema>)>,
@@ -153,14 +154,14 @@ impl FieldManager {
         self
     }
 
-    /// What the endpoint may own in each version (by `group/version`), as upstream's reset fields say.
+    /// Sets the fields that the endpoint may own in each `group/version`, like upstream's reset fields.
     pub fn with_filters(mut self, filters: impl IntoIterator<Item = (String, FieldFilter)>) -> Self {
         self.filters = filters.into_iter().map(|(v, f)| (v.into(), f)).collect();
         self
     }
 
-    /// What a new, empty object has already. A built-in type has its required structs, which their creator therefore
-    /// does not own; without this it is nothing but `apiVersion` and `kind`.
+    /// Sets the content of a new, empty object. A built-in type has its required structs, which the creator therefore
+    /// does not own. The default has only `apiVersion` and `kind`.
     pub fn with_empty_object(mut self, empty: Value) -> Self {
         self.empty = Some(empty);
         self
@@ -187,7 +188,7 @@ impl FieldManager {
         })
     }
 
-    /// Gives a new object to its creator. `managedFields` in the request are ignored.
+    /// Assigns the fields of a new object to its creator. `managedFields` in the request are ignored.
     pub fn on_create(&self, mut object: Value, manager: &str, now: i64) -> Value {
         remove_managers(&mut object);
         self.on_update(&self.empty_object(), object, manager, now)
@@ -197,8 +198,8 @@ impl FieldManager {
     /// read (a client may edit them), else those of the live one. Where ownership cannot be worked out at all, the
     /// object has none afterwards, as upstream does it.
     ///
-    /// Called a second time after admission, with the object before admission as `live` and a name for the webhook,
-    /// it gives what the webhook changed to that name.
+    /// To attribute a webhook's changes, call it again after admission, with the object before admission as `live` and
+    /// a name for the webhook.
     pub fn on_update(&self, live: &Value, mut new: Value, manager: &str, now: i64) -> Value {
         let managers = self.managers_of_update(live, &new);
         remove_managers(&mut new);
@@ -262,9 +263,9 @@ impl FieldManager {
         Ok(())
     }
 
-    /// Applies a configuration. `live` is `None` where the object does not exist. The answer is the merged object with
-    /// its new `managedFields`, before defaults and validation; where neither object nor ownership changed it equals
-    /// the live one, times included.
+    /// Applies a configuration. `live` is `None` if the object does not exist. Returns the merged object with its new
+    /// `managedFields`, before defaulting and validation. If neither the object nor its ownership changed, the result
+    /// equals the live object, including its timestamps.
     pub fn apply(
         &self,
         live: Option<&Value>,

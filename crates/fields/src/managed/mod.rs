@@ -1,4 +1,4 @@
-//! Managers: who owns which fields, and what each write does to that.
+//! Field managers, and the effect of each write on their ownership.
 
 mod conflict;
 mod entry;

@@ -5,8 +5,8 @@ use object::go;
 /// The most bytes a manager's name may have; `object::metadata` checks it where one is given.
 pub const MAX_MANAGER_LENGTH: usize = 128;
 
-/// The manager of a write: the `fieldManager` option, else what the user agent has before its first `/` without
-/// characters that do not print, as far as it fits. An empty name is recorded as `unknown`.
+/// Returns the manager of a write: the `fieldManager` option, or else the user agent up to its first `/`, truncated and
+/// without unprintable characters. An empty name is recorded as `unknown`.
 pub fn manager_name(field_manager: &str, user_agent: &str) -> String {
     if !field_manager.is_empty() {
         return field_manager.to_owned();

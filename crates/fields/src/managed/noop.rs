@@ -3,8 +3,8 @@
 use super::entry::decode_managers;
 use object::Value;
 
-/// Undoes new times where they are all that changed: if `new` equals `old` but for the times of its entries, it gets
-/// the old times back, and the write can be dropped. Tells whether the two are equal now.
+/// Restores the old timestamps if `new` differs from `old` only in those of its entries, so that the write can be
+/// skipped. Returns whether the two are now equal.
 pub fn keep_times_of_noop(old: &Value, new: &mut Value) -> bool {
     if !same_but_times(old, new) {
         return false;

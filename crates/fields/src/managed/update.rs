@@ -13,13 +13,13 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// Gives objects in other versions of their resource.
+/// Converts objects to other versions of their resource.
 pub trait VersionConverter: Send + Sync {
-    /// The object in the version `api_version` (`group/version`). It is never asked for the version the object has.
+    /// Converts the object to `api_version` (`group/version`). It is never called with the object's own version.
     fn convert(&self, object: &Value, api_version: &str) -> Result<Value, ConvertError>;
 
-    /// Asked of each object that the field manager made itself, by an apply or as an empty one: may it be used?
-    /// Upstream converts it to the request's version again, which fails for scales of custom resources.
+    /// Checks each object that the field manager built itself, by an apply or as an empty object. Upstream converts it
+    /// to the request's version again, which fails for the Scales of custom resources.
     fn check_made(&self, _object: &Value) -> Result<(), String> {
         Ok(())
     }
@@ -28,7 +28,7 @@ pub trait VersionConverter: Send + Sync {
 /// Why an object cannot be had in another version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConvertError {
-    /// There is no such version; what is owned in it is forgotten.
+    /// The version does not exist, so the ownership in it is dropped.
     MissingVersion,
     /// It failed, for this reason; so does the apply.
     Failed(String),
@@ -43,7 +43,7 @@ impl fmt::Display for ConvertError {
     }
 }
 
-/// Conversion by changing `apiVersion` alone, between the given versions (what a definition calls `None`).
+/// Converts between the given versions by changing only `apiVersion`, like the CRD strategy `None`.
 #[derive(Clone, Debug, Default)]
 pub struct NoConversion {
     /// The versions there are, as `group/version`.
@@ -62,7 +62,7 @@ impl VersionConverter for NoConversion {
     }
 }
 
-/// What a write needs to know of a kind.
+/// The facts about a kind that a write needs.
 pub(super) struct Updater<'a> {
     pub schemas: &'a BTreeMap<CompactString, Arc<TypeSchema>>,
     pub converter: &'a dyn VersionConverter,
@@ -128,8 +128,8 @@ impl Updater<'_> {
         }
     }
 
-    /// Drops what is owned in versions that are gone, and brings sets in line with the present schema. It gives back
-    /// the live object in each version in which something is owned: conversion may be a call to a webhook.
+    /// Drops the ownership in removed versions, and reconciles the sets with the current schema. Returns the live
+    /// object in each version that has owners, because a conversion may call a webhook.
     fn reconcile<'v>(
         &self,
         live: &Versioned<'v>,
@@ -155,8 +155,8 @@ impl Updater<'_> {
         Ok(in_versions.into_iter().filter_map(|(version, live)| Some((version, live?))).collect())
     }
 
-    /// Takes from all managers but `writer` what changed from `old` to `new`. Without `force` it is an error if
-    /// something that was added or modified is theirs.
+    /// Removes the fields that changed from `old` to `new` from all managers but `writer`. Without `force`, it fails if
+    /// they own an added or modified field.
     fn take(
         &self,
         old: &Versioned<'_>,
@@ -213,7 +213,7 @@ impl Updater<'_> {
         Ok(by_version.remove(&old.version).unwrap_or_default())
     }
 
-    /// What a write that is no apply does: the writer owns what it added and modified.
+    /// Records a write other than an apply. The writer owns the fields that it added or modified.
     pub fn update(
         &self,
         live: &Value,
@@ -236,9 +236,8 @@ impl Updater<'_> {
         Ok(())
     }
 
-    /// What an apply does: lays the configuration over the live object, takes out what the writer applied before and
-    /// nobody wants any more, and makes the writer the owner of all that the configuration has. `None` where the
-    /// object stays as it is.
+    /// Merges the configuration into the live object, prunes the previously applied fields that no manager wants any
+    /// more, and makes the writer the owner of the whole configuration. Returns `None` if the object is unchanged.
     pub fn apply(
         &self,
         live: &Value,
@@ -269,7 +268,7 @@ impl Updater<'_> {
         Ok((!same(&live, &new)).then(|| new.value.into_owned()))
     }
 
-    /// Takes out of `merged` what the writer applied last time (`last`) and neither it nor anybody else owns now.
+    /// Removes from `merged` the fields that the writer applied last time (`last`) and that have no owner now.
     fn prune<'v>(
         &self,
         merged: Versioned<'v>,
@@ -278,8 +277,8 @@ impl Updater<'_> {
         last: Option<&Owned>,
     ) -> Result<Versioned<'v>, String> {
         let Some(last) = last.filter(|o| !o.set.is_empty()) else { return Ok(merged) };
-        // The short way of nearly every apply: what was applied before is applied again, so that nothing can go. But of a
-        // list item that is owned without any of its fields nothing is left below, and upstream takes it out.
+        // The fast path for most applies: the same fields are applied again, so nothing can be pruned. The exception is
+        // a list item that is owned without any of its fields, which upstream removes.
         if let Some(now) = managers.get(writer)
             && now.api_version == last.api_version
             && last.set.is_subset(&now.set)
@@ -311,7 +310,7 @@ impl Updater<'_> {
                 ));
             }
         };
-        // What goes is what the writer owned; the rest was only cut off with it.
+        // Only the writer's own fields are pruned. The others were merely removed along with them.
         let pruned_set = typed::named_fields(schema, &typed::to_field_set(schema, &pruned.value));
         let merged_set = typed::named_fields(schema, &typed::to_field_set(schema, &converted.value));
         let goes = merged_set.difference(&pruned_set).intersection(&last_named);
@@ -320,8 +319,8 @@ impl Updater<'_> {
         self.convert(&result, &version).map_err(|e| e.to_string())
     }
 
-    /// Puts back into `pruned` what is owned by anybody, the writer's new set included, version by version; the
-    /// version at hand comes first.
+    /// Restores to `pruned` all owned fields, including the writer's new set. It goes through the versions, starting
+    /// with the current one.
     fn add_back_owned<'v>(
         &self,
         merged: &Versioned<'v>,

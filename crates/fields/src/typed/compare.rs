@@ -1,4 +1,4 @@
-//! What differs between two values.
+//! The differences between two values.
 
 use super::items::{ItemKey, Items};
 use super::{Shape, Shapes, fits, zip_maps};
@@ -11,11 +11,11 @@ use object::{Map, Value};
 /// How one value differs from another.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Comparison {
-    /// What only the new value has.
+    /// The fields that only the new value has.
     pub added: FieldSet,
-    /// What both have with different values.
+    /// The fields whose values differ.
     pub modified: FieldSet,
-    /// What only the old value has.
+    /// The fields that only the old value has.
     pub removed: FieldSet,
 }
 
@@ -58,7 +58,7 @@ struct Walk<'s> {
 type Side<'v> = Option<&'v Value>;
 
 impl Walk<'_> {
-    /// Compares what is below a path into `out`; the marks of the path itself are the caller's to keep.
+    /// Compares the descendants of a path into `out`. The caller records the result for the path itself.
     fn compare(&self, ty: TypeId, lhs: Side<'_>, rhs: Side<'_>, out: &mut Comparison) -> Marks {
         let (lhs, rhs) = match (lhs, rhs) {
             (Some(lhs), Some(rhs)) => (lhs, rhs),

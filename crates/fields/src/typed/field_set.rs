@@ -7,15 +7,15 @@ use crate::schema::{ListKind, ListType, MapType, TypeId, TypeSchema};
 use crate::set::{FieldSet, Node};
 use object::{Map, Value};
 
-/// Every leaf of a value, and besides: list items, keys of maps that are not declared fields, and maps that are empty
-/// or null. What repeats a list key is there once, without what is below it.
+/// Returns every leaf of a value, as well as list items, undeclared map keys, and empty or null maps. A duplicate list
+/// key is included once, without its descendants.
 pub fn to_field_set(schema: &TypeSchema, value: &Value) -> FieldSet {
     let mut out = FieldSet::new();
     collect(schema, schema.root(), value, &mut out);
     out
 }
 
-/// Puts what is below `value` into `out` and tells whether the value itself is a leaf.
+/// Adds the descendants of `value` to `out`, and returns whether the value itself is a leaf.
 fn collect(schema: &TypeSchema, ty: TypeId, value: &Value, out: &mut FieldSet) -> bool {
     let atom = schema.atom(ty);
     match Shapes::of(atom, Some(value)).first() {
@@ -78,8 +78,8 @@ fn collect_items(schema: &TypeSchema, list: &ListType, all: &[Value], out: &mut 
     }
 }
 
-/// The set and, for each path in it, the declared fields on the way: owning `.spec.a` says that `.spec` is wanted,
-/// which owning a key of a map does not.
+/// Returns the set with the declared fields along each path. Owning `.spec.a` implies that `.spec` is wanted, whereas
+/// owning a map key does not.
 pub fn named_fields(schema: &TypeSchema, set: &FieldSet) -> FieldSet {
     named(schema, Some(schema.root()), set)
 }

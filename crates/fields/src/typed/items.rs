@@ -8,7 +8,7 @@ use object::internal::version::Behavior;
 use object::{Value, go};
 use std::cmp::Ordering;
 
-/// How the items of one set or list map are told apart. Keys borrow from the items: most are compared and never kept.
+/// Identifies the items of one set or map list. Keys borrow from the items, because most are only compared.
 pub(super) struct Items<'v> {
     schema: &'v TypeSchema,
     list: &'v ListType,
@@ -16,7 +16,7 @@ pub(super) struct Items<'v> {
     keys: Vec<(&'v CompactString, Option<&'v Value>)>,
 }
 
-/// What names an item within its list.
+/// The identity of an item within its list.
 #[derive(Clone, Debug)]
 pub(super) enum ItemKey<'v> {
     /// The value of a set's item, or of the only key field.
@@ -67,7 +67,7 @@ impl<'v> Items<'v> {
         Items { schema, list, keys }
     }
 
-    /// What names an item; `None` where nothing does.
+    /// Returns the key of an item, if it has one.
     pub fn key(&self, item: &'v Value) -> Option<ItemKey<'v>> {
         if self.list.kind == ListKind::Set {
             return match item {
@@ -150,7 +150,7 @@ pub fn item_element(schema: &TypeSchema, list: &ListType, index: usize, item: &V
     items.key(item).map(|key| items.element(&key))
 }
 
-/// What stands at a path. Of items that repeat a key it is the first.
+/// Returns the value at a path. Among items with the same key, it returns the first.
 pub fn value_at<'v>(schema: &TypeSchema, value: &'v Value, path: &[PathElement]) -> Option<&'v Value> {
     let mut at = (Some(schema.root()), value);
     for step in path {

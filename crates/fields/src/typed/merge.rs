@@ -14,8 +14,8 @@ pub fn merge(schema: &TypeSchema, live: &Value, config: &Value) -> Value {
     Walk { schema }.both(schema.root(), live, config).unwrap_or_default()
 }
 
-/// Whether [`merge`] surely gives `live` again. It walks the configuration and keeps nothing, which is much cheaper than
-/// to merge; `false` says nothing. Items of a list must be the same ones in the same order.
+/// Returns whether [`merge`] is certain to return `live` unchanged; `false` is inconclusive. It only walks the
+/// configuration, which is much cheaper than merging. Lists must have the same items in the same order.
 pub fn merge_is_noop(schema: &TypeSchema, live: &Value, config: &Value) -> bool {
     covers(schema, schema.root(), live, config)
 }
@@ -149,7 +149,7 @@ impl Walk<'_> {
         match pairs.of_right[j] {
             Partner::None => Some(rhs[j].clone()),
             Partner::One(i) => self.both(list.element, &lhs[i], &rhs[j]),
-            // What the live list has several times is not merged with.
+            // Duplicate items of the live list are not merged.
             Partner::Several => self.both(list.element, &Value::Null, &rhs[j]),
         }
     }

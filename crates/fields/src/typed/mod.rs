@@ -1,7 +1,7 @@
 //! Operations on values by their schema.
 //!
-//! Every walk goes as deep as the value does; values come from readers that limit their depth to 1,000. All but
-//! [`validate`] take values that are valid by the schema and never fail: what does not fit is skipped.
+//! Every walk recurses as deep as the value, and the parsers limit that depth to 1,000. All functions but [`validate`]
+//! expect values that match the schema. They never fail, and skip mismatched parts.
 
 mod compare;
 mod field_set;

@@ -54,8 +54,8 @@ fn is_atomic(schema: &TypeSchema, ty: TypeId) -> bool {
     }
 }
 
-/// Whether a map declares no fields and takes anything at any of them, as `x-kubernetes-preserve-unknown-fields` without
-/// properties does. Upstream leaves alone what is owned in such a map, whatever the map is now.
+/// Returns whether a map declares no fields and accepts any value, like `x-kubernetes-preserve-unknown-fields` without
+/// properties. Upstream leaves the ownership in such a map unchanged, regardless of its current type.
 fn is_undescribed(schema: &TypeSchema, map: &MapType) -> bool {
     map.is_empty() && map.element.is_some_and(|element| schema.atom(element).scalar == Some(Scalar::Untyped))
 }

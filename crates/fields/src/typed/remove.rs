@@ -8,8 +8,8 @@ use crate::set::FieldSet;
 use compact_str::CompactString;
 use object::{Map, Value};
 
-/// The value without the members of `set` and what is below them. A container from which something below is taken and
-/// in which nothing is left becomes null.
+/// Returns the value without the members of `set` and their descendants. A container that the removal empties becomes
+/// null.
 pub fn remove_items(schema: &TypeSchema, value: &Value, set: &FieldSet) -> Value {
     if set.is_empty() {
         return value.clone();
@@ -61,8 +61,8 @@ fn remove_members(schema: &TypeSchema, map: &MapType, members: &Map, set: &Field
     if left.is_empty() { Value::Null } else { Value::Object(left.into()) }
 }
 
-/// Only the members of `set` and what leads to them; list items keep their keys. What a member holds below it that is
-/// not in the set is left out, except within scalars and atomic containers. Null where nothing is left.
+/// Returns only the members of `set` and their ancestors; list items keep their keys. Descendants that are not in the
+/// set are left out, except within scalars and atomic containers. Returns null if nothing remains.
 pub fn extract_items(schema: &TypeSchema, value: &Value, set: &FieldSet) -> Value {
     extract(schema, schema.root(), value, set).unwrap_or_default()
 }

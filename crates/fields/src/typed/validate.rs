@@ -6,7 +6,7 @@ use crate::schema::{ListKind, ListType, MapType, Scalar, TypeId, TypeSchema};
 use object::{Value, go};
 use std::fmt;
 
-/// Whether list items may repeat a key or value: not in what a client applies, but in what is stored already.
+/// Whether list items may repeat a key or value. That is allowed in stored objects, but not in applied configurations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Duplicates {
     /// They are an error.
@@ -15,7 +15,7 @@ pub enum Duplicates {
     Allow,
 }
 
-/// What does not fit, in upstream's words.
+/// Schema violations, in upstream's wording.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ValidationErrors(Vec<(String, String)>);
 
@@ -109,7 +109,7 @@ impl Walk<'_> {
                 Some(key) => keys.push(key),
                 None => {
                     self.error(format!("element {i}: {}", keyed.why_not(item)));
-                    // Without a name what is deeper cannot be told.
+                    // Without a key, deeper errors cannot be reported.
                     break;
                 }
             }

@@ -1,6 +1,6 @@
 //! The kinds of Kubernetes itself: schemas made from a recorded OpenAPI document, and the recorded cases about them.
 //!
-//! Defaults are not this library's, so each step starts from the recorded answer to the one before.
+//! This library does not apply defaults, so each step starts from the recorded response to the previous one.
 
 use fields::managed::{ConvertError, FieldManager, Kind, VersionConverter, manager_name, remove_managers};
 use fields::openapi::{definitions_schema, empty_object};
@@ -13,7 +13,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Cases that cannot be replayed from their answers alone.
+/// The cases that cannot be replayed from their responses alone.
 const OUTSIDE: &[(&str, &str)] = &[
     ("dep-extensions-group", "a configuration of another kind than the endpoint's"),
     ("cm-binary", "base64 is checked when the object is decoded"),
@@ -174,7 +174,7 @@ fn replay(definitions: &Map, endpoints: &mut Endpoints, case: &Value) -> Result<
         let name_of = name.first().copied().or_else(|| body.str_at(&["metadata", "name"])).unwrap_or_default();
         let key = format!("{plural}/{name_of}");
         if name.len() > 1 {
-            // Subresources have endpoints of their own; what they did to the object is not known before it is read.
+            // Subresources have their own endpoints. Their effect on the object is unknown until it is read.
             live.insert(key, None);
             continue;
         }

@@ -1,4 +1,4 @@
-//! What people are told about ownership.
+//! The human-readable views of ownership.
 
 use fields::explain::{Effect, Owners, Plan};
 use fields::managed::{FieldManager, Kind, NoConversion, decode_managers};

@@ -1,4 +1,4 @@
-//! What writes do to the managers of an object, where no recorded case tells.
+//! The effects of writes on managers that no recorded case covers.
 
 use fields::managed::{
     ConvertError, FieldManager, Kind, ManagerId, NoConversion, Operation, ScalePaths, VersionConverter,
@@ -50,7 +50,7 @@ fn times_change_with_the_set_or_the_object_only() {
     assert_eq!(entries(&live), [r#"alice/Apply@10Z {"f:spec":{"f:a":{}}}"#]);
     let again = endpoint.apply(Some(&live), &app("{a: x}"), "alice", false, 20).unwrap();
     assert_eq!(again, live);
-    // Upstream gives no time to a manager whose first apply changes nothing.
+    // Upstream sets no time for a manager whose first apply changes nothing.
     let shared = endpoint.apply(Some(&live), &app("{a: x}"), "bob", false, 30).unwrap();
     assert_eq!(entries(&shared), [r#"bob/Apply@- {"f:spec":{"f:a":{}}}"#, r#"alice/Apply@10Z {"f:spec":{"f:a":{}}}"#]);
     let same = endpoint.on_update(&live, live.clone(), "tool", 40);
@@ -62,7 +62,7 @@ fn an_item_that_is_owned_without_its_fields_goes_when_it_is_applied_again() {
     let endpoint = plain();
     let config = app("{l: [{}, {k: b}]}");
     let mut live = endpoint.apply(None, &config, "alice", false, 10).unwrap();
-    // The server fills in what nobody owns.
+    // The server fills in fields that have no owner.
     live.set_at(&["spec"], read("{l: [{k: '', v: x}, {k: b, v: x}]}"));
     let again = endpoint.apply(Some(&live), &config, "alice", false, 20).unwrap();
     assert_eq!(again.get("spec"), Some(&read("{l: [{k: b, v: x}]}")));

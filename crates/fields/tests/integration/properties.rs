@@ -1,4 +1,4 @@
-//! What holds for every schema and every object.
+//! Properties that hold for every schema and every object.
 
 use fields::managed::{ApplyError, FieldManager, Kind, Managers, NoConversion, decode_managers};
 use fields::openapi::crd_schema;
@@ -174,7 +174,7 @@ fn all(managers: &Managers) -> FieldSet {
     managers.values().fold(FieldSet::new(), |set, owned| set.union(&owned.set))
 }
 
-/// The fields that are owned by nobody: type and name.
+/// Returns whether a path is the type or the name, which have no owner.
 fn is_plain(path: &FieldPath) -> bool {
     let first = path.elements().first();
     [PathElement::field("apiVersion"), PathElement::field("kind"), PathElement::field("metadata")]
@@ -273,8 +273,8 @@ proptest! {
                 prop_assert!(typed::value_at(schema, &live, path.elements()).is_some(), "{} is owned and not there", path);
             }
             for path in typed::to_field_set(schema, &live).leaves().paths().iter().filter(|p| !is_plain(p)) {
-                // No value here has nulls; where an applier's map key goes with what others had below it, upstream
-                // leaves a null that nobody owns in the place of the emptied map.
+                // No value here has nulls. If an applier's map key is pruned along with other managers' fields below
+                // it, upstream replaces the emptied map with an unowned null.
                 let left_behind = typed::value_at(schema, &live, path.elements()).is_none_or(Value::is_null);
                 prop_assert!(left_behind || owned.has(path.elements()), "nobody owns {}", path);
             }

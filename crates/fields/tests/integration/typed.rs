@@ -193,7 +193,7 @@ fn ownership_below_what_became_atomic_becomes_ownership_of_it() {
         (r#"{"f:am":{"f:a":{}},"f:s":{}}"#, r#"{"f:am":{},"f:s":{}}"#),
         (r#"{"f:l":{".":{},"v:\"a\"":{}}}"#, r#"{"f:l":{}}"#),
         (r#"{"f:m":{}}"#, ""),
-        // Nothing says what is in these, atomic or not.
+        // The content of these is untyped, whether they are atomic or not.
         (r#"{"f:open":{"f:x":{}}}"#, ""),
         (r#"{"f:scalars":{"f:x":{"f:y":{}}}}"#, ""),
         (r#"{"f:gone":{"f:x":{}},"f:st":{"f:x":{}}}"#, ""),

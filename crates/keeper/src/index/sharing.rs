@@ -15,7 +15,7 @@ use crate::plan::{Heirs, Rivals};
 const HAND_OVER: SignedDuration = SignedDuration::from_secs(10);
 
 impl Index {
-    /// Returns what the other claims on an object mean for that of `manager`.
+    /// Returns the effect of the other claims on an object on the claim of `manager`.
     pub fn rivals(&self, key: &ObjectKey, manager: &str) -> Rivals {
         let Some(entry) = self.objects.get(key) else { return Rivals::default() };
         let others = entry.claims.iter().filter(|claim| *claim.manager != *manager);
@@ -92,8 +92,8 @@ impl Index {
         is_leaving
     }
 
-    /// Returns whether another replication has released the object with the policy `Orphan`, or is about to. That policy
-    /// leaves the replication's field manager behind, so the answer does not depend on who is released first.
+    /// Returns whether another replication has released the object with the policy `Orphan`, or is about to. That
+    /// policy leaves the replication's field manager behind, so the result does not depend on the order of release.
     pub fn is_orphaned_by_other(&self, key: &ObjectKey, live: &Value, manager: &str) -> bool {
         managed::other_replications(live, manager)
             .any(|other| self.claims(key).find(|claim| *claim.manager == *other).is_none_or(|claim| claim.orphans))
@@ -124,7 +124,7 @@ impl Index {
         if is_held && (!bequeathed || self.claims(key).filter(staying).any(|claim| holds(claim) && knows(claim))) {
             return Heirs::Holding;
         }
-        // This is the result if nobody takes the object in time.
+        // This is the result if no parent takes the object in time.
         let late = if is_held { Heirs::Holding } else { Heirs::None };
         if self.is_overdue(key, manager, now) && !(is_held && is_data) {
             return late;

@@ -35,9 +35,9 @@ pub(crate) fn contains(key: &ObjectKey, object: &Value, other: &ObjectKey) -> bo
     }
 }
 
-/// Lists the data in a Namespace or in those of a Tenant, or the instances of a CRD. `is_own` selects the objects whose removal
-/// the parent decides itself. What the client is forbidden to list counts as [`Contents::Unmanaged`], so that a user can still
-/// approve the deletion.
+/// Lists the data in a Namespace or in those of a Tenant, or the instances of a CRD. `is_own` selects the objects whose
+/// removal the parent decides itself. Resources that the client is forbidden to list count as [`Contents::Unmanaged`],
+/// so that a user can still approve the deletion.
 ///
 /// # Errors
 ///

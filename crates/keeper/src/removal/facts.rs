@@ -4,16 +4,16 @@ use crate::identity::ObjectKey;
 use crate::prune::{Reason, Rules};
 use object::Value;
 
-/// What is known about an object that its parent no longer wants.
+/// The facts about an object that its parent no longer wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Facts {
     /// How the object came to its parent.
     pub ownership: Ownership,
-    /// What its deletion would end.
+    /// The content that its deletion would destroy.
     pub content: Content,
     /// The reason why it is no longer wanted.
     pub cause: Cause,
-    /// What its namespace is to the parent.
+    /// The relation of its namespace to the parent.
     pub standing: Standing,
     /// The cordon of its namespace.
     pub cordon: Cordon,
@@ -67,7 +67,7 @@ pub enum Ownership {
     Created,
 }
 
-/// What the deletion of an object would end.
+/// The content that the deletion of an object would destroy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Content {
     /// Nothing that cannot be rendered again.
@@ -106,7 +106,7 @@ pub enum Cause {
     Held(Reason),
 }
 
-/// What the namespace of an object is to its parent.
+/// The relation of an object's namespace to its parent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
     /// It is where it was when the object was rendered.

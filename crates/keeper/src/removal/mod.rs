@@ -133,7 +133,7 @@ fn spare(facts: &Facts, guard: &Guard) -> Option<Verdict> {
         return Some(Verdict::Orphan);
     }
     let reason = match facts.cause {
-        // Nobody could approve a hold once the parent is gone.
+        // A hold could not be approved once the parent is gone.
         Cause::Requested => {
             let is_in_use = match facts.contents {
                 Contents::Staying => true,

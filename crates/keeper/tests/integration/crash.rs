@@ -10,7 +10,7 @@ use keeper::{
 };
 use object::{Value, json};
 
-/// A cluster and a journal that stop answering at the n-th request: before it is carried out, or after.
+/// A cluster and a journal that stop responding at the nth request, either before or after executing it.
 struct Crashing<'a> {
     client: &'a Client,
     recorded: &'a Recorded,
@@ -86,7 +86,7 @@ const OWNER: Policy = Policy { creation: Creation::Owner, protect: true, force: 
 const MERGE: Policy = Policy { creation: Creation::Merge, ..OWNER };
 const ORPHAN: Policy = Policy { creation: Creation::Merge, deletion: Deletion::Orphan, ..OWNER };
 
-/// What the parent declares, one after the other. Between two there may be a crash.
+/// Returns the successive declarations of the parent. A crash may occur between any two.
 fn declarations() -> Vec<Vec<Desired>> {
     vec![
         vec![
@@ -100,7 +100,7 @@ fn declarations() -> Vec<Vec<Desired>> {
     ]
 }
 
-/// Runs of a program that is started anew after each crash, until nothing is left to do.
+/// Runs until nothing is left to do, restarting after each crash.
 async fn converge(f: &Fixture, recorded: &Recorded, desired: &[Desired]) {
     for _ in 0..4 {
         let keeper = Keeper::new(keeper::Options::default());
@@ -114,7 +114,7 @@ async fn converge(f: &Fixture, recorded: &Recorded, desired: &[Desired]) {
     panic!("does not converge: {}", json::to_string(&recorded.status.lock()));
 }
 
-/// Everything there is, without what differs from run to run.
+/// Returns all objects, without the parts that differ between runs.
 async fn state(f: &Fixture) -> String {
     let listed = f.client.api(&client::resources::CONFIG_MAPS).list("default", &client::ListParams::default()).await;
     let mut lines = Vec::new();
@@ -145,7 +145,7 @@ async fn prepared() -> Fixture {
 
 #[tokio::test(start_paused = true)]
 async fn whatever_request_is_the_last_the_next_program_comes_to_the_same_end() {
-    // What an undisturbed program comes to.
+    // The states that a run without crashes reaches.
     let mut expected = Vec::new();
     let undisturbed = (prepared().await, Recorded::default());
     for desired in declarations() {
@@ -258,7 +258,7 @@ async fn an_item_that_an_earlier_release_recorded_without_its_policy_is_not_dele
     assert_eq!((f.data("a").await.as_str(), recorded.items().len()), (r#"{"k":"1"}"#, 0));
 }
 
-/// A parent, what it declares and what it recorded.
+/// A parent, its declared objects and its recorded inventory.
 struct Party {
     parent: Parent,
     wants: Vec<Desired>,
@@ -276,7 +276,7 @@ impl Party {
     }
 }
 
-/// A program that is started anew and knows what was recorded.
+/// Returns a restarted keeper that has loaded the recorded inventories.
 fn started(parties: [&Party; 2]) -> Keeper {
     let keeper = Keeper::new(keeper::Options { width: 1, ..keeper::Options::default() });
     parties.iter().for_each(|party| keeper.load(&party.parent, &party.recorded.items()));
@@ -288,7 +288,7 @@ async fn what_is_handed_over_is_the_heirs_whatever_request_is_the_last() {
     for (heir, knows, deletion) in [
         (parent("heir"), true, Deletion::Remove),
         (permit("heir"), true, Deletion::Remove),
-        // The heir adopted the object when nobody told it whose it was.
+        // The heir adopted the object without knowing its owner.
         (parent("heir"), false, Deletion::Remove),
         (permit("heir"), false, Deletion::Remove),
         (permit("heir"), true, Deletion::Orphan),

@@ -1,4 +1,4 @@
-//! What others change or delete comes back, told by the watches.
+//! The watches detect changes and deletions by others, which are then corrected.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -92,7 +92,7 @@ async fn own_writes_and_others_objects_wake_nobody() {
     let changed = vec![map("a", r#"{"k":"3"}"#, OPEN), map("b", r#"{"k":"3"}"#, OPEN)];
     healing.f.run(&healing.parent, &healing.recorded, changed.clone()).await;
     assert!(timeout(Duration::from_millis(300), healing.f.keeper.drifted()).await.is_err());
-    // And what nothing happened to needs no request.
+    // An unchanged object needs no request.
     let outcome = healing.f.run(&healing.parent, &healing.recorded, changed).await;
     assert_eq!(outcome.writes, 0);
 }
@@ -119,14 +119,14 @@ async fn a_fight_is_reported_and_slowed_down() {
             if !outcome.fought_over.is_empty() {
                 break;
             }
-            // The watch has not told of it yet.
+            // The watch has not reported it yet.
             tokio::time::sleep(Duration::from_millis(10)).await;
             outcome = healing.f.run(&healing.parent, &healing.recorded, declared()).await;
         }
         assert_eq!((outcome.fought_over.len(), outcome.apply_failures), (1, 1));
         assert!(outcome.retry_after.unwrap() <= Duration::from_secs(300));
         assert_eq!(healing.recorded.state("a").2, "another actor keeps reverting this object");
-        // When it is time, it is repaired, without anybody having to say so.
+        // When the backoff expires, it is repaired without another event.
         *healing.time.lock() += SignedDuration::from_mins(20);
         healing.f.keeper.load(&parent("q"), &[]);
         healing.repair(declared()).await;
@@ -164,7 +164,7 @@ async fn what_several_have_in_an_object_comes_back_by_each_of_them_however_fast_
     for _ in 0..2 {
         let drift = timeout(Duration::from_secs(60), f.keeper.drifted()).await.unwrap();
         told.push(drift.parent.to_string());
-        // Both are told; the first makes it anew, and knows nothing of what is the second's.
+        // Both are notified. The first recreates the object, without the fields of the second.
         let (who, recorded, desired) = match told.len() {
             1 => (&healing.parent, &healing.recorded, of_first()),
             _ => (&second, &recorded, of_second()),

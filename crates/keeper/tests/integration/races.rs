@@ -1,4 +1,4 @@
-//! What others do between the keeper's look at an object and its write.
+//! Writes by others between the keeper's read of an object and its write.
 
 use crate::common;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 /// A cluster in which something happens right after one of the reads of an object.
 struct Between<'a> {
     client: &'a Client,
-    /// What happens after each of the next reads, last first.
+    /// The actions after each of the next reads, in reverse order.
     then: Mutex<Vec<BoxFuture<'a, ()>>>,
 }
 
@@ -153,7 +153,7 @@ async fn what_a_condition_judged_is_written_only_as_it_was_judged() {
         assert!(ready == Some(why.is_empty()) && message.starts_with(why), "{why}: {message}");
         let content = if why.is_empty() { "2" } else { "1" };
         assert_eq!(f.data("a").await, format!(r#"{{"e":"1","k":"{content}"}}"#));
-        // The next run judges anew.
+        // The next run decides again.
         f.run(&p, &recorded, desired()).await;
         assert_eq!(recorded.state("a").1, Some(true), "{why}");
     }

@@ -1,4 +1,4 @@
-//! What becomes of targets, against the real server.
+//! The outcomes of targets, against the real server.
 
 use crate::common::{Fixture, Recorded, config_map, map, parent, permit, run};
 use keeper::{Creation, Deletion, Extent, Policy, tracking};
@@ -43,7 +43,7 @@ async fn a_foreign_object_is_adopted_only_by_merge_and_survives() {
     let message = "object (v1/ConfigMap default/a) exists and cannot be adopted";
     assert_eq!((refused.apply_failures, refused.writes), (1, 0));
     assert_eq!(recorded.state("a"), (false, Some(false), message.to_owned()));
-    // Letting go of what never was ours touches nothing.
+    // Releasing an object that the parent never owned changes nothing.
     let version = f.live("a").await.unwrap().meta_str("resourceVersion").to_owned();
     f.run(&p, &recorded, vec![]).await;
     assert_eq!(f.live("a").await.unwrap().meta_str("resourceVersion"), version);
@@ -191,7 +191,7 @@ async fn an_object_that_moves_to_another_parent_is_handed_over() {
     f.run(&first.0, &first.1, vec![map("a", r#"{"k":"1"}"#, OWNER)]).await;
     let uid = f.live("a").await.unwrap().meta_str("uid").to_owned();
     f.run(&second.0, &second.1, vec![map("a", r#"{"k":"2"}"#, OWNER)]).await;
-    // The first lets go, but waits for the second, who is told.
+    // The first releases the object, but waits for the second, which is notified.
     let waiting = f.run(&first.0, &first.1, vec![]).await;
     assert!(waiting.retry_after.is_some() && waiting.items.len() == 1 && waiting.release_failures == 0);
     let drift = f.keeper.drifted().await;
@@ -302,12 +302,12 @@ async fn a_condition_decides_for_each_target() {
     assert_eq!((skipped.writes, skipped.is_changed), (0, false));
     f.run(&p, &recorded, when(&absent, r#"{"k":"2"}"#, OWNER)).await;
     assert_eq!(f.live("a").await.unwrap().label(tracking::PROTECTED_BY), None);
-    // An error is told without its text, which could hold what the object holds.
+    // An error is reported without its text, which could contain the object's data.
     let failing: keeper::Condition = Arc::new(|_| Err("secret".into()));
     let failed = f.run(&p, &recorded, when(&failing, r#"{"k":"2"}"#, OWNER)).await;
     let message = "ConditionEvaluationFailed: expression could not be evaluated";
     assert_eq!((failed.writes, recorded.state("a")), (0, (true, Some(false), message.to_owned())));
-    // What is not ours is not even looked at twice.
+    // An object of another owner is not even read twice.
     f.foreign("b", "{}").await;
     let mut foreign = when(&absent, "{}", OWNER);
     foreign[0].object = config_map("b", "{}");

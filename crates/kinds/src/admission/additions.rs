@@ -3,10 +3,10 @@
 use crate::read::{Read, default_to, object_mut};
 use object::{Value, map};
 
-/// Gives a pod the priority and preemption policy of its class; without a class those of pods in general.
+/// Sets a Pod's priority and preemption policy from its class, or to the defaults if it has none.
 ///
 /// # Errors
-/// Why the pod is forbidden: it says something else than its class.
+/// Returns why the Pod is forbidden if its values differ from those of its class.
 pub fn priority(pod: &mut Value, class: Option<&Value>) -> Result<(), String> {
     let value = class.map_or(0, |c| c.int("value"));
     let policy = match class.map_or("", |c| c.text("preemptionPolicy")) {
@@ -67,7 +67,7 @@ pub fn protect(object: &mut Value, name: &str) {
     }
 }
 
-/// A new node takes no pods until somebody says that it is ready.
+/// Taints a new node, so that it receives no Pods until it is reported ready.
 pub fn taint(node: &mut Value) {
     const KEY: &str = "node.kubernetes.io/not-ready";
     if node.sub("spec").list("taints").iter().any(|t| t.text("key") == KEY && t.text("effect") == "NoSchedule") {

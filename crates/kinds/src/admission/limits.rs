@@ -1,14 +1,14 @@
-//! The plugin LimitRanger: what limit ranges give to pods, and what they refuse.
+//! The LimitRanger plugin: the defaults that LimitRanges set on Pods, and the limits that they enforce.
 
 use crate::pod::totals::{Amounts, amounts, of_container, total};
 use crate::quantity::Quantity;
 use crate::read::{Read, list_mut};
 use object::{Map, Value, map};
 
-/// Where a pod is told what it was given.
+/// The annotation that lists the defaults that were set on a Pod.
 const ANNOTATION: &str = "kubernetes.io/limit-ranger";
 
-/// Gives a pod's containers the requests and limits that a range has as defaults, and says so in an annotation.
+/// Sets the default requests and limits of a LimitRange on a Pod's containers, and records them in an annotation.
 pub fn set_defaults(range: &Value, pod: &mut Value) {
     let mut defaults = [("limits", Map::new()), ("requests", Map::new())];
     for limit in range.sub("spec").list("limits").iter().filter(|l| l.text("type") == "Container") {
@@ -51,7 +51,7 @@ pub fn set_defaults(range: &Value, pod: &mut Value) {
     }
 }
 
-/// Why a range refuses a pod (`pods`) or a claim (`persistentvolumeclaims`); nothing if it does not.
+/// Returns the violations of a LimitRange by a Pod (`pods`) or a PVC (`persistentvolumeclaims`).
 pub fn violations(range: &Value, plural: &str, object: &Value) -> Vec<String> {
     let mut out = Vec::new();
     for limit in range.sub("spec").list("limits") {

@@ -1,4 +1,4 @@
-//! The plugin ResourceQuota: what objects take of quotas, and when there is not enough.
+//! The ResourceQuota plugin: it charges objects to quotas, and rejects those that exceed them.
 
 use super::quota_usage::{Counted, in_scope, unsaid};
 use crate::pod::totals::{Amounts, add, amounts, sum};
@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use object::{Map, Value};
 use std::collections::BTreeMap;
 
-/// What is created or changed.
+/// A create or update request.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {
     /// The group of the resource.
@@ -44,7 +44,7 @@ impl Request<'_> {
         (self.group, self.plural, self.subresource) == ("", "pods", "") && terminating(old) != terminating(self.object)
     }
 
-    /// What the request takes in addition to what the object takes already; what is given back is negative.
+    /// Returns the usage that the request adds to that of the existing object. Released amounts are negative.
     fn delta(&self, quota: &Value) -> Amounts {
         let counted = self.counted();
         let mut out = counted.usage(self.object, self.now);
@@ -59,7 +59,7 @@ impl Request<'_> {
     }
 }
 
-/// What an object takes, by the names that quotas have for it.
+/// Returns the usage of an object, by the resource names of quotas.
 pub fn usage(group: &str, plural: &str, object: &Value, now: Timestamp) -> BTreeMap<String, Quantity> {
     Counted { group, plural }.usage(object, now)
 }
@@ -82,7 +82,7 @@ pub fn within_scopes(quota: &Value, group: &str, plural: &str, object: &Value) -
             .all(|e| pods && in_scope(object, e.text("scopeName"), e.text("operator"), &e.strings("values")))
 }
 
-/// What a request makes of a quota: the `status.used` that it has then, nothing where it stays as it is.
+/// Returns the `status.used` of a quota after a request, or `None` if it is unchanged.
 ///
 /// # Errors
 /// Why the request is forbidden.
@@ -139,7 +139,7 @@ pub fn refund(quota: &Value, request: &Request<'_>) -> Map {
     used.iter().map(|(name, amount)| (name.as_str(), Value::from(amount.to_string()))).collect()
 }
 
-/// What is wrong with amounts of an object: those that are negative.
+/// Returns an error message if an object has negative amounts.
 pub fn negative(request: &Request<'_>) -> Option<String> {
     let usage = request.counted().usage(request.object, request.now);
     let names: Vec<&str> = usage.iter().filter(|(_, a)| a.sign().is_lt()).map(|(name, _)| name.as_str()).collect();

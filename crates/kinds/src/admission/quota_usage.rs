@@ -1,4 +1,4 @@
-//! What an object takes of a quota.
+//! The quota usage of an object.
 
 use crate::pod;
 use crate::pod::totals::{Amounts, add, amounts, of_container, raise, total};
@@ -7,7 +7,7 @@ use crate::read::Read;
 use jiff::{SignedDuration, Timestamp};
 use object::Value;
 
-/// What quotas need to know of a resource.
+/// The facts about a resource that quotas need.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Counted<'a> {
     pub group: &'a str,
@@ -19,7 +19,7 @@ const CLASS_CLAIMS: &str = ".storageclass.storage.k8s.io/persistentvolumeclaims"
 const CLASS_STORAGE: &str = ".storageclass.storage.k8s.io/requests.storage";
 /// The end of names that count the devices of one DeviceClass.
 const CLASS_DEVICES: &str = ".deviceclass.resource.k8s.io/devices";
-/// What pods are asked to say where a quota is about it.
+/// The resources that Pods must specify if a quota limits them.
 const REQUIRED: [&str; 6] = ["cpu", "limits.cpu", "limits.memory", "memory", "requests.cpu", "requests.memory"];
 
 fn one(number: usize) -> Quantity {
@@ -49,7 +49,7 @@ impl Counted<'_> {
         Some(self.plural).filter(|plural| self.group.is_empty() && OLD.contains(plural))
     }
 
-    /// Whether changes of objects change what they take, in this subresource.
+    /// Returns whether an update through this subresource can change an object's usage.
     pub fn changes(&self, subresource: &str) -> bool {
         match (self.group, self.plural) {
             ("", "pods") => subresource == "resize",
@@ -90,7 +90,7 @@ impl Counted<'_> {
         }
     }
 
-    /// What an object takes.
+    /// Returns the usage of an object.
     pub fn usage(&self, object: &Value, now: Timestamp) -> Amounts {
         let mut out = Amounts::new();
         out.insert(self.count(), one(1));
@@ -142,7 +142,7 @@ fn device_usage(claim: &Value, out: &mut Amounts) {
 fn pod_usage(pod: &Value, out: &mut Amounts) {
     let spec = pod.sub("spec");
     let mut requests = total(spec, |container| {
-        // A node may not have taken up yet what is wanted.
+        // The node may not have applied the desired resources yet.
         let mut wanted = of_container(container, "requests");
         let lists = ["containerStatuses", "initContainerStatuses"];
         let held = lists.iter().flat_map(|l| pod.sub("status").list(l));
@@ -222,7 +222,7 @@ fn claim_usage(claim: &Value, out: &mut Amounts) {
     }
 }
 
-/// What a pod has to say where quotas are about these resources, and does not: `cpu for: a,b; memory for: a`.
+/// Lists the resources among `names` that a Pod must specify but does not: `cpu for: a,b; memory for: a`.
 pub(super) fn unsaid(pod: &Value, names: &[&str]) -> Option<String> {
     let spec = pod.sub("spec");
     if pod::level::is_set(spec) {

@@ -5,7 +5,7 @@ use object::{Map, Value, map};
 
 /// The account of pods that name none.
 pub const DEFAULT: &str = "default";
-/// What the names of volumes with tokens start with.
+/// The name prefix of token volumes.
 const VOLUME: &str = "kube-api-access-";
 /// Where tokens are mounted.
 const MOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -30,8 +30,8 @@ pub fn account_of(pod: &mut Value) -> String {
     name
 }
 
-/// Gives a pod what its account brings: a volume with a token, under a name that ends in `suffix` unless there is one,
-/// and secrets for pulling images.
+/// Adds the token volume and the image pull Secrets of a ServiceAccount to a Pod. Unless the volume exists, its name
+/// ends in `suffix`.
 pub fn equip(pod: &mut Value, account: &Value, suffix: &str) {
     let Some(spec) = object_mut(pod, &["spec"]) else { return };
     let wanted = |v: &Value| v.get("automountServiceAccountToken").and_then(Value::as_bool);
@@ -88,7 +88,7 @@ fn push(object: &mut Value, key: &str, item: Map) {
     }
 }
 
-/// Why a mirror pod is refused; nothing if it is not.
+/// Returns the reason for rejecting a mirror Pod, if there is one.
 pub fn mirror_refusal(pod: &Value) -> Option<&'static str> {
     let spec = pod.sub("spec");
     let projects = |v: &Value| v.sub("projected").list("sources").iter().any(|s| s.has("serviceAccountToken"));

@@ -15,7 +15,7 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 use std::fmt::Write;
 
-/// How many issues are told at most, as upstream.
+/// The maximum number of reported issues, as upstream.
 const MAX_ISSUES: usize = 100;
 
 /// How many entries of maps are looked at again, because a text repeats the map: each time costs as much as the map holds.
@@ -30,13 +30,13 @@ enum Step {
 
 #[derive(Default)]
 pub(super) struct Decoder {
-    /// What strict reading does not let pass.
+    /// The violations of strict decoding.
     issues: Vec<Issue>,
     /// The first value of a wrong type. Go reads on and reports it in the end.
     saved: Option<String>,
-    /// The struct fields on the way: what errors name.
+    /// The struct fields on the current path, which errors name.
     fields: Vec<&'static str>,
-    /// Everything on the way: what issues name.
+    /// The full current path, which issues name.
     path: Vec<Step>,
     /// The innermost struct.
     structure: &'static str,
@@ -98,7 +98,7 @@ impl Decoder {
         Ok(out)
     }
 
-    /// A structure whose members are in the order of the text; what repeats a field goes on with what it holds already.
+    /// Decodes a struct with its fields in source order. A duplicate field continues from its previous value.
     pub(super) fn ordered_structure(
         &mut self,
         definition: &'static Definition,
@@ -154,7 +154,7 @@ impl Decoder {
         Ok(value.filter(|v| field.pointer || !field.omit_empty || !is_zero(v, &field.schema.ty)))
     }
 
-    /// Decodes into what was there before. That stays where nothing is said (null) or something of a wrong type.
+    /// Decodes into the previous value, which is retained if the input is null or has the wrong type.
     fn value<S: Source>(
         &mut self,
         schema: &'static Schema,
@@ -304,7 +304,7 @@ impl Decoder {
         let Some(props) = crate::definitions().get(&props).filter(|_| name != "JSON") else {
             return Ok(opened.into_value());
         };
-        // Decoded by a decoder of its own: unknown fields are not reported, and errors are told of the place outside.
+        // This has its own decoder: unknown fields are not reported, and errors name the enclosing field.
         let inner = |opened: Opened<S>| {
             let decoded = Decoder::default().document(props, opened);
             decoded.map(|decoded| decoded.object).map_err(|error| self.told_here(error))
@@ -346,7 +346,7 @@ impl Decoder {
         format!("json: cannot unmarshal {kind} into Go struct field {structure}.{fields} of type {go_type}")
     }
 
-    /// Notes what strict reading does not let pass, once each.
+    /// Records a violation of strict decoding, once each.
     fn report(&mut self, what: fn(String) -> Issue, key: &str) {
         if self.issues.len() >= MAX_ISSUES {
             return;
@@ -464,7 +464,7 @@ pub(super) fn read_base64(text: &str) -> Result<Vec<u8>, usize> {
         GeneralPurpose::new(&alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
     LENIENT.decode(&*clean).map_err(|error| match error {
         base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol(at, _) => at,
-        // Go tells where the group of four starts that is not whole, or where more padding would be.
+        // Go reports the start of the incomplete group of four, or the position of the missing padding.
         base64::DecodeError::InvalidPadding if clean.ends_with('=') => clean.len(),
         base64::DecodeError::InvalidLength(_) | base64::DecodeError::InvalidPadding => clean.len() / 4 * 4,
     })

@@ -1,4 +1,4 @@
-//! What a decoder reads from: a value, or a text in its order.
+//! The input of a decoder: a value, or a text in source order.
 
 use super::decoder::Decoder;
 use crate::definitions::Definition;
@@ -14,10 +14,10 @@ pub(super) trait Source: Sized + Into<Value> {
     /// Whether members come in the order of a text, repeated ones too.
     const ORDERED: bool;
 
-    /// What it is.
+    /// Returns its type and content.
     fn open(self) -> Opened<Self>;
 
-    /// Decodes a structure, into what was there before.
+    /// Decodes a struct into the previous value.
     fn structure(
         decoder: &mut Decoder,
         definition: &'static Definition,
@@ -35,7 +35,7 @@ pub(super) enum Opened<S: Source> {
 }
 
 impl<S: Source> Opened<S> {
-    /// Go's word for what this is.
+    /// Returns Go's name for this type.
     pub(super) fn kind(&self) -> &'static str {
         match self {
             Opened::Object(_) => "object",

@@ -124,14 +124,14 @@ fn texts_are_read_in_their_order() {
             r#"{"z":1,"metadata":{"b":1,"a":{},"b":2},"data":{"k":"1","k":"2"},"data":{}}"#,
             Ok(vec![unknown("z"), unknown("metadata.b"), unknown("metadata.a"), repeated("data.k"), repeated("data")]),
         ),
-        // What is unknown is not looked into, and told once.
+        // An unknown field is not inspected, and is reported once.
         ("io.k8s.api.core.v1.ConfigMap", r#"{"z":{"a":1,"a":2},"z":1}"#, Ok(vec![unknown("z")])),
         (
             "io.k8s.api.core.v1.Pod",
             r#"{"spec":{"nodeName":1},"metadata":{"name":[]}}"#,
             Err("json: cannot unmarshal number into Go struct field PodSpec.spec.nodeName of type string"),
         ),
-        // What is overwritten counts too.
+        // Overwritten values also count.
         (
             "io.k8s.api.core.v1.Pod",
             r#"{"metadata":{"name":true,"name":"a"}}"#,
@@ -210,7 +210,7 @@ fn schemas_of_schemas_are_read_with_errors_of_the_place_outside() {
             version(r#"{"schema":{"openAPIV3Schema":{"additionalProperties":"x"}},"name":1}"#),
             Err("boolean or JSON schema expected"),
         ),
-        // What they do not know is not told.
+        // Their unknown fields are not reported.
         (version(r#"{"schema":{"openAPIV3Schema":{"items":{"nope":1}}}}"#), Ok(vec![])),
         (
             version(r#"{"subresources":{"status":{"nope":1}}}"#),

@@ -1,5 +1,5 @@
-//! Upstream's converter from unstructured objects, which reads what a strategic merge patch made. Its rules and texts are
-//! others than those of the JSON decoder: it tells no paths but of unknown fields, and lets numbers be cut.
+//! Upstream's converter from unstructured objects, which reads the result of a strategic merge patch. Its rules and
+//! messages differ from those of the JSON decoder: it reports paths only for unknown fields, and truncates numbers.
 //! (`k8s.io/apimachinery/pkg/runtime/converter.go`)
 
 use super::decoder::{go_type, item_of, read_base64, value_of};
@@ -9,8 +9,8 @@ use crate::protobuf;
 use crate::quantity::Quantity;
 use object::{Told, Value, go, json};
 
-/// Checks that an object can be converted to the type of a definition, and brings its numbers into the form that the
-/// conversion gives them. Gives the complaints about unknown fields (`unknown field "spec.x"`), sorted.
+/// Checks that an object can be converted to the type of a definition, and normalizes its numbers as the conversion
+/// does. Returns the sorted messages about unknown fields (`unknown field "spec.x"`).
 ///
 /// # Errors
 /// The first value that cannot be converted, in the converter's words: `cannot convert int64 to string`.
@@ -132,7 +132,7 @@ fn scalar(ty: &'static Type, value: &mut Value, go_name: &str) -> Result<(), Str
     Ok(())
 }
 
-/// A float without a fraction as an integer; what is out of range becomes the least one, as processors do it.
+/// Converts a whole float to an integer. Values out of range become the minimum, as they do in hardware.
 fn whole(float: f64) -> i64 {
     const LIMIT: f64 = 9_223_372_036_854_775_808.0;
     if (-LIMIT..LIMIT).contains(&float) { float as i64 } else { i64::MIN }

@@ -100,7 +100,7 @@ pub struct GroupVersionKind<'a> {
 pub struct Definition {
     /// The name, for example `io.k8s.api.core.v1.Pod`.
     pub name: &'static str,
-    /// What it is; [`Type::Object`] for a structure with [`Definition::fields`] and for one without a schema.
+    /// Its schema. It is [`Type::Object`] for a struct with [`Definition::fields`] and for one without a schema.
     pub schema: Schema,
     /// The fields of a structure in order of their names.
     pub fields: Vec<Field>,
@@ -118,7 +118,7 @@ impl Definition {
         self.fields.iter().find(|field| object::internal::key::same(field.name, name))
     }
 
-    /// Whether this is a structure, be it without fields, and not a scalar or what reads itself.
+    /// Returns whether this is a struct, even an empty one, rather than a scalar or a type with its own decoder.
     pub fn is_structure(&self) -> bool {
         !self.fields.is_empty() || (matches!(self.schema.ty, Type::Object) && !is_scalar(self.name))
     }
@@ -149,7 +149,7 @@ impl Definition {
         dot.and_then(|dot| self.name.get(dot + 1..)).unwrap_or(self.name)
     }
 
-    /// What Go writes for the empty value: the fields that are written even when empty.
+    /// Returns Go's encoding of the zero value, which has the fields that are written even when empty.
     pub fn zero(&self) -> Map {
         self.fields.iter().filter_map(|f| Some((f.name, f.zero()?))).collect()
     }
@@ -189,7 +189,7 @@ impl Definition {
 pub struct Field {
     /// The name in JSON.
     pub name: &'static str,
-    /// What it holds.
+    /// The schema of its value.
     pub schema: Schema,
     /// Whether absent and zero differ (a pointer in Go).
     pub pointer: bool,
@@ -244,7 +244,7 @@ impl Field {
         if let Some(values) = values {
             field.schema.attribute("enum", values);
         }
-        // Until the list of required fields is known, `omit_empty` says what the facts say: settled by `settle`.
+        // Until the required fields are known, `omit_empty` reflects only the recorded facts. `settle` finalizes it.
         field.omit_empty = kept == Some(false);
         field.schema.by_value = by_value;
         field.schema.kept = kept == Some(true);
@@ -263,7 +263,7 @@ impl Field {
         self.schema.published_zero = if structure { self.schema.by_value } else { written && !self.pointer };
     }
 
-    /// What Go writes for the empty value, or nothing if it writes nothing.
+    /// Returns Go's encoding of the zero value, or `None` if it is omitted.
     pub fn zero(&self) -> Option<Value> {
         if self.schema.omit_zero {
             return None;
@@ -348,7 +348,7 @@ pub enum Type {
 #[derive(Debug)]
 pub struct Reference {
     name: &'static str,
-    /// One more than its place in the table, once it was looked up: every value of a request asks for it.
+    /// Its index in the table plus one, cached after the first lookup, because every value of a request needs it.
     place: AtomicU32,
 }
 
@@ -420,11 +420,11 @@ pub enum ListType {
     Atomic,
     /// A set of scalars.
     Set,
-    /// Items told apart by [`Schema::list_map_keys`].
+    /// Items are identified by [`Schema::list_map_keys`].
     Map,
 }
 
-/// A type with what is published about it.
+/// A type with its published attributes.
 #[derive(Clone, Debug)]
 pub struct Schema {
     /// The type.
@@ -528,7 +528,7 @@ impl Schema {
         }
     }
 
-    /// The default that the declaration gives, apart from the zero value: `TCP` for a port's protocol.
+    /// Returns the declared default other than the zero value, such as `TCP` for a port's protocol.
     pub fn declared_default(&self) -> Option<Value> {
         if self.default.is_empty() { None } else { json::parse(self.default.as_bytes()).ok() }
     }

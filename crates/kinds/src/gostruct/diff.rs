@@ -1,6 +1,7 @@
 //! The difference of two structures, as go-cmp reports it and some messages carry it.
 //!
-//! Two lines of context around what differs, four entries of what is the same, zero values left out, keys lined up.
+//! It shows two lines of context around a difference and four entries of equal values, omits zero values, and aligns
+//! keys.
 
 use super::json::Json;
 use super::types::{INT_OR_STRING, QUANTITY, SPEC, Shape, fields};
@@ -9,7 +10,7 @@ use object::internal::version::Behavior;
 
 use object::{Value, go, map};
 
-/// How many equal entries are shown on each side of what differs.
+/// The number of equal entries that are shown on each side of a difference.
 const CONTEXT: usize = 2;
 /// How many entries of something equal are shown.
 const SAME: usize = 4;
@@ -35,7 +36,7 @@ pub(crate) fn diff(kind: &'static str, old: &Value, new: &Value) -> String {
     out
 }
 
-/// The difference of two specs of pods. Go keeps what pods share with their host in the security context.
+/// Returns the diff of two Pod specs. Go stores the host namespace settings in the security context.
 pub(crate) fn pod_spec_diff(old: &Value, new: &Value) -> String {
     diff(SPEC, &internal(old), &internal(new))
 }
@@ -50,7 +51,7 @@ pub(super) fn internal(spec: &Value) -> Value {
     spec
 }
 
-/// What is said of a part.
+/// The diff status of a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mode {
     Unknown,
@@ -209,7 +210,7 @@ fn typed(name: String, text: Text) -> Text {
     }
 }
 
-/// What is told of a node; `named` is whether its type is.
+/// Formats a node. `named` is whether its type is printed.
 fn report(node: &Node<'_>, mode: Mode, named: bool) -> Text {
     let name = |text: Text| match (node.shape.composite(), mode) {
         (Some(name), Mode::Unknown | Mode::Removed | Mode::Inserted) if named => typed(name, text),
@@ -236,7 +237,7 @@ fn report(node: &Node<'_>, mode: Mode, named: bool) -> Text {
     }
 }
 
-/// All parts of what is the same, removed or inserted, as far as there is room.
+/// Lists the parts of an equal, removed or inserted value, as far as there is room.
 fn listed(node: &Node<'_>, mode: Mode) -> Vec<Record> {
     let room = if mode == Mode::Identical { SAME } else { CHANGED };
     let fields = node.kind == Kind::Struct;
@@ -255,7 +256,7 @@ fn listed(node: &Node<'_>, mode: Mode) -> Vec<Record> {
     out
 }
 
-/// What differs, with a little of what does not.
+/// Lists the differences with some context.
 fn differences(node: &Node<'_>) -> Vec<Record> {
     let fields = node.kind == Kind::Struct;
     let what = match node.kind {
@@ -361,7 +362,7 @@ fn go_string(text: &str) -> String {
     if quoted.len() > text.len() + 2 && plain { format!("`{text}`") } else { quoted }
 }
 
-/// The start of a line. Spaces are such that nobody takes the text for an interface.
+/// Returns the start of a line. Its spaces discourage treating the text as a stable interface.
 fn indent(level: usize, mode: Mode) -> String {
     let sign = match mode {
         Mode::Removed => '-',

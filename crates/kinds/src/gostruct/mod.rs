@@ -77,7 +77,7 @@ pub(crate) fn label_selector(selector: &Value) -> Shown {
     Shown::by_version(|| text, || Json::of_meta("LabelSelector", selector).compact())
 }
 
-/// What an event is about.
+/// Formats the object reference of an event.
 pub(crate) fn object_reference(reference: &Value) -> Shown {
     if reference.as_object().is_none() {
         return (&Value::Null).into();

@@ -55,7 +55,7 @@ pub(crate) const RESOURCES: &[Resource] = &[Resource {
     )
 }];
 
-/// What is served by the program itself is there at once.
+/// Marks an API that the server itself serves as available immediately.
 fn prepare_create(object: &mut Value, context: &Context<'_>) {
     if object.sub("spec").has("service") {
         return;

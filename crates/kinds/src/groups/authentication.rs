@@ -1,4 +1,4 @@
-//! The resources of the group `authentication.k8s.io`: questions that are answered and not kept.
+//! The resources of the group `authentication.k8s.io`: reviews, which are not stored.
 
 use crate::check::Errors;
 use crate::read::Read;

@@ -40,7 +40,7 @@ pub(crate) const RESOURCES: &[Resource] = &[Resource {
         metadata: MetadataChecks::REPEATED,
         generation: Generation::None,
         prepare_create,
-        // What a request asks for is owned by nobody: an update leaves it as it was.
+        // The spec has no owner, because an update leaves it unchanged.
         reset: &[&["spec"], &["status"]],
         drops_on_create: false,
         prepare_status: crate::approval::prepare_status,
@@ -78,7 +78,7 @@ fn cells(object: &Value, now: Timestamp) -> Vec<Value> {
     ]
 }
 
-/// Who asks is said by the server, and conditions by those who may approve.
+/// The server sets the requester, and only approvers set conditions.
 fn prepare_create(object: &mut Value, context: &Context<'_>) {
     let Some(spec) = object_mut(object, &["spec"]) else { return };
     for key in ["username", "uid", "groups", "extra"] {
@@ -129,7 +129,7 @@ const USAGES: [&str; 23] = [
     "timestamping",
 ];
 
-/// Checks a request as a whole. An update, which knows the old object, may leave what is wrong with that as it is.
+/// Validates a whole request. An update may retain the errors of the old object.
 pub(crate) fn validate(object: &Value, old: Option<&Value>) -> Errors {
     let mut out = Errors::new();
     let path = Path::ROOT.child("spec");
@@ -217,7 +217,7 @@ fn request(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// Whether the first block of a text in PEM form is a request. (What is in it is for others to read.)
+/// Returns whether the first PEM block is a certificate request. Its content is parsed elsewhere.
 fn is_request(text: &str) -> bool {
     const LABEL: &str = "CERTIFICATE REQUEST";
     let first = text.split_once("-----BEGIN ").and_then(|(_, rest)| rest.split_once("-----"));
@@ -256,7 +256,7 @@ pub(crate) fn signer_name(name: &str, path: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// The parts between dots; what is wrong with the first odd one is said, and nothing of the others.
+/// Validates the dot-separated labels, and reports only the first invalid one.
 fn labels(segment: &str, check: names::NameCheck, path: &Path<'_>, out: &mut Errors) {
     let odd = segment.split('.').map(|label| (label, check(label))).find(|(_, complaints)| !complaints.is_empty());
     if let Some((label, complaints)) = odd {
@@ -274,7 +274,7 @@ mod tests {
         json::parse(text.as_bytes()).unwrap()
     }
 
-    /// What is wrong beside the request itself.
+    /// Returns the errors outside the request itself.
     fn complaints(object: &Value, old: Option<&Value>) -> Vec<String> {
         let all = validate(object, old);
         all.iter().map(ToString::to_string).filter(|text| !text.starts_with("spec.request")).collect()

@@ -47,7 +47,7 @@ pub(crate) const RESOURCES: &[Resource] = &[Resource {
     )
 }];
 
-/// Drops what features that are off, and what only early versions of the group had.
+/// Drops the fields of disabled features, and those that only early versions of the group had.
 fn drop_disabled(object: &mut Value, old: &Value) {
     drop_nodes(object, old);
     drop_topology(object, old);

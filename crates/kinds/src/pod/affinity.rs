@@ -62,7 +62,7 @@ fn pod_affinity_term(term: &Value, path: &Path<'_>, out: &mut Errors) {
     check::label_name(key, &path.child("topologyKey"), out);
 }
 
-/// The labels of the pod itself that a term about other pods asks for, or against.
+/// Validates the Pod's own label keys that an affinity term must match or mismatch.
 fn match_label_keys(term: &Value, path: &Path<'_>, out: &mut Errors) {
     let selector = term.sub("labelSelector");
     let (same, other) = (term.strings("matchLabelKeys"), term.strings("mismatchLabelKeys"));
@@ -104,7 +104,7 @@ pub(crate) fn node_selector(selector: &Value, path: &Path<'_>, out: &mut Errors)
     }
 }
 
-/// Values of what is preferred only may be no labels: such a term finds nothing, and hurts nobody.
+/// The values of a preferred term need not be valid labels. Such a term matches nothing and is harmless.
 fn node_selector_term(term: &Value, required: bool, path: &Path<'_>, out: &mut Errors) {
     let expressions = path.child("matchExpressions");
     for (i, requirement) in term.list("matchExpressions").iter().enumerate() {
@@ -200,7 +200,7 @@ pub(crate) fn tolerations(list: &[Value], path: &Path<'_>, out: &mut Errors) {
 pub(super) fn spread(list: &[Value], path: &Path<'_>, out: &mut Errors) {
     const POSITIVE: &str = "must be greater than zero";
     let pair = |c: &Value| (c.text("topologyKey").to_owned(), c.text("whenUnsatisfiable").to_owned());
-    // Where the last one of each pair stands: those before it are told.
+    // The position of the last occurrence of each pair. The earlier ones are reported.
     let last: HashMap<(String, String), usize> = list.iter().enumerate().map(|(i, c)| (pair(c), i)).collect();
     for (i, constraint) in list.iter().enumerate() {
         let at = path.index(i);

@@ -1,4 +1,4 @@
-//! Annotations that say something about a pod, most of them from before there were fields for it.
+//! The annotations that configure a Pod. Most of them predate the corresponding fields.
 
 use super::containers::all_containers;
 use super::volumes::local_path;
@@ -9,7 +9,7 @@ use object::{Map, Value, go, map};
 
 const MIRROR: &str = "kubernetes.io/config.mirror";
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
-/// What seccomp's profile of a pod was called before there was a field.
+/// The annotation that set a Pod's seccomp profile before there was a field.
 pub(crate) const SECCOMP_POD: &str = "seccomp.security.alpha.kubernetes.io/pod";
 /// Before the name of a container: its seccomp profile.
 pub(crate) const SECCOMP_CONTAINER: &str = "container.seccomp.security.alpha.kubernetes.io/";

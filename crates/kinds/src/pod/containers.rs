@@ -11,7 +11,7 @@ use object::{Value, names};
 use std::cell::LazyCell;
 use std::collections::{HashMap, HashSet};
 
-/// What the containers of a pod share.
+/// The state that the containers of a Pod share.
 pub(super) struct Shared<'a> {
     /// The specification of the pod.
     pub spec: &'a Value,
@@ -73,7 +73,7 @@ pub(super) fn containers(shared: &Shared<'_>, path: &Path<'_>, out: &mut Errors)
     }
 }
 
-/// What containers for debugging may not have.
+/// Rejects the fields that ephemeral containers may not have.
 fn only_ephemeral(container: &Value, path: &Path<'_>, out: &mut Errors) {
     const WHY: &str = "cannot be set for an Ephemeral Container";
     for key in [
@@ -158,7 +158,7 @@ fn common<'a>(
     container_security(container, host_users, &path.child("securityContext"), out);
 }
 
-/// What a change of resources does to a container; upstream names the list, not the entry, where something is wrong.
+/// Validates the resize policy of a container. Upstream's errors name the list, not the entry.
 fn resize_policy(container: &Value, spec: &Value, path: &Path<'_>, out: &mut Errors) {
     let mut seen = HashSet::new();
     for (i, entry) in container.list("resizePolicy").iter().enumerate() {

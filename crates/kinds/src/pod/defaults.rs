@@ -7,7 +7,7 @@ use crate::read::{Read, default_text, default_to, list_mut, object_mut};
 use object::internal::version::gate_enabled;
 use object::{Map, Value};
 
-/// Defaults of a pod: those of a template, and what only pods get.
+/// Sets the defaults of a template, and those that apply only to Pods.
 pub(crate) fn default_pod(pod: &mut Value) {
     drop_old(pod);
     if let Some(spec) = object_mut(pod, &["spec"]) {

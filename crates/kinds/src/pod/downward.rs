@@ -1,4 +1,4 @@
-//! Fields and resources of a pod that its containers are told of (the downward API).
+//! The downward API, which exposes the fields and resources of a Pod to its containers.
 
 use crate::check::{self, Errors, quantity};
 use crate::read::Read;
@@ -60,7 +60,7 @@ pub(super) fn field(value: &Value, supported: &[&str], path: &Path<'_>, out: &mu
     }
 }
 
-/// A `resourceFieldRef`; a file must say of which container.
+/// Validates a `resourceFieldRef`. In a volume, it must name the container.
 pub(super) fn resource(value: &Value, file: bool, path: &Path<'_>, out: &mut Errors) {
     const RESOURCES: [&str; 6] = [
         "limits.cpu",

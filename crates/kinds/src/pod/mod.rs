@@ -1,4 +1,4 @@
-//! What pods and the templates of pods have in common: defaults, checks, resources.
+//! The logic that Pods and Pod templates share: defaults, validation and resources.
 
 mod affinity;
 mod annotations;

@@ -8,7 +8,7 @@ use object::Value;
 use object::field::{FieldError, Path};
 use std::collections::HashSet;
 
-/// Checks `volumeMounts`. Upstream names the list, not the entry, for some of what it finds.
+/// Validates `volumeMounts`. Some of upstream's errors name the list, not the entry.
 pub(super) fn mounts(container: &Value, shared: &Shared<'_>, path: &Path<'_>, out: &mut Errors) {
     let list = path.child("volumeMounts");
     let devices = container.list("volumeDevices");

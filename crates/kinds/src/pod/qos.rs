@@ -6,8 +6,8 @@ use crate::read::Read;
 use object::Value;
 use object::internal::version::gate_enabled;
 
-/// `Guaranteed` where all containers limit and request the same of CPU and memory, `BestEffort` where none says
-/// anything, `Burstable` otherwise.
+/// Returns `Guaranteed` if all containers have equal requests and limits for CPU and memory, `BestEffort` if none
+/// specifies any, and `Burstable` otherwise.
 pub(crate) fn qos_class(spec: &Value) -> &'static str {
     const NAMES: [&str; 2] = ["cpu", "memory"];
     let mut guaranteed = true;

@@ -68,7 +68,7 @@ pub(super) fn pod_security(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     both(context, &at, out);
 }
 
-/// What a security context may say of a pod and of a container alike.
+/// Validates the security context fields that Pods and containers share.
 fn both(context: &Value, path: &Path<'_>, out: &mut Errors) {
     if context.has("seccompProfile") {
         seccomp(context.sub("seccompProfile"), &path.child("seccompProfile"), out);

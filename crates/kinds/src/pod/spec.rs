@@ -29,7 +29,7 @@ pub(crate) fn validate_template_metadata(template: &Value, path: &Path<'_>, out:
     super::annotations::annotations(template, &annotations, out);
 }
 
-/// Checks what pods and templates have in common; `pod` is the name of the pod, where it is one.
+/// Validates the spec of a Pod or a template. `pod` is the name of the Pod, if it is one.
 fn validate_spec(spec: &Value, pod: Option<&str>, path: &Path<'_>, out: &mut Errors) {
     if !spec.has("terminationGracePeriodSeconds") {
         out.push(FieldError::required(&path.child("terminationGracePeriodSeconds"), ""));
@@ -114,7 +114,7 @@ fn host_users(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// What pods are checked for, created or changed.
+/// Validates a Pod on both create and update.
 pub(crate) fn validate_pod(pod: &Value, out: &mut Errors) {
     let (path, meta) = (Path::ROOT.child("spec"), Path::ROOT.child("metadata"));
     let spec = pod.sub("spec");

@@ -1,4 +1,4 @@
-//! What a pod asks for as a whole.
+//! The total resources of a Pod.
 
 use crate::quantity::Quantity;
 use crate::read::Read;
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 /// Amounts by the name of the resource.
 pub(crate) type Amounts = BTreeMap<String, Quantity>;
 
-/// The amounts of a list of resources; what is no quantity is left out.
+/// Returns the amounts in a resource list, skipping invalid quantities.
 pub(crate) fn amounts(list: &Map) -> Amounts {
     list.iter().filter_map(|(name, value)| Some((name.to_owned(), Quantity::parse(value.as_str()?).ok()?))).collect()
 }
@@ -35,7 +35,8 @@ pub(crate) fn raise(to: &mut Amounts, least: &Amounts) {
     }
 }
 
-/// The sum over containers, or what its start needs if that is more. `of` gives what a container asks for.
+/// Returns the sum over the containers, or the amount needed during initialization if that is larger. `of` returns the
+/// amounts of one container.
 pub(crate) fn total(spec: &Value, of: impl Fn(&Value) -> Amounts) -> Amounts {
     let mut all = Amounts::new();
     for container in spec.list("containers") {

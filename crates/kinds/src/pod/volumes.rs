@@ -42,8 +42,8 @@ const SOURCES: [&str; 30] = [
     "image",
 ];
 
-/// Checks `spec.volumes`, and gives those in which nothing is wrong by their names: nothing else can be mounted. `pod`
-/// is the name of the pod, empty for a template.
+/// Validates `spec.volumes` and returns the valid ones by name, which are the only ones that can be mounted. `pod` is
+/// the name of the Pod, or empty for a template.
 pub(super) fn volumes<'v>(
     list: &'v [Value],
     pod: &str,
@@ -114,7 +114,7 @@ fn source(volume: &Value, claim: &str, path: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// What upstream says of an iSCSI volume whose name and portal are too long together.
+/// Upstream's message for an iSCSI volume whose name and portal are too long together.
 pub(crate) const TOO_LONG: &str = "Total length of <volume name>:<iscsi.targetPortal> must be under 64 characters if \
     iscsi.initiatorName is specified.";
 
@@ -395,7 +395,7 @@ fn storage_os(source: &Value, at: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// The name of a CSI driver: at most 63 characters, a DNS subdomain whatever the case.
+/// Validates the name of a CSI driver: a case-insensitive DNS subdomain of at most 63 characters.
 pub(crate) fn csi_driver_name(name: &str, path: &Path<'_>, out: &mut Errors) {
     if name.is_empty() {
         out.push(FieldError::required(path, ""));

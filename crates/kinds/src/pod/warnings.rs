@@ -13,10 +13,10 @@ use object::internal::version::Behavior;
 use object::{Value, go, names};
 use std::collections::HashSet;
 
-/// How many warnings are looked for: no answer tells more.
+/// The maximum number of warnings to collect. No response includes more.
 const MOST: usize = 4096;
 
-/// Labels of nodes that have newer names, and what is said of them.
+/// Deprecated node labels and their warnings.
 const OLD_LABELS: [(&str, &str); 5] = [
     ("beta.kubernetes.io/arch", "deprecated since v1.14; use \"kubernetes.io/arch\" instead"),
     ("beta.kubernetes.io/os", "deprecated since v1.14; use \"kubernetes.io/os\" instead"),
@@ -51,17 +51,17 @@ const OLD_ANNOTATIONS: [(&str, &str); 3] = [
     ("security.alpha.kubernetes.io/unsafe-sysctls", "non-functional in v1.11+; use the \"sysctls\" field instead"),
 ];
 
-/// What is said of annotations about seccomp where a field is missing.
+/// The warning about a seccomp annotation without the corresponding field.
 const OLD_SECCOMP: &str = "non-functional in v1.27+; use the \"seccompProfile\" field instead";
-/// What is said of annotations about AppArmor where a field is missing.
+/// The warning about an AppArmor annotation without the corresponding field.
 const OLD_APP_ARMOR: &str = "deprecated since v1.30; use the \"appArmorProfile\" field instead";
 
-/// What is said of a label of nodes that has a newer name.
+/// Returns the warning for a deprecated node label.
 pub(crate) fn old_label(key: &str) -> Option<&'static str> {
     OLD_LABELS.iter().find(|(old, _)| *old == key).map(|(_, why)| *why)
 }
 
-/// The warnings about a pod that is created; nobody is warned about changes of pods.
+/// Returns the warnings for a new Pod. Updates of Pods cause no warnings.
 pub(crate) fn pod_warnings(pod: &Value, old: Option<&Value>) -> Vec<String> {
     if old.is_some() {
         return Vec::new();
@@ -171,7 +171,7 @@ fn addresses(spec: &Value, path: &Path<'_>, out: &mut Vec<String>) {
     }
 }
 
-/// Annotations that say of a container what a field should. What those of a pod say about AppArmor is told before they
+/// Warns about container annotations that should be fields. A Pod's AppArmor annotations are reported before they
 /// become fields ([`pod_warnings_before`]).
 fn profiles(object: &Value, container: &Value, annotations: &Path<'_>, path: &Path<'_>, out: &mut Vec<String>) {
     let (name, context) = (container.text("name"), container.sub("securityContext"));
@@ -188,7 +188,7 @@ fn profiles(object: &Value, container: &Value, annotations: &Path<'_>, path: &Pa
     }
 }
 
-/// Entries of a list that say again what an earlier one said.
+/// Warns about duplicate entries in a list.
 fn repeated(spec: &Value, list: &str, key: &str, path: &Path<'_>, out: &mut Vec<String>) {
     let mut seen = HashSet::new();
     let at = path.child(list);
@@ -231,7 +231,7 @@ pub(crate) fn selector_terms(selector: &Value, path: &Path<'_>, out: &mut Vec<St
     }
 }
 
-/// `preferred` is whether values that are no labels are let through: then they are told of.
+/// `preferred` specifies whether invalid label values are accepted, in which case they cause warnings.
 fn selector_term(term: &Value, preferred: bool, path: &Path<'_>, out: &mut Vec<String>) {
     let expressions = path.child("matchExpressions");
     for (i, requirement) in term.list("matchExpressions").iter().enumerate() {
@@ -280,10 +280,10 @@ fn affinity(spec: &Value, path: &Path<'_>, out: &mut Vec<String>) {
     }
 }
 
-/// What is counted in bytes.
+/// The resources that are measured in bytes.
 const BYTES: [&str; 2] = ["memory", "ephemeral-storage"];
 
-/// Parts of bytes, which nobody can give.
+/// Warns about fractional bytes, which cannot be allocated.
 fn amounts(container: &Value, path: &Path<'_>, out: &mut Vec<String>) {
     let resources = path.child("resources");
     for name in BYTES {

@@ -1,4 +1,4 @@
-//! What pods may say for one operating system only.
+//! The Pod fields that are specific to one operating system.
 
 use super::containers::all_containers;
 use crate::check::Errors;
@@ -6,7 +6,7 @@ use crate::read::Read;
 use object::field::{FieldError, Path};
 use object::{Value, names};
 
-/// What a pod for Windows cannot have in its security context and beside it.
+/// The fields that a Windows Pod cannot have in or beside its security context.
 const LINUX_ONLY: [&str; 15] = [
     "securityContext.appArmorProfile",
     "securityContext.seLinuxOptions",
@@ -25,7 +25,7 @@ const LINUX_ONLY: [&str; 15] = [
     "securityContext.seLinuxChangePolicy",
 ];
 
-/// What a container for Windows cannot have in its security context.
+/// The fields that a Windows container cannot have in its security context.
 const LINUX_ONLY_CONTAINER: [&str; 10] = [
     "appArmorProfile",
     "seLinuxOptions",
@@ -147,7 +147,7 @@ pub(super) fn options(context: &Value, path: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// What is wrong with the name of a Windows user: `USER` or `DOMAIN\USER`.
+/// Returns the errors in a Windows user name, which is `USER` or `DOMAIN\USER`.
 fn user_name(name: &str) -> Vec<&'static str> {
     if name.is_empty() {
         return vec!["runAsUserName cannot be an empty string"];

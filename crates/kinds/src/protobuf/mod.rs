@@ -1,8 +1,7 @@
-//! Objects of built-in kinds from protobuf and as protobuf, which typed Go clients send and ask for (kubectl from 1.32
-//! on, controller-runtime).
+//! The protobuf encoding of built-in kinds, which typed Go clients use (kubectl 1.32 and later, controller-runtime).
 //!
-//! What is read is the JSON that the same client would have sent; [`crate::decode`] reads it like any other. The field
-//! numbers come from the table of [`crate::definitions`].
+//! Reading produces the JSON that the same client would have sent, which [`crate::decode`] then handles as usual. The
+//! field numbers come from the table of [`crate::definitions`].
 //!
 //! Source of the envelope: `k8s.io/apimachinery/pkg/runtime/serializer/protobuf` (`k8s\0`, then a `runtime.Unknown`).
 
@@ -24,7 +23,7 @@ use std::collections::HashMap;
 use std::sync::OnceLock;
 use wire::{Datum, Reader};
 
-/// What stands before every body.
+/// The prefix of every body.
 const MAGIC: &[u8] = b"k8s\0";
 
 /// How deep messages may lie in each other. Schemas of definitions are the only ones that recurse.
@@ -92,7 +91,7 @@ pub fn declared_fields(definition: &str) -> std::vec::IntoIter<&'static str> {
 /// Reads a body: the envelope and the object in it, with its `apiVersion` and `kind`.
 ///
 /// # Errors
-/// What is wrong, as upstream's decoder puts it where that is told to clients.
+/// Returns the error, in the wording of upstream's decoder wherever clients can see it.
 pub fn read(body: &[u8]) -> Result<Value, String> {
     let Some(text) = body.strip_prefix(MAGIC) else {
         return Err("provided data does not appear to be a protobuf message, expected prefix [107 56 115 0]".to_owned());
@@ -255,7 +254,7 @@ fn value(ty: &Type, datum: Datum<'_>, depth: usize) -> Result<Value, String> {
             Value::Array(items)
         }
         (Type::DateTime, datum) => time(datum.bytes()?, 0)?,
-        // A structure without fields says what it says by being there.
+        // The presence of an empty struct is significant.
         (Type::Object, Datum::Bytes(_)) => Value::Object(Map::default()),
         _ => return Err("a field has the wrong wire type".to_owned()),
     })
@@ -350,7 +349,7 @@ fn int_or_string(text: &[u8]) -> Result<Value, String> {
 }
 
 fn string(text: &[u8]) -> Result<String, String> {
-    // Go's JSON encoder replaces what is not UTF-8 in the same way.
+    // Go's JSON encoder replaces invalid UTF-8 in the same way.
     Ok(String::from_utf8_lossy(text).into_owned())
 }
 

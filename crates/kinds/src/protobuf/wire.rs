@@ -107,12 +107,12 @@ impl<'a> Iterator for Reader<'a> {
 pub struct Writer(Vec<u8>);
 
 impl Writer {
-    /// A writer after what stands already.
+    /// Creates a writer that appends to `start`.
     pub fn new(start: &[u8]) -> Self {
         Writer(start.to_vec())
     }
 
-    /// What was written.
+    /// Returns the written bytes.
     pub fn finish(self) -> Vec<u8> {
         self.0
     }
@@ -177,7 +177,7 @@ impl Writer {
         self.bytes(inner, bytes);
     }
 
-    /// Writes a message; none if `write` gives none.
+    /// Writes a message. Returns `None` if `write` does.
     pub fn message(&mut self, tag: u32, write: impl FnOnce(&mut Self) -> Option<()>) -> Option<()> {
         // Most lengths fit in the one byte that this reserves.
         self.header(tag, 0);

@@ -9,7 +9,7 @@ use object::names::{self, NameCheck};
 /// How writes move the generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Generation {
-    /// The kind keeps no generation: it stays what it was when the object was made, if anything.
+    /// The kind does not track a generation. Any value from the creation remains unchanged.
     None,
     /// It is 1 from the start and counts the changes of these top-level parts (`spec`, `metadata.annotations`).
     Counts(&'static [&'static [&'static str]]),
@@ -19,23 +19,23 @@ pub enum Generation {
     Later(&'static [&'static [&'static str]]),
 }
 
-/// What a deletion does with dependents when nobody says.
+/// The default propagation policy of a deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Propagation {
     /// They are collected afterwards.
     Background,
     /// They are let go.
     Orphan,
-    /// Nothing, whatever somebody says: there are none.
+    /// The kind has no dependents, so any policy is ignored.
     Unsupported,
 }
 
-/// Who asks, and when.
+/// The user and the time of a request.
 #[derive(Clone, Copy, Debug)]
 pub struct Context<'a> {
     /// The time of the request.
     pub now: Timestamp,
-    /// The user who asks.
+    /// The requesting user.
     pub user: Option<&'a User>,
 }
 
@@ -48,7 +48,7 @@ pub struct User {
     pub uid: String,
     /// The groups.
     pub groups: Vec<String>,
-    /// What else is known of them.
+    /// The user's extra attributes.
     pub extra: Vec<(String, Vec<String>)>,
 }
 
@@ -89,7 +89,7 @@ impl MetadataChecks {
 /// Parts of an object, each as the names on the way to it.
 pub type Parts = &'static [&'static [&'static str]];
 
-/// The checks of a kind with expressions: of an object, against the old one of an update, with what compiles them.
+/// The validation of a kind with expressions. It takes the object, the old object of an update, and the compiler.
 pub type CompiledChecks = fn(&Value, Option<&Value>, &mut dyn Compiler) -> Vec<FieldError>;
 
 /// The rules for writing a resource. The hooks see the stored form, decoded and defaulted.
@@ -97,7 +97,7 @@ pub type CompiledChecks = fn(&Value, Option<&Value>, &mut dyn Compiler) -> Vec<F
 pub struct Strategy {
     /// The rule for names.
     pub name: NameCheck,
-    /// What is checked of the metadata.
+    /// The validation of the metadata.
     pub metadata: MetadataChecks,
     /// Whether an update of an absent object makes it.
     pub create_on_update: bool,
@@ -105,22 +105,22 @@ pub struct Strategy {
     pub unconditional_update: bool,
     /// How the generation moves.
     pub generation: Generation,
-    /// What updates of the resource itself leave as it was, and may be owned by nobody through it: `status`.
+    /// The fields that updates of the main resource leave unchanged and cannot own, such as `status`.
     pub reset: Parts,
-    /// Whether creates drop what updates leave (nodes bring their status along).
+    /// Whether creates drop the fields that updates leave unchanged. Nodes are created with their status.
     pub drops_on_create: bool,
-    /// What updates of `/status` leave as it was, and may be owned by nobody through it. Of `metadata`, named as a
-    /// whole, it is labels, annotations, finalizers, owner references and the time of deletion that stay.
+    /// The fields that updates of `/status` leave unchanged and cannot own. `metadata` as a whole stands for the
+    /// labels, annotations, finalizers, owner references and deletion timestamp.
     pub reset_status: Parts,
-    /// Where the template of a workload's pods is; empty for what has none.
+    /// The path of a workload's Pod template. It is empty for other kinds.
     pub template: &'static [&'static str],
-    /// What becomes of dependents by default.
+    /// The default propagation policy.
     pub propagation: Propagation,
-    /// Whether deletion waits for somebody to stop what the object stands for (pods).
+    /// Whether deletion is graceful, as for Pods.
     pub graceful: bool,
-    /// Whether a deletion answers with the object, not with a status.
+    /// Whether a deletion returns the object instead of a Status.
     pub returns_deleted: bool,
-    /// Drops what features that are off stand for, unless the old object has it in use; that is null for a create.
+    /// Drops the fields of disabled features, unless the old object uses them. The old object is null for a create.
     pub drop_disabled: fn(&mut Value, &Value),
     /// Changes an object to be created.
     pub prepare_create: fn(&mut Value, &Context<'_>),
@@ -183,7 +183,7 @@ impl Strategy {
         Strategy { generation: Generation::Counts(SPEC), reset: STATUS, reset_status: SPEC, ..Strategy::PLAIN };
 }
 
-/// What a write of a status leaves alone where [`Strategy::reset_status`] names `metadata`.
+/// The fields that a status write leaves unchanged if [`Strategy::reset_status`] names `metadata`.
 /// (`ResetObjectMetaForStatus`)
 pub(crate) const METADATA_OF_OTHERS: Parts = &[
     &["metadata", "labels"],

@@ -3,7 +3,7 @@
 use object::{Value, json};
 
 const ROWS: &[(&str, &str, &str, &str)] = &[
-    // Group, resource, what is sent, and what is left of it.
+    // The group, the resource, the submitted object, and the expected remainder.
     ("", "persistentvolumes", r#"{"spec":{"volumeAttributesClassName":"fast"}}"#, r#"{"spec":{}}"#),
     (
         "",
@@ -62,7 +62,7 @@ fn what_is_off_is_dropped_from_what_did_not_have_it() {
         let mut updated = parse(sent);
         resource.prepare_update(&mut updated, &parse(left), &context);
         assert_eq!(parts(&updated), parts(&parse(left)), "{plural}");
-        // What has it keeps it.
+        // An object that already has the field keeps it.
         let mut kept = parse(sent);
         resource.prepare_update(&mut kept, &parse(sent), &context);
         assert_eq!(parts(&kept), parts(&parse(sent)), "{plural}");

@@ -27,7 +27,7 @@ fn published() -> Map {
     schemas
 }
 
-/// `allOf` with one reference and the reference alone say the same.
+/// Unwraps an `allOf` with one reference, which is equivalent to the reference alone.
 fn plain(value: &mut Value) {
     match value {
         Value::Object(m) => {

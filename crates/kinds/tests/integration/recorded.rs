@@ -1,5 +1,5 @@
-//! The recorded cases of a real server against the catalogue: a body is decoded, defaulted, prepared and checked, and
-//! what comes out is compared with what the real server answered. Steps that need more of a server are passed over.
+//! Replays the recorded cases against the catalog. Each body is decoded, defaulted, prepared and validated, and the
+//! result is compared with the response of kube-apiserver. Steps that need a full server are skipped.
 
 use kinds::{Context, Resource, Subresource, Version};
 use object::{Value, json};
@@ -106,7 +106,7 @@ impl Server {
         let meta = |key: &str| body.as_ref().and_then(|b| b.str_at(&["metadata", key])).unwrap_or_default().to_owned();
         let group = if t.resource.group.is_empty() { String::new() } else { format!("{}/", t.resource.group) };
         let version = format!("{group}{}", t.version.name);
-        // What the server checks before and beside the catalogue.
+        // The server performs these checks outside the catalog.
         let elsewhere = t.resource.storage.is_none()
             || t.resource.group == "apiextensions.k8s.io"
             || step.get("as").is_some()
@@ -213,7 +213,7 @@ impl Server {
     }
 }
 
-/// The `Warning` headers of an answer.
+/// Returns the `Warning` headers of a response.
 fn warnings(t: &Target, object: &Value, old: Option<&Value>, issues: Vec<String>, path: &str) -> Vec<String> {
     let mut texts: Vec<String> = Vec::new();
     if !path.contains("fieldValidation=Ignore") {
@@ -255,7 +255,7 @@ fn apply_merge(target: &mut Value, patch: Value) {
     }
 }
 
-/// Replaces `{{K.a.b}}` by a field of the answer to step K.
+/// Replaces `{{K.a.b}}` with a field of the response to step K.
 fn fill(value: &mut Value, answers: &[Value]) {
     match value {
         Value::String(s) => {
@@ -275,7 +275,7 @@ fn fill(value: &mut Value, answers: &[Value]) {
     }
 }
 
-/// Whether an answer is the recorded one: `<set>` stands for anything, ownership is not compared.
+/// Returns whether a response matches the recorded one. `<set>` matches anything, and ownership is not compared.
 fn same(want: &Value, have: Option<&Value>) -> bool {
     match (want, have) {
         (Value::String(s), Some(have)) if s.starts_with('<') && s.ends_with('>') => !have.is_null(),
@@ -298,7 +298,7 @@ fn causes(body: &Value) -> Vec<(String, String, String)> {
     out
 }
 
-/// Runs the cases of a theme; gives the failures and how many steps were compared.
+/// Runs the cases of a theme, and returns the failures and the number of compared steps.
 fn run(theme: &str, only: impl Fn(&str) -> bool) -> (Vec<String>, usize) {
     let path = format!("{}/../../compat/golden/{theme}.json", env!("CARGO_MANIFEST_DIR"));
     let document = json::parse(&std::fs::read(path).unwrap()).unwrap();
@@ -423,7 +423,7 @@ fn columns_are_those_of_a_real_server() {
     assert!(seen.len() >= 30, "{seen:?}");
 }
 
-/// What the plugins add that need to know nothing but the object.
+/// Applies the admission plugins that need only the object.
 fn admit(resource: &kinds::Resource, object: &mut Value) -> Result<(), String> {
     use kinds::admission::additions;
     match (resource.group, resource.plural) {

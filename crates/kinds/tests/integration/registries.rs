@@ -1,5 +1,5 @@
-//! What upstream's registries do with a kind beside its own checks: what a write of the status leaves alone, how often
-//! metadata are checked, what is warned of.
+//! The behavior of upstream's registries beyond validation: the fields that a status write preserves, how often
+//! metadata is validated, and warnings.
 
 use kinds::{Context, Resource};
 use object::{Value, json};
@@ -14,7 +14,7 @@ fn parse(text: &str) -> Value {
 
 const CONTEXT: Context<'static> = Context { now: jiff::Timestamp::UNIX_EPOCH, user: None };
 
-/// The errors of a write, with how often each is told.
+/// Returns the errors of a write, with the number of times that each is reported.
 fn count(errors: &[object::field::FieldError]) -> Vec<(String, usize)> {
     let mut out: Vec<(String, usize)> = Vec::new();
     for text in errors.iter().map(ToString::to_string) {
@@ -173,7 +173,7 @@ fn warnings_are_upstreams() {
         ("jobs", indexed(10_001), Some(indexed(10_001)), vec![]),
         ("cronjobs", plain.clone(), None, vec![hides.clone()]),
         ("cronjobs", plain.clone(), Some(plain.clone()), vec![]),
-        // A new generation says it again, whatever changed.
+        // Every new generation repeats the warning.
         ("cronjobs", cron(2, "1 * * * *", POINTLESS), Some(plain), vec![hides]),
         ("cronjobs", cron(1, "TZ=UTC * * * * *", "{}"), Some(cron(1, "TZ=UTC * * * * *", "{}")), vec![zone.into()]),
         ("statefulsets", claim.into(), None, vec![format!("spec.volumeClaimTemplates[0].{fraction}")]),

@@ -138,7 +138,7 @@ proptest! {
                     if let Some(convert) = version.convert {
                         (convert.from_stored)(&mut made);
                     }
-                    // What was finished is finished: doing it again changes nothing.
+                    // Finishing is idempotent.
                     let mut again = made.clone();
                     if version.convert.is_none() {
                         resource.finish(&mut again);
@@ -151,7 +151,7 @@ proptest! {
     }
 }
 
-/// Asks all that plugins ask, whatever the object is.
+/// Runs all admission functions on an arbitrary object.
 fn admit(resource: &kinds::Resource, object: &mut Value, others: &[Value], now: jiff::Timestamp) {
     use kinds::admission::{additions, limits, pod_security, quota, service_account};
     additions::tolerate(object);

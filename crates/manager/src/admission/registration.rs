@@ -11,11 +11,11 @@ use tenancy::internal::{SCOPE_DIGEST, scope_digest};
 pub const MUTATING: Resource = known("mutatingwebhookconfigurations", "MutatingWebhookConfiguration");
 /// ValidatingWebhookConfigurations.
 pub const VALIDATING: Resource = known("validatingwebhookconfigurations", "ValidatingWebhookConfiguration");
-/// What both registrations are called.
+/// The name of both webhook configurations.
 pub const NAME: &str = "stanchion-manager";
-/// Where changes are asked for.
+/// The path of the mutating webhook.
 pub const MUTATE_PATH: &str = "/mutate";
-/// Where verdicts are asked for.
+/// The path of the validating webhook.
 pub const VALIDATE_PATH: &str = "/validate";
 /// The start of the path at which trust is recorded. A secret token follows.
 pub(crate) const TRUST_PATH: &str = "/trust/";
@@ -59,9 +59,10 @@ impl Endpoint {
     }
 }
 
-/// The registrations: `authorities` (PEM) sign the webhooks' certificate, `user` is whom the manager is to the server. What is
-/// protected stays so while no manager answers: such writes are refused then, but not those of the cluster's own controllers.
-/// With `authenticates`, who declares Applications is written down.
+/// Returns the webhook configurations. `authorities` (PEM) sign the webhooks' certificate, and `user` is the manager's
+/// user on the server. Protection fails closed: while no manager responds, writes to protected objects are rejected,
+/// except those of the cluster's own controllers. With `authenticates`, the user who declares an Application is
+/// recorded.
 pub fn registrations(
     endpoint: &Endpoint,
     authorities: &str,

@@ -1,4 +1,4 @@
-//! AdmissionReviews (`admission.k8s.io/v1`): what an API server asks a webhook, and the answers.
+//! AdmissionReviews (`admission.k8s.io/v1`): the requests of an API server to a webhook, and their responses.
 
 use super::{Admission, Context, Request};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -6,10 +6,10 @@ use jiff::Timestamp;
 use object::{Map, Status, Value, json, map};
 use tenancy::internal::{Rejection, restoration_warning};
 
-/// What a webhook is asked for.
+/// The admission phase of a webhook call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// What is to change in the object.
+    /// Mutates the object.
     Mutate,
     /// Whether the write may happen.
     Validate,
@@ -83,12 +83,12 @@ fn response(review: &Review<'_>, result: Result<Vec<Value>, Rejection>, warnings
     answer.into()
 }
 
-/// Who asks for the write that a review is about.
+/// Returns the user who sent the write under review.
 pub fn user(review: &Value) -> &str {
     text(review, &["request", "userInfo", "username"])
 }
 
-/// Whether an answer refuses the write.
+/// Returns whether a response denies the write.
 pub fn is_refusal(answer: &Value) -> bool {
     answer.at(&["response", "allowed"]).and_then(Value::as_bool) == Some(false)
 }

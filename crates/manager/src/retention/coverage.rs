@@ -34,8 +34,8 @@ fn is_declared(volume: &Value) -> bool {
     is_managed && volume.annotation(PROVISIONED_BY).is_none()
 }
 
-/// Returns whether a claim is the scratch space of a Pod. The name tells it from a claim that a StatefulSet has handed to
-/// a Pod when it scaled down.
+/// Returns whether a claim is the scratch space of a Pod. The name distinguishes it from a claim that a StatefulSet has
+/// handed to a Pod when it scaled down.
 fn is_ephemeral(claim: &Value) -> bool {
     let owners = claim.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
     let pods = owners.iter().filter(|owner| owner.str_at(&["kind"]) == Some("Pod"));

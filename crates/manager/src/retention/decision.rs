@@ -1,4 +1,4 @@
-//! Decides what happens to a volume. In doubt, it keeps the policy `Retain`.
+//! Decides on the retention of a volume. In doubt, it keeps the policy `Retain`.
 
 use super::manifest::Manifest;
 use super::record::{Deadline, Policy, Record};
@@ -30,7 +30,7 @@ pub(super) enum Decision {
     },
 }
 
-/// Decides about a volume. `duration` is the value of `--retain-volumes`, and `is_covered` tells whether the volume's
+/// Decides about a volume. `duration` is the value of `--retain-volumes`, and `is_covered` is whether the volume's
 /// claim is a tenant's or an Application's.
 pub(super) fn decide(volume: &Volume<'_>, is_covered: bool, duration: Option<Duration>, now: Timestamp) -> Decision {
     match (volume.binding(), &volume.record) {

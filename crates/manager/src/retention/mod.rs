@@ -4,7 +4,7 @@
 //! `Retain`, and stores a record with the original policy in the same write. It sets the original policy again when the
 //! time is over, and the provisioner then deletes the volume. The manager itself never deletes one.
 //!
-//! `record` is the stored format, `volume` parses what was observed, `decision` decides, and `controller` executes.
+//! `record` is the stored format, `volume` parses the observed state, `decision` decides, and `controller` executes.
 
 mod controller;
 mod coverage;

@@ -1,4 +1,4 @@
-//! The record in the metadata of a PersistentVolume. A backup restores it, whatever happens to statuses and UIDs.
+//! The record in the metadata of a PersistentVolume. A backup restores it, even if statuses and UIDs are lost.
 
 use super::manifest::Manifest;
 use jiff::Timestamp;
@@ -17,7 +17,7 @@ const CLAIM: &str = "retention.stanchion.dev/claim";
 const EXPIRES: &str = "retention.stanchion.dev/expires";
 const RELEASED_BY: &str = "retention.stanchion.dev/released-by";
 
-/// What the manager knows about a volume that it retains.
+/// The manager's record of a volume that it retains.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Record {
     pub original_policy: Policy,

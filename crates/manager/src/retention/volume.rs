@@ -22,7 +22,7 @@ pub(super) struct Volume<'a> {
     /// Whether someone declares the policy `Retain` by server-side apply. Only a live read shows this.
     pub is_pinned: bool,
     pub reference: Option<ClaimRef<'a>>,
-    /// The claim that has the referenced name, whatever its UID.
+    /// The claim that has the referenced name, regardless of its UID.
     pub claim: Option<&'a Value>,
     /// The referenced namespace.
     pub namespace: Option<&'a Value>,

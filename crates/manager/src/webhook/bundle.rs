@@ -1,7 +1,7 @@
 //! The webhooks' certificate and the authority that signed it, as a Secret holds them for all replicas.
 //!
-//! An authority is replaced in steps, so that no call is refused: first the new one is trusted beside the old one, after a
-//! while it signs, and after a longer one the old one is forgotten.
+//! A CA is rotated in steps, so that no call fails. The new CA is first trusted alongside the old one, and starts
+//! signing after a delay. The old one is removed after a longer delay.
 
 use crate::certificates::{authority_params, names_of, server_params};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -17,14 +17,14 @@ const AUTHORITY: [Duration; 2] = [Duration::days(3650), Duration::days(365)];
 const CERTIFICATE: [Duration; 2] = [Duration::days(90), Duration::days(30)];
 /// After which time everybody trusts a new authority.
 const TRUSTED: Duration = Duration::minutes(5);
-/// After which time nobody serves a certificate of an old authority any more.
+/// The time after which no replica serves a certificate from an old CA.
 const FORGOTTEN: Duration = Duration::hours(1);
 /// How many authorities are trusted at most, if somebody has them replaced again and again.
 const TRUSTED_AT_ONCE: usize = 8;
-/// The annotation that says since when the newest authority is there, in Unix seconds.
+/// The annotation with the creation time of the newest CA, in Unix seconds.
 const SINCE: &str = "stanchion.dev/authority-since";
 
-/// What the Secret holds.
+/// The content of the Secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bundle {
     /// The authorities that are trusted, the newest one first; PEM.
@@ -39,7 +39,7 @@ pub struct Bundle {
     since: OffsetDateTime,
 }
 
-/// What of a certificate matters here.
+/// The relevant fields of a certificate.
 struct Facts {
     issuer: String,
     subject: String,
@@ -56,7 +56,7 @@ impl Bundle {
             .issue(names, now)
     }
 
-    /// What a Secret holds; nothing if that is no such bundle.
+    /// Reads the bundle in a Secret. Returns `None` if it is not valid.
     pub fn read(secret: &Value) -> Option<Self> {
         let text = |key: &str| String::from_utf8(STANDARD.decode(secret.str_at(&["data", key])?).ok()?).ok();
         let since = secret.annotation(SINCE).and_then(|s| s.parse().ok());
@@ -92,7 +92,7 @@ impl Bundle {
             .into()
     }
 
-    /// What has to take the place of this bundle by now; nothing if it is as it should be.
+    /// Returns the bundle that must replace this one now, or `None` if it is up to date.
     pub fn renewed(&self, names: &[String], now: OffsetDateTime) -> Result<Option<Self>, rcgen::Error> {
         let newest = facts(&self.authorities).into_iter().next();
         let Some(newest) = newest.filter(|a| a.ends > now && KeyPair::from_pem(&self.authority_key).is_ok()) else {
@@ -120,8 +120,8 @@ impl Bundle {
         Ok(None)
     }
 
-    /// The bundle with a new authority that is trusted beside the others; for now it serves the same certificate. It takes
-    /// the place of this one also when this one's Secret was deleted, so that no call is refused.
+    /// Returns the bundle with an additional trusted CA and the same serving certificate. It also replaces a bundle
+    /// whose Secret was deleted, so that no call fails.
     pub fn successor(&self, now: OffsetDateTime) -> Result<Self, rcgen::Error> {
         let (authority, authority_key) = authority(now)?;
         let mut authorities = authority;
@@ -153,7 +153,7 @@ impl Bundle {
 fn authority(now: OffsetDateTime) -> Result<(String, String), rcgen::Error> {
     let key = KeyPair::generate()?;
     let mut random = [0; 4];
-    // The time tells them apart nearly always.
+    // Without randomness, the time nearly always distinguishes them.
     _ = getrandom::fill(&mut random);
     let name = format!("stanchion-manager-ca@{}-{:08x}", now.unix_timestamp(), u32::from_be_bytes(random));
     let certificate = authority_params(&name, now, AUTHORITY[0]).self_signed(&key)?;
@@ -167,7 +167,7 @@ fn first(pem: &str) -> &str {
     pem.get(..end).unwrap_or(pem)
 }
 
-/// What stands in certificates; those that cannot be read are left out.
+/// Parses certificates, skipping those that are invalid.
 fn facts(pem: &str) -> Vec<Facts> {
     let all = CertificateDer::pem_slice_iter(pem.as_bytes()).filter_map(Result::ok);
     all.filter_map(|der| {

@@ -17,7 +17,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// How long a challenge may go unanswered.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// What a replica does about the configurations.
+/// A replica's action on the configurations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Correct drift, and remove a challenge.

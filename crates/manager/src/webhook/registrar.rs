@@ -45,7 +45,7 @@ pub struct Registrar {
     last: Mutex<Option<Bundle>>,
 }
 
-/// What a replica remembers between reconciliations.
+/// A replica's state between reconciliations.
 #[derive(Default)]
 struct State {
     variant: String,

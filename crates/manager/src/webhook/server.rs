@@ -24,7 +24,7 @@ use tokio::time::Instant;
 /// The size limit of a review in bytes. A review holds two versions of an object.
 const MAX_REVIEW: usize = 8 * 1024 * 1024;
 
-/// The certificate that is served now. Connections keep what they began with.
+/// The current serving certificate. Open connections keep their original one.
 #[derive(Debug, Default)]
 pub struct ServingCertificate(RwLock<Option<Arc<CertifiedKey>>>);
 
@@ -57,7 +57,7 @@ pub fn tls(served: Arc<ServingCertificate>, clients: Option<&ClientAuth>) -> Res
     Ok(config)
 }
 
-/// Answers reviews.
+/// Responds to AdmissionReviews.
 pub struct Reviewer {
     pub admission: Admission,
     pub metrics: Metrics,

@@ -22,7 +22,7 @@ use tokio::task::JoinHandle;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Up,
-    /// Connections are refused, and broke.
+    /// New connections fail, and open ones break.
     Down,
     /// Nothing ever comes back.
     Silent,
@@ -32,9 +32,9 @@ enum State {
 struct Line {
     server: InProcess,
     state: watch::Sender<State>,
-    /// What was asked for, as `METHOD PATH`, whether it was answered or not.
+    /// The requests as `METHOD PATH`, with or without a response.
     log: Mutex<Vec<String>>,
-    /// How many requests wait for an answer that does not come.
+    /// The number of requests that wait for a response that never comes.
     pending: AtomicUsize,
 }
 
@@ -43,7 +43,7 @@ impl Line {
         self.state.send_replace(state);
     }
 
-    /// What was asked for since the last call.
+    /// Returns the requests since the last call.
     fn asked(&self) -> Vec<String> {
         std::mem::take(&mut self.log.lock())
     }
@@ -64,7 +64,7 @@ impl Transport for Line {
                 State::Up => {}
             }
             let response = self.server.send(request).await?;
-            // What is open ends with the line.
+            // Open streams end when the link goes down.
             Ok(response.map(|body| -> client::Body {
                 Box::pin(body.take_until(async move { _ = state.wait_for(|state| *state != State::Up).await }))
             }))
@@ -351,7 +351,7 @@ async fn what_topologies_cannot_mean_is_told() {
         f.apply(&spec("a", "1", &format!("{{name: t, type: topology, properties: {policy}}}"))).await;
         f.app_is(message, |app| json::to_string(app).contains(message)).await;
     }
-    // A cluster that joins is what a selector waited for.
+    // A cluster that joins satisfies a waiting selector.
     f.apply(&spec("a", "1", "{name: t, type: topology, properties: {clusterLabelSelector: {tier: late}}}")).await;
     f.edit_secret("us", "{metadata: {labels: {tier: late}}}").await;
     f.is("us", "a", r#"{"k":"1"}"#).await;
@@ -471,7 +471,7 @@ spec:
         f.is("us", name, r#"{"cluster":"us","k":"small"}"#).await;
     }
     assert_eq!((f.map("us", "db").await, f.map("us", "web").await, f.map("", "web").await), (None, None, None));
-    // What is of the control plane only stays beside the application.
+    // A control-plane-only object stays in the Application's cluster.
     f.is("", "note", r#"{"of":"db"}"#).await;
     assert_eq!(f.map("eu", "note").await, None);
 }
@@ -486,7 +486,7 @@ async fn objects_in_other_clusters_are_watched_and_come_back_and_a_steady_one_is
     f.is("eu", "a", r#"{"k":"1","theirs":"1"}"#).await;
     f.of("us").api(&CONFIG_MAPS).delete("default", "a", &DeleteParams::default()).await.unwrap();
     f.is("us", "a", r#"{"k":"1"}"#).await;
-    // Each cluster has one watch, and nothing else is asked there however often the application is looked at.
+    // Each cluster has one watch and receives no other request, however often the Application is reconciled.
     f.app_is("the repair is reported", |app| condition(app, "DriftCorrected").1.contains("recreated")).await;
     f.quiet().await;
     for round in 0..5 {
@@ -503,14 +503,14 @@ async fn a_cluster_that_is_away_delays_only_itself_and_goes_on_when_it_is_back()
     f.apply(&spec("a", "1", EVERYWHERE)).await;
     f.ready().await;
     f.line("us").set(State::Down);
-    // The broken watch says so, without anybody asking for it.
+    // The broken watch reports the failure without any polling.
     let app =
         f.app_is("cluster us is reported unreachable", |app| !condition(app, "ClustersReachable").0.is_empty()).await;
     let why = "cluster us is unreachable: connection refused";
     assert_eq!(condition(&app, "ClustersReachable"), ("False".into(), why.into()));
     let app = f.app_is("us is unknown", |app| services(app).len() == 3 && services(app)[2].contains("Unknown")).await;
     assert_eq!(services(&app), [": ".to_owned(), "eu: ".to_owned(), format!("us: Unknown: {why}")]);
-    // Elsewhere it is healed and updated as ever, and what is garbage goes.
+    // Drift correction, updates and garbage collection continue in the other clusters.
     f.of("eu").api(&CONFIG_MAPS).delete("default", "a", &DeleteParams::default()).await.unwrap();
     f.is("eu", "a", r#"{"k":"1"}"#).await;
     f.line("us").asked();
@@ -553,7 +553,7 @@ async fn a_cluster_that_is_silent_holds_up_no_other() {
     f.apply(&spec("a", "1", EVERYWHERE)).await;
     f.is("eu", "a", r#"{"k":"1"}"#).await;
     f.is("", "a", r#"{"k":"1"}"#).await;
-    // The first request is still waiting for its answer.
+    // The first request is still waiting for its response.
     assert_eq!(f.line("us").asked().len(), f.line("us").pending.load(Ordering::SeqCst));
     f.app_is("cluster us is reported unreachable", |app| json::to_string(app).contains("no response within 10 s"))
         .await;
@@ -601,7 +601,7 @@ async fn a_lost_cluster_is_let_go_by_detaching_it() {
     let f = Fixture::new().await;
     f.apply(&spec("a", "1", EVERYWHERE)).await;
     f.ready().await;
-    // Its Secret alone says nothing about what is there.
+    // Deleting its Secret reveals nothing about the objects in the cluster.
     f.delete_secret("us").await;
     // Secrets and Applications reach the controller through different watches.
     f.app_is("the cluster is unregistered", |app| !condition(app, "ClustersReachable").0.is_empty()).await;
@@ -634,7 +634,7 @@ async fn a_renamed_cluster_keeps_what_it_has() {
     f.app_is("america is where it is", |app| services(app).contains(&"america: ".to_owned())).await;
     records::rewrite(&f.hub, "us", Some("america")).await.unwrap();
     f.delete_secret("us").await;
-    // The specification still says us, and means america.
+    // The spec still names us, which now means america.
     f.apply(&spec("a", "2", "{name: t, type: topology, properties: {clusters: [eu, us]}}")).await;
     f.is("us", "a", r#"{"k":"2"}"#).await;
     let app = f.ready().await;
@@ -651,7 +651,7 @@ async fn another_credential_makes_another_connection() {
     let f = Fixture::new().await;
     f.apply(&spec("a", "1", EVERYWHERE)).await;
     f.ready().await;
-    // An endpoint that nobody answers, then the right one again ("https://us").
+    // An unreachable endpoint, and then the right one again ("https://us").
     f.edit_secret("us", "{data: {endpoint: aHR0cHM6Ly9ub3doZXJl}}").await;
     let told = "cluster us: no line to https://nowhere";
     f.app_is("what is wrong is told", |app| condition(app, "ClustersReachable").1 == told).await;

@@ -1,5 +1,5 @@
-//! What one tenant declares, however much, slow or wrong, keeps nobody else waiting. The server holds back its writes until
-//! everybody else is served: what counts is the order, not the time.
+//! One tenant's declarations never delay others, however large, slow or invalid they are. The server holds back that
+//! tenant's writes until all others are served, so the tests depend on order and not on time.
 
 use crate::common::{Fixture, HELD, TR, tr};
 use object::Value;
@@ -7,7 +7,7 @@ use object::Value;
 /// How much one tenant declares at once: more than there are workers.
 const MANY: usize = 40;
 
-/// A template in a namespace, whose permits need nobody.
+/// Creates a namespaced template whose permits need no approval.
 async fn template(f: &Fixture, namespace: &str, annotation: &str) {
     f.apply(&format!("{{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermitTemplate, metadata: {{name: t, namespace: {namespace}}}, spec: {{approvals: {{auto: true}}, resources: [{{targets: [{{apiVersion: v1, kind: ConfigMap, metadata: {{name: 'p-{{{{ .request.name }}}}', annotations: {{{annotation}: x}}}}}}]}}]}}}}")).await;
     f.ready("capsule.clastix.io/v1beta2/ResourcePermitTemplate", namespace, "t", "True", "").await;
@@ -71,7 +71,7 @@ async fn a_tenant_whose_writes_hang_keeps_no_other_waiting() {
 #[tokio::test(start_paused = true)]
 async fn a_tenant_with_nothing_but_errors_keeps_no_other_waiting() {
     let f = Fixture::new().await;
-    // Each fails as soon as it is looked at, and wants to be looked at each second; so does what they wait for.
+    // Each fails immediately and is requeued every second, and so is its dependency.
     for i in 0..100 {
         let spec = format!(
             "resyncPeriod: 1s\ndependsOn: [{{name: bad-{}}}]\nresources:\n- generators: [{{template: '{{{{ fail \"no\" }}}}'}}]",

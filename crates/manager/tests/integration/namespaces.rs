@@ -1,4 +1,4 @@
-//! Namespaces of tenants: who may make them, whose they are, and what is in them.
+//! The namespaces of tenants: who may create them, their ownership, and their content.
 
 use crate::common::{Fixture, HELD, TR, tr};
 use client::Client;
@@ -10,7 +10,7 @@ async fn make(who: &Client, name: &str, tenant: Option<&str>) -> client::Result<
     make_with(who, name, tenant, client::WriteParams::default()).await
 }
 
-/// What would be answered.
+/// Returns the response to a dry run.
 async fn try_out(who: &Client, name: &str, tenant: Option<&str>) -> client::Result<Value> {
     make_with(who, name, tenant, client::WriteParams { dry_run: true, ..client::WriteParams::default() }).await
 }
@@ -46,7 +46,7 @@ async fn namespaces_go_to_the_tenants_of_their_makers() {
         let error = make(&owner, "other", Some(tenant)).await.unwrap_err();
         assert!(error.is_forbidden() && error.to_string().contains(why), "{error}");
     }
-    // Somebody who owns nothing makes namespaces of nobody, but none for others.
+    // A user without a tenant can create unowned namespaces, but none for a tenant.
     let rbac = "apiVersion: rbac.authorization.k8s.io/v1, metadata: {name: namespaces}";
     f.apply(&format!(
         "{{{rbac}, kind: ClusterRole, rules: [{{apiGroups: [''], resources: [namespaces], verbs: ['*']}}]}}"
@@ -63,7 +63,7 @@ async fn namespaces_go_to_the_tenants_of_their_makers() {
         let error = api.patch("", name, &patch, &client::PatchParams::default()).await.unwrap_err();
         assert!(error.to_string().contains("is changed by administrators only"), "{error}");
     }
-    // Whoever writes a namespace as a whole leaves it where it belongs.
+    // A full update of a namespace leaves it in its tenant.
     let mut whole = mine.clone();
     whole.remove_at(&["metadata", "ownerReferences"]);
     whole.remove_at(&["metadata", "resourceVersion"]);
@@ -72,7 +72,7 @@ async fn namespaces_go_to_the_tenants_of_their_makers() {
     // An administrator may do everything.
     let admin = f.client.acting_as("root", &["system:masters"]);
     assert_eq!(owners(&make(&admin, "given", Some("wind")).await.unwrap()), ["wind"]);
-    // What joins a tenant, moves to another or leaves belongs to whom its label says.
+    // A namespace that joins, changes or leaves a tenant belongs to the tenant in its label.
     let api = admin.api(&client::resources::NAMESPACES);
     for (tenant, expected) in
         [(Value::from("solar"), vec!["solar"]), ("wind".into(), vec!["wind"]), (Value::Null, vec![])]
@@ -95,7 +95,7 @@ async fn owners_of_several_tenants_say_which_and_limits_hold() {
     for name in ["one", "two"] {
         f.ready(tenant, "", name, "True", "").await;
     }
-    // What admission knows may be a moment old.
+    // Admission's cache may be slightly stale.
     let refused = async |name: &str, wanted: Option<&str>, why: &str| {
         let attempt =
             async || try_out(&carol, name, wanted).await.map_or_else(|error| error.to_string(), |_| "made".to_owned());

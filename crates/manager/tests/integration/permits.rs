@@ -17,12 +17,12 @@ pub async fn request(f: &Fixture, name: &str, more: &str) {
     soon(async || try_request(f, name, more).await).await;
 }
 
-/// What is forbidden for a moment is accepted soon.
+/// Retries a request that is briefly forbidden until it is accepted.
 async fn soon(ask: impl AsyncFn() -> client::Result<Value>) {
     test_kit::once_allowed(ask).await.unwrap();
 }
 
-/// Asks as bob.
+/// Requests a permit as bob.
 async fn try_request(f: &Fixture, name: &str, more: &str) -> client::Result<Value> {
     let bob = f.client.acting_as("bob", &["system:masters"]);
     f.apply_as(&bob, &format!("{{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermit, metadata: {{name: {name}, namespace: solar-a}}, spec: {{template: {{kind: ResourcePermitTemplate, name: t}}, requester: {{name: somebody-else, type: System}}{more}}}}}")).await
@@ -191,7 +191,7 @@ async fn statuses_are_written_by_reviewers_only_as_the_table_allows() {
     try_move(&alice, "p", "{phase: Approved, active: {from: '2020-01-01T00:00:00Z'}}").await.unwrap();
     let active = phase(&f, "p", "Active").await;
     assert_ne!(active.str_at(&["status", "active", "from"]), Some("2020-01-01T00:00:00Z"));
-    // What is active must expire before it can be deleted, and what it made is nobody else's.
+    // An active permit must expire before it can be deleted, and others cannot touch its objects.
     let permits = alice.api(&manager::kinds::PERMITS);
     let error = permits.delete("solar-a", "p", &client::DeleteParams::default()).await.unwrap_err();
     assert!(error.to_string().contains("a permit in phase Active must expire first"), "{error}");
@@ -222,7 +222,7 @@ async fn templates_say_whether_they_are_right_and_where_they_count() {
     .await;
     let broken = f.try_apply("{apiVersion: capsule.clastix.io/v1beta2, kind: GlobalResourcePermitTemplate, metadata: {name: g}, spec: {resources: [{template: '{{ end }}'}]}}").await.unwrap_err();
     assert!(broken.to_string().contains("unexpected {{end}}"), "{broken}");
-    // A permit of the global template may reach other namespaces, and what is cluster-scoped.
+    // A permit of the global template may target other namespaces and cluster-scoped objects.
     apply("{resources: [{targets: [{apiVersion: v1, kind: ConfigMap, metadata: {name: far, namespace: wind-a}}, {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: 'wide'}, rules: []}]}], approvals: {auto: true}}").await;
     f.ready(global, "", "g", "True", "").await;
     soon(async || {
@@ -245,7 +245,7 @@ async fn a_permit_goes_with_its_namespace_and_is_kept_as_long_as_was_said_otherw
     template(&f, &spec).await;
     request(&f, "p", ", params: {name: x}").await;
     let active = phase(&f, "p", "Active").await;
-    // Ended early, it is kept until when it said.
+    // After an early expiry, it is retained until the time that it specified.
     move_to(&f, "p", "{phase: Expired}").await;
     f.gone("solar-a", "cm-x").await;
     let expired = phase(&f, "p", "Expired").await;

@@ -22,7 +22,7 @@ const CLAIMS: Resource = Resource::known(GROUP, "v1beta2", "resourcepoolclaims",
 const QUOTA: &str = "capsule-pool-p";
 const NAMESPACE_COUNT: i64 = 3;
 const RESOURCES: [&str; 2] = ["pods", "services"];
-/// What each namespace has of each resource without a claim.
+/// The amount of each resource that a namespace has without a claim.
 const DEFAULT: i64 = 1;
 const WATCHED: [&str; 4] = ["/resourcepools?", "/resourcepoolclaims?", "/resourcequotas?", "/namespaces?"];
 

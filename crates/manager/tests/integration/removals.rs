@@ -19,7 +19,7 @@ pub fn password(policy: &str) -> String {
     format!("{{policy: {{condition: 'object == null', {policy}}}, generators: [{{template: '{template}'}}]}}")
 }
 
-/// Lets the manager finish whatever it is going to do. The clock of the test is simulated.
+/// Lets the manager finish all pending work. The clock of the test is simulated.
 pub async fn settle() {
     tokio::time::sleep(Duration::from_secs(40)).await;
 }

@@ -23,7 +23,7 @@ async fn tenants_say_which_namespaces_they_have_and_owners_get_their_roles() {
     let mut roles: Vec<_> = all.iter().map(|b| b.str_at(&["roleRef", "name"]).unwrap()).collect();
     roles.sort_unstable();
     assert_eq!(roles, ["admin", "capsule-namespace-deleter"]);
-    // What others delete comes back.
+    // Deleted objects are recreated.
     let name = all[0].name();
     f.client.api(&bindings).delete("solar-b", name, &client::DeleteParams::default()).await.unwrap();
     f.until("rbac.authorization.k8s.io/v1/RoleBinding", "solar-b", name, |b| {
@@ -61,12 +61,12 @@ async fn raw_items_and_generators_reach_every_namespace_of_the_tenant_and_only_t
     f.there("solar-c", "cm").await;
     f.namespace("solar-b", "wind").await;
     f.gone("solar-b", "cm").await;
-    // What others change or delete is put back.
+    // Changes and deletions by others are corrected.
     f.delete("ConfigMap", "solar-a", "cm").await;
     f.there("solar-a", "cm").await;
     f.merge("ConfigMap", "solar-a", "cm", "data: {ns: hacked}").await;
     f.until("ConfigMap", "solar-a", "cm", |o| o.is_some_and(|o| data(o, "ns") == Some("solar-a"))).await;
-    // What is no longer declared goes, and everything with its parent.
+    // Objects that are no longer declared are deleted, and all objects are deleted with their parent.
     f.merge(TR, "solar-a", "r", &format!("spec: {{resources: [{{rawItems: [{MAP}]}}]}}")).await;
     f.gone("solar-a", "gen").await;
     f.delete(TR, "solar-a", "r").await;
@@ -116,7 +116,7 @@ async fn global_resources_select_tenants_and_know_three_scopes() {
     ))
     .await;
     f.ready(GTR, "", "placeless", "False", "requires metadata.namespace").await;
-    // A tenant that is no longer selected loses what it got.
+    // A tenant that is no longer selected loses its objects.
     f.merge("capsule.clastix.io/v1beta2/Tenant", "", "wind", "metadata: {labels: {energy: null}}").await;
     f.gone("wind-a", "cm").await;
     f.until(GTR, "", "ns", |o| {
@@ -190,7 +190,7 @@ async fn service_accounts_do_the_work_and_need_the_rights() {
     f.apply("{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: runner}, roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}, subjects: [{kind: ServiceAccount, name: runner, namespace: solar-a}]}").await;
     f.ready(TR, "solar-a", "r", "True", "").await;
     f.there("solar-b", "cm").await;
-    // The configuration gives an account to those that name none.
+    // The configuration provides a ServiceAccount for those that name none.
     f.apply("{apiVersion: capsule.clastix.io/v1beta2, kind: CapsuleConfiguration, metadata: {name: default}, spec: {impersonation: {tenantDefaultServiceAccount: default}}}").await;
     f.apply(&tr("powerless", "resources:\n- rawItems: [{apiVersion: v1, kind: ConfigMap, metadata: {name: other}}]"))
         .await;

@@ -1,8 +1,8 @@
 //! JSON, read and written as the API server's Go libraries do it.
 //!
-//! Reading keeps integers apart from floats, lets the last of repeated keys win, replaces broken UTF-8 by U+FFFD and
-//! words its errors as Go's `encoding/json` does. [`parse_strict`] also tells which keys were repeated; [`ordered`]
-//! keeps the members in the order of the text.
+//! Parsing distinguishes integers from floats, lets the last duplicate key win, replaces invalid UTF-8 with U+FFFD, and
+//! words its errors like Go's `encoding/json`. [`parse_strict`] also reports duplicate keys, and [`ordered`] preserves
+//! the order of the fields.
 
 pub mod ordered;
 
@@ -83,7 +83,7 @@ impl<'t> Reader<'t> {
         }
     }
 
-    /// Refuses what follows the value.
+    /// Rejects any input after the value.
     fn end_of_document(&mut self) -> Result<(), Error> {
         self.skip_space();
         if self.at < self.text.len() {
@@ -146,7 +146,7 @@ impl<'t> Reader<'t> {
         Ok(Value::Array(self.items.split_off(first)))
     }
 
-    /// Goes into a collection; tells whether there is anything in it before the bracket that ends it.
+    /// Enters a collection, and returns whether it has content before its closing bracket.
     // The steps of reading a collection are functions, and the loop over them is not: it recurses, and stacks are small.
     #[inline]
     fn enter(&mut self, end: u8) -> Result<bool, Error> {
@@ -182,7 +182,7 @@ impl<'t> Reader<'t> {
         Ok(key)
     }
 
-    /// Goes over what stands behind a member or item; tells whether another one follows.
+    /// Consumes the separator after a field or item, and returns whether another one follows.
     #[inline]
     fn another(&mut self, end: u8, place: &str) -> Result<bool, Error> {
         self.skip_space();

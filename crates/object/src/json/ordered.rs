@@ -1,5 +1,4 @@
-//! JSON with everything that the text says and a [`Value`](crate::Value) does not: the order of the members, the
-//! repeated ones, how a number is written.
+//! JSON with the details that a [`Value`](crate::Value) loses: field order, duplicate keys and the notation of numbers.
 
 use super::{Error, Reader};
 use crate::{Told, Value, go};
@@ -7,7 +6,7 @@ use compact_str::CompactString;
 use std::collections::HashSet;
 use std::fmt::Write;
 
-/// How many repeated keys are told at most, as upstream.
+/// The maximum number of reported duplicate keys, as upstream.
 const MAX_REPEATED: usize = 100;
 
 /// A JSON value as it stands in a text.
@@ -40,7 +39,7 @@ impl<'t> Ordered<'t> {
         found.told.into_vec()
     }
 
-    /// Go's word for what this is.
+    /// Returns Go's name for this type.
     pub fn kind(&self) -> &'static str {
         match self {
             Ordered::Object(_) => "object",

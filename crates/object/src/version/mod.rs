@@ -1,6 +1,6 @@
-//! The Kubernetes version that this process behaves as, and what depends on it.
+//! The Kubernetes version that this process emulates, and the behavior that depends on it.
 //!
-//! Rules never compare version numbers. They ask for a [`Behavior`], or for a feature gate with [`gate_enabled`].
+//! Rules never compare version numbers. They test a [`Behavior`], or a feature gate with [`gate_enabled`].
 
 mod behaviors;
 mod gates;

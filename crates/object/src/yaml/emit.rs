@@ -77,7 +77,7 @@ fn write_block(out: &mut String, value: &Value, margins: Margins) {
     }
 }
 
-/// What follows a key and its colon.
+/// Writes the value after a key and its colon.
 fn write_member(out: &mut String, value: &Value, margins: Margins, column: usize) {
     match value {
         Value::Object(members) if !members.is_empty() => {

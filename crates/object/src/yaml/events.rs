@@ -13,7 +13,7 @@ pub(super) enum Event<'t> {
 
 const EMPTY: Event<'static> = Event::Scalar { text: String::new(), style: ScalarStyle::Plain, anchor: None, tag: None };
 
-/// What the parser expects next.
+/// The next element that the parser expects.
 #[derive(Clone, Copy)]
 enum Expect {
     Document,

@@ -1,6 +1,6 @@
-//! A quick reader of the YAML that people and programs mostly write: block mappings and sequences of plain and quoted
-//! scalars, literal blocks, flow collections on a line. Whatever is more than that it gives back unread, complaints and
-//! errors above all, so that there is one place where these are worded.
+//! A fast parser for common YAML: block mappings and sequences of plain and quoted scalars, literal blocks, and
+//! single-line flow collections. It leaves anything else to the full parser, especially warnings and errors, so that
+//! these are worded in one place.
 
 use super::Key;
 use super::scalar::{ScalarStyle, key_name, scalar};
@@ -9,10 +9,10 @@ use compact_str::CompactString;
 
 /// Deeper nesting is left to the other reader.
 const MAX_DEPTH: usize = 64;
-/// Longer keys are left to the other reader, which refuses some.
+/// Longer keys are left to the full parser, which rejects some.
 const MAX_KEY: usize = 1000;
 
-/// Reads documents of a text. Every method gives `None` where the text is unusual; nothing more can be read then.
+/// Reads the documents of a text. Every method returns `None` for unusual input, after which nothing more can be read.
 pub(super) struct Fast<'t> {
     text: &'t str,
     bytes: &'t [u8],
@@ -27,7 +27,7 @@ pub(super) struct Fast<'t> {
     ended: bool,
 }
 
-/// What lay between a line with content and the next one.
+/// The text between two lines with content.
 #[derive(Default)]
 struct Gap {
     blank_lines: usize,
@@ -133,7 +133,7 @@ impl<'t> Fast<'t> {
         self.find_content(&mut gap)
     }
 
-    /// Goes to the next line with content, whatever is left of this one.
+    /// Skips the rest of this line and advances to the next one with content.
     fn next_line(&mut self) -> Option<Gap> {
         let mut gap = Gap { has_comment: self.byte() == Some(b'#'), ..Gap::default() };
         self.ended = false;
@@ -323,7 +323,7 @@ impl<'t> Fast<'t> {
         scalar(if folded.is_empty() { first } else { &folded }, ScalarStyle::Plain, None).ok()
     }
 
-    /// What is left of the line, without its comment, and what comes before the next line.
+    /// Returns the rest of the line without its comment, and the gap before the next line.
     fn plain_line(&mut self) -> Option<(&'t str, Gap)> {
         let (start, end) = (self.at, self.line_end());
         let line = self.text.get(start..end)?;
@@ -510,7 +510,7 @@ impl<'t> Fast<'t> {
         }
     }
 
-    /// Skips what may be between the parts of a flow collection.
+    /// Skips the whitespace between the parts of a flow collection.
     fn flow_space(&mut self, is_root: bool) -> Option<()> {
         self.skip_spaces();
         while self.byte() == Some(b'\n') {

@@ -100,7 +100,8 @@ fn plain_json(text: &str) -> Option<Value> {
     (repeated.is_empty() && !holds_float(&value)).then_some(value)
 }
 
-/// Marks what JSON and YAML may read differently: all but printable ASCII, escapes, and what may be a merge key.
+/// Marks the bytes that JSON and YAML may read differently: anything but printable ASCII, escapes, and possible merge
+/// keys.
 #[inline(always)]
 fn may_differ(word: u64) -> u64 {
     let other = scan::below(word, b' ') | scan::equal(word, 0x7f) | word & scan::every(0x80);
@@ -151,7 +152,7 @@ struct Reader<'t> {
     aliased: usize,
     anchored: usize,
     first_line: usize,
-    /// The line of each value by path, when somebody asked for it.
+    /// The line of each value by path, if requested.
     lines: Option<BTreeMap<Vec<String>, usize>>,
     path: Vec<String>,
 }
@@ -467,7 +468,7 @@ mod tests {
         let (value, repeated) = parse_strict(b"a: 1\nb: 2\na: 3").unwrap();
         assert_eq!(json::to_string(&value), r#"{"a":3,"b":2}"#);
         assert_eq!(repeated, ["line 3: key \"a\" already set in map"]);
-        // Go tells the line of the value, when it has read the value.
+        // Go reports the line of the value, after it has read the value.
         let (_, repeated) = parse_strict(b"a: 1\na:\n  b:\n    - 1\n  b:\n\n    - 2\n").unwrap();
         assert_eq!(repeated, ["line 7: key \"b\" already set in map", "line 3: key \"a\" already set in map"]);
     }

@@ -1,4 +1,4 @@
-//! What scalars mean in YAML 1.1 as Go's yaml package reads them.
+//! The meaning of scalars in YAML 1.1, as Go's yaml package reads them.
 
 use super::Key;
 use crate::{Value, go, json};
@@ -25,7 +25,7 @@ pub(super) fn key_name(text: &str, style: ScalarStyle, tag: Option<&str>) -> Res
     }))
 }
 
-/// What a scalar means.
+/// Returns the value of a scalar.
 pub(super) fn scalar(text: &str, style: ScalarStyle, tag: Option<&str>) -> Result<Value, String> {
     let core = tag.and_then(|tag| tag.strip_prefix("!!").or_else(|| tag.strip_prefix("tag:yaml.org,2002:")));
     match core {
@@ -65,7 +65,7 @@ fn binary(text: &str) -> Result<Value, String> {
     Ok(Value::String(CompactString::from_utf8_lossy(&bytes)))
 }
 
-/// What a plain scalar means in YAML 1.1 as Go's yaml package reads it.
+/// Resolves a plain scalar in YAML 1.1 as Go's yaml package does.
 fn resolve(text: &str) -> Result<Value, String> {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => return Ok(Value::Null),

@@ -14,7 +14,7 @@ pub fn apply<S: Schema>(original: Map, patch: Map, schema: &S) -> Result<Map, Er
     merge_map(original, patch, schema, Mode::Apply)
 }
 
-/// What a merge is for.
+/// The purpose of a merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
     /// The patch changes an object: its directives are carried out.
@@ -84,7 +84,7 @@ pub(super) fn merge_list_member<S: Schema>(
     mode: Mode,
 ) -> Result<Vec<Value>, Error> {
     let (_, strategy) = member.strategies()?;
-    // What is to be deleted is deleted, however the list is merged otherwise.
+    // Deletions apply regardless of the list's merge strategy.
     if strategy != super::MERGE && !is_deletion {
         return Ok(patch);
     }
@@ -169,7 +169,7 @@ fn delete_from_lists<S: Schema>(original: &mut Map, patch: &mut Map, schema: &S)
                 let member = schema.member(key, Shape::List)?;
                 *own = merge_list_member(std::mem::take(own), deletions, &member, true, Mode::Apply)?;
             }
-            // Of another type than what is there, or nothing there to delete from: no effect.
+            // It has no effect if the types differ or there is nothing to delete from.
             _ => {}
         }
     }

@@ -18,9 +18,10 @@ pub fn two_way<S: Schema>(original: &Map, modified: &Map, schema: &S) -> Result<
     diff_maps(original, modified, schema, Options { element_order: true, ..Options::default() })
 }
 
-/// The patch of a client-side apply: takes away what `original` (the configuration applied last) has and `modified`
-/// (the new one) has not, sets what differs between `current` (the live object) and `modified`, leaves alone what only
-/// `current` has. Unless `overwrite`, it is an error if the patch changes what was changed in `current` since.
+/// Returns the patch of a client-side apply. It removes the fields that are in `original` (the last applied
+/// configuration) but not in `modified` (the new one), and sets those that differ between `current` (the live object)
+/// and `modified`. Fields that only `current` has are retained. Without `overwrite`, it fails if the patch changes a
+/// field that has since changed in `current`.
 pub fn three_way<S: Schema>(
     original: &Map,
     modified: &Map,
@@ -48,16 +49,16 @@ pub fn three_way<S: Schema>(
     Ok(patch)
 }
 
-/// What goes into a patch.
+/// The content to include in a patch.
 #[derive(Clone, Copy, Default)]
 struct Options {
-    /// Say the order of lists.
+    /// Whether to include the order of lists.
     element_order: bool,
-    /// Leave out what is new or different.
+    /// Whether to omit additions and changes.
     no_changes: bool,
-    /// Leave out what is gone.
+    /// Whether to omit deletions.
     no_deletions: bool,
-    /// Say which members stay.
+    /// Whether to list the retained keys.
     retain_keys: bool,
 }
 
@@ -237,7 +238,7 @@ fn diff_scalars(original: &[Value], modified: &[Value], merge_key: &str, options
         list
     };
     let (old, new) = (sorted(original), sorted(modified));
-    // Upstream sorts the original in place and then asks whether it equals the modified list.
+    // Upstream sorts the original in place and then compares it with the modified list.
     let is_changed = old != modified;
     let (mut old, mut new) = (old.into_iter().peekable(), new.into_iter().peekable());
     let (mut additions, mut deletions) = (Vec::new(), Vec::new());

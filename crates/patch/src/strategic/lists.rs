@@ -7,21 +7,21 @@ use object::{Value, go, json};
 use super::apply::{Mode, merge_map};
 use super::{DELETE, DIRECTIVE, ELEMENT_ORDER, Error, GO_MAP, MERGE, REPLACE, Schema, is_same_type};
 
-/// What the items of a list are.
+/// The type of a list's items.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ItemKind {
     Objects,
     Scalars,
 }
 
-/// A value by which items are told apart. Values of different types are never the same.
+/// A value that identifies an item. Values of different types are never equal.
 #[derive(PartialEq, Eq, Hash)]
 pub(super) enum Identity {
     Null,
     Bool(bool),
     Int(i64),
     Text(String),
-    /// Floats and what upstream cannot compare, by their JSON.
+    /// The JSON of a float, or of a value that upstream cannot compare.
     Other(String),
 }
 
@@ -97,8 +97,8 @@ impl<S: Schema> Lists<'_, S> {
         in_order(merged, &order, &keys, self.merge_key, kind)
     }
 
-    /// Carries out the directives among the patch's items; gives the list without what they delete, and the patch
-    /// without them.
+    /// Executes the directives among the patch's items. Returns the list without the deleted items, and the patch
+    /// without the directives.
     fn special_items(&self, mut original: Vec<Value>, patch: Vec<Value>) -> Result<(Vec<Value>, Vec<Value>), Error> {
         let mut plain = Vec::with_capacity(patch.len());
         let mut deleted = HashSet::new();
@@ -159,8 +159,8 @@ impl<S: Schema> Lists<'_, S> {
     }
 }
 
-/// Orders a merged list: what `order` names in its order, the rest in `server_order`, woven together by
-/// `server_order` where both are in it.
+/// Orders a merged list. The items in `order` follow that order and the rest follow `server_order`. The two sequences
+/// are interleaved by `server_order` where it contains both items.
 pub(super) fn in_order(
     merged: Vec<Value>,
     order: &[Value],

@@ -1,8 +1,8 @@
 //! Strategic merge patch: a merge patch that knows from the object's type how its lists are merged.
 //!
-//! Directives in the patch say more: `$patch: replace | delete` in an object or an item of a list,
-//! `$retainKeys: [...]` to clear all other members, `$deleteFromPrimitiveList/NAME: [...]` to take scalars out of a
-//! list, `$setElementOrder/NAME: [...]` to order one.
+//! A patch can contain directives: `$patch: replace | delete` in an object or a list item, `$retainKeys: [...]` to
+//! clear all other fields, `$deleteFromPrimitiveList/NAME: [...]` to remove scalars from a list, and
+//! `$setElementOrder/NAME: [...]` to order one.
 
 mod apply;
 mod conflicts;
@@ -24,17 +24,16 @@ const RETAIN_KEYS: &str = "$retainKeys";
 const DELETE_FROM_LIST: &str = "$deleteFromPrimitiveList";
 const ELEMENT_ORDER: &str = "$setElementOrder";
 
-/// What a type says about patching its members. Made for the type of an object, then asked down the patch.
+/// The patch rules for the fields of a type. It is created for the type of an object, and then followed down the patch.
 pub trait Schema: Sized {
-    /// The member `name` of this type, which holds an object (the answer's schema is that object's) or a list (the
-    /// answer's schema is that of its items).
+    /// Returns the field `name` of this type. The returned schema is that of the field's object, or of its list items.
     fn member(&self, name: &str, shape: Shape) -> Result<Member<Self>, Error>;
 
     /// The name of Go's kind of type: `struct`, `map`, `string`, …; part of an error.
     fn go_kind(&self) -> &str;
 }
 
-/// What values a patch and its target hold at a member.
+/// The shape of a field's values in a patch and its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
     /// Objects.
@@ -43,14 +42,14 @@ pub enum Shape {
     List,
 }
 
-/// What a type says about patching one of its members.
+/// The patch rules for one field of a type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member<S> {
     /// The type of the member, or of its items where it is a list.
     pub schema: S,
     /// `patchStrategy` as declared: `merge`, `replace`, `retainKeys`, two of them with a comma between, or nothing.
     pub strategy: String,
-    /// `patchMergeKey`: the member that tells a list's items apart; empty if there is none.
+    /// `patchMergeKey`: the field that identifies a list's items. It is empty if there is none.
     pub merge_key: String,
 }
 
@@ -68,14 +67,14 @@ impl<S> Member<S> {
     }
 }
 
-/// Whose fault an error is, which decides the status of the answer.
+/// The cause of an error, which determines the response status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorKind {
     /// The patch is malformed: 400.
     BadPatch,
     /// The patch cannot be carried out: 422, without the text.
     Unprocessable,
-    /// Everything else, which the API server answers with 500.
+    /// Any other error, for which the API server returns 500.
     Internal,
 }
 
@@ -108,7 +107,8 @@ impl Error {
         Self::internal(format!("merging an object in json but data type is not struct, instead is: {go_kind}"))
     }
 
-    /// For [`Schema::member`]: a list is asked for and the member is none; `go_kind` is that of the type asked.
+    /// Returns the error for [`Schema::member`] if a list is requested and the field is not one. `go_kind` is the kind
+    /// of the queried type.
     pub fn not_a_list(go_kind: &str) -> Self {
         Self::internal(format!("expected slice or array type, but got: {go_kind}"))
     }
@@ -151,7 +151,7 @@ impl Error {
     }
 
     fn unknown_directive(directive: &Value, item: &Value) -> Self {
-        // Go's %s of what is no string.
+        // Go's %s format for a value that is not a string.
         let directive = match directive {
             Value::String(text) => text.to_string(),
             Value::Null => "%!s(<nil>)".into(),

@@ -1,4 +1,4 @@
-//! The patches of the recorded cases, laid over the recorded objects, give what the real server stored.
+//! Applying the recorded patches to the recorded objects reproduces the objects that kube-apiserver stored.
 
 use std::path::PathBuf;
 
@@ -38,7 +38,7 @@ impl Schema for Type {
     }
 }
 
-/// The object a step was answered with.
+/// Returns the object in a step's response.
 fn object(step: &Value) -> Option<Map> {
     let body = step.at(&["expect", "body"])?;
     if step.at(&["expect", "code"])?.as_int()? >= 300 || body.str_at(&["kind"])? == "Status" {
@@ -47,8 +47,8 @@ fn object(step: &Value) -> Option<Map> {
     body.as_object().cloned()
 }
 
-/// Whether all of `ours` is in `theirs`, lists item by item: the server adds defaults and drops nulls and what is
-/// empty.
+/// Returns whether `theirs` contains all of `ours`, comparing lists item by item. The server adds defaults, and drops
+/// nulls and empty values.
 fn is_within(ours: &Value, theirs: &Value) -> bool {
     match (ours, theirs) {
         (Value::Object(ours), Value::Object(theirs)) => ours.iter().all(|(key, ours)| match theirs.get(key) {
@@ -121,11 +121,11 @@ fn recorded_patches_give_the_recorded_objects() {
             });
             if let (Some((_, before)), Some(kind), Some(patch)) =
                     (before, step.str_at(&["type"]), step.get("body").cloned())
-                    // Templates that refer to earlier answers.
+                    // Skip templates that refer to earlier responses.
                     && !json::to_string(&patch).contains("{{")
                     && let Some((slot, mut ours)) = patched(kind, before.clone(), patch.clone())
             {
-                // What changes at every write.
+                // These change on every write.
                 for member in ["resourceVersion", "generation"] {
                     ours.remove_at(&["metadata", member]);
                 }

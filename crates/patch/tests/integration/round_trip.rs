@@ -82,8 +82,9 @@ fn any_value() -> impl Strategy<Value = Value> {
     })
 }
 
-/// What the patch from `original` to `modified` makes. Upstream's `diffListsOfScalars` sorts the original's list in place
-/// before it asks whether the order changed, so a set of which only the order changes, to the sorted one, stays as it is.
+/// Returns the expected result of the patch from `original` to `modified`. Upstream's `diffListsOfScalars` sorts the
+/// original list in place before it checks whether the order changed. A set that only changes to sorted order therefore
+/// stays as it is.
 fn made(original: &Map, modified: &Map) -> Map {
     let member = |key: &str, new: &Value| match (key, original.get(key), new) {
         ("s", Some(Value::Array(old)), Value::Array(new)) => {

@@ -1,4 +1,4 @@
-//! `x-capsule-form` in a schema of parameters: a hint for user interfaces, which gives no rights.
+//! `x-capsule-form` in a parameter schema: a hint for user interfaces, which grants no permissions.
 
 use object::Value;
 use object::selector::Labels;
@@ -11,7 +11,7 @@ const WIDGET: &str = "kubernetes-resource";
 ///
 /// # Errors
 ///
-/// What is wrong with it, with its path.
+/// Returns the problem and its path.
 pub fn check(node: &Value) -> Result<(), String> {
     let Some(form) = node.get("x-capsule-form") else { return Ok(()) };
     let place = |error: String| format!("x-capsule-form{error}");

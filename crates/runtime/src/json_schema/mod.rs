@@ -32,7 +32,7 @@ const TYPES: [&str; 7] = ["null", "boolean", "object", "array", "number", "strin
 ///
 /// # Errors
 ///
-/// What is wrong with it, with its path.
+/// Returns the problem and its path.
 pub fn check_schema(schema: &Value) -> Result<(), String> {
     check_schema_at(schema, "paramSchema")
 }
@@ -41,7 +41,7 @@ pub fn check_schema(schema: &Value) -> Result<(), String> {
 ///
 /// # Errors
 ///
-/// What is wrong with it, with its path.
+/// Returns the problem and its path.
 pub fn check_schema_at(schema: &Value, path: &str) -> Result<(), String> {
     check_node(schema, schema, path, true, 0)
 }

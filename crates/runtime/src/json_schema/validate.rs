@@ -8,7 +8,7 @@ use std::collections::HashSet;
 pub(super) const MAX_DEPTH: usize = 64;
 /// How many checks one validation may take, so that references cannot multiply.
 const MAX_CHECKS: usize = 100_000;
-/// How many of them a pattern and a rule count as, which are read anew each time.
+/// The number of checks that a pattern and a rule count as, because these are parsed on every use.
 const PATTERN: usize = 50;
 const RULE: usize = 200;
 

@@ -1,11 +1,11 @@
-//! Finding the old value of a part of an object, and telling whether it changed.
+//! Finds the old value of a part of an object, and determines whether it changed.
 
 use crate::structural::{ListType, Node};
 use object::Value;
 use std::collections::HashMap;
 use std::fmt::Write;
 
-/// An old value, and the schema that says how its parts are found again.
+/// An old value, and the schema that specifies how its parts are correlated.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pair<'p> {
     pub(crate) node: &'p Node,
@@ -37,8 +37,8 @@ impl<'p> Pair<'p> {
         Correlated(Some(Keyed { list: self.node, node, by_key }))
     }
 
-    /// Whether `new` is what was there before. Items of a list with keys may have changed places; a member that the
-    /// schema does not describe makes objects unequal.
+    /// Returns whether `new` equals the old value. The items of a map list may be reordered. A field that the schema
+    /// does not describe makes objects unequal.
     pub(crate) fn is_equal(self, new: &Value) -> bool {
         match (self.old, new) {
             (Value::Array(old), Value::Array(items)) => {

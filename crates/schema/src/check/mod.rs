@@ -17,7 +17,7 @@ use std::fmt;
 
 /// Checks `value` against `node`. `prefix` goes before the field of each error; the sentences start below it.
 ///
-/// `old` is what the value takes the place of: errors of parts that did not change are dropped.
+/// `old` is the value that is being replaced. Errors in unchanged parts are dropped.
 pub(crate) fn check(node: &Node, value: &Value, old: Option<&Value>, prefix: &Path<'_>) -> Vec<FieldError> {
     let checker = Checker { prefix, int_or_string: "integer,string", room: Cell::new(MAX_TEXT) };
     let pair = old.map(|old| Pair { node, old });
@@ -55,7 +55,7 @@ impl Silent for FieldError {
     }
 }
 
-/// What a check found.
+/// The result of a check.
 #[derive(Default)]
 struct Verdict {
     errors: Vec<FieldError>,
@@ -111,7 +111,7 @@ const MAX_TEXT: usize = 16 << 20;
 const MAX_SHOWN: usize = 64 << 10;
 
 impl Checker<'_> {
-    /// Checks a value, and forgets its errors where it is what it was.
+    /// Validates a value, and drops its errors if it is unchanged.
     fn ratcheted(&self, node: &Node, value: &Value, pair: Option<Pair<'_>>, place: &Place<'_>) -> Verdict {
         let mut verdict = self.value(node, value, pair, place);
         if !verdict.is_valid() && pair.is_some_and(|pair| pair.is_equal(value)) {
@@ -366,7 +366,8 @@ impl Checker<'_> {
                 }
                 _ => continue,
             };
-            // The old object was converted to the request's version, so an equal type says nothing about what is stored.
+            // The old object was converted to the request's version, so an equal type proves nothing about the stored
+            // one.
             let is_type = matches!(place, Place::Root) && matches!(key, "apiVersion" | "kind");
             let pair = pair.filter(|_| !is_type).and_then(|pair| pair.member(key));
             verdict.merge(self.ratcheted(schema, value, pair, &inner));

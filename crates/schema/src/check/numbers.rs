@@ -4,7 +4,7 @@ use object::{Value, go};
 
 /// A broken bound.
 pub(super) struct Problem {
-    /// What the value should be.
+    /// The requirement that the value violates.
     pub(super) sentence: String,
     /// The factor, where that itself is wrong.
     pub(super) factor: Option<String>,
@@ -16,7 +16,7 @@ pub(super) fn is_json_integer(f: f64) -> bool {
     f.is_finite() && f.abs() <= MOST && f.trunc() == f
 }
 
-/// Go's `int64(f)` on amd64: what is out of range becomes the least integer.
+/// Converts like Go's `int64(f)` on amd64, where values out of range become the minimum integer.
 fn to_int(f: f64) -> i64 {
     const LIMIT: f64 = 9_223_372_036_854_775_808.0;
     if (-LIMIT..LIMIT).contains(&f) { f as i64 } else { i64::MIN }

@@ -4,14 +4,14 @@ use super::condition::Condition;
 use object::{Map, Value};
 use std::collections::HashSet;
 
-/// What comes of a definition's wish for names.
+/// The result of a CRD's request for names.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Acceptance {
     /// The new `status.acceptedNames`: each name that is free, and for the others the one it had.
     pub names: Value,
     /// The condition `NamesAccepted`.
     pub accepted: Condition,
-    /// The condition `Established` as it is before the definition is served: what it was once it was true.
+    /// The `Established` condition before the CRD is served. Once it is true, it keeps its value.
     pub established: Condition,
 }
 
@@ -50,7 +50,7 @@ pub fn accept_names<'d>(definition: &Value, group: impl IntoIterator<Item = &'d 
         if complaints.is_empty() {
             take(&mut names, spec, key);
         } else {
-            // Of several conflicts the last one is told, as upstream does.
+            // The last of several conflicts is reported, as upstream does.
             conflict = Some((reason, object::field::aggregate(&complaints)));
         }
     }

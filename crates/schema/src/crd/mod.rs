@@ -28,7 +28,7 @@ pub struct Decoded {
 
 /// Reads a request's body as a CustomResourceDefinition of `apiextensions.k8s.io/v1`.
 ///
-/// The error is what Go's reader says, for example `json: cannot unmarshal string into Go struct field
+/// The error is that of Go's decoder, for example `json: cannot unmarshal string into Go struct field
 /// CustomResourceDefinitionVersion.spec.versions.served of type bool`.
 pub fn decode(body: &Value) -> Result<Decoded, String> {
     let mut decoded = stack::with_room(stack::depth(body), || typed::decode(body, &typed::DEFINITION))?;

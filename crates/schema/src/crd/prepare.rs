@@ -1,4 +1,4 @@
-//! Defaults of a definition, and what the server sets before it stores one.
+//! The defaults of a CRD, and the fields that the server sets before storing it.
 
 use crate::metadata::{self, Malformed};
 use crate::stack;
@@ -6,8 +6,7 @@ use crate::structural::{Node, Structural};
 use object::field::Path;
 use object::{Map, Value, map};
 
-/// Fills in what may be left out: singular and list kind, the conversion strategy, a webhook's port; API version and
-/// kind.
+/// Sets the defaults: the singular name, list kind, conversion strategy, webhook port, API version and kind.
 pub fn default(definition: &mut Value) {
     definition.set_at(&["apiVersion"], Value::from("apiextensions.k8s.io/v1"));
     definition.set_at(&["kind"], Value::from("CustomResourceDefinition"));
@@ -56,8 +55,8 @@ fn says_nothing(webhook: &Value) -> bool {
     webhook.get("clientConfig").is_none() && reviews.is_empty()
 }
 
-/// What creation sets: an empty status with the storage version as the only stored one, generation 1. The finalizer
-/// is the caller's to add once the definition exists.
+/// Prepares a create: generation 1, and an empty status whose only stored version is the storage version. The caller
+/// adds the finalizer once the CRD exists.
 pub fn prepare_create(definition: &mut Value) {
     let stored: Vec<Value> = storage_versions(definition).map(Value::from).take(1).collect();
     let stored = if stored.is_empty() { Value::Null } else { Value::Array(stored) };
@@ -73,8 +72,8 @@ pub fn prepare_create(definition: &mut Value) {
     }
 }
 
-/// What an update sets: the status of `old` with the storage version among the stored ones, and the generation, which
-/// grows when the spec changes.
+/// Prepares an update: the status of `old` with the storage version among its stored versions, and the generation,
+/// which increases if the spec changes.
 pub fn prepare_update(definition: &mut Value, old: &Value) {
     let mut status = old.get("status").cloned().unwrap_or_else(|| Value::Object(Map::new()));
     let storage: Vec<String> = storage_versions(definition).map(str::to_owned).take(1).collect();
@@ -92,8 +91,8 @@ pub fn prepare_update(definition: &mut Value, old: &Value) {
     definition.set_at(&["metadata", "generation"], Value::Int(generation + i64::from(changed)));
 }
 
-/// What an update of the status subresource sets: the specification is that of `old`. Metadata stay as they are sent:
-/// upstream means to reset them, but does so to themselves.
+/// Prepares a status update, which keeps the spec of `old`. Metadata stays as sent, because upstream intends to reset
+/// it but copies it onto itself.
 pub fn prepare_status_update(definition: &mut Value, old: &Value) {
     definition.set_at(&["spec"], old.get("spec").cloned().unwrap_or_default());
     let generation = old.at(&["metadata", "generation"]).and_then(Value::as_int).unwrap_or(0);

@@ -8,7 +8,8 @@ use object::internal::version::Behavior;
 use object::{Value, go};
 use std::collections::{BTreeSet, HashSet};
 
-/// Returns the warnings of the API server for a write of a CRD. An update warns only about what `old` did not have.
+/// Returns the warnings of the API server for a write of a CRD. An update warns only about problems that `old` did not
+/// have.
 pub fn crd_warnings(definition: &Value, old: Option<&Value>) -> Vec<String> {
     let mut seen: HashSet<String> = old.map(all_warnings).unwrap_or_default().into_iter().collect();
     let mut warnings = all_warnings(definition);

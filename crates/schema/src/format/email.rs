@@ -1,4 +1,4 @@
-//! What Go's `mail.ParseAddress` takes: one address of RFC 5322, with or without a name before it.
+//! The syntax that Go's `mail.ParseAddress` accepts: one RFC 5322 address, with an optional display name.
 
 /// Whether `text` is one address.
 pub(super) fn is_address(text: &str) -> bool {

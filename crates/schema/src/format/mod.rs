@@ -46,14 +46,14 @@ impl StringFormat {
     }
 }
 
-/// A format that is checked. Others may stand in a schema, and say nothing.
+/// A validated format. A schema may name others, which are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
     /// 24 hexadecimal digits.
     BsonObjectId,
-    /// What Go's `url.ParseRequestURI` takes.
+    /// The syntax of Go's `url.ParseRequestURI`.
     Uri,
-    /// What Go's `mail.ParseAddress` takes.
+    /// The syntax of Go's `mail.ParseAddress`.
     Email,
     /// A host name, by a pattern of its own.
     Hostname,
@@ -63,7 +63,7 @@ pub enum Format {
     Ipv6,
     /// An address and a prefix length.
     Cidr,
-    /// What Go's `net.ParseMAC` takes.
+    /// The syntax of Go's `net.ParseMAC`.
     Mac,
     /// A UUID of any version, dashes optional.
     Uuid,

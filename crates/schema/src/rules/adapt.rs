@@ -14,7 +14,7 @@ use object::{Value, go};
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, LazyLock};
 
-/// A value as its schema types it. What does not fit the schema is an error, which an expression meets when it looks.
+/// Adapts a value to the type in its schema. A mismatch is an error when an expression accesses the value.
 pub(super) fn adapt<'a>(node: &'a Node, value: &'a Value) -> Result<Cel<'a>> {
     if value.is_null() {
         return if node.nullable() {
@@ -96,7 +96,7 @@ fn value(data: &Data) -> &Value {
     data.downcast_ref().unwrap_or(&Value::Null)
 }
 
-/// What is known of `metadata` where a resource's schema leaves it out.
+/// The schema of `metadata` for resources that do not declare it.
 static META: LazyLock<Structural> = LazyLock::new(|| {
     implied(r#"{"type":"object","properties":{"name":{"type":"string"},"generateName":{"type":"string"}}}"#)
 });
@@ -169,7 +169,7 @@ impl Node {
         }
         for (name, value) in members.iter() {
             let Some(node) = self.field(name) else {
-                // What the schema does not know is compared as it stands.
+                // Fields that the schema does not declare are compared as plain values.
                 let Map::Adapted { data, .. } = other else { return Err(Error::no_such_overload()) };
                 let same = data.downcast_ref::<Value>().and_then(|v| v.get(name)).is_none_or(|v| v == value);
                 if !same {
@@ -269,7 +269,7 @@ impl Node {
         Ok(())
     }
 
-    /// A text that tells the items of a set, or of a list with keys, apart.
+    /// Returns a string that identifies an item of a set or a map list.
     fn identity(&self, item: &Cel<'_>) -> String {
         match (self.list_type(), item) {
             (Some(ListType::Map), Cel::Map(map)) => {

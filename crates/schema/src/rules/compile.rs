@@ -1,4 +1,4 @@
-//! From the texts of rules to programs, with what they may cost.
+//! Compiles rules to programs, and estimates their costs.
 
 use super::decl::{Decl, Types};
 use super::explain::{Assumption, assumptions};
@@ -36,7 +36,7 @@ pub(crate) struct CompiledRule {
     pub(crate) message_error: Option<String>,
     /// The most that the message is estimated to cost.
     pub(crate) message_cost: u64,
-    /// The sizes that the rule's cost assumes, where they were asked for.
+    /// The sizes that the rule's cost assumes, if they were requested.
     pub(crate) assumptions: Vec<Assumption>,
     /// The same for the message's.
     pub(crate) message_assumptions: Vec<Assumption>,
@@ -44,8 +44,8 @@ pub(crate) struct CompiledRule {
     pub(crate) field: Option<String>,
 }
 
-/// Expressions that are stored already. They may use all that the server knows, others what a server one version
-/// older knows.
+/// The expressions that are already stored. They may use all of the server's libraries, while new ones are limited to
+/// those of the previous version.
 #[derive(Debug)]
 pub(crate) enum Expressions {
     /// All of them: when rules run.
@@ -91,8 +91,8 @@ pub(crate) fn worst_cardinality(decl: &Decl) -> u64 {
     MAX_REQUEST / (decl.min_bytes + 1)
 }
 
-/// Compiles the rules of `node`, whose type is `decl`. With `explain`, how often the node can occur, it is also told
-/// which sizes the costs assume.
+/// Compiles the rules of `node`, whose type is `decl`. If `explain` is set to the number of times that the node can
+/// occur, the assumed sizes are also reported.
 pub(crate) fn compile(node: &Node, decl: &Arc<Decl>, stored: &Expressions, explain: Option<u64>) -> Compiled {
     let types = Arc::new(Types::new(decl));
     let compiler = Compiler { decl, types, stored, explain };

@@ -18,7 +18,7 @@ pub(crate) struct Decl {
     shape: Shape,
     /// The most elements, code points or bytes that a value can have. Zero for other scalars.
     max: u64,
-    /// Whether the schema says so, and not only the size of a request.
+    /// Whether the schema sets the bound, rather than only the request size.
     bounded: bool,
     /// The fewest bytes that a value takes in a request.
     pub(crate) min_bytes: u64,
@@ -59,7 +59,7 @@ impl Decls {
         decl
     }
 
-    /// Declares what the schema has below a node whose type has nothing below it: it may have rules all the same.
+    /// Declares the children of a node whose type has none, because they may still have rules.
     fn declare_strays(&mut self, node: &Node) {
         let typ = node.typ().filter(|_| !node.int_or_string());
         if typ != Some(SchemaType::Array) {
@@ -155,8 +155,8 @@ fn implied_metadata(resource: &Node) -> Arc<Decl> {
     Arc::new(Decl { shape: Shape::Object(fields), max: 0, bounded: true, min_bytes: 2 })
 }
 
-/// Whether a resource's schema says all that is said of every resource. Otherwise its `apiVersion`, `kind` and
-/// `metadata` do not count.
+/// Returns whether a resource's schema declares all standard fields. Otherwise, its `apiVersion`, `kind` and `metadata`
+/// are ignored.
 pub(super) fn declares_meta(node: &Node) -> bool {
     let is = |node: Option<&Node>, ty| node.is_some_and(|n| n.typ() == Some(ty));
     let metadata = node.property("metadata");
@@ -270,13 +270,13 @@ impl Decl {
 }
 
 impl Decl {
-    /// What stands at a path, whose first step is a variable.
+    /// Returns the declaration at a path whose first step is a variable.
     pub(super) fn walk(&self, path: &[Step]) -> Option<&Decl> {
         let mut at = self;
         for step in path.get(1..)? {
             at = match (step, &at.shape) {
                 (Step::Items | Step::Values, Shape::List(inner) | Shape::Map(inner)) => inner,
-                // The type of keys is one for all maps, and says nothing of sizes.
+                // All maps share one key type, which has no size information.
                 (Step::Keys, Shape::Map(_)) => &KEY,
                 (Step::Field(name), Shape::Object(_)) => at.field(name)?,
                 _ => return None,

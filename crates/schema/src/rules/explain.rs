@@ -1,4 +1,4 @@
-//! Why a rule costs what it costs: the sizes that its estimate assumes, and the bounds that would help.
+//! Explains the cost of a rule: the sizes that its estimate assumes, and the bounds that would lower it.
 
 use super::decl::Decl;
 use cel::checked::CheckedAst;
@@ -7,20 +7,20 @@ use cel::estimate::{self, SizeEstimate, SizeEstimator, Step};
 /// A size that an estimate assumes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Assumption {
-    /// What has the size, from the rule's own place: `self.names[*].first`, `self.labels{key}`.
+    /// The path of the sized value, relative to the rule: `self.names[*].first`, `self.labels{key}`.
     pub path: String,
     /// The keyword that bounds it: `maxItems`, `maxLength` or `maxProperties`.
     pub keyword: &'static str,
     /// The greatest size, in the unit of the estimate: items, members, or bytes (four for each character of a string).
     pub size: u64,
-    /// Whether the schema says so. Otherwise it is what the largest request can hold.
+    /// Whether the schema sets the bound. Otherwise, it follows from the largest request.
     pub bounded: bool,
     /// The greatest value of the keyword with which, all else being the same, the rule would stay within its limit.
     /// None where the rule is within it, or no bound on this alone would do.
     pub would_fit: Option<u64>,
 }
 
-/// What an estimate of an expression assumes. `most` is what one evaluation may cost.
+/// Returns the assumptions of an expression's estimate. `most` is the cost limit of one evaluation.
 pub(super) fn assumptions(checked: &CheckedAst, decl: &Decl, most: u64) -> Vec<Assumption> {
     let (cost, nodes) = estimate::explain(checked, decl);
     let mut out: Vec<Assumption> = Vec::new();

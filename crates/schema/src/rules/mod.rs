@@ -4,7 +4,7 @@
 //! * [`decl`]: the CEL types of a schema, and the sizes that cost estimates assume;
 //! * [`adapt`]: objects as CEL values, read in place;
 //! * [`compile`]: from texts to programs with their cost;
-//! * [`explain`]: what a cost assumes;
+//! * [`explain`]: the assumptions behind a cost;
 //! * [`run`]: the programs over an object.
 
 mod adapt;
@@ -26,5 +26,5 @@ pub const RULE_COST_LIMIT: u64 = 10_000_000;
 /// The most that all rules of one schema may be estimated to cost.
 pub const SCHEMA_COST_LIMIT: u64 = 100_000_000;
 
-/// The largest request, in bytes: what bounds sizes that a schema does not.
+/// The largest request in bytes, which bounds the sizes that a schema does not.
 pub(crate) const MAX_REQUEST: u64 = 3_145_728;

@@ -12,10 +12,10 @@ use object::field::{FieldError, Path};
 use object::internal::version::Behavior;
 use std::cell::OnceCell;
 
-/// What all rules over one object may cost.
+/// The cost budget of all rules on one object.
 pub(crate) const OBJECT_BUDGET: u64 = 10_000_000;
 
-/// What one evaluation may cost.
+/// The cost limit of one evaluation.
 const CALL_LIMIT: u64 = 1_000_000;
 
 /// The longest message that an expression may make, in bytes.
@@ -24,8 +24,7 @@ const MAX_MESSAGE: usize = 5 * 1024;
 const OUT_OF_BUDGET: &str =
     "validation failed due to running out of cost budget, no further validation rules will be run";
 
-/// The most bytes that the texts of a run's errors may take together. Upstream knows no such limit; a run that gets
-/// there has said enough.
+/// The maximum total bytes of a run's error messages. Upstream has no limit, but more would not be useful.
 const MAX_TEXT: usize = 4 << 20;
 
 /// A run over one object.
@@ -38,8 +37,8 @@ pub(crate) struct Run {
     pub(crate) warnings: Vec<String>,
 }
 
-/// What a part of an object is compared with to tell whether it changed: its old value, or that of the nearest part
-/// around it that has one.
+/// The value with which a part is compared to detect a change: its old value, or that of its nearest ancestor that has
+/// one.
 #[derive(Clone, Copy)]
 enum Correlation<'p> {
     /// Nothing is let pass.
@@ -57,7 +56,7 @@ struct Part<'p> {
 }
 
 impl<'p> Correlation<'p> {
-    /// What holds for a part below: its own old value, or that of what is around it.
+    /// Returns the correlation for a child: its own old value, or that of an ancestor.
     fn below(self, pair: Option<Pair<'p>>, value: &'p Value, equal: &'p OnceCell<bool>) -> Self {
         match (self, pair) {
             (Correlation::Own(_), Some(pair)) => Correlation::Own(Part { pair, value, equal }),
@@ -92,8 +91,8 @@ impl Run {
         Run { budget, text: 0, decls: None, errors: Vec::new(), warnings: Vec::new() }
     }
 
-    /// Runs all rules of `node` and below it. With `ratchet` a failure of a part that did not change is a warning.
-    /// Gives what is left of the budget; nothing where the run had to stop.
+    /// Runs all rules of `node` and its descendants. With `ratchet`, a failure of an unchanged part is a warning.
+    /// Returns the remaining budget, or `None` if the run was aborted.
     pub(crate) fn run(
         &mut self,
         node: &Node,
@@ -302,7 +301,7 @@ enum Message {
     Stop(String),
 }
 
-/// What stands for a rule in an error: its message if it has one.
+/// Returns the text that identifies a rule in an error, which is its message if it has one.
 fn shown(rule: &Rule) -> &str {
     let message = rule.message.trim();
     if rule.message.is_empty() { rule.rule.trim() } else { message }

@@ -1,5 +1,5 @@
-//! Reading a value as Go's JSON reader puts it into structs: unknown members are dropped (and told), known ones must
-//! have their type, and what comes out is what Go would write again.
+//! Decodes a value as Go's JSON decoder does for structs. Unknown fields are dropped and reported, known ones must have
+//! their type, and the result is Go's encoding of the struct.
 
 mod crd;
 mod meta;
@@ -74,7 +74,7 @@ static STRINGS: Ty = Ty::List(&STRING);
 
 /// A value as a struct holds it.
 pub(crate) struct Decoded {
-    /// What Go would write.
+    /// The value as Go would encode it.
     pub(crate) value: Value,
     /// The paths of members that the structs do not have, in order of their names.
     pub(crate) unknown: Vec<String>,
@@ -95,7 +95,7 @@ pub(crate) fn decode(value: &Value, ty: &'static Ty) -> Result<Decoded, String> 
     }
 }
 
-/// What stops or spoils reading.
+/// An error that aborts or invalidates decoding.
 enum Failure {
     /// A value of the wrong type: its description, the Go type, and the struct field where it stands.
     Type { value: String, ty: String, field: Option<String> },
@@ -236,7 +236,7 @@ impl<'v> Reader<'v> {
         }
     }
 
-    /// What a type with a reader of its own reads: errors stop all, and unknown members are not seen.
+    /// Reads a type that has its own decoder. Errors abort decoding, and unknown fields are not reported.
     fn nested(&mut self, value: &'v Value, ty: &'static Ty) -> Result<Value, Failure> {
         let mut inner =
             Reader { saved: None, stack: Vec::new(), owner: None, path: Vec::new(), unknown: Told::default() };

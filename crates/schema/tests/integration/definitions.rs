@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 const PATH: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-/// What a replay makes of a step: an answer, or nothing where a server would be needed.
+/// Replays a step and returns the response, or `None` if it needs a server.
 fn answer(step: &Value, stored: &mut HashMap<String, Value>) -> Option<(u16, Value)> {
     let (verb, path) = step.str_at(&["send"])?.split_once(' ')?;
     let (path, query) = path.split_once('?').unwrap_or((path, ""));
@@ -125,7 +125,7 @@ fn replay(theme: &str, known: &[&str]) {
     assert_eq!(failed, 0, "{theme}:\n{report}");
 }
 
-/// Answers that are made before a definition is looked at.
+/// The responses that the server returns before it validates a CRD.
 const SERVER: [&str; 6] =
     ["envelope-kind", "envelope-version", "unknown-field-badparam", "body-dup-key", "put-no-rv", "put-other-name"];
 

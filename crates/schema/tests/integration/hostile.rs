@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use schema::{Version, crd};
 use std::time::{Duration, Instant};
 
-/// What an answer may take here, in a debug build beside other tests; a release build is at least ten times as fast.
+/// The time limit for a response in a debug build beside other tests. A release build is at least ten times as fast.
 const LIMIT: Duration = Duration::from_secs(60);
 
 fn definition(schema: &str) -> Value {
@@ -15,7 +15,7 @@ fn definition(schema: &str) -> Value {
     json::parse(text.as_bytes()).unwrap()
 }
 
-/// Decodes and checks a definition as a create does; gives it with the number of its errors.
+/// Decodes and validates a CRD as a create does, and returns it with its number of errors.
 fn judge(body: &Value) -> Option<(Value, usize)> {
     let mut definition = crd::decode(body).ok()?.definition;
     crd::default(&mut definition);
@@ -89,7 +89,7 @@ fn wide_objects_full_of_errors_take_bounded_time() {
         let mut new = object(&spec);
         version.receive(&mut new, true).unwrap();
         assert!(!version.validate(&new).errors.is_empty());
-        // Nothing changed: what was wrong stays.
+        // Nothing changed, so the existing errors are tolerated.
         version.validate_update(&new, &new);
     }
     assert!(start.elapsed() < LIMIT, "{:?}", start.elapsed());

@@ -251,8 +251,8 @@ fn json_patch(target: &mut Value, patch: &Value) -> Option<()> {
     Some(())
 }
 
-/// Cases about what a server does around the schema: duplicate owners, names of resources, options, versions that are
-/// stored in another one.
+/// The cases about server behavior outside the schema: duplicate owners, resource names, options, and versions that are
+/// stored as another one.
 const SERVER: [&str; 12] = [
     "cr-validate-137",
     "cr-validate-138",
@@ -279,7 +279,7 @@ fn replay(theme: &str, known: &[&str]) {
             let answer = match server.answer(step) {
                 Ok(answer) => answer,
                 Err(()) => {
-                    // Reads and refusals leave no trace; after another request nothing is certain.
+                    // Reads and rejected requests change nothing. After any other request, the state is unknown.
                     let code = step.at(&["expect", "code"]).and_then(Value::as_int).unwrap_or(0);
                     if (200..300).contains(&code) {
                         was_cut = true;

@@ -1,4 +1,4 @@
-//! Tables of facts about what a version of a definition makes of objects.
+//! Table-driven tests of how a CRD version processes objects.
 
 use object::{Value, json, yaml};
 use schema::Version;

@@ -1,4 +1,4 @@
-//! An approval covers only what it named.
+//! An approval covers only the objects that it named.
 
 use super::{Facts, Invariant};
 use crate::id::{Id, items, label, text, uid};

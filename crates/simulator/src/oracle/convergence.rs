@@ -95,7 +95,7 @@ pub fn view(state: &State) -> View {
     view
 }
 
-/// What legitimately depends on history in one run.
+/// The state that legitimately depends on history in one run.
 #[derive(Default)]
 pub struct History {
     /// The namespaces that a user has orphaned, or whose declaration a fresh cluster rejects.
@@ -118,7 +118,7 @@ pub struct History {
 const TENANT_USER: &str = ".annotations.tenancy.stanchion.dev/user";
 
 impl History {
-    /// Notes an accepted operation. A second call adds only what has changed in the state.
+    /// Notes an accepted operation. A second call adds only the changes in the state.
     pub fn note_operation(&mut self, state: &State, operation: &Operation) {
         match operation {
             Operation::Apply(manifest) | Operation::Sync(manifest) => self.note_applied(manifest),
@@ -173,7 +173,7 @@ impl History {
         self.namespaces.extend(members.map(|(id, _)| id.name.clone()));
     }
 
-    /// Removes what must not be compared from the views of the cluster with this history and of a fresh one.
+    /// Removes the parts that must not be compared from the views of the cluster with this history and of a fresh one.
     pub fn remove_from(&self, state: &State, actual: &mut View, fresh: &mut View) {
         let claimed: u64 =
             state.of_kind("ResourcePoolClaim").filter_map(|(_, it)| number(&it["spec"]["claim"]["pods"])).sum();
@@ -226,7 +226,7 @@ impl History {
     }
 }
 
-/// Returns whether a replication keeps what it had applied, because it is cordoned or lacks a dependency or a tenant.
+/// Returns whether a replication keeps its applied objects, because it is cordoned or lacks a dependency or a tenant.
 fn is_paused(state: &State, replication: &Id) -> bool {
     let Some(object) = state.get(replication) else { return false };
     let is_missing =

@@ -102,7 +102,7 @@ fn is_data(id: &Id, object: &Value) -> bool {
     }
 }
 
-/// Returns whether a claim is deleted with its StatefulSet, whose own deletion is judged instead.
+/// Returns whether a claim is deleted with its StatefulSet, whose own deletion is checked instead.
 fn belongs_to_stateful_set(claim: &Value) -> bool {
     items(claim, "/metadata/ownerReferences").iter().any(|owner| owner["kind"] == "StatefulSet")
 }

@@ -1,4 +1,4 @@
-//! The objects that the specs of Applications, replications and permits ask for, as the manual describes them.
+//! The objects that the specs of Applications, replications and permits declare, as the manual describes them.
 //!
 //! This model covers the forms that the generator writes: literal manifests, generators whose text is JSON, selectors
 //! with `matchLabels`, and the definition of [`marks::SUFFIX`].
@@ -21,7 +21,7 @@ pub const INPUT_KINDS: [&str; 9] = [
     "Namespace",
 ];
 
-/// One object that one parent asks for.
+/// One object that one parent declares.
 pub struct Declaration {
     pub id: Id,
     pub cluster: Cluster,

@@ -50,7 +50,7 @@ impl Invariant for Grants {
             self.advance(state);
         }
         let Some(binding) = commit.after.as_deref().filter(|_| commit.id.kind == "RoleBinding") else { return };
-        // Admission gives every object the label of its namespace's present tenant, which need not be the one that wrote it.
+        // Admission labels every object with its namespace's present tenant, which need not be the one that wrote it.
         let tenant = items(binding, "/metadata/ownerReferences").first().map_or("", |owner| text(owner, "/name"));
         let earlier = commit.before.as_deref().map(|it| items(it, "/subjects")).unwrap_or_default();
         for user in items(binding, "/subjects").iter().filter(|it| !earlier.contains(it)).map(|it| text(it, "/name")) {

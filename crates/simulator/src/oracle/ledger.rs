@@ -79,7 +79,7 @@ impl Ledger {
         entry.map_or(Some(Obstacle::Foreign), |entry| entry.obstacle)
     }
 
-    /// Returns whether a user has asked for the deletion of the object with this UID.
+    /// Returns whether a user has requested the deletion of the object with this UID.
     pub fn is_condemned(&self, uid: &str) -> bool {
         self.condemned.contains(uid)
     }

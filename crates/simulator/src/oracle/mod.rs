@@ -1,7 +1,7 @@
-//! The oracles. They see the users' operations and the store's commits, and call none of the code that they judge.
+//! The oracles. They see the users' operations and the store's commits, and call none of the code under test.
 //!
-//! [`declarations`] reads what the specs ask for, and the [`ledger`] remembers that over time. Each other module states
-//! one thing that a user may expect.
+//! [`declarations`] reads the desired state from the specs, and the [`ledger`] tracks it over time. Each other module
+//! states one thing that a user may expect.
 
 mod access;
 mod approvals;
@@ -33,7 +33,7 @@ use crate::state::{Commit, State};
 use crate::user::Accepted;
 use ledger::Ledger;
 
-/// What an invariant can read, and where it reports.
+/// The inputs of an invariant, and the destination of its reports.
 pub struct Facts<'a> {
     state: &'a State,
     /// The history up to the present operation or commit, which it does not include yet.
@@ -46,7 +46,7 @@ trait Invariant {
     /// Notes an accepted operation, before the commits that it caused. The state is that before the operation.
     fn operation(&mut self, _facts: &Facts, _operation: &Operation, _accepted: &Accepted) {}
 
-    /// Judges a commit. The state is that after it.
+    /// Checks a commit. The state is that after it.
     fn commit(&mut self, _facts: &Facts, _commit: &Commit) {}
 
     /// Notes that no request is under way and every cache is current. An earlier state can then excuse no decision.
@@ -102,7 +102,7 @@ impl Oracles {
         self.notify(state, |invariant, facts| invariant.calm(facts));
     }
 
-    /// Judges a cluster that has recovered, together with its member cluster.
+    /// Checks a cluster that has recovered, together with its member cluster.
     pub fn recovered(&mut self, state: &State, member: Option<&State>) {
         self.calm(state);
         self.notify(state, |invariant, facts| invariant.recovered(facts));

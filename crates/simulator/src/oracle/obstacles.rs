@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::rc::Rc;
 
-/// What one parent has declared about one object.
+/// One parent's declaration of one object.
 pub struct Record {
     /// The latest declaration.
     pub item: Rc<Item>,
@@ -16,7 +16,7 @@ pub struct Record {
     pub tenants: BTreeSet<String>,
     /// Whether every policy that the parent may last have recorded keeps the object.
     pub keeps: bool,
-    /// What has ended the declaration, unless it still holds.
+    /// The event that has ended the declaration, unless it still holds.
     pub end: Option<End>,
 }
 
@@ -29,7 +29,7 @@ pub enum End {
     Label,
 }
 
-/// What is known of a parent apart from its object.
+/// The facts about a parent apart from its object.
 #[derive(Clone, Copy)]
 pub struct Standing {
     /// It is an Application that a user has deleted with `--cascade=orphan`.

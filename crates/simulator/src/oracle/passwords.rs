@@ -52,7 +52,8 @@ impl Invariant for Passwords {
     }
 }
 
-/// Returns whether a user has asked for the deletion of a Secret. Under the rules of 0.4, deleting its Application does so.
+/// Returns whether a user has requested the deletion of a Secret. Under the rules of 0.4, deleting its Application does
+/// so.
 fn is_given_up(&Facts { state, ledger, .. }: &Facts, id: &Id, secret: &Value) -> bool {
     let is_deleted_application = |parent: &Id| parent.kind == "Application" && state.living(parent).is_none();
     ledger.is_condemned(uid(secret))

@@ -1,4 +1,4 @@
-//! A preview equals what then happens, if nothing else changes meanwhile.
+//! A preview equals the actual outcome, if nothing else changes meanwhile.
 
 use super::declarations::is_ready;
 use super::{Facts, Invariant};

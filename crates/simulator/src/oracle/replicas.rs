@@ -1,4 +1,4 @@
-//! A ReplicaSet or a Job never has more active Pods than it has asked for.
+//! A ReplicaSet or a Job never has more active Pods than it has requested.
 //!
 //! A controller that does not see its own writes creates a surplus, which it later deletes, so the final state hides it.
 

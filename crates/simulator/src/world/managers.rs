@@ -84,7 +84,7 @@ impl Service {
     }
 }
 
-/// What a manager needs to start.
+/// The configuration that a manager needs to start.
 #[derive(Clone)]
 pub struct Deployment {
     pub server: Arc<Server>,

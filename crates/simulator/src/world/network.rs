@@ -14,7 +14,7 @@ use tokio::time::Instant;
 const LOOP_REPEATS: usize = 60;
 const LOOP_WINDOW: Duration = Duration::from_secs(3);
 
-/// What the network knows of a request.
+/// The network's view of a request.
 pub struct Call {
     pub actor: Actor,
     pub path: String,

@@ -1,4 +1,4 @@
-//! `stanchion check --cost`: what each rule is estimated to cost, against the two budgets, and what would make it cheaper.
+//! `stanchion check --cost`: the estimated cost of each rule against the two budgets, and how to lower it.
 
 use crate::terminal::{escape, say};
 use ::check::input::Manifest;

@@ -136,7 +136,7 @@ fn copy_built_dependencies(top: &Path, copy: &Path) -> Result<(), Error> {
     Ok(())
 }
 
-/// Returns what Git prints, or its error message.
+/// Returns Git's output, or its error message.
 fn git(directory: &Path, arguments: &[&str], index: Option<&Path>) -> Result<Result<String, String>, Error> {
     let mut command = Command::new("git");
     command.current_dir(directory).args(arguments).envs(index.map(|index| ("GIT_INDEX_FILE", index)));

@@ -7,7 +7,7 @@ use client::Transport;
 use manager::application::clusters::{Access, Connector, Credential};
 use std::sync::Arc;
 
-/// Makes connections as Secrets ask for them.
+/// Creates connections from the settings in Secrets.
 pub struct Connections;
 
 impl Connector for Connections {

@@ -10,7 +10,7 @@ pub struct Cluster {
     pub(super) namespace: String,
 }
 
-/// A resource as discovery tells it.
+/// A resource from discovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
     /// The group; empty for the core group.

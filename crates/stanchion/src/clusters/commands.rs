@@ -156,7 +156,7 @@ impl Session {
         Ok(())
     }
 
-    /// Asks clusters how they are.
+    /// Probes the health of clusters.
     pub async fn probe(&self, all: &[String]) -> Result<(), Failure> {
         let mut failed = Vec::new();
         for name in all {
@@ -174,8 +174,8 @@ impl Session {
         if failed.is_empty() { Ok(()) } else { Err(format!("not ready: {}", failed.join(", ")).into()) }
     }
 
-    /// Gives a cluster another name. From the moment the new Secret is there, the former name means the new one, so that
-    /// nothing is taken for another cluster's; the rest can be done again should it break off.
+    /// Renames a cluster. Once the new Secret exists, the former name resolves to the new one, so that no object is
+    /// attributed to another cluster. The remaining steps can be repeated after an interruption.
     pub async fn rename(&self, name: &str, to: &str) -> Result<(), Failure> {
         check_name(to)?;
         let secrets = self.secrets().await?;
@@ -221,7 +221,7 @@ impl Session {
         }
     }
 
-    /// Gives a cluster a name for people.
+    /// Sets the display name of a cluster.
     pub async fn alias(&self, name: &str, alias: &str) -> Result<(), Failure> {
         self.known(name).await?;
         let given = if alias.is_empty() { Value::Null } else { alias.into() };
@@ -282,14 +282,14 @@ pub(super) fn nothing_if_missing<T: Default>(error: client::Error) -> Result<T, 
     if error.is_not_found() { Ok(T::default()) } else { Err(error) }
 }
 
-/// The server's URL, as the Secret has it; whatever else it lacks.
+/// Returns the server URL in a Secret, even if the Secret is incomplete.
 fn endpoint(secret: &Value) -> String {
     use base64::{Engine, engine::general_purpose::STANDARD};
     let text = STANDARD.decode(secret.str_at(&["data", "endpoint"]).unwrap_or_default()).unwrap_or_default();
     String::from_utf8_lossy(&text).trim().to_owned()
 }
 
-/// By what a cluster is known whatever its address; nothing if it does not tell.
+/// Returns the address-independent identity of a cluster, or `None` if it reports none.
 async fn identity(client: &Client) -> Result<Option<String>, Failure> {
     match client.api(&NAMESPACES).find("", "kube-system").await {
         Ok(found) => Ok(found.map(|namespace| namespace.meta_str("uid").to_owned())),

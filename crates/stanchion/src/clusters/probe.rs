@@ -1,4 +1,4 @@
-//! Asking clusters how they are.
+//! Health probes of clusters.
 
 use crate::cluster::Connections;
 use application::multicluster::Route;
@@ -7,24 +7,24 @@ use manager::application::clusters::{Access, Connector, names};
 use object::Value;
 use std::time::{Duration, Instant};
 
-/// How long a cluster may take to answer.
+/// The timeout for a cluster's response.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// How a cluster is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Health {
-    /// It answers: its version, and how long that took.
+    /// It responds. Holds its version and the latency.
     Ready {
         /// For example `v1.33.1`.
         version: String,
-        /// The time from the connection to the answer.
+        /// The time from connecting to the response.
         latency: Duration,
     },
     /// Why it does not.
     Unreachable(String),
     /// It is being detached.
     Detaching,
-    /// Nobody asked.
+    /// It was not probed.
     Unknown,
 }
 
@@ -33,13 +33,13 @@ pub fn client(secret: &Value) -> Result<Client, String> {
     Ok(Client::new(Connections.connect_via(&Access::read(secret)?, &Route::read(secret)?)?))
 }
 
-/// What stands at a path of a cluster, if it answers in time.
+/// Gets a path of a cluster, with a timeout.
 pub async fn ask(client: &Client, path: &str) -> Result<Value, client::Error> {
     let late = || client::Error::Transport(format!("no response within {} s", PATIENCE.as_secs()));
     tokio::time::timeout(PATIENCE, client.get_path(path)).await.unwrap_or_else(|_| Err(late()))
 }
 
-/// How the cluster of a Secret is. What it refuses is told too: credentials are tried at the list of its groups.
+/// Probes the cluster of a Secret. Rejected credentials are also reported, by listing its API groups.
 pub async fn of(secret: &Value) -> Health {
     if secret.annotation(names::DETACHING).is_some() {
         return Health::Detaching;

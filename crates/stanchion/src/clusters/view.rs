@@ -1,4 +1,4 @@
-//! What is shown of clusters.
+//! The output formats for clusters.
 
 use super::probe::Health;
 use crate::terminal::{Document, Output, table};

@@ -206,7 +206,7 @@ fn check_file(flag: &str, path: &Path) -> Result<(), Error> {
     Ok(())
 }
 
-/// Prints the flag names, which envtest reads to detect what the server supports.
+/// Prints the flag names, which envtest reads to detect the server's features.
 fn help() {
     say!("Stanchion's API server, running as kube-apiserver. Flags:\n");
     let command = Server::command();

@@ -1,4 +1,4 @@
-//! What test environments ask of an etcd before they start a kube-apiserver: that it is healthy.
+//! The only thing that test environments need from etcd before they start kube-apiserver: a health check.
 
 use super::Error;
 use super::flags::Flags;
@@ -21,7 +21,7 @@ const VERSION: &str = "3.5.21";
 const FLAGS: [&str; 6] =
     ["advertise-client-urls", "data-dir", "listen-client-urls", "listen-peer-urls", "name", "unsafe-no-fsync"];
 
-/// Answers until SIGTERM or SIGINT. Flags that say nothing of where to listen are left alone.
+/// Serves until SIGTERM or SIGINT. Flags other than the listen addresses are ignored.
 pub fn run(words: &[String]) -> Result<(), Error> {
     let mut flags = Flags::read(words)?;
     if flags.has("help") || flags.has("h") {

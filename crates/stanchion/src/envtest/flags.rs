@@ -40,7 +40,7 @@ impl Flags {
         self.0.contains_key(name)
     }
 
-    /// What is left, by name.
+    /// Returns the remaining flags by name.
     pub fn rest(self) -> impl Iterator<Item = (String, Vec<String>)> {
         self.0.into_iter()
     }

@@ -8,7 +8,7 @@ const TUNING: &str = "alsologtostderr default-watch-cache-size delete-collection
     lease-reuse-duration-seconds livez-grace-period log-flush-frequency logtostderr stderrthreshold storage-backend \
     storage-initialization-timeout storage-media-type vmodule watch-cache watch-cache-sizes";
 
-/// Flags that are not implemented, with the values that describe what this server does anyway.
+/// Flags that are not implemented, with the values that describe this server's fixed behavior.
 const FIXED: &[(&str, &[&str])] = &[
     ("aggregator-reject-forwarding-redirect", &["true"]),
     ("audit-log-format", &["json"]),
@@ -27,7 +27,8 @@ const FIXED: &[(&str, &[&str])] = &[
     ("tls-min-version", &["VersionTLS12"]),
 ];
 
-/// Common flags that are ignored with a warning, whatever their value. Flags that are listed nowhere are treated alike.
+/// Common flags that are ignored with a warning, regardless of their value. Flags that are listed nowhere are treated
+/// alike.
 pub const UNSUPPORTED: &str = "etcd-servers-overrides http2-max-streams-per-connection tls-cipher-suites";
 
 /// Returns whether the server behaves as a flag requests although it ignores the flag.

@@ -49,8 +49,8 @@ impl Args {
         self.leader_elect.then_some(&self.leader_elect_resource_namespace)
     }
 
-    /// Runs the controllers until `stop`, from when this manager leads. A manager that lost its lease ends with an error:
-    /// started anew it stands again.
+    /// Runs the controllers from when this manager leads until `stop`. A manager that loses its Lease exits with an
+    /// error, and becomes a candidate again after a restart.
     pub async fn lead(
         &self,
         client: &Client,

@@ -25,7 +25,7 @@ pub struct Args {
 }
 
 impl Args {
-    /// Gives a transport a token bucket of its own, if a limit is set.
+    /// Wraps a transport in its own token bucket, if a limit is set.
     pub fn limit(&self, transport: Arc<dyn Transport>) -> Arc<dyn Transport> {
         match self.kube_api_qps.or(self.kube_api_burst.map(|_| QPS)) {
             Some(qps) if qps > 0.0 => Arc::new(RateLimited::new(transport, qps, self.kube_api_burst.unwrap_or(BURST))),

@@ -1,4 +1,4 @@
-//! `stanchion ownership`: who owns which field of an object, and what an apply would do.
+//! `stanchion ownership`: shows the owner of each field of an object, and previews an apply.
 
 use crate::cluster::{ClusterArgs, Failure};
 use crate::terminal::{self, read_file, say};

@@ -44,7 +44,7 @@ impl Session {
         Ok(())
     }
 
-    /// Shows what a permit would do. With an output format, prints the permit itself unless `as_data` is set.
+    /// Previews a permit. With an output format, prints the permit itself unless `as_data` is set.
     pub async fn review(&self, name: &str, secrets: Secrets, as_data: bool) -> Result<(), Failure> {
         let name = permit_name(name)?;
         let document = Document::of(self.output).filter(|document| as_data && *document != Document::Name);

@@ -168,7 +168,8 @@ async fn prepared(session: &Session, name: &str) -> Result<(Option<Value>, Strin
     }
 }
 
-/// Withdraws a new permit that cannot be rendered, so that its name is free again. Returns what became of the permit.
+/// Withdraws a new permit that cannot be rendered, so that its name is free again. Returns a description of the
+/// outcome.
 async fn clean_up(session: &Session, created: &Value) -> String {
     let (namespace, name) = (&session.namespace, created.name());
     let latest = session.client.api(&PERMITS).get(namespace, name).await.ok();

@@ -109,7 +109,7 @@ pub fn facts(permit: &Value, style: Style) -> String {
     out + &history(permit) + &problem(permit, style)
 }
 
-/// Summarizes what an approved permit grants: to whom, for how long, and which objects.
+/// Summarizes the grant of an approved permit: to whom, for how long, and which objects.
 pub fn grant(permit: &Value) -> String {
     let permit = &printable(permit);
     let requester = text(permit, &["spec", "requester", "name"]);

@@ -1,4 +1,4 @@
-//! `stanchion schemas`: saves what `stanchion check` needs to know about a cluster.
+//! `stanchion schemas`: saves the data that `stanchion check` needs about a cluster.
 
 mod directory;
 mod snapshot;

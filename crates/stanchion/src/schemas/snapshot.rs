@@ -31,7 +31,7 @@ pub struct Snapshot {
     pub objects: BTreeMap<String, BTreeMap<(String, String), Value>>,
     /// Whether the user may not read some policies, bindings, parameters or namespaces.
     is_partial: bool,
-    /// What is missing, and why.
+    /// The missing parts, with the reasons.
     pub warnings: Vec<String>,
 }
 
@@ -50,7 +50,7 @@ impl Snapshot {
         Ok(snapshot)
     }
 
-    /// Returns whether an object of a folder that the snapshot lacks is known to be gone. Policies, bindings,
+    /// Returns whether an object of a directory that the snapshot lacks is known to be gone. Policies, bindings,
     /// parameters and namespaces work only together.
     pub fn covers(&self, name: &str) -> bool {
         !self.is_partial || name == folder(&CUSTOM_RESOURCE_DEFINITIONS)
@@ -144,7 +144,7 @@ async fn list(client: &Client, resource: &Resource, namespace: &str, name: &str)
     Ok(all)
 }
 
-/// Removes what changes without an edit, so that the files of an unchanged cluster stay the same.
+/// Removes the fields that change without an edit, so that the files of an unchanged cluster stay the same.
 fn declared(mut object: Value) -> Value {
     object.remove_at(&["status"]);
     object.remove_at(&["spec", "conversion", "webhook", "clientConfig", "caBundle"]);

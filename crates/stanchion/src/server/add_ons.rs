@@ -1,4 +1,4 @@
-//! The flags for what a cluster's add-ons do: the routes to their Services, and the autoscaler.
+//! The flags that stand in for a cluster's add-ons: the routes to their Services, and the autoscaler.
 
 use super::controllers::Controllers;
 use super::flag_values::FlagError;

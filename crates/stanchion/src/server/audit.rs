@@ -1,4 +1,4 @@
-//! `--audit-…`: what is written down of requests, and where it goes.
+//! `--audit-…`: the audit policy and its backends.
 
 use super::Error;
 use crate::cluster::{Credentials, Kubeconfig};
@@ -81,7 +81,7 @@ enum Mode {
 }
 
 impl Args {
-    /// What writes events down, if that is asked for. Webhooks are called by `client`.
+    /// Opens the audit log if it is enabled. `client` calls its webhooks.
     pub fn open(&self, client: &Arc<WebhookClient>) -> Result<Option<Arc<Log>>, Error> {
         let Some(policy) = &self.audit_policy_file else { return Ok(None) };
         if self.audit_log_path.is_none() && self.audit_webhook_config_file.is_none() {

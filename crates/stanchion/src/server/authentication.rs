@@ -34,7 +34,7 @@ pub struct Args {
     authentication_token_webhook_cache_ttl: Duration,
 }
 
-/// The file of `--authentication-config`, and what loading it needs.
+/// The file of `--authentication-config`, and the dependencies for loading it.
 pub struct ConfigFile {
     pub path: PathBuf,
     client: Arc<WebhookClient>,

@@ -1,4 +1,4 @@
-//! The admission chain of this server: what its flags switch on, in upstream's order.
+//! The admission chain of this server: the plugins that its flags enable, in upstream's order.
 
 use super::{Args, features, manager};
 use apiserver::admission::plugins::{DenyAll, Plugin, Plugins};
@@ -8,7 +8,7 @@ use apiserver::admission::{Chain, NodeRestriction, OwnerReferences};
 use apiserver::webhooks::WebhookClient;
 use std::sync::Arc;
 
-/// The chain; `managed` is what the manager says of what clients write, if it runs here.
+/// Builds the chain. `managed` is the manager's admission plugin, if the manager runs here.
 pub(super) fn chain(
     args: &Args,
     plugins: Plugins,

@@ -1,10 +1,10 @@
-//! How the server ends: asked by a signal, in steps that lose nothing.
+//! Graceful shutdown on a signal, in steps that lose no data.
 
 use futures_util::FutureExt;
 use std::io;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// The signals that ask for an end.
+/// The signals that request a shutdown.
 pub(super) struct Ending {
     terminate: Signal,
     interrupt: Signal,
@@ -21,7 +21,7 @@ impl Ending {
         self.signalled().now_or_never().is_some()
     }
 
-    /// Waits for the next one: the first asks for the end, each further one for less patience.
+    /// Waits for the next signal. The first requests the shutdown, and each further one shortens the wait.
     pub async fn signalled(&mut self) {
         tokio::select! {
             _ = self.terminate.recv() => {}

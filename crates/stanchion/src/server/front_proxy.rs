@@ -91,7 +91,7 @@ impl Args {
         Ok(proxy)
     }
 
-    /// Gives the proxy an identity from the server's own files, unless a flag names other files.
+    /// Issues the proxy's identity from the server's own files, unless a flag names other files.
     pub async fn generate(&self, proxy: &mut FrontProxy, pki: &Pki, store: &dyn Store) -> Result<(), Error> {
         if [&self.proxy_client_cert_file, &self.proxy_client_key_file, &self.requestheader_client_ca_file]
             .iter()

@@ -24,7 +24,7 @@ pub enum Location {
     Etcd,
 }
 
-/// What `pki` knows of its cluster, as of the last start.
+/// The cluster identity in `pki`, as of the last start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Marker {
@@ -36,7 +36,7 @@ pub struct Marker {
     pub trusted_cas: Vec<String>,
 }
 
-/// What the data knows of its cluster. Data of an earlier release has neither an ID nor a token key.
+/// The cluster identity in the data. Data of an earlier release has neither an ID nor a token key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Record {
     id: String,
@@ -117,7 +117,7 @@ pub(super) struct Identity<'a> {
     pub accepted: Option<&'a str>,
 }
 
-/// What a start has to store.
+/// The changes that a start has to store.
 struct Update {
     record: Record,
     marker: Marker,

@@ -1,4 +1,4 @@
-//! What the server writes about its own work, to standard error.
+//! The server's log, which is written to standard error.
 
 use apiserver::debug::Verbosity;
 use clap::ValueEnum;
@@ -16,7 +16,7 @@ pub enum Format {
     Json,
 }
 
-/// Starts logging; gives what changes how much is logged. The error names what is wrong with the filter.
+/// Starts logging, and returns a handle that changes the verbosity. Fails if the filter is invalid.
 pub fn start(level: &str, format: Format) -> Result<Verbosity, String> {
     let filter = EnvFilter::try_new(expand(level)).map_err(|e| format!("--log-level {level}: {e}"))?;
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
@@ -53,8 +53,8 @@ fn verbosity<S: 'static>(handle: Handle<EnvFilter, S>, started: &str) -> Verbosi
     })
 }
 
-/// The filter for a verbosity: a number as klog has it (0 is what the server was `started` with), or a filter as
-/// `--log-level` takes it.
+/// Returns the filter for a verbosity, which is a klog level or a filter in the syntax of `--log-level`. Level 0 is the
+/// filter with which the server was `started`.
 pub fn filter(text: &str, started: &str) -> Result<String, String> {
     let is_filter = text.contains('=') || ["off", "error", "warn", "info", "debug", "trace"].contains(&text);
     match text.parse::<i32>() {

@@ -47,7 +47,7 @@ pub(super) async fn revoke(server: &Arc<Server>) {
     });
 }
 
-/// What the manager works with.
+/// The dependencies of the manager.
 #[derive(Clone)]
 pub(super) struct Setup {
     /// Its part in admission.
@@ -57,8 +57,8 @@ pub(super) struct Setup {
     pub(super) applications: application::Options,
 }
 
-/// Opens the manager: from then on admission knows what it has to, whoever runs the controllers. Without the kinds there
-/// is no manager.
+/// Opens the manager, after which admission has its data no matter which server runs the controllers. There is no
+/// manager without its kinds.
 pub(super) async fn open(server: &Arc<Server>, setup: Setup) -> Option<Manager> {
     let opened = Manager::open(client(server), options(setup)).await;
     opened.inspect_err(|error| tracing::error!(%error, "failed to start the tenancy and Application controllers")).ok()

@@ -279,7 +279,7 @@ impl Args {
         self.workloads == controllers::Workloads::Real || self.effective.semantics() >= Semantics::V0_5
     }
 
-    /// Returns what ties the keys to the data, unless the data is temporary.
+    /// Returns the identity that ties the keys to the data, unless the data is temporary.
     fn identity<'a>(&'a self, pki: &'a pki::Pki) -> Option<Identity<'a>> {
         let location = if self.storage.is_shared() { Location::Etcd } else { Location::Directory };
         let accepted = self.accept_identity_change.as_deref();
@@ -591,7 +591,7 @@ fn flag_metric(ignored: &[(String, String)]) -> String {
     )
 }
 
-/// What is told of this server beside what it counts of requests.
+/// Returns the server's metrics other than those of requests.
 fn more_metrics(measured: ::manager::Metrics, programs: Vec<real::Program>, gates: String) -> MoreMetrics {
     Arc::new(move |text: &mut String| {
         text.push_str(&gates);
@@ -600,7 +600,7 @@ fn more_metrics(measured: ::manager::Metrics, programs: Vec<real::Program>, gate
     })
 }
 
-/// What the controllers have to know of flags and certificates.
+/// Derives the controllers' settings from the flags and certificates.
 fn settings(args: &Args, pki: &pki::Pki) -> Result<Settings, Error> {
     let simulated =
         Simulated { nodes: args.simulated_nodes, pod_start: args.simulated_pod_start, pod_run: args.simulated_pod_run };
@@ -613,7 +613,7 @@ fn settings(args: &Args, pki: &pki::Pki) -> Result<Settings, Error> {
     Ok(Settings { root_ca, authority, simulated, ..Settings::default() })
 }
 
-/// The folder for everything that the server keeps. One made for a server in memory goes with it.
+/// The server's data directory. That of an in-memory server is deleted with it.
 struct Folder {
     path: PathBuf,
     temporary: bool,
@@ -626,7 +626,7 @@ impl Folder {
             None if args.in_memory => (std::env::temp_dir().join(format!("stanchion-{}", std::process::id())), true),
             None => (storage::default_folder()?, false),
         };
-        // What is in it is for whoever runs the server alone: Secrets are kept in clear text.
+        // Only the user who runs the server may read it, because Secrets are stored in plain text.
         let made = store::durable::create_dir(&path);
         made.map_err(|e| match e.kind() {
             std::io::ErrorKind::AlreadyExists => format!("{} is not a directory", path.display()),
@@ -704,7 +704,7 @@ fn url(address: SocketAddr) -> String {
     format!("https://{reached}")
 }
 
-/// Tells people that the server is ready, and how to use it.
+/// Prints that the server is ready, and how to use it.
 fn announce(url: &str, kubeconfig: &Path, took: Duration, in_memory: bool) {
     let kept = if in_memory { ", nothing is kept" } else { "" };
     say!("Stanchion {} is ready on {url} after {} ms{kept}", env!("CARGO_PKG_VERSION"), took.as_millis());

@@ -78,7 +78,7 @@ impl Args {
         self.oidc_issuer_url.is_some()
     }
 
-    /// What checks the issuer's tokens, if there is an issuer.
+    /// Returns the authenticator for the issuer's tokens, if an issuer is set.
     pub fn open(&self, client: &Arc<WebhookClient>) -> Result<Option<Oidc>, Error> {
         let Some(issuer) = self.oidc_issuer_url.clone() else { return Ok(None) };
         let required = self.oidc_required_claim.iter().map(|claim| {

@@ -21,7 +21,7 @@ use time::{Duration, OffsetDateTime};
 const AUTHORITY_LIFE: Duration = Duration::days(3650);
 /// How long the other certificates are good for (as kubeadm's).
 const LIFE: Duration = Duration::days(365);
-/// Certificates with less than this left are made anew at start.
+/// Certificates with less than this time left are renewed on start.
 const RENEW_BEFORE: Duration = Duration::days(30);
 /// A CA with less than this left is reported, or renewed if it is the front proxy's.
 const AUTHORITY_WARNING: Duration = Duration::days(365);
@@ -33,7 +33,7 @@ const COMPONENTS: [&str; 2] = ["kube-scheduler", "kube-controller-manager"];
 /// Where the certificates are.
 #[derive(Clone, Debug)]
 pub struct Pki {
-    /// The folder that holds them.
+    /// The directory that holds them.
     pub folder: PathBuf,
 }
 
@@ -62,8 +62,8 @@ impl Ca {
         Issuer::from_ca_cert_pem(&self.certificate.pem(), self.key).map_err(at(&self.file))
     }
 
-    /// Issues a client certificate whose key exists only in this process. It is valid as long as the CA, whatever the
-    /// clock shows now.
+    /// Issues a client certificate whose key exists only in this process. It is valid as long as the CA, regardless of
+    /// the current time.
     pub fn issue_identity(self, user: &str) -> Result<CertifiedKey, super::Error> {
         let mut params = client_params(user, None, self.certificate.not_before);
         (params.not_before, params.not_after) = (self.certificate.not_before, self.certificate.not_after);
@@ -102,7 +102,7 @@ pub enum PkiError {
     File {
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The operating system's error.
         source: std::io::Error,
     },
     /// A certificate or key is malformed.
@@ -110,7 +110,7 @@ pub enum PkiError {
     Certificate {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The underlying error.
         source: rcgen::Error,
     },
     /// The authority's certificate is of another key than the one beside it.
@@ -139,7 +139,7 @@ impl PkiError {
 }
 
 impl Pki {
-    /// A file of the folder.
+    /// Returns the path of a file in the directory.
     pub fn file(&self, name: &str) -> PathBuf {
         self.folder.join(name)
     }

@@ -1,6 +1,5 @@
-//! What is read again while the server runs, when SIGHUP asks for it or a file is another one: the certificate it serves with,
-//! the authorities of client certificates, the static tokens. Connections that are open stay as they are. The server's own
-//! certificates are renewed before they end.
+//! Reloads the serving certificate, the client CAs and the static tokens on SIGHUP or when a file changes. Open
+//! connections are not affected. The server's own certificates are renewed before they expire.
 
 use super::authentication::ConfigFile;
 use super::kubeconfig;
@@ -22,7 +21,7 @@ const INTERVAL: Duration = Duration::from_secs(60);
 /// How often the expiry of the CA is reported.
 const REPORT_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
-/// The files, and what is made of them.
+/// The files, and the components that use them.
 pub struct Reload {
     /// The server's own certificates, and the names that its certificate has to have.
     pub pki: Pki,

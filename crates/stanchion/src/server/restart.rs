@@ -15,7 +15,7 @@ const VARIABLE: &str = "_STANCHION_RESTART";
 /// Holds `PID:VERSION` for a rehearsal, with the ID of the parent process.
 const REHEARSAL: &str = "_STANCHION_REHEARSAL";
 
-/// What a server passes on to its next incarnation.
+/// The state that a server passes on to its next incarnation.
 pub(super) struct Restart {
     /// The Kubernetes version to serve.
     pub version: Version,
@@ -23,7 +23,7 @@ pub(super) struct Restart {
 }
 
 impl Restart {
-    /// Returns what this process has received, if it is the result of a restart.
+    /// Returns the state that this process has received, if it is the result of a restart.
     pub fn received() -> io::Result<Option<Self>> {
         let Some(version) = version_in(VARIABLE, std::process::id()) else { return Ok(None) };
         let socket = io::stdin().as_fd().try_clone_to_owned()?;

@@ -1,5 +1,5 @@
-//! What the server does beside answering requests: the controllers and the manager. Where several servers share a store,
-//! one of them does it: the one that is elected.
+//! The server's background work: the controllers and the manager. If several servers share a store, only the elected
+//! leader runs it.
 
 use super::controllers::Controllers;
 use super::leases::{self, Predecessor};
@@ -22,7 +22,7 @@ use tokio::task::{JoinHandle, JoinSet};
 /// The source of the election's Events.
 const NAME: &str = "kube-controller-manager";
 
-/// What is to be done.
+/// The background work to run.
 pub(super) struct Work {
     pub(super) server: Arc<Server>,
     pub(super) settings: Settings,
@@ -33,7 +33,7 @@ pub(super) struct Work {
     /// The name of the Lease for the election.
     pub(super) lease: &'static str,
     pub(super) access: real::Access,
-    /// What the manager works with, if there is one.
+    /// The dependencies of the manager, if there is one.
     pub(super) managed: Option<manager::Setup>,
 }
 

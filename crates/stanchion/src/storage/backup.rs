@@ -5,7 +5,7 @@ use object::internal::version::Version;
 use std::path::{Path, PathBuf};
 use store::{Embedded, ListOptions, OpenError, Range, ReadError, Store, Transformer};
 
-/// What the name of a backup starts with.
+/// The prefix of a backup's name.
 const PREFIX: &str = "backup-1.";
 
 /// Why there is no backup, and therefore no upgrade.

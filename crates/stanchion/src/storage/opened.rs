@@ -28,7 +28,7 @@ pub struct Opened {
     /// Taken by the task that reloads them.
     keys: Option<Keys>,
     reloads_periodically: bool,
-    /// Whether the stored values may need to be encrypted anew.
+    /// Whether the stored values may need to be re-encrypted.
     is_stale: bool,
     /// The task that maintains the endpoints of the `kubernetes` Service.
     publishing: Option<JoinHandle<()>>,

@@ -1,4 +1,4 @@
-//! `stanchion tenant`: what the owners of a tenant can see of it, and what the manager trusts in it.
+//! `stanchion tenant`: shows a tenant to its owners, and the objects in it that the manager trusts.
 
 mod trust;
 mod view;

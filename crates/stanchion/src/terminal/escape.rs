@@ -29,7 +29,7 @@ pub(super) fn styled(code: u8, text: &str) -> String {
     format!("{marker}{code}m{text}{marker}0m", marker = *STYLE_MARKER)
 }
 
-/// Returns what is written to the terminal for `text`. The escapes are those of JSON, so JSON keeps its meaning.
+/// Escapes `text` for the terminal. The escapes are those of JSON, so JSON keeps its meaning.
 pub(super) fn output(text: &str) -> String {
     replace(text, |c| c.is_control() && !matches!(c, '\n' | '\t')).replace(&*STYLE_MARKER, "\x1b[")
 }

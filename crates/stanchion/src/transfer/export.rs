@@ -91,8 +91,8 @@ pub fn export(args: &ExportArgs) -> Result<(), Error> {
     })
 }
 
-/// Warns if `$KUBECONFIG` selects a server other than the one that owns `store`. The CA identifies a server, whatever
-/// its address.
+/// Warns if `$KUBECONFIG` selects a server other than the one that owns `store`. The CA identifies a server, regardless
+/// of its address.
 fn warn_of_other_server(store: &Path) {
     if std::env::var_os("KUBECONFIG").is_none_or(|files| files.is_empty()) {
         return;

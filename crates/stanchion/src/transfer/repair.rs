@@ -72,7 +72,7 @@ pub(super) fn salvage(args: &SalvageArgs) -> Result<(), Error> {
     output::write(Some(&args.output), found.revision, found.entries)
 }
 
-/// Returns what to do about the errors in a data directory. Salvaging intact data without its keys would lose objects.
+/// Returns the remedy for the errors in a data directory. Salvaging intact data without its keys would lose objects.
 pub(super) fn remedy(found: &Inspection) -> &'static str {
     if found.findings.iter().any(is_about_keys) { KEY_REMEDY } else { REMEDY }
 }
@@ -82,7 +82,7 @@ fn is_about_keys(finding: &Finding) -> bool {
     finding.to_string().contains("the value is encrypted with")
 }
 
-/// Reads a data directory and prints what is wrong with it.
+/// Reads a data directory and prints its problems.
 fn inspect(location: &Location) -> Result<Inspection, Error> {
     let Backend::Directory(dir, transformer) = location.backend()? else {
         return Err("this command reads a data directory; use etcd's own tools for --storage".into());

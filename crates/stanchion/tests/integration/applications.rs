@@ -126,7 +126,7 @@ fn an_application_is_deployed_shown_rolled_back_and_let_go() {
     f.cli.ok("app rollback app --wait");
     assert!(f.cli.ok("app diff app").contains("no differences"));
 
-    // A file counts although others changed what it says, and what it no longer says goes.
+    // The file takes precedence over changes by others, and the fields that it no longer has are removed.
     f.cli.ok(&format!("{} --publish-version third --wait", f.app("3", "")));
     let app = f.json("app status app");
     assert_eq!((app.at(&["spec", "policies"]), app.at(&["metadata", "managedFields"])), (None, None));
@@ -268,7 +268,7 @@ fn waiting_stops_at_a_final_error() {
     assert!(f.cli.ok("app list").contains("not found"));
 }
 
-/// Flags by which a manager soon takes over from another, but none gives up that is slow for a few seconds.
+/// Flags for a fast failover, with which a leader still survives a delay of a few seconds.
 const QUICK: [&str; 4] = [
     "--leader-elect=true",
     "--leader-elect-lease-duration=10s",
@@ -276,7 +276,7 @@ const QUICK: [&str; 4] = [
     "--leader-elect-retry-period=500ms",
 ];
 
-/// The documents, one a line or one in all, that a server answers.
+/// Returns the documents in a response, which has either one per line or a single one.
 fn get(server: &Server, path: &str) -> Vec<Value> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let answer = runtime.block_on(Client::new(server.target.clone()).send(&Request::new("GET", path))).unwrap();
@@ -344,7 +344,7 @@ fn a_leader_that_is_killed_in_a_dispatch_is_followed_and_nothing_is_done_twice()
         let all = items(&server, &format!("{GROUP}/namespaces/default/applications"));
         all.len() == APPLICATIONS && all.iter().all(is_running)
     });
-    // What happened to each object since: it was made, and no more.
+    // Each object has had only one event since then, its creation.
     let events = get(&server, &format!("{labelled}&watch=1&timeoutSeconds=1&resourceVersion={begin}"));
     let mut told: Vec<String> = events
         .iter()

@@ -37,7 +37,7 @@ impl Handler for Inbox {
 }
 
 impl Inbox {
-    /// The names of the objects whose creation is told.
+    /// Returns the names of the objects whose creation was logged.
     fn created(&self) -> Vec<String> {
         let events = self.0.lock().unwrap();
         let done = events.iter().filter(|event| {

@@ -111,7 +111,7 @@ fn three_clusters_are_joined_lost_found_renamed_and_detached() {
     let join = |server: &Server, rest: &str| format!("cluster join {} {rest}", server.kubeconfig.display());
     f.ok(&join(&f.eu, "--name eu --labels tier=prod,region=eu --alias Europe"));
     f.ok(&join(&f.us, "--name us --labels tier=prod"));
-    // What cannot be joined.
+    // Clusters that cannot be joined.
     f.fails(&join(&f.eu, "--name eu"), "cluster eu already exists");
     f.fails(&join(&f.eu, "--name other"), "this cluster is already joined as eu");
     f.fails(&join(&f.hub, "--name hub"), "this is the control plane cluster");
@@ -150,7 +150,7 @@ fn three_clusters_are_joined_lost_found_renamed_and_detached() {
     f.up("2", "");
     until_facts(&f.eu, "2");
 
-    // It comes back on the same port, and gets what it has missed.
+    // It restarts on the same port, and receives the changes that it has missed.
     f.us.restart_in_place().unwrap();
     until_facts(&f.us, "2");
     assert_eq!(facts(&f.us).1, uid);
@@ -182,7 +182,7 @@ fn three_clusters_are_joined_lost_found_renamed_and_detached() {
     assert!(f.ok("cluster alias america Amerika").contains("cluster america has the alias Amerika"));
     f.fails("cluster labels del america zone", "has no label zone");
 
-    // What holds something is not let go without a word about it.
+    // A cluster that contains managed objects is not detached silently.
     f.fails("cluster detach eu", "cluster eu contains 1 object of 1 Application (default/app)");
     assert!(f.ok("cluster detach eu --delete").contains("1 object deleted"));
     assert_eq!(facts(&f.eu).0, "");

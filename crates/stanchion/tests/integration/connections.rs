@@ -18,7 +18,7 @@ const GOAWAY: u8 = 7;
 const OK: [u8; 1] = [0x88];
 const MAX_STREAMS: u8 = 3;
 
-/// What the server does with a request.
+/// The server's reaction to a request.
 #[derive(Clone, Copy, Debug)]
 enum Reply {
     Complete,

@@ -1,4 +1,4 @@
-//! The server is killed under a load of writes over HTTP; what it acknowledged is there when it is back, and watches go on.
+//! Kills the server under a load of HTTP writes. After the restart, all acknowledged writes exist and watches resume.
 //!
 //! `STANCHION_CRASH_ROUNDS` sets how often (3 by default).
 
@@ -18,7 +18,7 @@ fn text<'v>(value: &'v Value, path: &[&str]) -> &'v str {
     path.iter().try_fold(value, |value, key| value.get(key)).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// What a writer knows of its objects: the last number and version that were acknowledged, and the last that was sent.
+/// A writer's record of its objects: the last acknowledged number and version, and the last number sent.
 #[derive(Clone, Debug, Default)]
 struct Known {
     number: u64,
@@ -46,7 +46,8 @@ async fn write(target: Target, writer: u64, mut known: HashMap<String, Known>) -
         };
         entry.sent = count;
         let Ok(response) = client.send(&request.body("application/json", body)).await else { return known };
-        // What was sent twice, because the connection broke off, may be there already; what never arrived is not.
+        // A request that was resent after a broken connection may already have been applied. One that never arrived was
+        // not.
         if response.code == 409 || response.code == 404 {
             return known;
         }
@@ -74,7 +75,7 @@ async fn stored(client: &mut Client) -> (BTreeMap<String, (u64, u64)>, u64) {
     (found, text(&list, &["metadata", "resourceVersion"]).parse().unwrap())
 }
 
-/// The last version of each object that a watch from a version tells of within a second.
+/// Returns the last version of each object that a watch from `from` reports within a second.
 async fn watched(client: &mut Client, from: u64) -> BTreeMap<String, u64> {
     let path = format!("{COLLECTION}?watch=true&resourceVersion={from}&timeoutSeconds=1");
     let response = client.send(&Request::new("GET", path)).await.unwrap();
@@ -130,7 +131,7 @@ async fn what_was_acknowledged_survives_a_kill() {
             }
         }
         writes += version - from;
-        // A watch goes on where it was before, and ends up with what is stored.
+        // A watch resumes where it stopped, and converges to the stored state.
         let news: BTreeMap<String, u64> = found
             .iter()
             .filter(|(name, now)| before.get(*name) != Some(now))
@@ -138,7 +139,7 @@ async fn what_was_acknowledged_survives_a_kill() {
             .collect();
         assert!(!news.is_empty());
         assert_eq!(watched(&mut client, from).await, news, "round {round}");
-        // The writers go on from what they find.
+        // The writers continue from the stored state.
         for known in known.iter_mut() {
             known.retain(|name, _| found.contains_key(name));
             for (name, known) in known.iter_mut() {

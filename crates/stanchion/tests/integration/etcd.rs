@@ -35,7 +35,7 @@ fn start(etcd: &Etcd) -> Server {
     Server::start_durable(Path::new(env!("CARGO_BIN_EXE_stanchion")), &["--storage", &storage]).unwrap()
 }
 
-/// The code and the object of an answer; nothing if there is none.
+/// Returns the code and the object of a response, or `None` if there is no response.
 async fn ask(client: &mut Client, method: &str, path: &str, body: &str) -> Option<(u16, Value)> {
     let mut request = Request::new(method, path);
     if !body.is_empty() {
@@ -45,7 +45,7 @@ async fn ask(client: &mut Client, method: &str, path: &str, body: &str) -> Optio
     Some((response.code, json::parse(&response.body).unwrap_or_default()))
 }
 
-/// Asks until the answer is as wanted.
+/// Polls until the response satisfies `wanted`.
 async fn until(client: &mut Client, path: &str, what: &str, wanted: impl Fn(u16, &Value) -> bool) -> Value {
     let asking = async {
         loop {
@@ -71,7 +71,7 @@ async fn servers_over_one_etcd_agree_and_one_leads() {
     let second = start(&etcd);
     let mut b = Client::new(second.target.clone());
 
-    // What one wrote the other reads, at once.
+    // Each server immediately reads the other's writes.
     for n in 0..20 {
         let body = format!(r#"{{"metadata":{{"name":"c{n}"}}}}"#);
         let (code, made) = ask(&mut a, "POST", COLLECTION, &body).await.unwrap();
@@ -125,7 +125,7 @@ async fn servers_over_one_etcd_agree_and_one_leads() {
     assert_eq!(ask(&mut b, "DELETE", &format!("{namespaces}/n"), "").await.unwrap().0, 200);
     until(&mut b, &format!("{namespaces}/n"), "gone", |code, _| code == 404).await;
 
-    // Without etcd the server says so, and goes on when etcd is back.
+    // The server reports that etcd is unavailable, and recovers when it returns.
     etcd.kill();
     until(&mut b, "/readyz/etcd", "failed", |code, _| code == 500).await;
     assert!(etcd.restart());
@@ -141,14 +141,14 @@ fn client(targets: &Targets, index: usize) -> Client {
     Client::new(targets[index % targets.len()].clone())
 }
 
-/// What was acknowledged to a writer: the versions that got an answer, and the number of each object that is there.
+/// A writer's acknowledged writes: their versions, and the number in each existing object.
 #[derive(Default)]
 struct Acknowledged {
     versions: Vec<(u64, String)>,
     present: BTreeMap<String, u64>,
 }
 
-/// Creates, updates and deletes objects of its own until told to stop. What was not acknowledged is looked up.
+/// Creates, updates and deletes its own objects until `stop` is set. It looks up the outcome of unacknowledged writes.
 async fn write(targets: Targets, writer: u64, stop: Arc<AtomicBool>) -> Acknowledged {
     let mut known = Acknowledged::default();
     let mut index = writer as usize;
@@ -173,7 +173,7 @@ async fn write(targets: Targets, writer: u64, stop: Arc<AtomicBool>) -> Acknowle
                 known.versions.push((version(&object), name.clone()));
                 known.present.insert(name, number);
             }
-            // It may have happened or not. What a killed server had sent already may take a moment.
+            // The write may or may not have happened. A request that a killed server had already sent may still arrive.
             _ => loop {
                 sleep(Duration::from_millis(200)).await;
                 index += 1;
@@ -232,7 +232,7 @@ async fn watch(targets: Targets, mut index: usize, mut from: u64) -> Vec<(u64, S
 
 const SERVICES: &str = "/api/v1/namespaces/default/services";
 
-/// Makes services one after the other, until there are so many or a server does not answer; gives their addresses and ports.
+/// Creates up to `count` Services, until the server stops responding. Returns their addresses and ports.
 async fn make_services(target: Target, name: String, count: usize) -> Vec<(String, i64)> {
     let (mut client, mut made) = (Client::new(target), Vec::new());
     for i in 0..count {
@@ -270,7 +270,7 @@ async fn services_made_on_several_servers_at_once_share_nothing() {
     assert_eq!(all.len(), 80);
     distinct(&all);
 
-    // One is killed while both give away; what it began is there in full or not at all.
+    // One server is killed while both allocate. Its pending allocation is either complete or absent.
     let dying: Vec<_> =
         (0..4).map(|i| tokio::spawn(make_services(second.target.clone(), format!("d{i}"), 30))).collect();
     let living = make_services(first.target.clone(), "l".to_owned(), 10);
@@ -302,7 +302,7 @@ async fn services_made_on_several_servers_at_once_share_nothing() {
     let held: Vec<(String, i64)> = nodes.map(taken).collect();
     distinct(&held);
 
-    // What one of them had is free when it is gone.
+    // The address and port of a deleted Service are free again.
     let (address, port) = held[0].clone();
     let name = services.iter().find(|s| text(s, &["spec", "clusterIP"]) == address).unwrap().name().to_owned();
     assert_eq!(ask(&mut client, "DELETE", &format!("{SERVICES}/{name}"), "").await.unwrap().0, 200);
@@ -360,7 +360,7 @@ async fn nothing_is_lost_repeated_or_out_of_order_when_servers_and_etcd_are_kill
     let mut http = client(&targets, 1);
     assert_eq!(ask(&mut http, "POST", COLLECTION, r#"{"metadata":{"name":"last"}}"#).await.unwrap().0, 201);
 
-    // What is there is what was acknowledged.
+    // The stored state equals the acknowledged writes.
     let (_, list) = ask(&mut client(&targets, 0), "GET", COLLECTION, "").await.unwrap();
     let items = list.get("items").and_then(Value::as_array).unwrap();
     let stored: BTreeMap<String, u64> = items

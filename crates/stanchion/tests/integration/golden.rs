@@ -28,7 +28,7 @@ fn outcomes(theme: &str, only: Option<&str>, etcd: Option<&Etcd>) -> Vec<Outcome
     let wanted = |case: &Case| pattern.as_ref().is_none_or(|p| p.is_match(&case.id));
     let cases: Vec<Case> = file.cases.into_iter().filter(wanted).collect();
     let flags = std::env::var("STANCHION_COMPAT_SERVER_FLAGS").unwrap_or_default();
-    // What was recorded was the API server alone, without accounts for pods.
+    // The recording is of the API server alone, without ServiceAccounts for Pods.
     let own = ["--controllers=-*", "--disable-admission-plugins=ServiceAccount"];
     let flags: Vec<&str> =
         own.into_iter().chain(needed.iter().map(String::as_str)).chain(flags.split_whitespace()).collect();

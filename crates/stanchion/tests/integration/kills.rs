@@ -1,7 +1,7 @@
-//! The server with its manager is killed again and again while tenants, what they declare, and permits change. In the end
-//! there is exactly what is declared: nothing is missing, nothing is left over, nothing of others was touched.
+//! Repeatedly kills the server and its manager while tenants, their declarations and permits change. In the end,
+//! exactly the declared objects exist, and no object of others was touched.
 //!
-//! `STANCHION_KILLS` sets how often (4 by default), `STANCHION_KILLS_SEED` what happens.
+//! `STANCHION_KILLS` sets the number of kills (4 by default), and `STANCHION_KILLS_SEED` the random seed.
 
 use compat::client::{Client, Request, Target};
 use compat::server::Server;
@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 const KINDS: &str = "/apis/capsule.clastix.io/v1beta2";
 const SPACES: [&str; 4] = ["a-0", "a-1", "b-0", "b-1"];
-/// What is said of an object that only others have to do with.
+/// The marker of an object that belongs only to others.
 const THEIRS: &str = "theirs";
 /// How long it may take until everything is as declared.
 const PATIENCE: Duration = Duration::from_secs(40);
@@ -104,7 +104,7 @@ async fn build(client: &mut Client) {
     must(client, apply(&format!("{KINDS}/namespaces/a-0/resourcepermittemplates/t"), template.to_owned())).await;
 }
 
-/// What a parent declares next: some objects that are its own, and some that it shares with others.
+/// Returns the next declaration of a parent, with some objects of its own and some that it shares.
 fn declaration(kind: &str, name: &str, dice: &mut Dice) -> String {
     let value = dice.below(1000);
     let object = |object: String| {
@@ -123,7 +123,8 @@ fn declaration(kind: &str, name: &str, dice: &mut Dice) -> String {
     )
 }
 
-/// Changes this and that until the server is gone. What is refused is no matter: the end is compared with what is there.
+/// Makes random changes until the server is gone. Rejections do not matter, because the final check uses the stored
+/// state.
 async fn churn(target: Target, mut dice: Dice) -> Dice {
     let mut client = Client::new(target);
     loop {
@@ -215,7 +216,7 @@ fn data(object: &Value) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// What is there; with what is wrong about the marks.
+/// Returns the existing objects, and the errors in their tracking marks.
 async fn found(client: &mut Client) -> (Maps, Vec<String>, BTreeMap<String, String>) {
     let (mut maps, mut problems, mut uids) = (Maps::new(), Vec::new(), BTreeMap::new());
     for map in items(client, "/api/v1/configmaps").await {

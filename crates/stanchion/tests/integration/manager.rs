@@ -35,7 +35,7 @@ impl Fixture {
         Manager::start(&self.server, flags).unwrap()
     }
 
-    /// Sends a request, as the administrator or as somebody else; gives the code and the answer.
+    /// Sends a request as the administrator or another user, and returns the code and the response.
     fn send(&mut self, who: &str, method: &str, path: &str, body: &str) -> (u16, Value) {
         let mut request = Request::new(method, path);
         if !who.is_empty() {
@@ -64,7 +64,7 @@ impl Fixture {
         answer
     }
 
-    /// Waits until an answer is as somebody wishes.
+    /// Polls until a response satisfies a predicate.
     fn until(&mut self, who: &str, method: &str, path: &str, body: &str, is: impl Fn(u16, &Value) -> bool) -> Value {
         let begin = Instant::now();
         loop {
@@ -81,7 +81,7 @@ impl Fixture {
         self.until("", "GET", path, "", |code, _| code == 200)
     }
 
-    /// A write that must be refused for a reason.
+    /// Sends a write that must be rejected with this reason.
     fn refused(&mut self, who: &str, method: &str, path: &str, body: &str, why: &str) {
         let (code, answer) = self.send(who, method, path, body);
         let said = answer.str_at(&["message"]).unwrap_or_default();
@@ -119,7 +119,7 @@ impl Fixture {
     }
 }
 
-/// What stands on a page that is served without TLS.
+/// Gets a page that is served without TLS.
 fn get(port: u16, path: &str) -> String {
     use std::io::{Read, Write};
     let mut stream = std::net::TcpStream::connect(("127.0.0.1", port)).unwrap();
@@ -159,7 +159,7 @@ fn other_servers_ask_the_manager_what_may_be_written() {
     f.facts("solar-a");
     let facts = "/api/v1/namespaces/solar-a/configmaps/facts";
 
-    // Old fields become policies, marks are not forged, what is protected is nobody's.
+    // Legacy fields become policies, marks cannot be forged, and protected objects cannot be changed.
     let r = f.there(&format!("{CAPSULE}/namespaces/solar-a/tenantresources/r"));
     let blocks = r.at(&["spec", "resources"]).and_then(Value::as_array).unwrap();
     assert_eq!(blocks[0].str_at(&["policy", "creation"]), Some("Owner"));
@@ -173,7 +173,8 @@ fn other_servers_ask_the_manager_what_may_be_written() {
     let broken = "{apiVersion: capsule.clastix.io/v1beta2, kind: TenantResource, metadata: {name: b, namespace: solar-a}, spec: {resources: [{policy: {condition: 'nope('}}]}}";
     f.refused("", "POST", &format!("{CAPSULE}/namespaces/solar-a/tenantresources"), broken, "policy.condition");
 
-    // The account that works for a parent may write what it made, others not; it stays while it is needed.
+    // A parent's ServiceAccount may write the objects that it created, but other users may not. It cannot be deleted
+    // while it is needed.
     f.apply(
         "/api/v1/namespaces/solar-a/serviceaccounts/runner",
         "{apiVersion: v1, kind: ServiceAccount, metadata: {name: runner, namespace: solar-a}}",
@@ -190,7 +191,7 @@ fn other_servers_ask_the_manager_what_may_be_written() {
     let account = "/api/v1/namespaces/solar-a/serviceaccounts/runner";
     f.refused("mallory", "DELETE", account, "", "the service account is used by TenantResource solar-a/s");
 
-    // Namespaces go to the tenants of their makers, and what is in them is labelled.
+    // Namespaces join the tenants of their creators, and their objects are labeled.
     f.apply(
         &format!("{CAPSULE}/tenants/wind"),
         "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: wind}, spec: {owners: [{kind: User, name: owner}]}}",
@@ -204,7 +205,7 @@ fn other_servers_ask_the_manager_what_may_be_written() {
     let own = f.there("/api/v1/namespaces/solar-a/configmaps/own");
     assert_eq!(own.label("capsule.clastix.io/managed-by"), Some("solar"));
 
-    // What others do to the registrations is put back.
+    // Drift in the webhook configurations is corrected.
     for kind in ["validating", "mutating"] {
         let path = format!("{ADMISSION}/{kind}webhookconfigurations/stanchion-manager");
         let before = f.there(&path);
@@ -216,7 +217,7 @@ fn other_servers_ask_the_manager_what_may_be_written() {
         f.there(&path);
     }
 
-    // Permits: who asks is who asks, and only reviewers approve.
+    // A permit records its real requester, and only reviewers approve.
     f.apply(
         &format!("{CAPSULE}/namespaces/solar-a/resourcepermittemplates/t"),
         "{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermitTemplate, metadata: {name: t, namespace: solar-a}, spec: {approvals: {approvers: [{kind: User, name: alice}]}, resources: [{targets: [{apiVersion: v1, kind: ConfigMap, metadata: {name: made}}]}]}}",
@@ -238,7 +239,7 @@ fn other_servers_ask_the_manager_what_may_be_written() {
     f.refused("alice", "DELETE", &p, "", "a permit in phase Active must expire first");
     f.refused("alice", "DELETE", "/api/v1/namespaces/solar-a/configmaps/made", "", "protected by ResourcePermit");
 
-    // What is measured has the original's names, and events say who did it.
+    // The metrics have Capsule's names, and events name the actor.
     for line in [
         "capsule_tenant_condition{tenant=\"solar\",condition=\"Ready\"} 1\n",
         "capsule_tenant_namespace_count{tenant=\"solar\"} 1\n",
@@ -299,7 +300,7 @@ fn a_namespace_goes_while_no_manager_answers() {
     f.until("", "GET", facts, "", |code, _| code == 404);
 }
 
-/// Somebody who goes on asking for what is always refused, until told to stop; gives what was answered instead.
+/// A client that repeats a request that must always be denied, until it is stopped. It collects any other responses.
 struct Asking {
     stop: Arc<AtomicBool>,
     thread: std::thread::JoinHandle<Vec<String>>,
@@ -331,7 +332,7 @@ impl Asking {
         Asking { stop, thread, asked }
     }
 
-    /// Waits until some more were answered.
+    /// Waits for some more responses.
     fn go_on(&self) {
         let (from, begin) = (self.asked.load(Ordering::SeqCst), Instant::now());
         while self.asked.load(Ordering::SeqCst) < from + 5 {
@@ -372,7 +373,7 @@ fn no_call_is_refused_while_certificates_and_authorities_are_replaced() {
     };
     let first = f.there(secret);
     assert_eq!(f.send("", "DELETE", secret, "").0, 200);
-    // A new authority is trusted beside the old one, which goes on to vouch for what is served.
+    // A new CA is trusted alongside the old one, which still signs the serving certificate.
     let both = f.until("", "GET", secret, "", |code, s| code == 200 && data(s, "ca.crt") != data(&first, "ca.crt"));
     assert_eq!(data(&both, "tls.crt"), data(&first, "tls.crt"));
     f.until("", "GET", &registration, "", |_, w| bundle(w) == data(&both, "ca.crt"));
@@ -406,7 +407,7 @@ fn a_manager_that_follows_guards_what_the_leader_has_just_written() {
     f.there(&format!("{ADMISSION}/validatingwebhookconfigurations/stanchion-manager"));
     f.person("mallory");
     f.tenant("solar-a");
-    // Who is asked about the second object never answers: meanwhile the first is there, and no status says so.
+    // The webhook for the second object never responds. Meanwhile, the first object exists but no status records it.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("https://{}", silent.local_addr().unwrap());
     f.apply(
@@ -419,7 +420,7 @@ fn a_manager_that_follows_guards_what_the_leader_has_just_written() {
     );
     let facts = "/api/v1/namespaces/solar-a/configmaps/facts";
     f.there(facts);
-    // What the follower knows is what it was told a moment ago.
+    // The follower's cache may be slightly stale.
     let refused = |code, answer: &Value| is_forbidden(code, answer, "protected by TenantResource solar-a/r");
     f.until("mallory", "PATCH", &format!("{facts}?dryRun=All"), "{data: {a: evil}}", refused);
     f.refused("mallory", "DELETE", facts, "", "protected by TenantResource solar-a/r");

@@ -1,4 +1,4 @@
-//! What those who run a server do to it while it runs: certificates and tokens are replaced, it is asked to log more, it is ended.
+//! Operations on a running server: replacing certificates and tokens, raising the log level, and shutting down.
 
 use compat::client::{Client, Request, Response};
 use compat::server::Server;
@@ -39,7 +39,7 @@ async fn certificate(server: &Server) -> Vec<u8> {
     stream.get_ref().1.peer_certificates().unwrap()[0].to_vec()
 }
 
-/// Asks until it is so.
+/// Polls until a condition holds.
 async fn until<F: Future<Output = bool>>(what: &str, mut is: impl FnMut() -> F) {
     let began = Instant::now();
     while !is().await {
@@ -131,7 +131,7 @@ async fn the_end_is_announced_and_requests_in_flight_are_finished() {
     assert_eq!(send(&server, &Request::new("GET", "/livez")).await.code, 200);
     assert_eq!(send(&server, &Request::new("GET", MAPS)).await.code, 200);
 
-    // The watch ends cleanly, and no connection is taken any more; the slow request is answered.
+    // The watch ends cleanly and no new connection is accepted, but the slow request completes.
     let end = tokio::time::timeout(Duration::from_secs(60), events.collect()).await;
     assert!(end.unwrap().is_ok(), "the watch was cut off");
     slow.write_all(&body.as_bytes()[5..]).await.unwrap();

@@ -1,4 +1,4 @@
-//! What `packaging/` says of the program is true.
+//! Checks that the files in `packaging/` match the binary.
 
 use regex::Regex;
 use std::path::PathBuf;

@@ -17,7 +17,7 @@ struct Fixture {
     server: Server,
 }
 
-/// What a run of the program came to.
+/// The result of running the binary.
 struct Ran {
     is_ok: bool,
     out: String,
@@ -46,7 +46,7 @@ impl Fixture {
         Ran { is_ok: output.status.success(), out: text(output.stdout), err: text(output.stderr) }
     }
 
-    /// Runs `stanchion permit`, which must succeed; gives what it prints.
+    /// Runs `stanchion permit`, which must succeed, and returns its output.
     fn permit(&self, words: &str) -> String {
         let words: Vec<&str> = std::iter::once("permit").chain(words.split(' ')).collect();
         let ran = self.run(&words, "");
@@ -54,7 +54,7 @@ impl Fixture {
         ran.out
     }
 
-    /// Runs `stanchion permit`, which must fail; gives what it says.
+    /// Runs `stanchion permit`, which must fail, and returns its message.
     fn refused(&self, words: &str) -> String {
         let words: Vec<&str> = std::iter::once("permit").chain(words.split(' ')).collect();
         let ran = self.run(&words, "");
@@ -143,7 +143,7 @@ fn a_permit_lives_from_the_terminal() {
     assert!(f.permit("list -o wide").lines().next().unwrap().ends_with("REVIEWER   MESSAGE"));
     assert!(f.permit("list -o yaml").starts_with("apiVersion: v1\nitems:\n- apiVersion: capsule.clastix.io/v1beta2\n"));
 
-    // The reviewer sees who asks for what, and how the cluster would change; not what secrets hold.
+    // The reviewer sees the requester, the request and the changes to the cluster, but not the data of Secrets.
     let shown = f.permit("review p --as alice");
     for line in [
         "Requester     bob (User), groups system:authenticated\n",
@@ -178,7 +178,7 @@ fn a_permit_lives_from_the_terminal() {
     assert_eq!(f.permit("expire p --as alice -m done --wait"), "resourcepermit/p expired and deleted\n");
     assert_eq!(f.permit("list"), "No permits found\n");
 
-    // One that is kept is there when it is over, with nothing left of what it made.
+    // A retained permit still exists after it expires, but its objects are gone.
     f.permit("request access --name kept -p name=x --as bob --wait");
     f.permit("approve kept --as alice --keep-for 1d --wait");
     let out = f.permit("expire kept --as alice --wait");

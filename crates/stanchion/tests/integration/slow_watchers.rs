@@ -1,5 +1,5 @@
-//! Clients that watch and do not read: they cost the server no memory, delay nobody, are told that they missed something,
-//! and know everything again after a list.
+//! Clients that watch but do not read. They cost the server no memory and delay no other client. They are notified that
+//! they missed events, and recover with a relist.
 
 #![cfg(target_os = "linux")]
 
@@ -22,7 +22,7 @@ const STUCK: usize = 20;
 const WRITERS: usize = 6;
 const WRITES: usize = 130;
 const BYTES: usize = 150_000;
-/// What the server may need beyond what it had: its history, and as much again for what is on its way.
+/// The permitted growth of the server's memory: its history, and as much again for data in flight.
 const MOST: u64 = 256 << 20;
 /// How many writes the quick client may be behind: it is not to be one of the slow ones where the machine is busy.
 const AHEAD: usize = 100;
@@ -143,7 +143,7 @@ async fn they_cost_nothing_delay_nobody_and_lose_nothing_after_a_list() {
     let versions = received.iter().map(|event| version(event.get("object").unwrap()));
     assert!([start].into_iter().chain(versions).is_sorted_by(|earlier, later| earlier < later));
 
-    // After a list it knows all, and a watch from there has what comes.
+    // After a relist it has the full state, and a new watch receives the later events.
     let list = ask(&mut client, "GET", MAPS, None).await;
     let numbers = list.get("items").and_then(Value::as_array).unwrap().iter();
     let numbers: Vec<&str> = numbers.filter_map(|map| map.str_at(&["data", "number"])).collect();

@@ -1,5 +1,5 @@
-//! Half a minute of what `cargo run -p bench --bin soak` does for ten: clients of mixed verbs, watches, managers of shared objects,
-//! webhooks that fail, definitions and namespaces that come and go.
+//! A 30-second version of `cargo run -p bench --bin soak`, which runs for ten minutes: clients with mixed verbs,
+//! watches, managers of shared objects, failing webhooks, and short-lived CRDs and namespaces.
 
 use bench::soak::{Options, soak};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! What no recording shows: whose fields webhooks' changes are where the flag asks for it, and ownership across versions
-//! that a webhook converts.
+//! Behavior that no recording covers: attributing fields to webhooks when the flag is set, and ownership across
+//! versions that a webhook converts.
 
 use compat::case::Case;
 use compat::run::replay;

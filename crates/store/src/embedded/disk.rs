@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-/// Who may read the files: whoever runs the server, for secrets are in them.
+/// The file mode. Only the user who runs the server may read the files, because they contain Secrets.
 const PRIVATE: u32 = 0o600;
 
 /// Makes files for writing.

@@ -41,7 +41,7 @@ const CLOSED: u8 = 4;
 const PUT: u8 = 1;
 const EXPIRES: u8 = 2;
 
-/// What a frame holds.
+/// The content of a frame.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Body {
     Commit { millis: u64, records: Vec<Record> },
@@ -59,7 +59,7 @@ pub(super) fn header(magic: &[u8; 8], revision: Revision) -> Vec<u8> {
     bytes
 }
 
-/// The revision in a file's header, or what is wrong with it.
+/// Returns the revision in a file's header, or the reason why the header is invalid.
 pub(super) fn read_header(bytes: &[u8], magic: &[u8; 8]) -> Result<Revision, &'static str> {
     let mut reader = Reader(bytes);
     let (found, revision) = (reader.take(8).ok_or("the header is truncated")?, reader.u64());

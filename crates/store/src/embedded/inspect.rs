@@ -15,7 +15,7 @@ use super::scavenge::{self, FileKind};
 use crate::replica::{Record, Version};
 use crate::{Entry, FIRST_REVISION, Key, OpenError, Revision, Transformer};
 
-/// Everything that can be read from a store's files, and what is wrong with them.
+/// Everything that can be read from a store's files, and their problems.
 #[derive(Debug, Default)]
 pub struct Inspection {
     /// The latest revision that was found.
@@ -39,7 +39,7 @@ pub struct Finding {
     pub offset: u64,
     /// Whether the store still opens.
     pub severity: Severity,
-    /// What is wrong.
+    /// The description of the problem.
     pub message: String,
 }
 

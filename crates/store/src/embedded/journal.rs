@@ -25,7 +25,7 @@ use crate::{Revision, Transformer, WriteError};
 pub(super) struct Journal {
     pub disk: Arc<dyn Disk>,
     pub dir: PathBuf,
-    /// A new segment is started when the newest is this large: what is reclaimed is whole segments.
+    /// The size at which a new segment is started. Space is reclaimed in whole segments.
     pub segment_bytes: u64,
     /// The segments before the newest, oldest first.
     pub closed: VecDeque<Segment>,
@@ -53,7 +53,7 @@ pub(super) struct Active {
     /// The revision that it starts with.
     pub first: Revision,
     pub file: Box<dyn DiskFile>,
-    /// The length of what is durable.
+    /// The length of the durable part.
     pub bytes: u64,
     /// The revision of its last write, or the one before its first.
     pub last: Revision,
@@ -91,8 +91,8 @@ impl Journal {
                 Ok(())
             }
             Err(error) => {
-                // The writers are told that nothing was stored: nothing of it may be found after a restart. If the
-                // file cannot be cut back now, that is tried again before the next write.
+                // The writers are notified that nothing was stored, so none of it may appear after a restart. If the
+                // file cannot be truncated now, that is retried before the next write.
                 if let Err(error) = self.repair() {
                     tracing::error!(%error, path = %self.active.path.display(), "failed to truncate the log");
                     return Err(WriteError::Uncertain(format!("{}: {error}", self.active.path.display())));
@@ -102,7 +102,7 @@ impl Journal {
         }
     }
 
-    /// Cuts off what a failed write left.
+    /// Truncates the remains of a failed write.
     fn repair(&mut self) -> io::Result<()> {
         if let Some(path) = &self.abandoned {
             self.disk.remove(path)?;
@@ -187,7 +187,7 @@ impl Journal {
         self.snapshot.bytes + self.closed.iter().map(|segment| segment.bytes).sum::<u64>() + self.active.bytes
     }
 
-    /// Takes over a snapshot that was written, and deletes what it replaces.
+    /// Adopts a written snapshot, and deletes the files that it replaces.
     pub fn adopt(&mut self, snapshot: Snapshot) {
         let old = std::mem::replace(&mut self.snapshot, snapshot);
         if let Some(path) = old.path.filter(|path| self.snapshot.path.as_ref() != Some(path)) {

@@ -1,7 +1,7 @@
-//! What a directory knows of its own log: which segment is the newest, and how long that is at least.
+//! A directory's record of its own log: the newest segment, and its minimum length.
 //!
-//! So a log that was deleted, or emptied, is told from a store that is new. The mark is written after what it names is
-//! durable, and is not made durable itself: one that is missing or unreadable says nothing, one that is old says less.
+//! This distinguishes a deleted or emptied log from a new store. The mark is written after the data that it names is
+//! durable, and is not synced itself. A missing or unreadable mark proves nothing, and an old one proves less.
 
 use std::fs;
 use std::io;
@@ -27,7 +27,7 @@ impl Mark {
         Mark { first: active.first, bytes: active.bytes }
     }
 
-    /// What was noted in `dir`, if anything was.
+    /// Reads the mark in `dir`, if there is one.
     pub fn read(dir: &Path) -> Option<Self> {
         let text = fs::read_to_string(dir.join(NAME)).ok()?;
         let (name, bytes) = text.trim_end().split_once(' ')?;
@@ -46,7 +46,7 @@ impl Mark {
         }
     }
 
-    /// Refuses a directory whose newest segment is another than the noted one or one after it, or is shorter.
+    /// Rejects a directory whose newest segment is older or shorter than the recorded one.
     pub fn check(&self, dir: &Path, newest: Option<&(Revision, PathBuf)>) -> Result<(), OpenError> {
         let noted = segment_path(dir, self.first);
         match newest {
@@ -59,7 +59,7 @@ impl Mark {
         }
     }
 
-    /// Refuses the noted segment if only so many bytes of it are there.
+    /// Rejects the recorded segment if `bytes` is less than its recorded length.
     pub fn check_length(&self, path: &Path, bytes: u64) -> Result<(), OpenError> {
         if bytes >= self.bytes {
             return Ok(());

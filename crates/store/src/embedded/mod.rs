@@ -35,7 +35,7 @@ use crate::{
     ReadError, Revision, Stats, Store, SystemClock, Transformer, Watch, WatchError, Write, WriteError,
 };
 
-/// What `Options::max_value` can be at most: lengths in the files have 32 bits.
+/// The upper limit of `Options::max_value`, because lengths in the files have 32 bits.
 const LARGEST_VALUE: usize = 1 << 30;
 
 /// How an embedded store behaves.
@@ -89,7 +89,7 @@ pub struct Embedded {
     task: Option<Arc<Notify>>,
 }
 
-/// What the writer thread and the readers share.
+/// The state that the writer thread and the readers share.
 struct Shared {
     options: Options,
     replica: Replica,
@@ -212,8 +212,8 @@ impl Embedded {
         }
     }
 
-    /// Does what the clock says is due: expires keys, forgets old history. The store does that by itself; a test
-    /// that moved its clock does not have to wait for it.
+    /// Runs the work that is due: it expires keys and compacts old history. The store also does that by itself, but a
+    /// test that has moved its clock need not wait.
     pub async fn tick(&self) {
         let (reply, done) = oneshot::channel();
         if self.send(Message::Tick(reply)).is_ok() {

@@ -1,8 +1,8 @@
-//! Opening a directory: lock it, read snapshot and log, decide what a bad end means.
+//! Opens a directory: locks it, reads the snapshot and the log, and interprets an invalid tail.
 //!
-//! A write that was under way when the process or the machine stopped leaves an unfinished frame at the end of the
-//! newest segment. It was not acknowledged and is cut off. Anything else that is wrong is damage and refused: an
-//! unfinished frame that others follow, in an older segment, in a snapshot, or before the mark of an orderly close.
+//! A write that was in progress when the process or the machine stopped leaves an unfinished frame at the end of the
+//! newest segment. It was not acknowledged, and is truncated. Any other defect is damage and is rejected: an unfinished
+//! frame before other frames, in an older segment, in a snapshot, or before the mark of a clean shutdown.
 
 use std::collections::VecDeque;
 use std::fs::{self, File};
@@ -202,7 +202,7 @@ fn read_snapshot(
     Ok((Snapshot { path: Some(path), revision, bytes }, Keyspace::new(revision, versions)))
 }
 
-/// Makes a segment's changes that `space` does not have yet. Gives the length of its good part.
+/// Applies the changes in a segment that `space` lacks. Returns the length of its valid part.
 fn replay(
     path: &Path,
     first: Revision,
@@ -259,7 +259,7 @@ enum Next {
     Body(Body),
     /// The file ends here, at the end of a frame.
     End,
-    /// What is here is no frame, for this reason.
+    /// The data here is not a frame, for this reason.
     Bad(&'static str),
 }
 
@@ -310,7 +310,7 @@ impl Frames {
         self.file.read_exact(&mut self.buffer).map_err(failed("read", &self.path))
     }
 
-    /// Whether anywhere after `offset` a whole frame is found: then what is at `offset` was once durable.
+    /// Returns whether a complete frame exists after `offset`. If so, the data at `offset` was once durable.
     fn good_frame_after(&mut self, offset: u64) -> Result<bool, OpenError> {
         let mut rest = Vec::new();
         let read = self.file.seek(SeekFrom::Start(offset + 1)).and_then(|_| self.file.read_to_end(&mut rest));

@@ -1,4 +1,4 @@
-//! Reading what is left in the damaged part of a file.
+//! Recovers the remaining data in the damaged part of a file.
 
 use super::frame::{self, Body, FRAME_HEAD, Reader};
 use crate::Key;

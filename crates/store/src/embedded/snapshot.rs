@@ -18,8 +18,7 @@ const KEYS_PER_LOCK: usize = 256;
 /// After so many bytes the file is made durable up to there: one large flush at the end would hold up the commits.
 const SYNC_BYTES: u64 = 4 << 20;
 
-/// Writes the state at `revision`, which must not be compacted before this returns. Gives up with an error when
-/// `cancel` becomes true.
+/// Writes the state at `revision`, which must not be compacted before this returns. Fails when `cancel` becomes true.
 pub(super) fn write(
     disk: &dyn Disk,
     dir: &Path,

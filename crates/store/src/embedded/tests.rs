@@ -1,4 +1,4 @@
-//! What happens when the disk fails, and when files are not what they were.
+//! The behavior when the disk fails or files are corrupted.
 
 mod power_loss;
 mod repair;
@@ -210,7 +210,7 @@ async fn five_keys() -> TempDir {
     dir
 }
 
-/// Leaves of the mark of the newest segment what a crash leaves: that it was made.
+/// Reduces the mark to its state after a crash, in which it records only the creation of the newest segment.
 fn forget_mark(dir: &TempDir) {
     fs::write(dir.path().join("newest"), "log-00000000000000000002 20\n").unwrap();
 }
@@ -290,7 +290,7 @@ async fn a_log_that_is_gone_or_cut_off_is_not_taken_for_a_new_store() {
     assert!(matches!(&error, OpenError::Missing { path, .. } if *path == log), "{error}");
     let place = dir.path().display().to_string();
     assert!(error.to_string().ends_with(&format!("or delete {place} to start without any data")), "{error}");
-    // What the log had at an orderly end it has to have again, every byte of it.
+    // After a clean shutdown, every byte of the log must still be there.
     for len in [0, 20, whole.len() - 1] {
         fs::write(&log, &whole[..len]).unwrap();
         let error = open(&dir).unwrap_err();

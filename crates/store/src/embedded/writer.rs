@@ -45,13 +45,13 @@ const LONGEST_SLEEP: Duration = Duration::from_secs(3600);
 
 type Outcome = Result<Revision, WriteError>;
 
-/// What the writer thread is asked to do.
+/// A request to the writer thread.
 pub(super) enum Message {
     Write(Write, oneshot::Sender<Outcome>),
     WriteAll(Vec<Write>, oneshot::Sender<Vec<Outcome>>),
     /// Forget the history up to a revision.
     Compact(Revision, oneshot::Sender<()>),
-    /// Do what the clock says is due.
+    /// Runs the work that is due.
     Tick(oneshot::Sender<()>),
     /// Rewrite all files.
     Checkpoint(oneshot::Sender<Result<(), WriteError>>),
@@ -82,7 +82,7 @@ pub(super) struct Writer {
     reclaim_after: Option<Instant>,
     /// The bytes of framing and encryption per key in the last checkpoint.
     key_overhead: u64,
-    /// For the snapshot thread's answer.
+    /// The channel for the snapshot thread's result.
     sender: Sender<Message>,
     receiver: Receiver<Message>,
     frame: Vec<u8>,
@@ -261,7 +261,7 @@ impl Writer {
         let space = self.shared.replica.space.read();
         let mut revision = space.current();
         let mut records = Vec::with_capacity(group.writes.len());
-        // What this commit makes of keys; `None` for deleted ones.
+        // The new versions of the keys in this commit, or `None` for deleted ones.
         let mut pending: HashMap<Key, Option<Version>> = HashMap::new();
         for key in space.expired(now).take(GROUP_WRITES) {
             revision += 1;
@@ -314,7 +314,7 @@ impl Writer {
         self.shared.replica.publish(records, now);
     }
 
-    /// Everything that is due without being asked for.
+    /// Runs all periodic work that is due.
     fn upkeep(&mut self) {
         self.shared.replica.wake_due();
         let now = to_millis(self.shared.options.clock.now());
@@ -328,7 +328,7 @@ impl Writer {
         if self.is_full() { self.probe_space() } else { self.start_snapshot() }
     }
 
-    /// Forgets history that is too old, too much, or that somebody asked to forget.
+    /// Compacts history that exceeds the age or size limit, or whose compaction was requested.
     fn compact(&mut self, now: u64) {
         let options = &self.shared.options;
         let target = {
@@ -365,7 +365,7 @@ impl Writer {
         }
     }
 
-    /// Takes over the snapshot being written, or gives it up if it is not finished.
+    /// Adopts the snapshot that is being written, or cancels it if it is not finished.
     fn end_snapshot(&mut self) {
         // None: it was given up, and its message came later.
         let Some(running) = self.snapshot.take() else { return };
@@ -399,7 +399,7 @@ impl Writer {
             journal.mark_closed();
         }
         self.shared.replica.close();
-        // Whatever was sent meanwhile is answered `Closed`: dropping the receiver drops the senders of the replies.
+        // Any later request fails with `Closed`, because dropping the receiver drops the senders of the replies.
     }
 }
 
@@ -433,7 +433,7 @@ impl Waiting {
     }
 
     fn answer(self) {
-        // Nobody may be waiting any more; the write stands nevertheless.
+        // The caller may have stopped waiting, but the write still takes effect.
         match self {
             Self::One(reply, outcome) => drop(reply.send(outcome)),
             Self::Many(reply, outcomes) => drop(reply.send(outcomes)),
@@ -441,7 +441,7 @@ impl Waiting {
     }
 }
 
-/// What the key becomes (`None`: deleted), or why the write is refused.
+/// Returns the new version of the key, `None` for a deletion, or the reason why the write is rejected.
 fn decide(write: &Write, current: Option<&Version>, revision: Revision) -> Result<Option<Version>, WriteError> {
     let expected = match (write.expect, current) {
         (Expect::Absent, current) => current.is_none(),

@@ -1,4 +1,4 @@
-//! All keys with their versions, in memory: what reads are answered from.
+//! All keys with their versions in memory, from which reads are served.
 //!
 //! A key's slot holds its present state and, as long as the history reaches back, the states before. The history is
 //! the list of all events after the compacted revision. Revisions may leave some out, and one may have several keys.
@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use crate::clock::to_millis;
 use crate::{Entry, Event, FIRST_REVISION, Key, ListOptions, Page, Position, Range, ReadError, Revision};
 
-/// What memory an event takes by itself, in bytes: the event, its place in the history and in the queues of watches.
+/// The fixed memory cost of an event in bytes: the event, and its slots in the history and in the queues of watches.
 const EVENT_OVERHEAD: u64 = 160;
 
 /// One write that was decided, before and after it is stored.
@@ -38,7 +38,7 @@ pub(crate) struct Version {
 }
 
 impl Version {
-    /// The version that an entry tells of, and its key.
+    /// Returns the key and the version of an entry.
     pub fn of(entry: Entry, expires: Option<SystemTime>) -> (Key, Self) {
         let Entry { key, value, create_revision, mod_revision, version } = entry;
         let expires = expires.and_then(|time| NonZeroU64::new(to_millis(time).max(1)));
@@ -111,7 +111,7 @@ impl Slot {
         self.older.as_ref()?.iter().rev().find(|state| state.since() <= revision)?.live()
     }
 
-    /// Forgets what no read at `oldest` or later can see. False if nothing is left.
+    /// Drops the versions that no read at `oldest` or later can see. Returns false if nothing is left.
     fn forget(&mut self, oldest: Revision) -> bool {
         if self.state.since() <= oldest {
             self.older = None;
@@ -119,7 +119,7 @@ impl Slot {
         }
         if let Some(older) = &mut self.older {
             let seen = older.partition_point(|state| state.since() <= oldest);
-            // The newest of the states up to `oldest` is what `oldest` shows; nothing before a delete matters.
+            // A read at `oldest` sees the newest state up to that revision. Nothing before a delete matters.
             let drop = match seen.checked_sub(1).and_then(|last| older.get(last)) {
                 Some(State::Gone(_)) => seen,
                 Some(State::Live(_)) => seen - 1,
@@ -134,7 +134,7 @@ impl Slot {
     }
 }
 
-/// How many present keys begin with each prefix that ends with `/`: a page of a list says how many keys follow it.
+/// The number of keys under each prefix that ends with `/`. A list page uses it to report the remaining keys.
 #[derive(Debug, Default)]
 struct Folders(HashMap<Key, u64>);
 
@@ -189,7 +189,7 @@ pub(crate) struct Keyspace {
     slots: BTreeMap<Key, Slot>,
     /// The events after `compacted`, up to `current`.
     history: VecDeque<Arc<Event>>,
-    /// When commits took place (milliseconds) and the last revision of each; only of what is in the history.
+    /// The time in milliseconds and the last revision of each commit in the history.
     times: VecDeque<(u64, Revision)>,
     history_bytes: u64,
     current: Revision,
@@ -345,7 +345,7 @@ impl Keyspace {
         self.history.range(skip..)
     }
 
-    /// Moves on to a later revision at which nothing was written; tells whether it is later.
+    /// Advances to a revision at which nothing was written. Returns whether it is later than the current one.
     pub fn advance(&mut self, revision: Revision) -> bool {
         let later = revision > self.current;
         if later {
@@ -424,7 +424,7 @@ impl Keyspace {
         old.checked_sub(1).and_then(|last| self.times.get(last)).map_or(self.compacted, |(_, last)| *last)
     }
 
-    /// Forgets the oldest event of the history and what can be seen only before it; gives the event.
+    /// Removes and returns the oldest event of the history, and drops the versions that are visible only before it.
     pub fn compact_one(&mut self) -> Option<Arc<Event>> {
         let event = self.history.pop_front()?;
         self.history_bytes -= weight(&event);

@@ -1,4 +1,4 @@
-//! What a backend keeps in memory: all keys, the history of the last minutes, and the watches.
+//! The in-memory state of a backend: all keys, the recent history, and the watches.
 
 mod keyspace;
 mod position;
@@ -22,8 +22,8 @@ use crate::{BoxFuture, Entry, Key, ListOptions, Page, Range, ReadError, Revision
 /// So many changes are made, or events forgotten, under one lock: readers are never held up for long.
 const CHANGES_PER_LOCK: usize = 512;
 
-/// All keys of a store in memory, with the history of the last minutes and the watches. A backend brings the writes, in
-/// the order of their revisions; reads and watches are answered from here.
+/// All keys of a store in memory, with the recent history and the watches. A backend supplies the writes in revision
+/// order, and reads and watches are served from here.
 pub struct Replica {
     pub(crate) space: RwLock<Keyspace>,
     topics: Arc<Topics>,
@@ -110,7 +110,7 @@ impl Replica {
         })
     }
 
-    /// What of the statistics can be told from memory.
+    /// Returns the statistics that are available from memory.
     pub fn stats(&self) -> Stats {
         let watches = self.topics.watches();
         let space = self.space.read();
@@ -124,7 +124,8 @@ impl Replica {
         }
     }
 
-    /// Takes over writes, in the order of their revisions; what is older than the replica is left out. Watches see them.
+    /// Applies writes in revision order and publishes them to watches. Writes that are older than the replica are
+    /// skipped.
     pub fn apply(&self, writes: Vec<Applied>, now: SystemTime) {
         let known = self.revision();
         let new = writes.into_iter().filter(|write| write.revision > known);
@@ -146,7 +147,7 @@ impl Replica {
             while let Some(record) = records.next() {
                 let revision = record.revision;
                 events.push(space.apply(record));
-                // What has one revision is seen together.
+                // Writes with the same revision become visible together.
                 let whole = records.peek().is_none_or(|next| next.revision != revision);
                 if events.len() >= CHANGES_PER_LOCK && whole {
                     break;
@@ -177,8 +178,8 @@ impl Replica {
         }
     }
 
-    /// Begins anew with these entries, read at this revision. What happened in between is not known: watches are told
-    /// that they fell behind.
+    /// Resets the replica to these entries, read at this revision. The intermediate events are unknown, so watches are
+    /// notified that they fell behind.
     pub fn reset(&self, revision: Revision, entries: Vec<Entry>) {
         let new = keyspace_of(revision, entries);
         let mut space = self.space.write();
@@ -191,15 +192,15 @@ impl Replica {
         drop(old);
     }
 
-    /// Forgets history that is older than `age`, and the oldest of what takes more than so many bytes.
+    /// Drops the history that is older than `age`, and the oldest events beyond `bytes`.
     pub fn forget_history(&self, age: Duration, bytes: u64, now: SystemTime) {
         let before = to_millis(now).saturating_sub(u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
         let target = self.space.read().older_than(before);
         while self.forget(target, bytes, Revision::MAX) {}
     }
 
-    /// Forgets history up to `target` and the oldest of what takes more than so many bytes, but nothing after `pin`. Not
-    /// all at once: tells whether there is more to do.
+    /// Drops the history up to `target` and the oldest events beyond `bytes`, but nothing after `pin`. It works in
+    /// batches, and returns whether more remains.
     pub(crate) fn forget(&self, target: Revision, bytes: u64, pin: Revision) -> bool {
         let target = target.min(pin);
         let is_due =
@@ -233,7 +234,7 @@ impl Replica {
         }
     }
 
-    /// Ends all watches once they have read what is there, and all waiting for revisions.
+    /// Ends all watches once they have read the remaining events, and all waits for revisions.
     pub fn close(&self) {
         self.topics.close();
         self.closed.store(true, Ordering::Release);

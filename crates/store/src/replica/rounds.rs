@@ -1,9 +1,9 @@
 //! When the watches of a place see its events: few at every commit, many in turns.
 //!
-//! To wake a watch costs much more than to send one more event with it. Where many watches see many events, they are
-//! in groups that take turns: between two turns of a group lies a pause, and within the pause the group sees nothing,
-//! however often its watches ask. Thus each sends one large piece a pause, all of a group the same one, and the work
-//! is spread evenly over the time, so that other requests never wait behind all watches at once.
+//! Waking a watch costs much more than sending it one more event. If many watches receive many events, they are
+//! therefore split into groups that take turns. A group sees nothing between two turns, however often its watches poll.
+//! Each watch thus sends one large chunk per turn, which its whole group shares. The work is spread evenly over time,
+//! so that other requests never wait behind all watches at once.
 
 use std::time::{Duration, Instant};
 
@@ -15,8 +15,8 @@ pub(super) const GROUPS: usize = 8;
 /// Up to so many watches of a place see everything at once.
 const FEW: usize = 32;
 
-/// Between two turns of a group lies so much for each watch of the place: about what it takes this program and its
-/// clients on the same machine to bring an event to all of them.
+/// The pause between two turns of a group, for each watch of the topic. It is about the time that this process and its
+/// local clients need to deliver an event to them.
 const PAUSE_PER_WATCH: Duration = Duration::from_micros(25);
 
 /// The longest pause.
@@ -36,7 +36,7 @@ pub(super) struct Rounds {
 }
 
 impl Rounds {
-    /// All groups have seen what there was up to `since`.
+    /// Starts with all groups having seen the events up to `since`.
     pub fn new(since: Revision) -> Self {
         Rounds { visible: [since; GROUPS], next: 0, turned: None }
     }
@@ -46,8 +46,8 @@ impl Rounds {
         self.visible.get(group).copied().unwrap_or(Revision::MAX)
     }
 
-    /// Shows what there is up to `last` to the groups whose turn it is, of so many watches in all, and tells `woken` of
-    /// each. Gives when the next turn is, if there are groups left that have not seen it.
+    /// Publishes the events up to `last` to the groups whose turn it is, given the total number of watches, and calls
+    /// `woken` for each. Returns the time of the next turn if some groups have not seen them yet.
     pub fn turn(
         &mut self,
         watches: usize,
@@ -119,7 +119,7 @@ mod tests {
             (vec![], Some(3125)),
             (vec![0], Some(6250)),
             (vec![1], Some(9375)),
-            // What came late is made up for.
+            // A late turn catches up.
             (vec![2, 3], Some(15_625)),
             (vec![4, 5, 6], Some(25_000)),
             (vec![7], Some(28_125)),

@@ -1,9 +1,9 @@
 //! The running watches, found by the keys they are about.
 //!
-//! Watches of one place share a topic: the list of the place's events, which each watch reads at its own pace. A
-//! place is a prefix that ends with `/`, or a single key, so that the topics of a written key are found by a handful
-//! of look-ups, however many watches there are. A topic keeps only what the history keeps: a watch that reads too
-//! slowly costs nothing and is told that it fell behind.
+//! The watches of one location share a topic: the list of its events, which each watch reads at its own pace. A
+//! location is a single key or a prefix that ends with `/`, so a few lookups find the topics of a written key, however
+//! many watches there are. A topic retains no more than the history. A slow watch therefore costs nothing, and is
+//! notified that it fell behind.
 
 use std::collections::{HashMap, VecDeque};
 use std::mem;
@@ -62,7 +62,7 @@ struct Inner {
     waiters: [HashMap<u64, Waker>; GROUPS],
     /// Up to where they see events.
     rounds: Rounds,
-    /// What a watch got last, for others that are where it was.
+    /// The last chunk that a watch received, for others at the same position.
     piece: Option<Piece>,
     closed: bool,
 }
@@ -171,7 +171,7 @@ impl Topics {
         self.published.store(revision, Ordering::Release);
     }
 
-    /// Drops all events: nobody knows what happened up to `revision`. Gives whom to wake.
+    /// Drops all events, because those up to `revision` are unknown. Returns the wakers to wake.
     pub fn restart(&self, revision: Revision) -> Vec<Waker> {
         let index = self.index.lock();
         let mut waiting = Vec::new();
@@ -193,7 +193,7 @@ impl Topics {
         self.index.lock().watches
     }
 
-    /// Ends all watches once they have read what is there.
+    /// Ends all watches once they have read the remaining events.
     pub fn close(&self) {
         let mut waiters = Vec::new();
         {
@@ -260,8 +260,8 @@ impl Topic {
         Arc::new(Self { place, inner: Mutex::new(inner) })
     }
 
-    /// Lets watches see the events that are there, and wakes them. Gives when to do so again, if there are more watches
-    /// than can see them now.
+    /// Publishes the pending events and wakes the watches. Returns when to do so again, if some watches have to wait
+    /// for their turn.
     pub fn wake(&self, now: Instant) -> Option<Instant> {
         let mut woken = Vec::new();
         let next = {
@@ -294,7 +294,7 @@ impl Inner {
         let first = self.events.partition_point(|event| event.revision <= from);
         let (mut events, mut bytes) = (Vec::new(), 0);
         for event in self.events.range(first..).take_while(|event| event.revision <= visible) {
-            // What has one revision is never torn apart: the cursor would pass what is left.
+            // The events of one revision are never split, because the cursor would skip the remainder.
             if (events.len() >= BATCH || bytes >= BATCH_BYTES) && event.revision != *cursor {
                 break;
             }
@@ -386,7 +386,7 @@ impl WatchSource for TopicWatch {
     }
 
     fn delivered(&self) -> Revision {
-        // In this order: what is published up to here is in the topic.
+        // The order matters: everything that is published up to here is in the topic.
         let published = self.topics.published();
         let inner = self.topic.inner.lock();
         if self.cursor < inner.since || self.resets != inner.resets {

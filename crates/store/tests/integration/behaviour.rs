@@ -1,4 +1,4 @@
-//! What the interface promises, on the store in memory and on the one on disk.
+//! The guarantees of the interface, on the in-memory and on-disk stores.
 
 use crate::suite;
 use std::sync::Arc;

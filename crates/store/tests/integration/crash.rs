@@ -1,4 +1,4 @@
-//! A process that writes is killed at any moment; what it was told is stored must be there, whole and in order.
+//! Kills a writing process at a random moment. All acknowledged writes must survive, complete and in order.
 //!
 //! `STANCHION_CRASH_ROUNDS` sets how often (10 by default).
 
@@ -19,7 +19,7 @@ fn options() -> Options {
     Options { history_bytes: 256 << 10, segment_bytes: 256 << 10, ..Options::default() }
 }
 
-/// A value of a few kilobytes that shows whether it is whole: a number and as many letters as it says.
+/// Returns a value of a few kilobytes whose integrity can be checked: a number, a length, and that many letters.
 fn value(number: u64) -> String {
     let len = 200 + number * 7919 % 9000;
     format!("{number} {len} {}", "x".repeat(len as usize))
@@ -72,7 +72,7 @@ fn child() {
     });
 }
 
-/// Lets a child write for a while and kills it. Gives what it was told: the last number and revision of each key.
+/// Lets a child write for a while and kills it. Returns the last acknowledged number and revision of each key.
 fn write_and_kill(dir: &Path, after: Duration) -> HashMap<String, (u64, u64)> {
     let mut child = Command::new(std::env::current_exe().unwrap())
         .args(["--exact", "crash::child", "--nocapture", "--test-threads=1"])
@@ -83,7 +83,7 @@ fn write_and_kill(dir: &Path, after: Duration) -> HashMap<String, (u64, u64)> {
         .unwrap();
     let mut output = BufReader::new(child.stderr.take().unwrap());
     let mut text = String::new();
-    // The first line says that the child is up: time counts from there.
+    // The first line shows that the child has started, and the timer starts there.
     output.read_line(&mut text).unwrap();
     let rest = std::thread::spawn(move || {
         output.read_to_string(&mut text).unwrap();

@@ -1,4 +1,4 @@
-//! Any sequence of operations gives what a simple model gives: a list of all states there ever were.
+//! Any sequence of operations has the same results as a simple model, which is a list of all past states.
 
 use std::collections::BTreeMap;
 use std::task::{Context, Poll, Waker};
@@ -156,7 +156,7 @@ async fn run(steps: Vec<Step>, on_disk: bool) {
                 store.close().await;
                 drop(store);
                 store = open();
-                // What is compacted may come back: it is in the log until a snapshot is worth writing.
+                // Compacted history may reappear, because it stays in the log until a snapshot is worth writing.
                 assert!(store.compacted() <= model.compacted);
                 store.compact(model.compacted).await;
             }

@@ -37,7 +37,7 @@ impl<'a> Slot<'a> {
         Slot { val, boxed: true }
     }
 
-    /// Nothing at all: what a missing key gives.
+    /// Returns the invalid value, which is the result of a missing key.
     fn invalid() -> Self {
         Slot::plain(Val::Nil)
     }
@@ -406,7 +406,7 @@ impl<'t, 'a, 's> Exec<'t, 'a, 's> {
         }
     }
 
-    /// A number where nothing says which type it shall have: its own form decides.
+    /// Evaluates a number that has no expected type. Its notation determines the type.
     fn number(&self, n: &Number) -> Result<Val<'a>> {
         if let Some((re, im)) = n.complex {
             return Ok(Val::Complex(re, im));

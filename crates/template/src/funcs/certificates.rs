@@ -18,9 +18,9 @@ use time::OffsetDateTime;
 
 /// The Go type of a certificate with its key.
 pub(super) const TYPE: &str = "sprig.certificate";
-/// What a key and a certificate charge: some hundreds fit into a rendering.
+/// The charge for a key or a certificate. A few hundred fit into one rendering.
 const CHARGE: usize = 128 << 10;
-/// The times that a certificate can say, in seconds since 1970: from 1950 to 9999.
+/// The times that a certificate can represent, from 1950 to 9999, in seconds since 1970.
 const TIMES: std::ops::Range<i64> = -631_152_000..253_402_300_800;
 
 pub(super) const TABLE: Table = &[
@@ -125,7 +125,7 @@ fn failed(error: rcgen::Error) -> String {
     format!("error creating certificate: {error}")
 }
 
-/// What all certificates have in common.
+/// Returns the parameters that all certificates share.
 fn params(w: &mut World<'_>, name: &str, days: i64) -> Result<CertificateParams> {
     w.heap.charge(CHARGE)?;
     let mut serial = [0; 16];

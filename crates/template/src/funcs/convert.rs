@@ -33,7 +33,7 @@ pub(super) const TABLE: Table = &[
     ("seq", "i*", seq),
 ];
 
-/// `cast.ToInt64`: what is no number is 0.
+/// `cast.ToInt64`: a value that is not a number becomes 0.
 pub(super) fn to_int(val: &Val<'_>) -> i64 {
     match val {
         Val::Int(i, _) => *i,
@@ -64,7 +64,7 @@ pub(super) fn to_int(val: &Val<'_>) -> i64 {
     }
 }
 
-/// `cast.ToFloat64`: what is no number is 0.
+/// `cast.ToFloat64`: a value that is not a number becomes 0.
 pub(super) fn to_float(val: &Val<'_>) -> f64 {
     match val {
         Val::Int(i, _) => *i as f64,
@@ -124,7 +124,7 @@ fn seq<'a>(w: &mut World<'a>, a: &[Val<'a>]) -> Result<Val<'a>> {
     w.heap.string(items.join(" "))
 }
 
-/// The items of a list of anything, or what Sprig says of what is none.
+/// Returns the items of any list, or Sprig's error for a value that is not one.
 pub(super) fn items_of<'a>(heap: &Heap<'a>, val: &Val<'a>, what: &str) -> Result<Vec<Val<'a>>> {
     match val {
         Val::List(list) => Ok(heap.items(*list)),

@@ -50,12 +50,12 @@ pub(super) fn bytes<'v>(val: &'v Val<'_>) -> &'v [u8] {
     }
 }
 
-/// A dictionary that says what went wrong, as Helm's conversions answer.
+/// Returns a dictionary that describes an error, as Helm's conversions do.
 pub(super) fn error_dict<'a>(heap: &mut Heap<'a>, error: String) -> Result<Val<'a>> {
     heap.adopt(Value::Object(object::map! { "Error" => error }))
 }
 
-/// What a conversion gives if that is a list; else a list with the error.
+/// Returns the result of a conversion if it is a list, and otherwise a list with the error.
 fn array_or_error<'a>(convert: super::Run, w: &mut World<'a>, a: &[Val<'a>]) -> Result<Val<'a>> {
     match convert(w, a) {
         Ok(Val::Nil) => w.heap.list(Vec::new()),

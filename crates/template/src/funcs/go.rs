@@ -8,7 +8,7 @@ use crate::value::{Dict, Elem, IntType, Result, Str, Val};
 use crate::world::World;
 
 pub(super) const TABLE: Table = &[
-    // These three are run by the executor, which does not evaluate what need not be.
+    // The executor runs these three itself, so that it can short-circuit.
     ("and", "rr*", |_, args| Ok(arg(args, 0))),
     ("or", "rr*", |_, args| Ok(arg(args, 0))),
     ("call", "rr*", |_, _| Err("call of nil".to_owned())),
@@ -136,14 +136,14 @@ fn length<'a>(w: &mut World<'a>, args: &[Val<'a>]) -> Result<Val<'a>> {
         Val::Str(s) => s.bytes().len(),
         Val::List(list) => w.heap.len(*list),
         Val::Map(dict) => w.heap.dict_len(*dict),
-        // What Go's reflection says when it is asked for the type of nothing.
+        // The error of Go's reflection for the type of nil.
         Val::Nil => return Err("reflect: call of reflect.Value.Type on zero Value".to_owned()),
         other => return Err(format!("len of type {}", w.heap.type_name(other))),
     };
     Ok(Val::int(length as i64))
 }
 
-/// What values can be compared as.
+/// The basic types as which values can be compared.
 #[derive(PartialEq, Clone, Copy)]
 enum Basic {
     Bool,

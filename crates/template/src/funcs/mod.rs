@@ -35,8 +35,8 @@ use std::sync::LazyLock;
 pub enum Set {
     /// Those of Go's `text/template`.
     Go,
-    /// Those of Go, and those of Sprig and Sprout with conversions from and to YAML and TOML, and what Capsule adds for resources. None
-    /// reads the environment, the network or files.
+    /// The functions of Go, Sprig and Sprout, with YAML and TOML conversions and Capsule's additions for resources.
+    /// None reads the environment, the network or files.
     Sprig,
 }
 
@@ -55,7 +55,7 @@ struct Entry {
 #[derive(Clone, Copy)]
 pub(crate) struct Function(&'static Entry);
 
-/// What a function takes.
+/// The parameters of a function.
 #[derive(Clone)]
 pub(crate) struct Signature {
     pub fixed: Vec<Param>,

@@ -60,13 +60,13 @@ pub(super) const TABLE: Table = &[
 
 /// The bytes of a block of AES.
 const BLOCK: usize = 16;
-/// What a hash charges: some twenty fit into a rendering.
+/// The charge for a hash. About twenty fit into one rendering.
 const HASH: usize = 3 << 20;
 /// bcrypt's cost, as Go has it by default.
 const COST: u32 = 10;
 /// The bytes of a password that bcrypt takes.
 const LONGEST: usize = 72;
-/// What a derived password charges: eight fit into a rendering.
+/// The charge for a derived password. Eight fit into one rendering.
 const DERIVED: usize = 8 << 20;
 /// Which derived password is being made.
 static DERIVING: Mutex<()> = Mutex::new(());
@@ -131,7 +131,7 @@ fn length(text: &str) -> [u8; 4] {
     u32::try_from(text.len()).unwrap_or(u32::MAX).to_be_bytes()
 }
 
-/// What may stand where a template of passwords has a letter.
+/// Returns the characters that a letter in a password template stands for.
 fn characters(class: u8) -> &'static [u8] {
     match class {
         b'C' => b"BCDFGHJKLMNPQRSTVWXYZ",

@@ -69,7 +69,7 @@ fn split<'a>(w: &mut World<'a>, a: &[Val<'a>]) -> Result<Val<'a>> {
     if !regexp.as_str().is_empty() && s.is_empty() {
         return w.heap.strings([""]);
     }
-    // As Go's Split: what stands between the matches, but no empty part at the start for an empty match there.
+    // As in Go's Split, the parts lie between the matches, and an empty match at the start adds no empty part.
     let mut out: Vec<String> = Vec::new();
     let (mut begin, mut end) = (0, 0);
     for range in regexp.find_iter(&s) {
@@ -88,7 +88,7 @@ fn split<'a>(w: &mut World<'a>, a: &[Val<'a>]) -> Result<Val<'a>> {
     w.heap.strings(out)
 }
 
-/// Every match replaced; in what takes its place `$1` and `${name}` stand for groups if `expand`.
+/// Replaces every match. With `expand`, `$1` and `${name}` in the replacement refer to groups.
 fn replace<'a>(w: &mut World<'a>, a: &[Val<'a>], expand: bool) -> Result<Val<'a>> {
     let (pattern, s, with) = (text(a, 0), text(a, 1), text(a, 2));
     w.heap.charge(1024 + pattern.len() * 16)?;
@@ -140,7 +140,7 @@ fn expand_into(
     out.push_str(rest);
 }
 
-/// The name after a `$`, with or without braces, and what follows.
+/// Returns the name after a `$`, with or without braces, and the remaining text.
 fn reference(rest: &str) -> Option<(&str, &str)> {
     let word = |c: char| c == '_' || c.is_alphanumeric();
     if let Some(inner) = rest.strip_prefix('{') {

@@ -153,7 +153,7 @@ enum Op {
 struct Test {
     op: Op,
     version: Version,
-    /// How many of the numbers are given; what is missing may be anything.
+    /// The number of specified components. The missing ones match anything.
     given: usize,
 }
 
@@ -246,7 +246,7 @@ impl Test {
             Op::LessOrEqual => order != Ordering::Greater || open && same_up_to(self.given),
             Op::Tilde => order != Ordering::Less && same_up_to(self.given.min(2)),
             Op::Caret => {
-                // What is left of the first number that is not 0 stays.
+                // The components up to the first nonzero one are fixed.
                 let nonzero = self.version.numbers.iter().position(|n| *n != 0).unwrap_or(2);
                 let kept = (nonzero + 1).min(self.given);
                 order != Ordering::Less && same_up_to(kept)

@@ -184,7 +184,7 @@ fn indent<'a>(w: &mut World<'a>, a: &[Val<'a>], before: &str) -> Result<Val<'a>>
     Ok(Val::str(format!("{before}{pad}{}", s.replace('\n', &format!("\n{pad}")))))
 }
 
-/// The parts of a text as `strings.SplitN` gives them; an empty separator splits into characters.
+/// Splits a string like `strings.SplitN`. An empty separator splits it into characters.
 fn parts(s: &str, separator: &str, limit: Option<i64>) -> Vec<String> {
     let limit = match limit {
         Some(0) => return Vec::new(),

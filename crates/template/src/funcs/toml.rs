@@ -9,7 +9,7 @@ use std::fmt::Write;
 pub(super) const TABLE: Table = &[
     ("toToml", "a", |w, a| {
         let value = w.heap.export(&arg(a, 0))?;
-        // What cannot be written is said in the place of the text, as Helm does.
+        // As in Helm, an encoding error is returned in place of the text.
         let text = write(&value).unwrap_or_else(|e| e);
         w.heap.string(text)
     }),

@@ -6,7 +6,7 @@ pub(super) const TABLE: Table = &[
     ("title", "s", |w, a| {
         let mut previous = ' ';
         let titled = text(a, 0).chars().fold(String::new(), |mut out, c| {
-            // Go's Title: a letter after what is neither letter, digit nor underscore.
+            // Go's Title capitalizes a letter after any character that is not a letter, digit or underscore.
             if previous.is_alphanumeric() || previous == '_' || previous == '\'' {
                 out.push(c);
             } else {

@@ -1,4 +1,4 @@
-//! Templates against what Go's `text/template` (1.25) made of them: `golden/go.jsonl`, a case a line.
+//! Compares templates with the results of Go's `text/template` (1.25) in `golden/go.jsonl`, one case per line.
 
 use object::{Value, json};
 use template::{Data, Functions, MissingKey, Settings, Template};
@@ -52,7 +52,7 @@ fn templates_give_what_they_give_in_go() {
     check(&lines, Functions::Go);
 }
 
-/// The answers were recorded from Sprout 1.0.3 with its Sprig compatibility layer, as Capsule uses it.
+/// The results were recorded from Sprout 1.0.3 with its Sprig compatibility layer, as Capsule uses it.
 #[test]
 fn functions_give_what_they_give_in_sprout() {
     check(include_str!("golden/sprout.jsonl"), Functions::Sprig);

@@ -1,4 +1,4 @@
-//! Rendering ends, whatever the template.
+//! Rendering terminates for any template.
 
 use object::Value;
 use proptest::prelude::*;

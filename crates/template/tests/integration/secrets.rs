@@ -74,7 +74,7 @@ fn what_is_encrypted_is_decrypted_with_the_same_password_only() {
     fails(r#"{{decryptAES "k" "AAAA"}}"#, "too short");
 }
 
-/// Whether the certificate says what it should, and is signed with the key of `issuer` (both PEM).
+/// Returns whether the certificate has the expected content and is signed with the key of `issuer` (both PEM).
 fn is_signed_by(cert: &str, issuer: &str, algorithm: &'static dyn VerificationAlgorithm) -> bool {
     let (cert, issuer) = (der(cert), der(issuer));
     let (cert, issuer) = (X509Certificate::from_der(&cert).unwrap().1, X509Certificate::from_der(&issuer).unwrap().1);

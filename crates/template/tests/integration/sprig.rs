@@ -1,4 +1,4 @@
-//! Sprig's functions against what their documentation says.
+//! Compares Sprig's functions with their documentation.
 
 use object::{Value, json};
 use std::time::{Duration, UNIX_EPOCH};

@@ -40,7 +40,7 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
     if let Ok(Some(tenant)) = shared.tenancy.of(namespace)
         && !is_terminating(old)
     {
-        // What cannot be rendered is not applied either.
+        // Metadata that cannot be rendered is not applied either.
         let keys = |it: &Value| {
             Keys::of(&of_namespace(&tenant, it).unwrap_or_default(), &rules::render(&tenant, it).unwrap_or_default())
         };

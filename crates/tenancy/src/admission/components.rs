@@ -1,6 +1,8 @@
-//! The cluster's own components, which do to every object what belongs to its kind. Admission exempts them.
+//! The cluster's own components, which perform the standard operations of each kind on every object. Admission exempts
+//! them.
 //!
-//! They are named one by one. Other ServiceAccounts in `kube-system` belong to add-ons, which write what members request.
+//! They are named one by one. Other ServiceAccounts in `kube-system` belong to add-ons, which write on behalf of
+//! members.
 
 use object::go::quote;
 

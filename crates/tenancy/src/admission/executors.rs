@@ -11,7 +11,7 @@ use object::Value;
 use runtime::admission::{Request, wait_until};
 use std::time::Duration;
 
-/// How long a request waits for the caches. It is then checked against what they hold.
+/// How long a request waits for the caches. It is then checked against their current content.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// If protection would reject a ServiceAccount's write, waits until the caches hold the parents that may name the account.

@@ -1,4 +1,4 @@
-//! Tells owners which namespaces they have, because RBAC cannot filter a list.
+//! Lists the namespaces of an owner, because RBAC cannot filter a list.
 //!
 //! A client creates the namespace that [`namespace`] returns as a dry run, and admission rejects it with a [`CAUSE`] for
 //! each owned tenant. This needs no stored object, grants no permission and reserves no name.

@@ -7,7 +7,7 @@
 //! * `specs`: validation of Capsule's own kinds;
 //! * `pools`: defaults and guards for resource pools and their claims;
 //! * `confinement`: the record that a replication or a permit template is confined;
-//! * `trust`: the record that an administrator has written what a controller executes;
+//! * `trust`: the record that an administrator has written the content that a controller executes;
 //! * `protection`, `autoscaling`, `generated`: objects that only the controllers may change;
 //! * [`webhooks`]: the requests that an external API server has to send here.
 

@@ -136,7 +136,7 @@ fn validate_pool(
     Ok(())
 }
 
-/// Returns what a write does to a claim, if that is allowed only while it is unused.
+/// Returns the action of a write on a claim, if that is allowed only while it is unused.
 fn guarded_action(old: &Value, new: Option<&Value>) -> Option<&'static str> {
     let Some(new) = new else { return Some("deleted") };
     let [before, after] = [old, new].map(ClaimSpec::stored);

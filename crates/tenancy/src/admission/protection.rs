@@ -35,7 +35,7 @@ const BY_PENDING: &str = "pending";
 const BY_FAILED: &str = "failed";
 /// The index of parents by the targets whose release is waiting or held.
 const BY_LEAVING: &str = "leaving";
-/// Where a parent in a cache notes digests of what it protects, and of what it is about to write.
+/// The field in which a cached parent stores digests of the objects that it protects or is about to write.
 const DIGESTS: &str = "protects";
 const PENDING: &str = "pends";
 const FAILED: &str = "fails";
@@ -44,7 +44,7 @@ const LEAVING: &str = "leaves";
 const PAGED: &str = "isPaged";
 /// The label by which a protected object is known.
 pub(super) const PROTECTED_BY: &str = "projectcapsule.dev/protected-by";
-/// What markers of single controllers begin with.
+/// The prefix of the markers of individual controllers.
 pub(super) const MARKER: &str = "protection.projectcapsule.dev/";
 
 /// Indexes a cache of parents or of their pages by their targets.
@@ -75,8 +75,8 @@ fn protected(parent: &Value) -> Vec<String> {
     noted(parent, DIGESTS, is_protected)
 }
 
-/// The targets that a parent recorded and is about to write for the first time, or just wrote. Whether it protects them is
-/// known from what they bear.
+/// Returns the targets that a parent has recorded and is about to write for the first time, or has just written. Their
+/// markers show whether it protects them.
 fn pending(parent: &Value) -> Vec<String> {
     noted(parent, PENDING, is_pending)
 }
@@ -105,7 +105,8 @@ fn is_pending(item: &Item) -> bool {
     !item.state.created && (item.state.policy.is_none() || item.state.last_apply.is_none())
 }
 
-/// What a cache keeps of a parent: in place of the inventory, by far the largest part, digests of what is protected.
+/// Reduces a parent for the cache. Digests of the protected objects replace the inventory, which is by far its largest
+/// part.
 pub(crate) fn reduce(parent: &mut Value) {
     let (items, Some(status)) = (items(parent), parent.get("status")) else { return };
     if typed::read(status).is_ok_and(|status: Status| status.is_paged()) {
@@ -196,7 +197,8 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     if heirs.is_empty() {
         return Err(message);
     }
-    // A member could otherwise take, and then delete, what an administrator is moving or has not approved for deletion.
+    // A member could otherwise take, and then delete, an object that an administrator is moving or has not approved for
+    // deletion.
     let is_members = |parent: &Arc<Value>| is_restricted(parent) && is_confined(parent);
     if heirs.iter().any(|heir| is_trusted(heir)) || all_indexed(shared, BY_PROTECTED, &key).iter().all(is_members) {
         return Ok(());
@@ -219,14 +221,14 @@ fn heirs(shared: &Shared, request: &Request<'_>, key: &str) -> Vec<Arc<Value>> {
     heirs
 }
 
-/// Returns whether an administrator has written what a parent declares. A permit with a ServiceAccount is not labelled if its
-/// template is a member's.
+/// Returns whether an administrator has written a parent's declaration. A permit with a ServiceAccount is not labeled
+/// if its template is a member's.
 fn is_trusted(parent: &Value) -> bool {
     !is_restricted(parent) || kind(parent) != PERMITS.kind && !is_confined(parent)
 }
 
-/// Between the write of an object and the record of its outcome in a status, the keeper knows who protects what bears a
-/// marker. Where another replica does the work, the record from before the write knows.
+/// Between the write of an object and the record of its outcome in a status, the keeper knows which parents protect a
+/// marked object. If another replica does the work, the record from before the write shows that.
 fn unrecorded(
     shared: &Shared,
     request: &Request<'_>,
@@ -325,7 +327,7 @@ fn is_harmless(request: &Request<'_>, object: Option<&Value>) -> bool {
     }
 }
 
-/// Whether somebody gives an object marks that only the manager may give, or takes them away.
+/// Rejects a request that adds or removes marks that only the manager may set.
 fn forged(old: Option<&Value>, object: &Value) -> Result<(), String> {
     for (label, value) in Field::Labels.of(object).iter() {
         let is_mark = label == PROTECTED_BY || label.starts_with(MARKER);

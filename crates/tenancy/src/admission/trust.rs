@@ -1,4 +1,4 @@
-//! Records trust in what administrators and controllers write in a namespace that is or was a tenant's.
+//! Records trust in the writes of administrators and controllers in a namespace that is or was a tenant's.
 
 use super::rejection::Rejection;
 use super::{Context, confinement, is};
@@ -241,7 +241,7 @@ impl Write<'_> {
         result
     }
 
-    /// Returns why a part of the new version is trusted, and on whose authority. An edit may retain what a member wrote,
+    /// Returns why a part of the new version is trusted, and on whose authority. An edit may retain a member's content,
     /// so it is trusted only if the previous version was.
     fn basis(&self, content: &Content, entries: &[Entry]) -> Option<(Basis, String)> {
         let own = |basis| Some((basis, self.user.to_owned()));

@@ -74,7 +74,7 @@ const OPTIONAL: &[&str] =
 pub(crate) const INVENTORY_PAGES: Resource =
     Resource::known("tenancy.stanchion.dev", "v1", "inventorypages", "InventoryPage", false);
 
-/// The records of what may act with the manager's permissions.
+/// The records of the objects that may act with the manager's permissions.
 pub(crate) const TRUST_RECORDS: Resource =
     Resource::known("tenancy.stanchion.dev", "v1", "trustrecords", "TrustRecord", false);
 
@@ -125,7 +125,7 @@ async fn install_all(client: &Client, definitions: &[Value]) -> Result<(), Error
     crds::install(client, definitions).await
 }
 
-/// The field manager of what belongs to the manager itself, and to tenants.
+/// The field manager for the manager's own objects and those of tenants.
 pub const MANAGER: &str = "projectcapsule.dev/controller";
 
 /// Returns whether the objects of a kind manage other objects, through which they may grant access.

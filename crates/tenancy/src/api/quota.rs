@@ -57,7 +57,7 @@ pub struct ResourceQuota {
     pub status: QuotaStatus,
 }
 
-/// What the API server enforces, and what it has counted.
+/// The limits that the API server enforces, and the usage that it has counted.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct QuotaStatus {

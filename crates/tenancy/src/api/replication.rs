@@ -30,7 +30,7 @@ pub struct Spec {
     pub service_account: AccountReference,
 }
 
-/// For what the blocks of a replication are rendered.
+/// The unit for which the blocks of a replication are rendered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub enum Scope {
     /// Every namespace of every selected tenant.
@@ -132,7 +132,7 @@ impl Stored {
         if self.metadata.namespace.is_empty() { "GlobalTenantResource" } else { "TenantResource" }
     }
 
-    /// Returns for what the blocks are rendered. A TenantResource has no choice.
+    /// Returns the unit for which the blocks are rendered. A TenantResource has no choice.
     pub fn scope(&self) -> Scope {
         self.spec.scope.filter(|_| self.metadata.namespace.is_empty()).unwrap_or(Scope::Namespace)
     }

@@ -358,7 +358,7 @@ impl Grant {
 pub struct Space {
     pub name: String,
     pub uid: String,
-    /// What the fields other than `rules` have set on the namespace.
+    /// The metadata that the fields other than `rules` have set on the namespace.
     pub metadata: Metadata,
     pub conditions: Raw,
 }

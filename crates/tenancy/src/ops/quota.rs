@@ -28,7 +28,7 @@ pub struct Quota {
 pub struct ResourceUsage {
     /// The name of the resource.
     pub name: String,
-    /// The usage in the namespace. The limit of a shared quota is that usage plus what is still available.
+    /// The usage in the namespace. The limit of a shared quota is that usage plus the amount that is still available.
     pub namespace: Amount,
     /// The total of a quota that only one tenant's namespaces share.
     pub tenant: Option<Amount>,

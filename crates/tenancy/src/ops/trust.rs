@@ -1,4 +1,4 @@
-//! Lists what is trusted with the manager's permissions in namespaces that are or were a tenant's.
+//! Lists the objects that are trusted with the manager's permissions in namespaces that are or were a tenant's.
 
 use crate::api::TRUST_RECORDS;
 use crate::api::labels::HAS_TENANT;

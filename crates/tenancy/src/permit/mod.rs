@@ -1,10 +1,10 @@
-//! Permits: what a template lets somebody ask for, for a while.
+//! Permits: temporary resources that a user requests from a template.
 //!
 //! * [`phase`]: the phases of a permit and who may move it from one to another: the strict table;
 //! * [`template`]: ResourcePermitTemplate and GlobalResourcePermitTemplate;
 //! * [`render`]: from a template and parameters to the snapshot;
-//! * [`approval`]: who may approve what;
-//! * [`review`]: what people may do to a permit;
+//! * [`approval`]: who may approve a permit;
+//! * [`review`]: the actions that users may take on a permit;
 //! * [`record`]: transitions, as the status keeps them.
 
 pub mod approval;

@@ -49,7 +49,7 @@ impl Phase {
         Phase::ALL.into_iter().find(|p| p.name() == name)
     }
 
-    /// Whether `actor` may move a permit from this phase to another. What is not listed is not possible.
+    /// Returns whether `actor` may move a permit from this phase to another. Unlisted transitions are forbidden.
     pub fn may_become(self, next: Phase, actor: Actor) -> bool {
         use Phase::*;
         let by_controller = matches!(
@@ -60,7 +60,7 @@ impl Phase {
                 | (Approved, Active | Failed)
                 | (Retrying, Requested | Approved | Failed)
         );
-        // An activation that a user asks for is a wish; the controller carries it out.
+        // A user only requests an activation, and the controller executes it.
         let by_user =
             matches!((self, next), (Requested | Pending, Approved | Denied) | (Approved, Active) | (Failed, Retrying));
         let ends = next == Expired && !matches!(self, New | Expired);
@@ -75,7 +75,7 @@ impl Phase {
         matches!(self, Phase::Created | Phase::Requested | Phase::Pending | Phase::Expired)
     }
 
-    /// What the condition `Ready` says in this phase: its status and message.
+    /// Returns the status and message of the `Ready` condition in this phase.
     pub fn ready(self) -> (Option<bool>, &'static str) {
         match self {
             Phase::New | Phase::Created => (None, "request is being prepared"),

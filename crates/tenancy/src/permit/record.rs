@@ -1,4 +1,4 @@
-//! What a permit's status keeps of its life.
+//! The lifecycle history in a permit's status.
 
 use super::phase::Phase;
 use crate::api::permit;
@@ -53,7 +53,7 @@ pub fn with_transitions(status: Option<&Value>, more: &[Transition<'_>]) -> Valu
     Value::Array(old.iter().cloned().chain(more).collect())
 }
 
-/// Whether people are told of a transition by an event.
+/// Returns whether a transition is reported with an event.
 pub fn is_told(phase: Phase) -> bool {
     matches!(phase, Phase::Requested | Phase::Approved | Phase::Denied | Phase::Active | Phase::Expired)
 }
@@ -63,7 +63,7 @@ pub fn reason_by(what: &str, actor: &Value) -> String {
     format!("{what}By{}", actor.str_at(&["type"]).unwrap_or("User"))
 }
 
-/// A name as the value of a label: as it is, or made legal and told apart by a hash.
+/// Converts a name to a label value. An invalid name is sanitized, and a hash keeps it unique.
 pub fn actor_label(name: &str) -> String {
     if !name.is_empty() && object::names::label_value(name).is_empty() {
         return name.to_owned();

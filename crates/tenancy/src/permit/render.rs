@@ -1,4 +1,4 @@
-//! From a template and a permit to the snapshot of what the permit will make.
+//! Renders a template and a permit to a snapshot of the objects that the permit will create.
 
 use super::template::{PermitBlock, PermitTemplate};
 use crate::api::permit::Permit;
@@ -21,7 +21,7 @@ pub fn request_facts(permit: &Value) -> Value {
     .into()
 }
 
-/// Parameters for plain substitution: `a.b` and `.a.b`, what is no string as JSON.
+/// The parameters for plain substitution, as `a.b` and `.a.b`. Values other than strings are inserted as JSON.
 #[derive(Debug)]
 pub struct Params<'a>(pub &'a Value);
 
@@ -35,7 +35,7 @@ impl fast::Lookup for Params<'_> {
     }
 }
 
-/// What was rendered, and what went wrong: blocks that could be rendered are there even if others could not.
+/// The rendered blocks and the errors. Successful blocks are included even if others failed.
 #[derive(Debug)]
 pub struct Snapshot {
     /// `{policy, targets}` for each block that made something.
@@ -97,18 +97,18 @@ pub fn missing_parameter(message: &str) -> Option<&str> {
 /// Why a block cannot be rendered.
 struct Problem {
     error: String,
-    /// Under what the template finds parameters.
+    /// The name under which the template finds its parameters.
     root: &'static str,
 }
 
 impl Problem {
-    /// For people: what they have to give comes first.
+    /// Returns a human-readable message that starts with the parameter that the user must supply.
     fn told(&self, block: usize) -> String {
         let place = format!("resources[{block}]: {}", self.error);
         self.missing().map_or(place.clone(), |name| format!("parameter {name:?} is missing: {place}"))
     }
 
-    /// The parameter that is missing, if that is what is wrong: the error shows where it is used, and what is not there.
+    /// Returns the missing parameter, if that is the cause. The error shows where it is used and which key is absent.
     fn missing(&self) -> Option<&str> {
         let (before, key) = self.error.rsplit_once(": map has no entry for key \"")?;
         let key = key.strip_suffix('"')?;

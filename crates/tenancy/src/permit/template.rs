@@ -1,4 +1,4 @@
-//! ResourcePermitTemplate and GlobalResourcePermitTemplate: what their objects say.
+//! The parsed form of ResourcePermitTemplate and GlobalResourcePermitTemplate.
 
 use crate::api::permit::{self, Approvals, TemplateBlock};
 use crate::api::resources::{Policy, filled};
@@ -18,13 +18,13 @@ pub(super) const RESERVED: &str = "request";
 /// A template of permits.
 #[derive(Debug)]
 pub struct PermitTemplate {
-    /// What it makes.
+    /// The resources that it creates.
     pub blocks: Vec<PermitBlock>,
     /// Objects that it sees, with the name it sees them under.
     pub context: Vec<(String, Reference)>,
     /// The schema of parameters.
     pub schema: Option<Value>,
-    /// How long a permit lasts if it does not say.
+    /// The duration of a permit that specifies none.
     pub default_duration: Option<String>,
     /// How long a permit may last.
     pub max_duration: Option<Duration>,
@@ -120,7 +120,7 @@ impl PermitTemplate {
     ///
     /// # Errors
     ///
-    /// What is wrong with them.
+    /// Returns the reason why they are invalid.
     pub fn check_params(&self, params: &Value) -> Result<(), String> {
         runtime::json_schema::validate(self.schema.as_ref(), params)?;
         let names = params.as_object();

@@ -32,9 +32,9 @@ pub struct State {
     pub grants: Vec<Grant>,
     /// By namespace.
     pub quotas: BTreeMap<String, Quota>,
-    /// What each namespace used before the pool's first grant. The claims that cover it are served first.
+    /// The usage of each namespace before the pool's first grant. The claims that cover it are served first.
     pub prior_usage: BTreeMap<String, Amounts>,
-    /// What the objects that remain in each terminating namespace use.
+    /// The usage of the objects that remain in each terminating namespace.
     pub remaining_usage: BTreeMap<String, Amounts>,
     /// Whether usage beyond a namespace's limit takes capacity. Its claim may be missing because a restore has not reached it yet.
     pub counts_uncovered: bool,
@@ -44,9 +44,9 @@ pub struct State {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Outcome {
     Granted,
-    /// The claim does not fit. Holds what is available of each resource that is short.
+    /// The claim does not fit. Holds the available amount of each resource that is short.
     PoolExhausted(Amounts),
-    /// An older claim waits. Holds what is queued of each resource that both claim.
+    /// An older claim waits. Holds the queued amount of each resource that both claim.
     QueueExhausted(Amounts),
 }
 
@@ -73,7 +73,7 @@ pub struct Allocation {
 
 /// A claim, a grant, or both.
 struct Entry<'a> {
-    /// What is counted against the pool.
+    /// The grant that is counted against the pool.
     grant: Grant,
     request: Option<&'a Amounts>,
     /// The part of the grant that the ResourceQuota allows.
@@ -167,7 +167,7 @@ impl Allocator<'_> {
         entry.request.is_some_and(|request| overlaps(&self.uncovered(&entry.grant.id.namespace), request))
     }
 
-    /// Returns what a namespace uses beyond what it is allowed so far.
+    /// Returns the usage of a namespace beyond its allowance so far.
     fn uncovered(&self, namespace: &str) -> Amounts {
         let reported =
             self.state.quotas.get(namespace).filter(|_| self.state.counts_uncovered).map(|quota| &quota.used);
@@ -175,7 +175,7 @@ impl Allocator<'_> {
         used.zip(self.result.limits.get(namespace)).map(|(used, limit)| excess(used, limit)).unwrap_or_default()
     }
 
-    /// Grants what a claim lacks, or queues it.
+    /// Grants the amounts that a claim lacks, or queues it.
     fn serve(&mut self, entry: &mut Entry<'_>, free: &mut Amounts) {
         let Some(request) = entry.request else { return };
         let increase = excess(request, &entry.allowed);
@@ -218,7 +218,8 @@ impl Allocator<'_> {
         }
     }
 
-    /// Lowers what an entry allows to `target`, unless the namespace would then exceed its limit. Returns whether it did.
+    /// Lowers the allowance of an entry to `target`, unless the namespace would then exceed its limit. Returns whether
+    /// it did.
     fn lower(&mut self, entry: &mut Entry<'_>, target: Amounts) -> bool {
         let (namespace, reduction) = (&entry.grant.id.namespace, excess(&entry.allowed, &target));
         if let Some(limit) = self.result.limits.get_mut(namespace).filter(|_| !reduction.is_empty()) {

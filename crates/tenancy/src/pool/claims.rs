@@ -17,7 +17,7 @@ use runtime::status::{self, Condition};
 /// The reason of the condition `Exhausted=False`.
 const NO_EXHAUSTIONS: &str = "NoExhaustions";
 
-/// What a claim's status reports.
+/// The state that a claim's status reports.
 pub enum Report<'a> {
     /// No pool serves the claim, for this reason.
     Unassigned(String),

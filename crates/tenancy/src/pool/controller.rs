@@ -107,7 +107,7 @@ impl Pools {
     fn subscribe(&self) {
         let (queue, pools) = (self.queue.clone(), Arc::downgrade(&self.pools));
         self.pools.subscribe(move |change| {
-            // The claims of other pools report what this one allows in their namespaces.
+            // The claims of other pools report this pool's allowance in their namespaces.
             let [old, new] = [&change.old, &change.new].map(|pool| {
                 let PoolStatus { claims, namespaces, .. } = PoolStatus::of(pool.as_ref()?).ok()?;
                 Some((pool.as_ref().map(|pool| generation(pool)), claims, namespaces))
@@ -261,7 +261,7 @@ impl Pools {
         Ok(usage.by_namespace)
     }
 
-    /// Returns what the objects in a terminating namespace use. If some cannot be counted, that is the whole pool.
+    /// Returns the usage of the objects in a terminating namespace. If some cannot be counted, that is the whole pool.
     async fn measure_remainder(&self, pool: &Pool, namespace: &str) -> Result<Amounts, Error> {
         let budget = Budget::detached(pool.spec.quota.clone());
         // A finalizer can keep a Pod beyond its grace period, and nothing shows that it has stopped.
@@ -286,7 +286,7 @@ impl Pools {
         }
     }
 
-    /// Replaces what a snapshot holds of one namespace with its live state.
+    /// Replaces one namespace in a snapshot with its live state.
     async fn refresh(
         &self,
         snapshot: &mut Snapshot,

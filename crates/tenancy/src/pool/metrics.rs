@@ -27,7 +27,7 @@ pub fn register(metrics: &Metrics, pools: &Arc<Cache>, claims: &Arc<Cache>) {
 struct Resource {
     hard: f64,
     used: f64,
-    /// What waiting claims request, and what is available to the first of them.
+    /// The amount that waiting claims request, and the amount that is available to the first of them.
     exhaustion: Option<(f64, f64)>,
 }
 

@@ -1,4 +1,4 @@
-//! Finds the limits that another pool puts on what a pool grants. A namespace must satisfy the ResourceQuotas of both.
+//! Finds the limits that another pool puts on a pool's grants. A namespace must satisfy the ResourceQuotas of both.
 
 use super::allocation::total;
 use super::spec::Pool;

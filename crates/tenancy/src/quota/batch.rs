@@ -23,7 +23,7 @@ const BLOCKING: Duration = Duration::from_secs(3);
 /// seconds, with a status that clients do not retry.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What a request does with its claim.
+/// The action of a request on its claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Checks that the write fits.

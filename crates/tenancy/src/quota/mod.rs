@@ -80,7 +80,7 @@ impl Budget {
         Budget::new(Source::Global, quota, GlobalQuotaSpec::of(quota).unwrap_or_default().quota)
     }
 
-    /// Returns a budget that measures what the `spec` of a ResourceQuota limits. It has no ledger.
+    /// Returns a budget that measures the resources that the `spec` of a ResourceQuota limits. It has no ledger.
     pub fn detached(spec: QuotaSpec) -> Self {
         Budget::new(Source::Global, &Arc::default(), spec)
     }

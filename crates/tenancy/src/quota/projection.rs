@@ -1,4 +1,5 @@
-//! Projects shared budgets onto ResourceQuotas: each namespace is limited to its own usage plus what is still available.
+//! Projects shared budgets onto ResourceQuotas: each namespace is limited to its own usage plus the amount that is
+//! still available.
 
 use super::ledger::Settlement;
 use super::native::without_invalid_entries;
@@ -107,8 +108,8 @@ impl Controller for GlobalQuotas {
     }
 }
 
-/// Settles a Tenant's budgets, writes each namespace's share into `quotas`, and adds what is not enforced to `problems`.
-/// Returns when to do so again.
+/// Settles a Tenant's budgets, writes each namespace's share into `quotas`, and adds the limits that are not enforced
+/// to `problems`. Returns when to do so again.
 pub async fn reconcile_tenant(
     shared: &Shared,
     tenant: &Arc<Value>,

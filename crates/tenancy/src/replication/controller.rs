@@ -434,7 +434,7 @@ impl Job<'_> {
         Ok(outcome.retry_after.into_iter().chain(retry).chain(pass.collector.retry_after()).min())
     }
 
-    /// Returns the principal that has applied the objects, whatever the spec says now.
+    /// Returns the principal that has applied the objects, regardless of the current spec.
     fn recorded_principal(&self) -> Principal {
         let account = Account::of(&self.stored.status.service_account, "");
         let account = account.filter(|it| !self.shared.is_controller(&it.user()));
@@ -457,7 +457,8 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// Releases items of a former tenant, whatever the spec and the principal's permissions are. Returns when to retry.
+    /// Releases items of a former tenant, regardless of the spec and the principal's permissions. Returns when to
+    /// retry.
     async fn withdraw(
         &self,
         principal: &Principal,

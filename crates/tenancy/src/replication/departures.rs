@@ -10,7 +10,8 @@ use keeper::internal::namespace_of;
 use keeper::internal::removal::Standing;
 use object::Value;
 
-/// Returns what the namespace of an item is to a replication or permit. `is_confined` is set if that acts as its tenant.
+/// Returns the relation of an item's namespace to a replication or permit. `is_confined` is set if that acts as its
+/// tenant.
 pub fn standing(tenancy: &Tenancy, parent: &Value, scope: Scope, is_confined: bool, item: &Item) -> Standing {
     let namespace = tenancy.namespace(namespace_of(&item.identity));
     let current = namespace.as_ref().and_then(|namespace| namespace.label(TENANT_LABEL));

@@ -1,4 +1,4 @@
-//! `spec.dependsOn`, which is judged for each namespace, so that a failure in one tenant does not stop the others.
+//! `spec.dependsOn`, which is evaluated for each namespace, so that a failure in one tenant does not stop the others.
 
 use super::departures::has_tenant;
 use super::failures::{Failures, Unrenderable};

@@ -1,4 +1,4 @@
-//! TenantResource and GlobalTenantResource: what their objects say.
+//! The parsed form of TenantResource and GlobalTenantResource.
 
 pub(crate) mod controller;
 pub(crate) mod departures;
@@ -24,18 +24,18 @@ use object::selector::Labels;
 use object::{Value, duration};
 use std::time::Duration;
 
-/// What a TenantResource or GlobalTenantResource declares.
+/// The declaration of a TenantResource or GlobalTenantResource.
 #[derive(Debug)]
 pub struct Replication {
     /// The namespace; empty for a GlobalTenantResource.
     pub namespace: String,
     /// The name.
     pub name: String,
-    /// Over what it is rendered; always namespaces for a TenantResource.
+    /// The unit for which it is rendered. For a TenantResource, that is always a namespace.
     pub scope: Scope,
     /// Which tenants are meant; only for a GlobalTenantResource.
     pub tenants: Labels,
-    /// What is declared.
+    /// The declared blocks.
     pub blocks: Vec<Block>,
     /// After how long everything is looked at again.
     pub resync: Duration,
@@ -45,7 +45,7 @@ pub struct Replication {
     pub depends_on: Vec<String>,
     /// The service account that the object names, where it is whole; then the one that works for it.
     pub account: Option<Account>,
-    /// What becomes of items without a stored policy.
+    /// Whether items without a stored policy are pruned.
     pub prune_without_policy: bool,
 }
 
@@ -54,7 +54,7 @@ impl Replication {
     ///
     /// # Errors
     ///
-    /// What cannot be read, with its path.
+    /// Returns the invalid field and its path.
     pub fn read(object: &Value) -> Result<Self, String> {
         Self::compile(&parse(object)?)
     }

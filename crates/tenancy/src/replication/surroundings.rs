@@ -166,8 +166,8 @@ impl<'a> Neighbourhood<'a> {
         names.map(|name| resource_version(&*self.shared.tenancy.namespace(name)?))
     }
 
-    /// Returns the name of a namespace or Tenant that concerns an item, and whose latest change the caches lack. For data, the
-    /// answer of an earlier call does not count.
+    /// Returns the name of a namespace or Tenant that concerns an item, and whose latest change the caches lack. For
+    /// data, the result of an earlier call does not count.
     async fn find_outdated(&self, item: &Item, is_data: bool) -> Result<Option<String>, Error> {
         let (tenancy, namespace) = (&self.shared.tenancy, namespace_of(&item.identity));
         let tenant = if has_tenant(item) { Some(item.tenant.to_string()) } else { tenancy.tenant_of(namespace) };

@@ -28,7 +28,7 @@ use std::time::Duration;
 use template::Data;
 use tokio::time::Instant;
 
-/// The name that stands for the tenant of what is rendered once.
+/// The placeholder tenant name for blocks that are rendered only once.
 pub(super) const NO_TENANT: &str = "None";
 /// The most targets for one namespace or tenant, and their largest size as JSON.
 pub(super) const MOST_TARGETS: usize = 20_000;
@@ -42,7 +42,7 @@ const VALUES: [&str; 3] = ["data", "stringData", "binaryData"];
 /// The label of objects that are copies themselves.
 const CREATED_BY: &str = "projectcapsule.dev/created-by";
 
-/// What was collected.
+/// The collected targets.
 pub struct Collected {
     /// The targets.
     pub desired: Vec<Desired>,
@@ -50,7 +50,7 @@ pub struct Collected {
     pub tenants: Vec<String>,
 }
 
-/// What a block is rendered for.
+/// The context for which a block is rendered.
 struct Turn<'a> {
     tenant: Option<&'a Value>,
     tenant_name: &'a str,
@@ -64,11 +64,11 @@ impl Turn<'_> {
     }
 }
 
-/// Collects what a parent declares, reading through `client`; what it declares for namespaces perhaps for `only` some.
+/// Collects the targets that a parent declares, reading through `client`. `only` can restrict the namespaces.
 ///
 /// # Errors
 ///
-/// Anything that cannot be read or rendered. Then nothing is known of what is declared, and nothing must be done.
+/// Fails if anything cannot be read or rendered. The desired state is then unknown, and nothing may be changed.
 pub async fn collect(
     parent: &Replication,
     metadata: &Value,
@@ -350,7 +350,7 @@ impl<'a> Collector<'a> {
         let namespace = names.namespace;
         let (tenancy, tenant, parent) = (self.tenancy, names.tenant, self.parent);
         let is_global = parent.namespace.is_empty();
-        // Whoever declares something in a namespace reads nothing of the cluster by the rights of the manager.
+        // A namespaced parent never reads cluster-scoped objects with the manager's permissions.
         let may_read = |place: &str| match place {
             _ if is_global => true,
             "" => parent.account.is_some(),

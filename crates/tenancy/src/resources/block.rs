@@ -1,4 +1,4 @@
-//! A block of `spec.resources`: what it says, read once for each version of its parent.
+//! A block of `spec.resources`, which is parsed once for each version of its parent.
 
 use super::condition::{ApplyCondition, Mode};
 use crate::api::replication as stored;
@@ -15,7 +15,7 @@ use template::{Functions, MissingKey, Template};
 /// A block of a TenantResource or GlobalTenantResource.
 #[derive(Debug)]
 pub struct Block {
-    /// What may be done for its targets.
+    /// The policy for its targets.
     pub policy: Policy,
     /// Whether a target may be applied.
     pub condition: Option<Arc<ApplyCondition>>,
@@ -40,7 +40,7 @@ pub struct Block {
 pub struct Generator {
     /// The template.
     pub template: Template,
-    /// What a missing key gives.
+    /// The result of a missing key.
     pub missing_key: MissingKey,
 }
 
@@ -134,7 +134,7 @@ impl Block {
     ///
     /// # Errors
     ///
-    /// What cannot be read, with its path in the block.
+    /// Returns the invalid field and its path in the block.
     pub fn read(block: &Value, spec: &Value) -> Result<Self, String> {
         Self::compile(&parse(block)?, legacy_policy(spec))
     }

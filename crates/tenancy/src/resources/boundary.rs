@@ -25,13 +25,14 @@ impl<'a> Reach<'a> {
         Reach { tenancy, namespace }
     }
 
-    /// Whether a namespace is within reach; what is in none (an empty one) is not.
+    /// Returns whether a namespace is within the boundary. The empty one, for cluster-scoped objects, is not.
     pub fn includes(&self, place: &str) -> bool {
         let tenant = self.tenancy.tenant_of(self.namespace);
         !place.is_empty() && (place == self.namespace || tenant.is_some() && self.tenancy.tenant_of(place) == tenant)
     }
 
-    /// Whether an object may be made where it is; `namespaced` says whether its kind is, if that is known.
+    /// Checks whether an object may be created in its location. `namespaced` is the scope of its kind, if that is
+    /// known.
     pub fn check(&self, object: &Value, namespaced: Option<bool>, policy: &Policy) -> Result<(), String> {
         let (kind, place) = (kind_of(object).1, object.namespace());
         if namespaced == Some(false) {

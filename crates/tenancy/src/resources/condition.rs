@@ -17,9 +17,9 @@ pub const MAX_LENGTH: usize = 4096;
 /// Which rules a condition is read by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// As it is written: only what every supported version knows.
+    /// A new expression, limited to the libraries of every supported version.
     New,
-    /// As it is stored: also what newer versions know.
+    /// A stored expression, which may also use the libraries of newer versions.
     Stored,
 }
 
@@ -54,14 +54,14 @@ impl ApplyCondition {
     ///
     /// # Errors
     ///
-    /// The evaluation fails, costs too much, or gives something else than a boolean.
+    /// The evaluation fails, exceeds the cost limit, or does not return a boolean.
     pub fn evaluate(&self, live: Option<&Value>, now: jiff::Timestamp) -> Result<bool, String> {
         let object = live.map_or(Cel::Null, dynamic);
         let now = Cel::Timestamp(timestamp(now));
         verdict(&self.0, &[("object", object), ("now", now)])
     }
 
-    /// The condition as the keeper asks it.
+    /// Converts the condition to the keeper's callback.
     pub fn into_keeper(self: Arc<Self>, clock: Clock) -> keeper::Condition {
         Arc::new(move |live| self.evaluate(live, clock()))
     }
@@ -89,7 +89,7 @@ impl ApprovalCondition {
     ///
     /// # Errors
     ///
-    /// The evaluation fails, costs too much, or gives something else than a boolean.
+    /// The evaluation fails, exceeds the cost limit, or does not return a boolean.
     pub fn evaluate(&self, request: &Value, requester: &Value, reviewer: Option<&Value>) -> Result<bool, String> {
         let reviewer = reviewer.map_or(Cel::Null, dynamic);
         verdict(&self.0, &[("request", dynamic(request)), ("requester", dynamic(requester)), ("reviewer", reviewer)])

@@ -38,9 +38,9 @@ impl Account {
 /// The service accounts that stand in where an object names none: `spec.impersonation` of the configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Defaults {
-    /// For what is cluster-scoped.
+    /// The ServiceAccount for cluster-scoped parents.
     pub global: Option<Account>,
-    /// The name of the account, in the namespace of what is namespaced.
+    /// The name of the ServiceAccount in the namespace of a namespaced parent.
     pub local: Option<String>,
 }
 

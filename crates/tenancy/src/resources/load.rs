@@ -19,7 +19,7 @@ const PAGE: u32 = 500;
 /// The delay before loading is repeated after a transient error.
 const RETRY_DELAY: Duration = Duration::from_secs(3);
 
-/// Loads objects for one run; what was loaded once is not asked for again.
+/// Loads objects for one run, and caches the results.
 pub struct Loader {
     client: Client,
     loaded: HashMap<Query, Arc<Vec<Value>>>,
@@ -62,12 +62,13 @@ impl Loader {
         self.seen.clear();
     }
 
-    /// The objects of a reference, without what belongs to no template. `namespace` is where the reference looks if it
-    /// names none; `may_read` says whether a namespace may be read; an empty one stands for what is in none.
+    /// Returns the objects of a reference, without the fields that templates must not see. `namespace` is the default
+    /// for a reference that names none. `may_read` returns whether a namespace may be read, where the empty one stands
+    /// for the cluster scope.
     ///
     /// # Errors
     ///
-    /// The server refuses, or a named object that must be there is not.
+    /// The server rejects the request, or a required named object is missing.
     pub async fn load(
         &mut self,
         reference: &Reference,
@@ -136,7 +137,7 @@ impl Loader {
         }
         for object in &mut objects {
             sanitise(object);
-            // Items of lists do not say what they are.
+            // The items of a list have no type fields.
             object.set_at(&["apiVersion"], query.api_version.as_str().into());
             object.set_at(&["kind"], query.kind.as_str().into());
         }
@@ -145,7 +146,7 @@ impl Loader {
         Ok(objects)
     }
 
-    /// The objects of a context by their index; what is empty is left out.
+    /// Returns the objects of a context by their index, omitting empty entries.
     ///
     /// # Errors
     ///
@@ -178,7 +179,7 @@ impl Loader {
     ///
     /// # Errors
     ///
-    /// The server cannot be asked.
+    /// The request to the server fails.
     pub async fn is_namespaced(&self, object: &Value) -> Result<Option<bool>, String> {
         let text = |key: &str| object.str_at(&[key]).unwrap_or_default();
         let resource = self.client.resource_of(text("apiVersion"), text("kind")).await.map_err(|e| self.failed(&e))?;

@@ -1,4 +1,4 @@
-//! From blocks to objects: pure functions of what was loaded.
+//! Renders blocks to objects, as pure functions of the loaded data.
 
 use super::block::{Block, Generator, Reference};
 use keeper::internal::is_pruning_key;
@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 use template::{Data, Settings, fast};
 
-/// What a block is rendered for.
+/// The context for which a block is rendered.
 #[derive(Clone, Debug)]
 pub struct Names<'a> {
     /// The tenant's name; empty where there is none.
@@ -36,7 +36,7 @@ pub struct Rendered {
     pub origin: String,
 }
 
-/// What generators are given beside their data.
+/// The inputs of generators other than their data.
 #[derive(Clone, Debug)]
 pub struct Moment {
     /// The time.
@@ -89,8 +89,8 @@ pub fn generator(
     Ok(objects.map(|(i, object)| Rendered { object, origin: format!("{number}/generator-{index}-{i}") }).collect())
 }
 
-/// A copy of an existing object for another namespace: without what belongs to the original, and without the labels by
-/// which it was found, so that copies are not found in their turn.
+/// Copies an existing object for another namespace. It drops the fields that are specific to the original, and the
+/// labels that selected it, so that copies are not selected in turn.
 pub fn copy(source: &Value, reference: &Reference) -> Value {
     let mut object = source.clone();
     object.remove_at(&["status"]);
@@ -121,13 +121,13 @@ fn selector_keys(selector: Option<&Value>) -> BTreeSet<String> {
 
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
-/// An object as templates see it: without who owns its fields and what was applied last.
+/// Prepares an object for templates by removing its managed fields and its last applied configuration.
 pub fn sanitise(object: &mut Value) {
     object.remove_at(&["metadata", "managedFields"]);
     object.remove_at(&["metadata", "annotations", LAST_APPLIED]);
 }
 
-/// Gives an object the labels and annotations that every target of its block gets; they win.
+/// Adds the labels and annotations that every target of a block gets. They take precedence.
 pub fn add_metadata(object: &mut Value, block: &Block, names: &Names<'_>) {
     for (field, wanted) in [("labels", &block.labels), ("annotations", &block.annotations)] {
         for (key, value) in wanted.iter() {

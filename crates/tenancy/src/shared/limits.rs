@@ -16,7 +16,7 @@ const EXPECTED: Duration = Duration::from_secs(40);
 /// The time of admission and the object, by the plural of its resource and its key.
 type Expected = BTreeMap<(String, String), (Instant, Arc<Value>)>;
 
-/// What admission knows of limits beyond their caches.
+/// Admission's state of limits beyond their caches.
 #[derive(Default)]
 pub struct Limits {
     /// Set if this process maintains webhook configurations.

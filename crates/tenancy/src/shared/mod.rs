@@ -47,7 +47,7 @@ pub(crate) const REPLICATION_PREFIX: &str = "replication/";
 /// The longest message of an event, in characters: that of the newer kind of events.
 const LONGEST_EVENT: usize = 1024;
 
-/// What the controllers share.
+/// The state that the controllers share.
 pub(crate) struct Shared {
     pub client: Client,
     pub keeper: Keeper,
@@ -193,7 +193,7 @@ impl Shared {
         self.replications.add(key.to_owned());
     }
 
-    /// What manages objects.
+    /// Returns the caches of the kinds that manage objects.
     pub fn parents(&self) -> [&Arc<Cache>; 3] {
         [&self.global_tenant_resources, &self.tenant_resources, &self.permits]
     }

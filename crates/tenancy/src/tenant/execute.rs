@@ -159,7 +159,7 @@ impl<'a> Execution<'a> {
         }
     }
 
-    /// Gives up a namespace, and leaves the applied keys on it, so that whoever is responsible for it next can withdraw them.
+    /// Releases a namespace, and leaves the applied keys on it, so that its next owner can withdraw them.
     async fn hand_over(&self, namespace: Live, applied: &Applied) -> Result<(), Error> {
         let is_same = applied.uid.as_deref().is_none_or(|uid| uid == namespace.uid());
         let namespace = Handle::new(&self.shared.client.api(&NAMESPACES), namespace.into_value());
@@ -216,7 +216,7 @@ impl<'a> Execution<'a> {
         if is_deleting || !self.errors.is_empty() {
             return result;
         }
-        // Nobody would release a namespace that has just left, or revoke its RoleBindings, once the Tenant is gone.
+        // Once the Tenant is gone, nothing would release a namespace that has just left, or revoke its RoleBindings.
         let listed: HashSet<&str> = spared.iter().map(|namespace| namespace.name()).collect();
         let missing: Vec<&str> = self.members.iter().copied().filter(|name| !listed.contains(name)).collect();
         for name in missing {

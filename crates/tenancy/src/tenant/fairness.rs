@@ -5,14 +5,15 @@ use crate::index::TENANT_LABEL;
 use client::{Cache, Lane, Queue};
 use std::sync::Arc;
 
-/// Workers of each controller of what people declare.
+/// The number of workers of each controller of user-declared objects.
 pub(crate) const WORKERS: usize = 16;
 /// How many of them work for one tenant, or for one namespace that belongs to none.
 const OF_A_TENANT: usize = 2;
-/// How many work for what is declared in no namespace, which only administrators do.
+/// The number of workers for cluster-scoped objects, which only administrators declare.
 const OF_THE_CLUSTER: usize = 6;
 
-/// A queue of what people declare, by `NAMESPACE/NAME` or `NAME`. The namespaces may hold the queue.
+/// Creates a queue of user-declared objects, keyed by `NAMESPACE/NAME` or `NAME`. The namespace cache may hold the
+/// queue.
 pub(crate) fn queue(namespaces: &Arc<Cache>) -> Queue {
     let namespaces = Arc::downgrade(namespaces);
     Queue::fair(move |key: &String| {

@@ -1,4 +1,4 @@
-//! The user that stands for a tenant. The manager impersonates it to act on what a member wrote.
+//! The user that stands for a tenant. The manager impersonates it to act on a member's declarations.
 //!
 //! It has the roles that the Tenant grants to its owners, in the tenant's namespaces only. It belongs to no group, because an
 //! owner's groups may have permissions elsewhere. The RoleBindings exist once the user has been requested.
@@ -94,7 +94,7 @@ async fn request(shared: &Shared, tenant: &Tenant, namespace: &str, roles: &BTre
             && changes.changed().await.is_ok()
         {}
     };
-    // A Tenant that cannot create one of the bindings says so in its status, and the others may suffice.
+    // A Tenant that cannot create one of the bindings reports that in its status, and the others may suffice.
     let has_failed = || shared.tenancy.tenant(tenant.name()).is_some_and(|it| !runtime::status::is_ready(&it));
     match tokio::time::timeout(TIMEOUT, created).await {
         Err(_) if !has_failed() => Err(Error::Transport(format!(

@@ -22,7 +22,7 @@ pub fn scope_digest(configuration: &Value) -> String {
     format!("{:x}", super::bindings::fnv(texts.flat_map(String::into_bytes)))
 }
 
-/// Returns whether a configuration differs from what a manager registered.
+/// Returns whether a configuration differs from the one that a manager registered.
 pub fn is_narrowed(configuration: &Value) -> bool {
     configuration.annotation(SCOPE_DIGEST).is_some_and(|digest| digest != scope_digest(configuration))
 }

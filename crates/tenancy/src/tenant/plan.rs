@@ -1,4 +1,4 @@
-//! Decides what a Tenant needs, without sending a request.
+//! Plans the changes that a Tenant needs, without sending a request.
 
 use super::keys::Keys;
 use super::owners::Access;
@@ -50,7 +50,7 @@ impl Kinds {
     }
 }
 
-/// What the caches show of a Tenant's surroundings.
+/// The cached state of a Tenant's surroundings.
 pub struct Observed<'a> {
     pub kinds: &'a Kinds,
     pub namespaces: Vec<Arc<Value>>,
@@ -91,7 +91,7 @@ pub struct Configuration {
     pub is_annotated: bool,
 }
 
-/// What a Tenant has recorded about a namespace.
+/// A Tenant's record of a namespace.
 #[derive(Default)]
 pub struct Applied {
     /// The UID of the namespace, if the status has it.
@@ -258,7 +258,7 @@ mod tests {
         object::yaml::parse(text.as_bytes()).unwrap()
     }
 
-    /// A Tenant with one namespace, and what it has generated.
+    /// A Tenant with one namespace, and the objects that it has generated.
     struct World {
         tenant: Value,
         namespace: Value,

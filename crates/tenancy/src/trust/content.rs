@@ -104,7 +104,7 @@ fn values<'a>(resource: &Resource, object: &'a Value) -> impl Iterator<Item = (&
     })
 }
 
-/// Returns what a permit applies and as whom, once the controller has rendered it.
+/// Returns the objects that a permit applies and the identity that it uses, once the controller has rendered it.
 fn snapshot(permit: &Value) -> Option<Value> {
     let request = permit.sub("status").sub("request");
     let snapshot = map! {

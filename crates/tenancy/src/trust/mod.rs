@@ -29,7 +29,7 @@ use runtime::internal::controller::{Live, WriteError, retry_on_conflict};
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// What this process has observed of a namespace. It bridges the time until the namespace has its record.
+/// This process's observation of a namespace. It bridges the time until the namespace has its record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Membership {
     /// It has been outside all tenants.

@@ -63,7 +63,7 @@ pub struct ClientFilter {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct ClientId(usize);
 
-/// A user and a program, whatever the field manager. A test and its controller often share one.
+/// A user and a program, regardless of the field manager. A test and its controller often share one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Identity(usize);
 

@@ -70,7 +70,7 @@ pub(super) fn qualified(resource: &str, group: &str, subresource: &str) -> Strin
     [resource, separator(".", group), group, separator("/", subresource), subresource].concat()
 }
 
-/// The objects that a user asks for: `NAME`, `TYPE/NAME` or `TYPE/NAMESPACE/NAME`. Names can have wildcards.
+/// The objects that a user selects: `NAME`, `TYPE/NAME` or `TYPE/NAMESPACE/NAME`. Names can have wildcards.
 #[derive(Clone, Debug)]
 pub struct ObjectQuery {
     /// A plural, singular or short name, optionally followed by a version and a group, as for kubectl.

@@ -43,7 +43,7 @@ pub struct Mark {
     pub lane: usize,
     /// An index into [`Timeline::objects`].
     pub object: usize,
-    /// What the write did.
+    /// The outcome of the write.
     pub outcome: Outcome,
     /// The index of the object's owner, if the trace wrote that earlier.
     pub owner: Option<usize>,
@@ -55,7 +55,7 @@ impl Serialize for Mark {
     }
 }
 
-/// What a write did.
+/// The outcome of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Outcome {

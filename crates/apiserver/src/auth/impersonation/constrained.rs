@@ -1,4 +1,4 @@
-//! Constrained impersonation: one permission names the identity, and another what may be done with it.
+//! Constrained impersonation: one permission names the identity, and another the allowed actions.
 
 use super::{GROUP, Impersonated, USER, account, allow, become_user, requested_identities, text};
 use crate::api::response::Outcome;

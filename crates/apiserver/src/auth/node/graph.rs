@@ -13,7 +13,7 @@ use std::hash::Hash;
 /// A lookup takes constant time, plus one step for each volume that shares the requested Secret.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Graph {
-    /// What each stored object contributes.
+    /// The references that each stored object contributes.
     sources: HashMap<Reference, Uses>,
     /// The number of references for each pair of a node and an object that it uses.
     by_nodes: HashMap<(Reference, Reference), usize>,

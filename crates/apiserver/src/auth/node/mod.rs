@@ -1,5 +1,5 @@
 //! The `Node` authorization mode: a kubelet may read only the objects that its Pods need. The NodeRestriction admission
-//! plugin limits what it writes.
+//! plugin limits its writes.
 
 mod graph;
 pub(crate) mod references;

@@ -22,7 +22,7 @@ use store::Entry;
 
 /// A list of more bytes than this is streamed.
 const STREAMED: usize = 512 * 1024;
-/// The size of a streamed chunk. With its HTTP framing, it is what the TLS layer accepts in one write.
+/// The size of a streamed chunk. With its HTTP framing, it fills one write of the TLS layer.
 const CHUNK: usize = 64 * 1024 - 64;
 
 /// Responds with a list in the requested form.

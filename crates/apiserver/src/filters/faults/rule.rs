@@ -110,7 +110,7 @@ pub(super) struct Schedule {
     pub counts: Mutex<Counts>,
 }
 
-/// What a rule has done so far.
+/// The counters of a rule.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Counts {
     pub matched: u64,

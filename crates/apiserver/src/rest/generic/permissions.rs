@@ -13,7 +13,8 @@ pub(super) fn record_create(request: &Request<'_>) {
     }
 }
 
-/// Records what the OwnerReferencesPermissionEnforcement plugin requires of a write, even if it is disabled.
+/// Records the permissions that the OwnerReferencesPermissionEnforcement plugin requires for a write, even if it is
+/// disabled.
 pub(super) fn record_owners(request: &Request<'_>, old: Option<&Value>, new: &Value) {
     if !tracer::is_recording() {
         return;

@@ -8,7 +8,7 @@ use object::Status;
 /// The default of etcd's `--max-request-bytes`.
 const MAX_BYTES: usize = 1536 * 1024;
 
-/// Returns an object that fits in storage, without its `managedFields` if `may_drop_owners` and that is what it takes.
+/// Returns an object that fits in storage. If necessary and `may_drop_owners` is set, its `managedFields` are dropped.
 ///
 /// # Errors
 /// 500, with etcd's message, if the object is too large.

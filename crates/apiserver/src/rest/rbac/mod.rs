@@ -33,7 +33,7 @@ impl Hooks for RolesAndBindings {
 }
 
 pub(super) struct ClusterRoles {
-    /// `None` if aggregation is disabled. The lock lets each run see what the previous one wrote.
+    /// `None` if aggregation is disabled. The lock lets each run see the writes of the previous one.
     aggregator: Option<Mutex<Aggregator>>,
 }
 

@@ -21,7 +21,7 @@ pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// The largest chunk of an HTTP/2 response, in bytes. Taking one counts as progress.
 const CHUNK: usize = 64 * 1024;
 
-/// What a stream's task is waiting for.
+/// The event that a stream's task is waiting for.
 #[derive(Clone, Copy)]
 enum Awaited {
     /// The body has no data yet, or is relayed and has no time limit.
@@ -69,7 +69,7 @@ pub(super) struct Outgoing<B> {
     rest: Bytes,
     chunk: usize,
     completion: Option<Completion>,
-    /// What the stream waits for after it has yielded a chunk.
+    /// The event that the stream waits for after it has yielded a chunk.
     then: Awaited,
 }
 

@@ -20,7 +20,7 @@ impl Fixture {
         Fixture { server: Server::new(store, options).await.unwrap() }
     }
 
-    /// Sends a request; gives the code and the answer.
+    /// Sends a request and returns the code and the response.
     pub async fn send(&self, method: &str, path: &str, body: &str) -> (u16, Value) {
         self.send_as("me", &[], method, path, body).await
     }
@@ -30,7 +30,7 @@ impl Fixture {
         self.send_for("application/json", (name, groups), method, path, body).await
     }
 
-    /// What a path shows as a table.
+    /// Returns the table for a path.
     #[allow(dead_code)]
     pub async fn table(&self, path: &str) -> Value {
         self.send_for("application/json;as=Table;g=meta.k8s.io;v=v1", ("me", &[]), "GET", path, "").await.1
@@ -61,7 +61,7 @@ impl Fixture {
         (code, json::parse(&bytes).unwrap_or_default())
     }
 
-    /// Sends a request; gives the code and the message of the answer.
+    /// Sends a request and returns the code and the message of the response.
     #[allow(dead_code)]
     pub async fn message(&self, method: &str, path: &str, body: &str) -> (u16, String) {
         let (code, answer) = self.send(method, path, body).await;

@@ -1,7 +1,7 @@
 //! cel-go's grammar as a graph.
 //!
-//! The states and their kinds are those an ANTLR parser has for the grammar, as far as its treatment of errors depends
-//! on them: which words may come next at a state, and what to do when another comes.
+//! The states and their kinds are those of an ANTLR parser for the grammar, as far as error handling depends on them.
+//! They define which tokens may follow in a state, and how to handle any other.
 
 use super::words::Words;
 use crate::parse::lexer::Kind;
@@ -36,10 +36,10 @@ pub(super) enum Rule {
 /// How many rules there are.
 pub(super) const RULES: usize = Rule::Literal as usize + 1;
 
-/// What part of its rule an element is.
+/// The role of an element in its rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Label {
-    /// A part nobody asks for.
+    /// An element that is never read.
     None,
     /// The first or only expression.
     E,
@@ -79,7 +79,7 @@ pub(super) enum Choice {
     /// The way the next word can start; none is an error.
     ByWord,
     Unary,
-    /// Another minus or what follows the chain of them.
+    /// Another minus, or the operand after a chain of them.
     Minus,
     Primary,
     Literal,
@@ -180,7 +180,7 @@ impl Graph {
         self.states.len() - 1
     }
 
-    /// Adds the states of a sequence that ends at `end`; gives the first.
+    /// Adds the states of a sequence that ends at `end`, and returns the first.
     fn sequence(&mut self, parts: Vec<Part>, end: StateId) -> StateId {
         parts.into_iter().rev().fold(end, |next, part| self.part(part, next))
     }
@@ -219,7 +219,8 @@ impl Graph {
         }
     }
 
-    /// The words that may come at `state`. No rule is empty, so what follows a rule's call does not show.
+    /// Returns the tokens that may follow at `state`. No rule is empty, so the tokens after a rule's call are not
+    /// included.
     fn look(&self, state: StateId, seen: &mut Vec<StateId>) -> Words {
         if seen.contains(&state) {
             return Words::NONE;

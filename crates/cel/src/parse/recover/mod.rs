@@ -1,4 +1,4 @@
-//! Words for what is wrong with a text.
+//! Produces the error messages for invalid input.
 //!
 //! Texts come here only when [`crate::parse::fast`] gave up on them. The text is read again by [`walk`], which follows
 //! cel-go's grammar as a graph and treats errors as ANTLR's parsers do, and the tree that results is looked through by
@@ -21,12 +21,12 @@ use std::sync::Arc;
 pub(crate) fn explain(text: &Arc<str>) -> Issues {
     let mut report = Report::new(text);
     if let Ok((tree, root)) = walk::walk(text, &mut report) {
-        // What halts the visit was reported.
+        // The error that halts the visit has already been reported.
         let _ = visit::visit(&tree, root, &mut report);
     }
     let mut issues = report.finish();
     if issues.is_empty() {
-        // Only a chain of `optMap`, which doubles with each call, is refused without either parser minding its text.
+        // Only a chain of `optMap`, which doubles with each call, fails although both parsers accept its syntax.
         issues.report(crate::source::Location::NONE, "expression is too large after macro expansion");
     }
     issues

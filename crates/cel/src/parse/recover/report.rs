@@ -1,17 +1,17 @@
-//! Collects what is wrong, and ends the work when it is too much.
+//! Collects errors, and stops parsing when there are too many.
 
 use crate::issues::Issues;
 use crate::source::Location;
 use std::sync::Arc;
 
-/// How many syntax errors are reported before the parser gives up.
+/// The number of syntax errors after which the parser stops.
 const MAX_SYNTAX_ERRORS: usize = 100;
 
-/// The work ends here; all there is to say was reported.
+/// Parsing stops here. All errors have been reported.
 #[derive(Debug)]
 pub(super) struct Halt;
 
-/// Collects what is wrong.
+/// A collector of errors.
 pub(super) struct Report<'t> {
     text: &'t str,
     issues: Issues,

@@ -1,6 +1,6 @@
 //! The words of a wrong text, fetched as the parser looks ahead.
 //!
-//! What is no word is reported when the look-ahead reaches it: the order counts when too many errors end the work.
+//! An invalid token is reported when the lookahead reaches it. The order matters when too many errors stop the parser.
 
 use super::report::{Halt, Report};
 use crate::parse::lexer::{Kind, Lexer, Token};
@@ -78,7 +78,8 @@ impl<'t> Stream<'t> {
         self.text.get(token.start as usize..token.end as usize).unwrap_or_default()
     }
 
-    /// The text from one word to another, as error messages show it: blanks and comments stay, what is no word goes.
+    /// Returns the text between two tokens as error messages show it: with whitespace and comments, without invalid
+    /// tokens.
     pub fn text_between(&self, first: Token, last: Token) -> String {
         let mut lexer = Lexer::new(self.text);
         lexer.at = first.start as usize;

@@ -1,4 +1,4 @@
-//! The parse tree of a wrong text, with what error recovery left of it.
+//! The parse tree of invalid input, after error recovery.
 
 use super::graph::{Label, Rule};
 
@@ -20,7 +20,7 @@ pub(super) enum Child {
     Leaf(Leaf),
 }
 
-/// What a rule was applied to.
+/// One application of a grammar rule.
 #[derive(Clone, Debug)]
 pub(super) struct Node {
     pub rule: Rule,

@@ -1,5 +1,5 @@
-//! Looks at the tree of a wrong text for what the grammar cannot see: reserved names, constants out of range, bad
-//! arguments of macros, trees too deep.
+//! Checks the tree of invalid input for errors that the grammar cannot detect: reserved names, constants out of range,
+//! invalid macro arguments and excessive depth.
 //!
 //! cel-go does this even where the text has syntax errors, so their messages stand together.
 
@@ -10,9 +10,9 @@ use crate::parse::macros::{self, Shape};
 use crate::parse::names::is_reserved;
 use crate::parse::{MAX_DEPTH, literal};
 
-/// What is known of a visited expression.
+/// The facts about a visited expression.
 struct Value {
-    /// The position: a byte, or none for what error recovery left without one.
+    /// The byte offset. `None` if error recovery left the expression without one.
     at: Option<u32>,
     kind: ValueKind,
 }
@@ -233,7 +233,7 @@ impl<'a> Visitor<'a, '_, '_> {
         }
     }
 
-    /// Visits what may stand behind a question mark.
+    /// Visits an element that may be prefixed with a question mark.
     fn optional(&mut self, id: Option<NodeId>) -> Result<Value, Halt> {
         let inner = id.and_then(|id| self.tree.get(id)).and_then(|node| node.node(Label::E));
         self.visit(inner)

@@ -50,7 +50,7 @@ pub(super) struct Walk<'t, 'r> {
     frames: Vec<Frame>,
     /// How many rules of each kind are under way.
     depths: [u32; RULES],
-    /// The state errors are judged by.
+    /// The state that determines how errors are handled.
     state: StateId,
     recovering: bool,
     /// Where the last recovery ended, and in which states one ended there.
@@ -60,7 +60,7 @@ pub(super) struct Walk<'t, 'r> {
     skipped: Option<u32>,
 }
 
-/// Parses as far as recovery reaches; gives the tree and its root.
+/// Parses as far as recovery allows, and returns the tree and its root.
 pub(super) fn walk<'t>(text: &'t str, report: &mut Report<'t>) -> Result<(Tree, NodeId), Halt> {
     let graph = Graph::get();
     let mut walk = Walk {
@@ -112,7 +112,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Takes one step; gives the next state, none at the end.
+    /// Takes one step and returns the next state, or `None` at the end.
     fn step(&mut self, at: StateId) -> Result<Option<StateId>, Failure> {
         let graph = self.graph;
         let state = graph.state(at);
@@ -172,7 +172,7 @@ impl Walk<'_, '_> {
             _ => {}
         }
         let next = target(state.steps.get(way));
-        // A loop that runs again does not judge its start anew.
+        // A repeated loop does not check its start again.
         let block = graph.state(next);
         Ok(if block.kind == StateKind::PlusBlock { target(block.steps.first()) } else { next })
     }
@@ -216,7 +216,7 @@ impl Walk<'_, '_> {
         Ok(node)
     }
 
-    /// Ends the current rule; gives where its caller goes on.
+    /// Ends the current rule, and returns the state in which its caller resumes.
     fn leave(&mut self) -> Option<StateId> {
         let frame = self.frames.pop()?;
         if let Some(depth) = self.depths.get_mut(frame.rule as usize) {
@@ -293,7 +293,7 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// Deletes the current word if the next one is expected; gives that one.
+    /// Deletes the current token if the next one is expected, and returns the next one.
     fn delete_word(&mut self) -> Result<Option<Token>, Halt> {
         let second = self.peek(1)?;
         if !self.expected().has(second.kind) {
@@ -377,7 +377,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// What can follow the rules under way.
+    /// Returns the tokens that can follow the active rules.
     fn recovery_set(&self) -> Words {
         let follows = self.frames.iter().filter_map(|frame| self.graph.follow(frame.caller?));
         follows.fold(Words::NONE, |words, state| words | self.graph.state(state).next).without_rule_end()
@@ -388,7 +388,8 @@ impl Walk<'_, '_> {
         self.expected_at(self.state)
     }
 
-    /// The words expected at a state of the current rule, with what follows the rule if it may end there.
+    /// Returns the tokens that are expected in a state of the current rule, including those after the rule if it may
+    /// end there.
     fn expected_at(&self, state: StateId) -> Words {
         let mut next = self.graph.state(state).next;
         let mut expected = next.without_rule_end();

@@ -1,4 +1,4 @@
-//! Compiles every rule of the recorded CRDs and compares with what a real 1.33 server said of them.
+//! Compiles every rule of the recorded CRDs and compares the results with those of kube-apiserver 1.33.
 
 mod schema;
 mod vectors;

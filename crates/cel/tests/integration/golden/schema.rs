@@ -12,7 +12,7 @@ use serde_json::Value;
 
 const REQUEST: u64 = 3 * 1024 * 1024;
 
-/// A type with what cost estimates need to know of it.
+/// A type with the size information that cost estimates need.
 #[derive(Debug)]
 pub struct DeclType {
     kind: DeclKind,

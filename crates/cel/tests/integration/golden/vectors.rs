@@ -1,5 +1,5 @@
-//! Exact costs, measured on a real 1.33.13 server: the factor a rule on the items of a long list is refused by,
-//! printed with six decimals, gives the cost.
+//! Exact costs, measured on kube-apiserver 1.33.13. A rule on the items of a long list is rejected with a factor that
+//! has six decimals, from which the cost follows.
 
 use std::sync::Arc;
 

@@ -25,7 +25,7 @@ use std::path::{Path, PathBuf};
 const OPTIONS: [&str; 8] =
     ["commonAnnotations", "commonLabels", "components", "namePrefix", "nameSuffix", "namespace", "patches", "replicas"];
 
-/// What a source deploys.
+/// The target that a source deploys.
 pub(super) enum Target {
     Release(Box<Release>),
     Directory(Box<Directory>),
@@ -58,8 +58,8 @@ struct Source<'a> {
     owner: Owner,
 }
 
-/// Returns what an Application deploys, and records the sources that cannot be followed. `manifest` is the Application,
-/// or the ApplicationSet that generates it.
+/// Returns the targets of an Application, and records the sources that cannot be followed. `manifest` is the
+/// Application, or the ApplicationSet that generates it.
 pub(super) fn targets(
     context: &Context<'_>,
     manifest: &Manifest,
@@ -155,7 +155,7 @@ impl Source<'_> {
         Source { value, owner: self.owner.clone(), ..*self }.local_target(&root, path, build)
     }
 
-    /// Records what the objects of a source that cannot be followed depend on.
+    /// Records the inputs of a source that cannot be followed.
     fn record_inputs(&self, build: &mut Build) {
         let (application, written) = (&self.application.value, text(self.value, &["path"]));
         let git = self.git(self.value);

@@ -1,4 +1,4 @@
-//! Does what Flux does between building and applying, and fails where it fails.
+//! Performs Flux's steps between building and applying, and fails where Flux fails.
 
 use super::{Installation, Kustomization};
 use crate::coverage::Gap;

@@ -1,4 +1,4 @@
-//! What a repository reveals about its Flux installation.
+//! The facts that a repository reveals about its Flux installation.
 
 use super::{Kustomization, is_flux};
 use crate::finding::Severity;

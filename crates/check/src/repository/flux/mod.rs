@@ -1,4 +1,4 @@
-//! Flux's Kustomization objects: the directory that each one builds, and what it changes.
+//! Flux's Kustomization objects: the directory that each one builds, and its modifications.
 
 mod apply;
 mod dependencies;

@@ -1,4 +1,4 @@
-//! Lists what Flux builds in a directory that has no kustomization.
+//! Lists the resources that Flux builds in a directory without a kustomization.
 
 use super::Ignore;
 use crate::input::files::{self, File};

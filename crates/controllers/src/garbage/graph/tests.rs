@@ -18,7 +18,8 @@ fn reference(kind: &str, name: &str, blocks: bool) -> Reference {
     Reference { kind, api_version, uid: uid(&format!("u-{name}")), name, blocks }
 }
 
-/// An object whose uid is `u-NAME`; owners are config maps, `!` after the name says that they wait for it.
+/// Returns an object whose UID is `u-NAME`. Owners are ConfigMaps, and `!` after a name means that the object blocks
+/// its deletion.
 fn seen(place: &str, owners: &[&str]) -> Seen {
     let name = place.rsplit('/').next().unwrap();
     let owners = owners.iter().map(|o| reference("ConfigMap", o.trim_end_matches('!'), o.ends_with('!')));
@@ -115,7 +116,7 @@ fn an_owner_in_foreground_deletion_waits_for_those_that_block_it() {
     let effects = graph.seen(foreground(seen("n/a", &[])));
     assert_eq!(effects.look, uids(&["b", "c", "a"]));
     assert_eq!(graph.waits(&uid("u-a")), Waiting::For(uids(&["b"])));
-    // Nobody is looked at twice without a reason.
+    // No object is processed twice without a reason.
     assert_eq!(graph.waits(&uid("u-a")), Waiting::For(Vec::new()));
     assert_eq!(graph.gone(&uid("u-b")).look, uids(&["a"]));
     // One that does not block is only to be looked at before its owner is gone.

@@ -62,7 +62,7 @@ fn was_placed(pod: &Value) -> bool {
     pod.sub("spec").text("schedulerName") == "default-scheduler" && pods::condition(pod, "PodScheduled").is_some()
 }
 
-/// Returns whether a Pod has its room, whatever else arrives on the node.
+/// Returns whether a Pod has its room, regardless of later arrivals on the node.
 fn is_settled(pod: &Value) -> bool {
     pod.sub("status").has("startTime") || was_placed(pod)
 }

@@ -22,7 +22,7 @@ const DEADLINE_MESSAGE: &str = "Pod was active on the node longer than the speci
 /// The shortest time before a rejection. A controller replaces a rejected Pod at once, and would otherwise fill the memory.
 const REJECTION_DELAY: Duration = Duration::from_secs(1);
 
-/// Decides what happens to a Pod on a simulated node.
+/// Plans the next transition of a Pod on a simulated node.
 pub(super) fn decide(input: &Input<'_>) -> Plan {
     let mut decision = Decision { input, containers: Container::all(input.pod), plan: Plan::default() };
     if input.mode == KubeletMode::Strict && input.node == Health::Unreachable {

@@ -9,7 +9,7 @@ const UNKNOWN: &str = "unknown";
 /// The length at which an expansion stops, in bytes. Variables that refer to each other can double it at each step.
 const LONGEST: usize = 4096;
 
-/// Returns the kubelet's error for the first mount of a container whose expression gives no valid path.
+/// Returns the kubelet's error for the first mount of a container whose expression yields no valid path.
 pub(super) fn error(pod: &Value, container: &Value) -> Option<String> {
     let mounts = container.list("volumeMounts").iter();
     mounts.map(|mount| mount.text("subPathExpr")).filter(|text| !text.is_empty()).find_map(|expression| {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 const REPELLING: &str = "anti-affinity";
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 
-/// What the rules depend on.
+/// The cluster state that the rules depend on.
 pub struct Cluster<'c> {
     pub pods: &'c Cache,
     pub namespaces: &'c Cache,

@@ -99,8 +99,8 @@ impl Controller for DaemonSets {
     }
 }
 
-/// Whether a node changed in what decides where pods run. A node that goes is no news: its pods stay until somebody
-/// collects them.
+/// Returns whether a node has changed in a way that affects placement. A deleted node is ignored, because its Pods stay
+/// until they are garbage collected.
 fn is_news(old: Option<&Value>, new: &Value) -> bool {
     old.is_none_or(|old| {
         meta::labels(old) != meta::labels(new) || meta::spec(old).list("taints") != meta::spec(new).list("taints")
@@ -168,7 +168,7 @@ impl Look<'_> {
     ) -> Result<Option<Duration>> {
         let (changed, again) = self.manage(nodes, fits, by_node).await?;
         let rolling = meta::spec(self.set).sub("updateStrategy").text("type") == "RollingUpdate";
-        // What was just made or deleted is seen at the next look, which it brings.
+        // A creation or deletion triggers another reconciliation, which observes it.
         if rolling && !changed {
             let should_run = |node: &str| fits.get(node).is_some_and(|fit| fit.should_run);
             let wanted: Vec<&str> = nodes.iter().map(|n| n.name()).filter(|node| should_run(node)).collect();
@@ -180,8 +180,7 @@ impl Look<'_> {
         Ok(again)
     }
 
-    /// Sees to it that each node has the pods that it should have; says whether something was done for that, and when to
-    /// look again.
+    /// Ensures that each node has the right Pods. Returns whether anything changed, and the requeue delay.
     async fn manage(
         &self,
         nodes: &[Arc<Value>],
@@ -250,7 +249,7 @@ impl Look<'_> {
         deleted
     }
 
-    /// The template of pods, with what every DaemonSet's pods have.
+    /// Returns the Pod template with the additions that all DaemonSet Pods have.
     fn template(&self) -> Value {
         let mut template = meta::template(self.set).clone();
         let tolerations = placement::tolerations(template.sub("spec"));

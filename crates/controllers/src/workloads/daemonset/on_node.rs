@@ -1,4 +1,4 @@
-//! What is done about a DaemonSet's pods on one node.
+//! The actions on a DaemonSet's Pods on one node.
 
 use super::super::{meta, pods, revisions, share};
 use super::placement::Fit;
@@ -13,7 +13,7 @@ const GENERATION: &str = "deprecated.daemonset.template.generation";
 /// The label of pods with it.
 pub(super) const POD_GENERATION: &str = "pod-template-generation";
 
-/// What is done about the pods on one node.
+/// The actions on the Pods of one node.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Work {
     /// A pod is made.
@@ -63,7 +63,7 @@ pub(super) fn fenceposts(set: &Value, nodes: usize) -> (usize, usize) {
     }
 }
 
-/// What is done about these pods on a node; nothing is known of pods that are on none.
+/// Returns the actions for these Pods on a node. `pods` is `None` if the node has none.
 pub(super) fn work(set: &Value, fit: Fit, pods: Option<&[Arc<Value>]>, hash: &str, now: Timestamp) -> Work {
     let mut work = Work::default();
     match (fit, pods) {
@@ -75,7 +75,7 @@ pub(super) fn work(set: &Value, fit: Fit, pods: Option<&[Arc<Value>]>, hash: &st
     work
 }
 
-/// What is done about pods that may stay.
+/// Returns the actions for Pods that may stay.
 fn keep(set: &Value, fit: Fit, pods: &[Arc<Value>], hash: &str, now: Timestamp, work: &mut Work) {
     let mut running: Vec<Arc<Value>> = Vec::new();
     for pod in pods.iter().filter(|pod| !meta::is_deleting(pod)) {

@@ -26,14 +26,14 @@ pub(super) struct Fit {
     pub(super) may_stay: bool,
 }
 
-/// What a DaemonSet asks of nodes.
+/// A DaemonSet's requirements for nodes.
 pub(super) struct Placement<'d> {
     spec: &'d Value,
     tolerations: Vec<Value>,
 }
 
 impl<'d> Placement<'d> {
-    /// What this DaemonSet asks.
+    /// Reads the requirements of a DaemonSet.
     pub(super) fn new(set: &'d Value) -> Self {
         let spec = meta::template(set).sub("spec");
         Placement { spec, tolerations: tolerations(spec) }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 /// The pods of a DaemonSet by node.
 pub(super) type ByNode = BTreeMap<String, Vec<Arc<Value>>>;
 
-/// What a step does.
+/// The actions of one rollout step.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Rollout {
     /// The pods that go.
@@ -19,7 +19,7 @@ pub(super) struct Rollout {
     pub(super) create_on: Vec<String>,
 }
 
-/// The next step. `should_run` says of a node whether it is to have a pod; `nodes` are those that are.
+/// Returns the next step. `should_run` returns whether a node should have a Pod, and `nodes` lists those that should.
 pub(super) fn next(
     set: &Value,
     by_node: &ByNode,

@@ -1,4 +1,4 @@
-//! What is told of a DaemonSet.
+//! The status of a DaemonSet.
 
 use super::super::{meta, pods};
 use super::on_node;

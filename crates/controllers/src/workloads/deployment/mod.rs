@@ -75,7 +75,7 @@ impl Controller for Deployments {
 }
 
 impl Deployments {
-    /// Says that a selector of everything is not followed.
+    /// Reports that a selector that matches everything is not supported.
     async fn refuse(&self, deployment: &Value) -> Result<()> {
         let message = "This deployment is selecting all pods. A non-empty selector is required.";
         self.recorder.event(deployment, EventType::Warning, "SelectingAll", message);

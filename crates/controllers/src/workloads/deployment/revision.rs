@@ -78,7 +78,7 @@ pub(super) fn is_same_template(a: &Value, b: &Value) -> bool {
         && same(a.members("spec"), b.members("spec"), "", &|_, a, b| a == b || is_nothing(a) && is_nothing(b))
 }
 
-/// What Go takes for no list and no pointer.
+/// Returns whether Go treats a value as a nil list or pointer.
 fn is_nothing(v: &Value) -> bool {
     matches!(v, Value::Null) || v.as_array().is_some_and(<[Value]>::is_empty)
 }
@@ -88,7 +88,8 @@ fn members(v: &Value) -> &Map {
     v.as_object().unwrap_or(&NONE)
 }
 
-/// Makes a new set's annotations those of the Deployment, and its revision at least this; says whether that changed it.
+/// Copies the Deployment's annotations to a new ReplicaSet, and raises its revision to at least `revision`. Returns
+/// whether it changed.
 pub(super) fn annotate(deployment: &Value, set: &mut Value, revision: i64, exists: bool) -> bool {
     let mut annotations = meta::annotations(set).clone();
     let before = annotations.clone();
@@ -137,7 +138,7 @@ fn set_replicas(annotations: &mut Map, deployment: &Value) {
     annotations.insert(MAX, (wanted + numbers::max_surge(deployment)).to_string());
 }
 
-/// Notes in a set how many pods its Deployment wants and allows; says whether that changed it.
+/// Records the Deployment's desired and maximum replicas in a ReplicaSet. Returns whether it changed.
 pub(super) fn note_replicas(deployment: &Value, set: &mut Value) -> bool {
     let mut annotations = meta::annotations(set).clone();
     set_replicas(&mut annotations, deployment);
@@ -162,7 +163,7 @@ fn number(set: &Value, annotation: &str) -> Option<i64> {
     meta::annotation(set, annotation)?.parse::<i32>().ok().map(i64::from)
 }
 
-/// Notes a revision in a Deployment; says whether that changed it.
+/// Records a revision in a Deployment. Returns whether it changed.
 pub(super) fn set_on_deployment(deployment: &mut Value, revision: &str) -> bool {
     if meta::annotation(deployment, REVISION) == Some(revision) {
         return false;
@@ -171,7 +172,7 @@ pub(super) fn set_on_deployment(deployment: &mut Value, revision: &str) -> bool 
     true
 }
 
-/// Gives a Deployment the annotations of a set that it goes back to.
+/// Copies the annotations of a ReplicaSet to a Deployment that rolls back to it.
 pub(super) fn take_annotations(deployment: &mut Value, set: &Value) {
     let copied = |key: &str| !NOT_COPIED.contains(&key);
     let mut annotations: Map = meta::annotations(deployment)

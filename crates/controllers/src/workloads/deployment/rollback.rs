@@ -18,7 +18,8 @@ impl Work<'_> {
         meta::annotation(&self.deployment, revision::ROLLBACK)?.parse().ok()
     }
 
-    /// Takes the template of the revision asked for, 0 for the one before; the next look rolls it out.
+    /// Restores the template of the requested revision, where 0 is the previous one. The next reconciliation rolls it
+    /// out.
     pub(super) async fn roll_back(&mut self) -> Result<()> {
         let found = self.find(true).await?;
         let all = found.all();

@@ -19,8 +19,8 @@ pub(super) fn of_new(deployment: &Value, new: &Value, all: &[Arc<Value>]) -> Opt
     (next != size).then_some(next)
 }
 
-/// The sizes that old sets get now, in order; a set can be named twice. Pods that are not available go first, without
-/// regard to how many are: they help nobody.
+/// Returns the new sizes of the old ReplicaSets in order; one can occur twice. Unavailable Pods are removed first
+/// regardless of availability, because they serve no traffic.
 pub(super) fn of_old(deployment: &Value, new: &Value, all: &[Arc<Value>], old: &[Arc<Value>]) -> Vec<Resize> {
     let mut old: Vec<(Arc<Value>, i64)> = old.iter().map(|set| (set.clone(), meta::replicas(set))).collect();
     if old.iter().all(|(_, size)| *size == 0) {
@@ -41,7 +41,7 @@ pub(super) fn of_old(deployment: &Value, new: &Value, all: &[Arc<Value>], old: &
         }
         let sick = (*size - available(set)).min(left);
         if sick < 0 {
-            // The set was just scaled down and does not tell of it yet: what it tells is nothing to go by.
+            // The ReplicaSet was just scaled down and its status is stale, so it cannot be trusted.
             return resizes;
         }
         if sick > 0 {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 /// A set and the size that it gets.
 pub(super) type Resize = (Arc<Value>, i64);
 
-/// What has to be scaled, and whether events tell of it.
+/// The ReplicaSets to scale, and whether to record events.
 #[derive(Debug, PartialEq)]
 pub(super) struct Plan {
     /// The sets with their new sizes, in order.
@@ -70,8 +70,8 @@ fn is_saturated(deployment: &Value, new: &Value) -> bool {
         && meta::status(new).int("availableReplicas") == wanted
 }
 
-/// Shares the change of size among the sets by their sizes: the bigger first; of equal ones the newer when growing, the
-/// older when shrinking. What is left over goes to the first.
+/// Distributes a change of size among the ReplicaSets in proportion to their sizes, largest first. Ties go to the newer
+/// one when scaling up, and to the older one when scaling down. The first receives the remainder.
 fn proportional(deployment: &Value, mut sets: Vec<Arc<Value>>) -> Vec<Resize> {
     let wanted = meta::replicas(deployment);
     let allowed = if wanted > 0 { wanted + numbers::max_surge(deployment) } else { 0 };
@@ -94,7 +94,7 @@ fn proportional(deployment: &Value, mut sets: Vec<Arc<Value>>) -> Vec<Resize> {
     sets.into_iter().zip(sizes).collect()
 }
 
-/// The share of one set in what is to be added (or taken away) and is not yet.
+/// Returns one ReplicaSet's share of the replicas that remain to be added or removed.
 fn proportion(deployment: &Value, set: &Value, to_add: i64, added: i64) -> i64 {
     let left = to_add - added;
     if meta::replicas(set) == 0 || left == 0 {

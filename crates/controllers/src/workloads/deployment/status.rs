@@ -1,4 +1,4 @@
-//! What is told of a Deployment: counts, availability, and whether the rollout gets on.
+//! The status of a Deployment: counts, availability, and rollout progress.
 
 use super::super::{conditions, meta};
 use super::numbers;
@@ -22,12 +22,12 @@ pub(super) const CREATED: &str = "NewReplicaSetCreated";
 /// How long the pods of a new set are waited for before they count as missing.
 const GRACE: SignedDuration = SignedDuration::from_secs(2);
 
-/// The condition that tells of progress.
+/// Returns the Progressing condition.
 pub(super) fn progressing(deployment: &Value) -> Option<&Value> {
     conditions::find(meta::status(deployment), PROGRESSING)
 }
 
-/// A new condition that tells of progress.
+/// Returns a new Progressing condition.
 pub(super) fn new_progressing(status: &str, reason: &str, message: &str, now: Timestamp) -> Map {
     conditions::new(PROGRESSING, status, reason, message, now, true)
 }
@@ -44,7 +44,7 @@ pub(super) fn pausing(deployment: &Value, now: Timestamp) -> Option<Map> {
     numbers::progress_deadline(deployment)?;
     let reason = progressing(deployment).map(|c| c.text("reason")).unwrap_or_default();
     match (meta::spec(deployment).flag("paused"), reason) {
-        // What did not get on is told, paused or not.
+        // A timeout remains reported, even if the Deployment is paused.
         (_, TIMED_OUT) | (true, PAUSED) => None,
         (true, _) => Some(new_progressing("Unknown", PAUSED, "Deployment is paused", now)),
         (false, PAUSED) => Some(new_progressing("Unknown", "DeploymentResumed", "Deployment is resumed", now)),
@@ -119,7 +119,7 @@ fn progress(deployment: &Value, new: Option<&Arc<Value>>, status: &mut Value, de
         conditions::set(status, new_progressing("True", COMPLETE, &message, now));
     } else if gets_on(deployment, status) {
         let mut condition = new_progressing("True", "ReplicaSetUpdated", &format!("{who} is progressing."), now);
-        // The time of the update is that of the last step, whatever was there before.
+        // The update time is always that of the last progress.
         if let Some(current) = progressing(deployment).filter(|c| c.text("status") == "True") {
             condition.insert("lastTransitionTime", current.text("lastTransitionTime"));
         }
@@ -155,13 +155,13 @@ fn is_timed_out(status: &Value, deadline: i64, now: Timestamp) -> bool {
     }
 }
 
-/// How long a rollout may still take that last got on when the condition says; negative when that time is over.
+/// Returns the time left for a rollout since the last progress in the condition. It is negative after the deadline.
 fn left(condition: &Value, deadline: i64, now: Timestamp) -> Option<SignedDuration> {
     let since = meta::time(condition.text("lastUpdateTime"))?;
     SignedDuration::from_secs(deadline).checked_sub(now.duration_since(since))
 }
 
-/// When the rollout has to be looked at again, lest it be stuck without being told so.
+/// Returns the requeue delay that is needed to detect and report a stuck rollout.
 pub(super) fn check_after(deployment: &Value, status: &Value, now: Timestamp) -> Option<Duration> {
     let deadline = numbers::progress_deadline(deployment)?;
     let condition = progressing(deployment)?;
@@ -188,7 +188,7 @@ pub(super) fn awaits_pods(deployment: &Value, all: &[Arc<Value>], new: Option<&A
     coming && since.is_some_and(|since| now.duration_since(since) < GRACE)
 }
 
-/// What a set tells of a failure, the new one first, as a condition of the Deployment.
+/// Converts the failure of a ReplicaSet, preferably the new one, to a condition of the Deployment.
 fn failure(all: &[Arc<Value>], new: Option<&Arc<Value>>) -> Option<Map> {
     let condition = new.into_iter().chain(all).find_map(|set| conditions::find(meta::status(set), FAILURE))?;
     let mut condition = condition.as_object()?.clone();

@@ -1,4 +1,4 @@
-//! One look at one Deployment: what is done for it.
+//! One reconciliation of one Deployment.
 
 use super::super::meta;
 use super::numbers::{self, Strategy};
@@ -14,7 +14,7 @@ use runtime::internal::controller::Handle;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// When a Deployment is looked at again whose new set has no pods yet, unless the set tells of some before.
+/// The requeue delay for a Deployment whose new ReplicaSet has no Pods yet, unless it reports some earlier.
 const AWAITED: Duration = Duration::from_secs(1);
 
 /// A Deployment and its sets, as far as this look knows.
@@ -43,7 +43,7 @@ impl<'c> Work<'c> {
         Work { controller, deployment, sets, now: controller.context.now() }
     }
 
-    /// Does what there is to do; gives when to look again.
+    /// Reconciles the Deployment and returns the requeue delay.
     pub(super) async fn run(mut self) -> Result<Option<Duration>> {
         if meta::is_deleting(&self.deployment) {
             let found = self.find(false).await?;
@@ -136,7 +136,7 @@ impl<'c> Work<'c> {
         self.finish(&found).await
     }
 
-    /// Nothing is left to scale: what a complete rollout leaves is cleaned up.
+    /// Cleans up after a complete rollout, once nothing is left to scale.
     async fn finish(&mut self, found: &Found) -> Result<Option<Duration>> {
         if status::is_complete(&self.deployment, meta::status(&self.deployment)) {
             self.clean_up(found).await?;
@@ -144,7 +144,7 @@ impl<'c> Work<'c> {
         self.write_rollout(found).await
     }
 
-    /// The new set and the old ones; the new one gets its revision, and is made if that is asked for.
+    /// Finds the new and old ReplicaSets. The new one gets its revision, and is created if `create` is set.
     pub(super) async fn find(&mut self, create: bool) -> Result<Found> {
         let new = revision::new_set(&self.deployment, &self.sets);
         let is_new = |set: &Value| new.as_ref().is_some_and(|new| meta::is_same(new, set));
@@ -234,7 +234,7 @@ impl<'c> Work<'c> {
         Err(error)
     }
 
-    /// Gives a set a size, and the notes that belong to it.
+    /// Sets the size of a ReplicaSet and the related annotations.
     async fn scale(&mut self, set: &Arc<Value>, size: i64) -> Result<()> {
         // A set may have been written in this look before.
         let known = self.sets.iter().find(|known| meta::is_same(known, set)).unwrap_or(set);

@@ -37,7 +37,7 @@ pub(super) fn pod_template(template: &Value) -> String {
     out
 }
 
-/// A value of a type; with its type's name before it, unless that is clear from what stands around it.
+/// Writes a value of a type, preceded by the type's name unless the context implies it.
 fn value(ty: &str, v: &Value, named: bool, out: &mut String) {
     if let Some(inner) = ty.strip_prefix('*') {
         if named {

@@ -1,6 +1,6 @@
 //! The hashes in names: of templates of pods, and of the data of ControllerRevisions.
 //!
-//! Both are FNV sums as upstream makes them, so that names stay what they were when a cluster changes its server.
+//! Both are FNV hashes computed as upstream does, so that names stay the same when a cluster changes its server.
 
 mod dump;
 

@@ -1,4 +1,4 @@
-//! What is told of a set of pods.
+//! The status of a set of Pods.
 
 use super::super::conditions;
 use super::super::{meta, pods};

@@ -102,7 +102,7 @@ pub(super) fn has_identity(set: &Value, pod: &Value) -> bool {
     })
 }
 
-/// Gives a pod the labels of its ordinal.
+/// Sets the labels of a Pod's ordinal.
 pub(super) fn set_identity(set: &Value, pod: &mut Value, ordinal: i64) {
     let name = pod.name().to_owned();
     let metadata = pod.metadata_mut();

@@ -39,7 +39,7 @@ pub(super) fn is_monotonic(set: &Value) -> bool {
     meta::spec(set).text("podManagementPolicy") != "Parallel"
 }
 
-/// What is done about one pod that is there and wanted.
+/// The action on an existing, desired Pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     /// It has ended: it is deleted; another comes in its place when it is gone.
@@ -50,7 +50,7 @@ pub(super) enum Step {
     Keep,
 }
 
-/// What is done about a wanted pod.
+/// Returns the action for a desired Pod.
 pub(super) fn step(set: &Value, pod: &Value, monotonic: bool, now: Timestamp) -> Step {
     if pods::is_terminal(pod) {
         return if meta::is_deleting(pod) { Step::Wait } else { Step::Replace };
@@ -61,7 +61,7 @@ pub(super) fn step(set: &Value, pod: &Value, monotonic: bool, now: Timestamp) ->
     if monotonic && !usable { Step::Wait } else { Step::Keep }
 }
 
-/// What is done about the condemned pods, the highest first.
+/// The actions on the condemned Pods, highest ordinal first.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Removal {
     /// Those that are deleted now.

@@ -1,4 +1,4 @@
-//! What becomes of claims when pods or sets go: who owns them.
+//! The retention of PVCs when Pods or StatefulSets are deleted, expressed as owner references.
 
 use super::super::meta;
 use super::identity;
@@ -7,7 +7,7 @@ use client::resources::{PODS, STATEFUL_SETS};
 use kinds::read::Read;
 use object::Value;
 
-/// What goes with what.
+/// The deletions that also delete a PVC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Policy {
     /// Claims go when their pods are scaled away.
@@ -30,7 +30,7 @@ fn references(claim: &Value) -> &[Value] {
     claim.sub("metadata").list("ownerReferences")
 }
 
-/// Whether a reference is to an object of this name, whatever its uid.
+/// Returns whether a reference names this object, ignoring its UID.
 fn names(reference: &Value, owner: &Value, resource: &Resource) -> bool {
     reference.text("kind") == resource.kind
         && reference.text("apiVersion") == resource.api_version()
@@ -75,7 +75,7 @@ fn owners(set: &Value, pod: &Value) -> (bool, bool) {
 
 /// Whether a claim is owned as the set's policy wants.
 pub(super) fn is_right(claim: &Value, set: &Value, pod: &Value) -> bool {
-    // What a former set or pod owns is left to go with it.
+    // A claim that a former set or Pod owns is left to be deleted with it.
     if is_stale(claim, set, &STATEFUL_SETS) || is_stale(claim, pod, &PODS) {
         return true;
     }

@@ -1,4 +1,4 @@
-//! What is told of a StatefulSet.
+//! The status of a StatefulSet.
 
 use super::super::{meta, pods};
 use super::identity;
@@ -64,7 +64,7 @@ fn complete(set: &Value, status: &mut Map) {
     }
 }
 
-/// Whether a status says something new.
+/// Returns whether a status differs from the stored one.
 fn differs(set: &Value, status: &Map) -> bool {
     let old = meta::status(set);
     let count = |key: &str| status.get(key).and_then(Value::as_int).unwrap_or_default();

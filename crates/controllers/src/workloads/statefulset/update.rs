@@ -1,4 +1,4 @@
-//! One look at one StatefulSet: what is done for its pods.
+//! One reconciliation of the Pods of a StatefulSet.
 
 use super::order::{self, Pods, Step};
 use super::status::Revisions;
@@ -42,7 +42,7 @@ impl<'s> Update<'s> {
         Update { controller, set, current, updated, names, now: controller.context.now() }
     }
 
-    /// Does what there is to do for these pods; gives the status, and what failed.
+    /// Reconciles these Pods, and returns the status and any failure.
     pub(super) async fn run(&self, pods: &[Arc<Value>]) -> (Map, Result<()>) {
         if meta::is_deleting(self.set) {
             return (status::status(self.set, &self.names, pods.iter(), self.now), Ok(()));
@@ -94,7 +94,7 @@ impl<'s> Update<'s> {
         (counted, Ok(()))
     }
 
-    /// Looks at the wanted pods in order until one has to be waited for; says whether none had to be.
+    /// Processes the desired Pods in order until one requires waiting. Returns whether none did.
     async fn one_by_one(&self, sorted: &Pods) -> Result<bool> {
         let mut next = identity::start(self.set);
         for (ordinal, pod) in &sorted.wanted {
@@ -113,7 +113,7 @@ impl<'s> Update<'s> {
         Ok(true)
     }
 
-    /// Looks at all wanted pods, and makes those that are missing; says whether all were looked at.
+    /// Processes all desired Pods and creates the missing ones. Returns whether all were processed.
     async fn all_at_once(&self, sorted: &mut Pods) -> Result<bool> {
         let missing = identity::ordinals(self.set).filter(|ordinal| !sorted.wanted.contains_key(ordinal));
         let new: Vec<Value> = missing.take(BURST + 1).map(|ordinal| self.new_pod(ordinal)).collect();
@@ -150,7 +150,7 @@ impl<'s> Update<'s> {
         }
     }
 
-    /// Looks at a wanted pod that is there; says whether the next one may be looked at.
+    /// Processes an existing, desired Pod. Returns whether the next one may be processed.
     async fn settle(&self, pod: &Value, monotonic: bool) -> Result<bool> {
         let step = order::step(self.set, pod, monotonic, self.now);
         if step == Step::Replace {
@@ -237,7 +237,7 @@ impl<'s> Update<'s> {
         outcome.map(drop)
     }
 
-    /// Tells what was done with a pod.
+    /// Records an event for an action on a Pod.
     fn tell(&self, verb: &str, pod: &Value, error: Option<&Error>) {
         let (pod, set) = (pod.name(), self.set.name());
         let title = match verb {

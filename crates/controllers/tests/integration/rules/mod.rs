@@ -1,4 +1,4 @@
-//! The rules that the runtime gives every controller, on a real server whose watches are late.
+//! The rules that the runtime enforces for every controller, on a real server with delayed watches.
 
 mod example;
 
@@ -65,7 +65,7 @@ impl Cluster {
         Cluster { maps: client.api(&CONFIG_MAPS), client, loses, tasks: JoinSet::new() }
     }
 
-    /// Starts a controller of the ConfigMaps in `default`, and returns what each of its reconciliations saw.
+    /// Starts a controller of the ConfigMaps in `default`, and returns the observations of its reconciliations.
     async fn observe(&mut self, child: Value) -> Arc<Observer> {
         let open = |api| Cache::open(api, Selection { namespace: "default".into(), ..Selection::default() });
         let (maps, secrets) = (open(self.maps.clone()), open(self.client.api(&SECRETS)));
@@ -90,7 +90,7 @@ impl Cluster {
     }
 }
 
-/// Marks its object, and creates a Secret unless its cache has one. It then asks for another run at once.
+/// Marks its object, and creates a Secret unless its cache has one. It then requeues immediately.
 struct Observer {
     maps: Arc<Cache>,
     secrets: Arc<Cache>,

@@ -1,5 +1,5 @@
-//! Replays the recorded cases of server-side apply and managed fields against the library alone: objects live in
-//! memory, and only what the library decides is compared.
+//! Replays the recorded cases of server-side apply and managed fields against the library alone. Objects live in
+//! memory, and only the library's decisions are compared.
 
 mod patches;
 mod schemas;
@@ -102,7 +102,7 @@ fn decided_here(step: &Value, message: &str) -> bool {
     stale || prefixes.iter().any(|p| message.starts_with(p))
 }
 
-/// Puts values of earlier answers in the place of `{{STEP.path}}`.
+/// Replaces `{{STEP.path}}` with values from earlier responses.
 fn fill_in(value: &mut Value, answers: &[Value]) {
     match value {
         Value::String(s) if s.contains("{{") => {
@@ -147,7 +147,7 @@ fn scrub(text: String) -> String {
     out
 }
 
-/// What is compared of an answer.
+/// Returns the compared parts of a response.
 fn normal(mut body: Value, keep: bool) -> Value {
     if body.str_at(&["kind"]) == Some("Status") {
         let causes = body.at(&["details", "causes"]).cloned().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Definitions and objects in memory, and what the endpoints of custom resources do to them.
+//! In-memory CRDs and objects, and the behavior of custom resource endpoints.
 
 use super::{patches, schemas};
 use fields::managed::{
@@ -168,7 +168,7 @@ fn scale_manager(converter: Arc<Converter>) -> FieldManager {
 }
 
 impl Server {
-    /// The answer, or why the request is outside of what is replayed here.
+    /// Returns the response, or the reason why the request cannot be replayed here.
     pub fn handle(&mut self, request: &Value) -> Result<Answer, String> {
         let send = request.str_at(&["send"]).unwrap_or_default();
         let (verb, url) = send.split_once(' ').ok_or("no request")?;
@@ -333,7 +333,7 @@ impl Server {
         }
     }
 
-    /// What the strategies of custom resources do before a write, and the write, unless it changes nothing.
+    /// Applies the custom resource strategy and stores the object, unless nothing has changed.
     fn store(&mut self, endpoint: &Endpoint<'_>, write: &Write<'_>, live: Option<Value>, mut new: Value) -> Answer {
         let code = if live.is_some() { 200 } else { 201 };
         match &live {
@@ -421,13 +421,13 @@ fn from_scale(endpoint: &Endpoint<'_>, live: &Value, scale: &Value) -> Value {
     out
 }
 
-/// Answers with a scale do not tell its managers.
+/// Removes the managers, which responses with a Scale do not include.
 fn without_managers(mut scale: Value) -> Value {
     remove_managers(&mut scale);
     scale
 }
 
-/// What reading a request's object does to it.
+/// Applies the effects of decoding a request's object.
 fn decoded(object: &mut Value, schema: &Value) {
     schemas::prune(object, schema, true);
     schemas::default(object, schema);

@@ -1,4 +1,4 @@
-//! A server in process, and what is read and written beside the keeper.
+//! An in-process server, and helpers that read and write beside the keeper.
 
 use std::sync::Arc;
 
@@ -63,7 +63,7 @@ impl Fixture {
     }
 }
 
-/// An inventory as a parent's status keeps it. What is recorded is read back from its form in a status.
+/// An inventory as a parent's status stores it. Recorded items make a round trip through the status format.
 #[derive(Default)]
 pub struct Recorded {
     pub status: Mutex<Value>,

@@ -40,7 +40,8 @@ const SYSCTLS: [(u32, &str); 14] = [
     (37, "net.ipv4.tcp_slow_start_after_idle"),
 ];
 
-/// What a pod violates; where `restricted` asks the same more strictly, it is left to that.
+/// Returns the violations of a Pod. With `restricted`, it skips the checks that have a stricter counterpart at that
+/// level.
 pub(super) fn violations(pod: &Pod<'_>, restricted: bool) -> Vec<Violation> {
     let mut out = Vec::new();
     out.extend(app_armor(pod));

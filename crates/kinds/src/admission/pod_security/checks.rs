@@ -1,10 +1,10 @@
-//! What the checks of both levels have in common.
+//! Helpers that the checks of both levels share.
 
 use super::Violation;
 use crate::read::Read;
 use object::{Value, go};
 
-/// A pod or template, with the minor version whose rules are asked about.
+/// A Pod or template, with the minor version whose rules apply.
 pub(super) struct Pod<'v> {
     pub template: &'v Value,
     pub spec: &'v Value,
@@ -68,7 +68,7 @@ pub(super) fn containers(names: &[&str]) -> String {
     format!("{} {}", plural("container", "containers", names.len()), quoted(names))
 }
 
-/// `pod and container "a"`: who sets something; nothing if nobody does.
+/// Describes who sets a field, as in `pod and container "a"`. Returns `None` if it is not set.
 pub(super) fn setters(pod: bool, names: &[&str]) -> Option<String> {
     let mut out = Vec::new();
     if pod {

@@ -10,14 +10,14 @@ use crate::read::Read;
 use object::field::{FieldError, Path};
 use object::{Map, Value};
 
-/// How much is refused.
+/// The strictness of a standard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     /// Nothing.
     Privileged,
-    /// What is known to give rights over the node.
+    /// Forbids known privilege escalations on the node.
     Baseline,
-    /// What is not known to be good practice.
+    /// Allows only known good practice.
     Restricted,
 }
 
@@ -33,14 +33,14 @@ pub struct Standard {
     pub version: Minor,
 }
 
-/// What is asked of the pods of a namespace.
+/// The requirements for the Pods of a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Policy {
-    /// What is refused.
+    /// Violations of this standard are rejected.
     pub enforce: Standard,
-    /// What is noted in the audit log.
+    /// Violations of this standard are recorded in the audit log.
     pub audit: Standard,
-    /// What the client is warned of.
+    /// Violations of this standard cause warnings.
     pub warn: Standard,
 }
 
@@ -79,7 +79,7 @@ fn version(text: &str) -> Result<Minor, &'static str> {
 }
 
 impl Policy {
-    /// Reads the labels of a namespace; what is wrong with them makes errors, and the strictest policy.
+    /// Reads the labels of a namespace. Invalid labels produce errors and select the strictest policy.
     pub fn of_labels(labels: &Map) -> (Self, Vec<FieldError>) {
         let lax = Standard { level: Level::Privileged, version: None };
         let mut policy = Policy { enforce: lax, audit: lax, warn: lax };
@@ -103,7 +103,7 @@ impl Policy {
                         enforced.0 |= mode == "enforce";
                     }
                     Err(why) => {
-                        // Whoever only looks on fails open.
+                        // The modes that do not enforce fail open.
                         standard.level = if mode == "enforce" { Level::Restricted } else { Level::Privileged };
                         errors.push(FieldError::invalid(&path.key(&key), text, why));
                     }
@@ -127,7 +127,7 @@ impl Policy {
     }
 }
 
-/// What a pod violates.
+/// A violation by a Pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     /// The rule.
@@ -136,7 +136,7 @@ pub struct Violation {
     pub detail: String,
 }
 
-/// What a pod, or a template of pods, violates of a standard.
+/// Returns the violations of a standard by a Pod or a Pod template.
 pub fn violations(standard: Standard, template: &Value) -> Vec<Violation> {
     if standard.level == Level::Privileged {
         return Vec::new();
@@ -151,7 +151,7 @@ pub fn violations(standard: Standard, template: &Value) -> Vec<Violation> {
     out
 }
 
-/// Violations as messages tell them: `privileged (container "c" must not …), hostPort (…)`.
+/// Formats violations for messages: `privileged (container "c" must not …), hostPort (…)`.
 pub fn describe(violations: &[Violation]) -> String {
     let told = violations.iter().map(|v| match v.detail.as_str() {
         "" => v.reason.clone(),
@@ -165,7 +165,7 @@ pub fn reasons(violations: &[Violation]) -> String {
     violations.iter().map(|v| v.reason.as_str()).collect::<Vec<_>>().join(", ")
 }
 
-/// Whether a change of a pod can change what it violates.
+/// Returns whether an update of a Pod can change its violations.
 pub fn is_significant(pod: &Value, old: &Value) -> bool {
     let annotation = |pod: &Value, key: &str| pod.sub("metadata").sub("annotations").text(key).to_owned();
     if annotation(pod, SECCOMP_POD) != annotation(old, SECCOMP_POD) {

@@ -18,7 +18,7 @@ const VOLUMES: [&str; 9] = [
     "secret",
 ];
 
-/// What a pod violates.
+/// Returns the violations of a Pod.
 pub(super) fn violations(pod: &Pod<'_>) -> Vec<Violation> {
     let mut out = Vec::new();
     let linux = !pod.is_windows();

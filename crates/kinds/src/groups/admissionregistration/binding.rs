@@ -1,4 +1,4 @@
-//! Bindings of ValidatingAdmissionPolicies, and what those of MutatingAdmissionPolicies have with them in common.
+//! ValidatingAdmissionPolicyBindings, and the logic that they share with MutatingAdmissionPolicyBindings.
 
 use super::matching;
 use super::policy::{GROUP, METADATA};
@@ -52,7 +52,7 @@ pub(super) fn default(object: &mut Value) {
     }
 }
 
-/// What both sorts of bindings say of their policy, its parameters and the requests.
+/// Validates the policy name, parameters and match resources of both kinds of bindings.
 pub(super) fn bound(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     check::required_name(names::dns1123_subdomain, spec, "policyName", path, out);
     if spec.has("paramRef") {

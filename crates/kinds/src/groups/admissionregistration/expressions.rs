@@ -7,7 +7,7 @@ use object::Value;
 use object::field::{FieldError, Path};
 use std::collections::HashSet;
 
-/// Lists of expressions whose old texts are told apart.
+/// The lists of expressions whose previous texts are tracked separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Known {
     Conditions,

@@ -1,4 +1,4 @@
-//! Rules and conditions that say which requests are meant, for webhooks and policies alike.
+//! The rules and conditions that match requests, for both webhooks and policies.
 
 use super::expressions::Checker;
 use crate::check::{self, Errors};

@@ -1,5 +1,4 @@
-//! The resources of the group `admissionregistration.k8s.io`. What their CEL expressions
-//! say is checked elsewhere.
+//! The resources of the group `admissionregistration.k8s.io`. Their CEL expressions are validated elsewhere.
 //!
 //! Source of rules, texts and their order: `pkg/apis/admissionregistration/validation/validation.go`.
 

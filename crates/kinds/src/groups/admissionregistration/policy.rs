@@ -66,7 +66,7 @@ pub(super) fn default(object: &mut Value) {
     matching::default_match_resources(spec, "matchConstraints");
 }
 
-/// What both sorts of policies say of the requests that they are about.
+/// Validates the failure policy, and the fields with which both kinds of policies match requests.
 pub(super) fn which_requests(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     if spec.has("failurePolicy") {
         check::one_of(spec, "failurePolicy", &["Fail", "Ignore"], path, out);
@@ -87,8 +87,8 @@ pub(super) fn which_requests(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// What both sorts of policies have before their rules. Conditions are left alone where neither they nor the kind of the
-/// parameters changed.
+/// Validates the fields that precede the rules in both kinds of policies. Conditions are skipped if neither they nor
+/// the parameter kind changed.
 pub(super) fn conditions_and_variables(
     spec: &Value,
     old: Option<&Value>,
@@ -169,7 +169,7 @@ fn audit_annotation(annotation: &Value, policy: &str, path: &Path<'_>, checker: 
     let at = path.child("valueExpression");
     match expression.trim().len() {
         0 => out.push(FieldError::required(&at, "valueExpression is not specified")),
-        // Upstream says that it is required, too.
+        // Upstream also reports it as required.
         length if length > LONGEST => {
             out.push(FieldError::required(&at, format!("must not exceed {LONGEST} bytes in length")));
         }

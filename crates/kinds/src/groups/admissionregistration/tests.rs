@@ -1,10 +1,10 @@
-//! Errors of webhooks and policies: their texts, their order, and what an old object excuses.
+//! The errors of webhooks and policies: their texts, their order, and ratcheting.
 
 use crate::expressions::{Compiler, Expression, Fault};
 use object::field::FieldError;
 use object::{Value, json};
 
-/// Takes what does not begin with `bad`, and writes down what it is asked.
+/// Accepts any expression that does not begin with `bad`, and records its calls.
 #[derive(Default)]
 struct Compiled(Vec<String>);
 
@@ -139,7 +139,7 @@ fn resources_of_rules_are_compared_with_those_before_them() {
     );
     for (resources, expected) in [
         (r#""a","a/b","*/c""#, vec![]),
-        // What stands before the wildcard is not seen.
+        // The entries before the wildcard are not checked.
         (r#""a/b","a/*""#, vec![]),
         (r#""a/*","a/b","a/*""#, vec![covered(1, "a/b", "a/*"), covered(2, "a/*", "a/*")]),
         (r#""*/b","a/b","*/*""#, vec![covered(1, "a/b", "*/b"), whole(r#""*/b", "a/b", "*/*""#, every)]),
@@ -340,7 +340,7 @@ fn expressions_that_a_policy_had_may_use_all_that_is_known() {
     let after = ["Validation <v> params stored", "Message <m> params stored", "Annotation <a> params stored"];
     let condition = |text: &'static str| -> Vec<&'static str> { [text].into_iter().chain(after).collect() };
     for (new, expected) in [
-        // Neither the conditions nor what they can name changed.
+        // Neither the conditions nor their variables changed.
         (with("c", "K", ""), after.to_vec()),
         (with("c", "L", ""), condition("Condition <c> params stored")),
         (with("c ", "K", ""), condition("Condition <c> params stored")),

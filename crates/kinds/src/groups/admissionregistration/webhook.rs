@@ -75,7 +75,7 @@ fn default(object: &mut Value, mutating: bool) {
     }
 }
 
-/// What a configuration may have because its old version has it.
+/// The exceptions that a configuration inherits from its previous version.
 #[derive(Clone, Copy, Debug)]
 struct Leniency {
     /// Conditions are not looked at, for none changed.

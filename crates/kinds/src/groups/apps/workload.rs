@@ -1,4 +1,4 @@
-//! What the workloads have in common.
+//! The logic that workloads share.
 
 use crate::check::{self, Errors};
 use crate::gostruct;
@@ -36,7 +36,7 @@ pub(super) fn drop_terminating(object: &mut Value, old: &Value, _: &Context<'_>)
     }
 }
 
-/// What a kind of workload calls itself in messages.
+/// The names of a workload kind in messages.
 #[derive(Clone, Copy)]
 pub(crate) struct Workload {
     /// As in `empty selector is invalid for deployment`.

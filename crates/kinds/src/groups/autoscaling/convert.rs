@@ -1,5 +1,5 @@
-//! `autoscaling/v1` and `autoscaling/v2`: version 1 knows only the use of CPU; what else there is stands in annotations,
-//! as JSON with the fields of version 1 in Go's order.
+//! Conversion between `autoscaling/v1` and `autoscaling/v2`. Version 1 has only CPU utilization. Everything else is
+//! stored in annotations, as JSON with the fields of version 1 in Go's order.
 
 use super::cpu;
 use crate::read::Read;
@@ -62,7 +62,7 @@ const SOURCES: [(&str, Names); 5] = [
     ),
 ];
 
-/// Whether a list holds what is wanted or what is.
+/// Whether a list holds target values or current values.
 #[derive(Clone, Copy)]
 enum Side {
     Target,

@@ -79,7 +79,7 @@ fn validate(object: &Value) -> Errors {
     out
 }
 
-/// Checks a reference to an object of whatever version.
+/// Validates a cross-version object reference.
 fn reference(to: &Value, path: &Path<'_>, out: &mut Errors) {
     for key in ["kind", "name"] {
         check::required_name(names::path_segment, to, key, path, out);

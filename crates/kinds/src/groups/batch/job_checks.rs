@@ -1,4 +1,4 @@
-//! What is checked when jobs are created and changed.
+//! The validation of Job creates and updates.
 
 use super::job_status::indexes;
 use crate::check::{self, Errors};
@@ -25,7 +25,7 @@ pub(super) fn validate(object: &Value) -> Errors {
     whole(object, true)
 }
 
-/// `prefixed` says whether the newer labels are asked for too.
+/// `prefixed` specifies whether the newer labels are also required.
 fn whole(object: &Value, prefixed: bool) -> Errors {
     let mut out = Errors::new();
     let path = Path::ROOT.child("spec");
@@ -90,7 +90,7 @@ fn spec(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// What jobs and templates of jobs are checked for.
+/// Validates the spec of a Job or a Job template.
 pub(super) fn template_of_job(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     for key in [
         "parallelism",
@@ -339,7 +339,7 @@ pub(super) fn validate_update(new: &Value, old: &Value) -> Errors {
     let path = Path::ROOT.child("spec");
     let (now, was) = (new.sub("spec"), old.sub("spec"));
     let labels = was.sub("template").sub("metadata").members("labels");
-    // Upstream checks the specification twice, and reports what it finds as often.
+    // Upstream validates the spec twice, and reports each error twice.
     let mut out = whole(new, labels.contains_key(UID[1]) && labels.contains_key(NAME[1]));
     spec(now, &path, &mut out);
     if now.text("completionMode") != "Indexed" {

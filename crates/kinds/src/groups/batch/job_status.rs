@@ -1,4 +1,4 @@
-//! What is checked when a job's status is written.
+//! The validation of a Job's status.
 
 use crate::check::{self, Errors};
 use crate::gates::Gate;
@@ -7,7 +7,7 @@ use crate::read::Read;
 use object::Value;
 use object::field::{FieldError, Path};
 
-/// Checks a written status. What an update leaves as it was may be wrong; what it changes may not.
+/// Validates a status update. Unchanged fields may be invalid, but changed ones may not.
 pub(super) fn validate_status(new: &Value, old: &Value) -> Errors {
     let mut out = Errors::new();
     let path = Path::ROOT.child("status");
@@ -219,7 +219,7 @@ fn index_lists(new: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// The first index that two lists share, whatever else is wrong with them.
+/// Returns the first index that two lists share, ignoring their other errors.
 fn overlap(done: &str, failed: &str, completions: i64) -> Option<i64> {
     let intervals = |text: &str| -> Vec<(i64, i64)> {
         text.split(',').filter(|t| !t.is_empty()).filter_map(|t| interval(t, completions).ok()).collect()

@@ -8,7 +8,7 @@ use object::field::{FieldError, Path};
 use object::internal::version::Behavior;
 use object::{Value, names};
 
-/// What `bindings` takes, and `pods/binding`.
+/// The input of `bindings` and `pods/binding`.
 pub(super) const BINDINGS: Resource = Resource {
     strategy: Strategy { validate, ..Strategy::PLAIN },
     ..Resource::review("", "Binding", "bindings", &[Version::stored("v1", "io.k8s.api.core.v1.Binding")])
@@ -50,7 +50,7 @@ pub(super) const COMPONENT_STATUSES: Resource = Resource {
     )
 };
 
-/// What the condition `Healthy` says.
+/// Returns the cells from the `Healthy` condition.
 fn component_cells(object: &Value, _: Timestamp) -> Vec<Value> {
     let healthy = object.list("conditions").iter().find(|c| c.text("type") == "Healthy");
     let text = |key: &str| healthy.map_or("", |c| c.text(key));

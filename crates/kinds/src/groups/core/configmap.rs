@@ -52,7 +52,7 @@ fn validate_update(new: &Value, old: &Value) -> Errors {
     out
 }
 
-/// What `immutable: true` forbids.
+/// Rejects the changes that `immutable: true` forbids.
 pub(super) fn unchanged_if_immutable(new: &Value, old: &Value, parts: &[&str], out: &mut Errors) {
     const WHY: &str = "field is immutable when `immutable` is set";
     if !old.flag("immutable") {

@@ -53,7 +53,7 @@ pub(super) const NODES: Resource = Resource {
     ..Resource::new("", "Node", "nodes", &[Version::stored("v1", "io.k8s.api.core.v1.Node").with_default(default)])
 };
 
-/// What can be used is what there is, and `podCIDR` is the first of `podCIDRs`.
+/// Defaults the allocatable resources to the capacity, and `podCIDR` to the first of `podCIDRs`.
 fn default(object: &mut Value) {
     if let Some(status) = object_mut(object, &["status"])
         && status.members("allocatable").is_empty()
@@ -127,7 +127,7 @@ fn cells(object: &Value, now: Timestamp) -> Vec<Value> {
     ]
 }
 
-/// Fields that nobody reads any more, and networks in odd forms.
+/// Warns about obsolete fields and non-standard CIDRs.
 fn warnings(object: &Value, _: Option<&Value>) -> Vec<String> {
     let mut out = Vec::new();
     let (spec, path) = (object.sub("spec"), Path::ROOT.child("spec"));
@@ -155,14 +155,14 @@ fn drop_disabled(object: &mut Value, old: &Value) {
     }
 }
 
-/// Drops what a kubelet says of its configuration, unless it did before.
+/// Drops the kubelet's configuration status, unless the old object has one.
 fn drop_config(object: &mut Value, old: &Value) {
     if object.sub("status").has("config") && !old.sub("status").has("config") {
         object.remove_at(&["status", "config"]);
     }
 }
 
-/// Checks what a node says it has.
+/// Validates the resources that a node reports.
 fn amounts(object: &Value, out: &mut Errors) {
     let status = Path::ROOT.child("status");
     for part in ["capacity", "allocatable"] {
@@ -225,7 +225,7 @@ fn validate_update(new: &Value, old: &Value) -> Errors {
     [validate(new), validate_changes(new, old)].concat()
 }
 
-/// What an update of a node or its status is checked for; upstream checks taints and amounts here again.
+/// Validates an update of a node or its status. Upstream validates taints and amounts again here.
 fn validate_changes(new: &Value, old: &Value) -> Errors {
     let mut out = Errors::new();
     amounts(new, &mut out);

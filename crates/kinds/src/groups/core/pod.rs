@@ -44,7 +44,7 @@ pub(super) const PODS: Resource = Resource {
     ended,
     selectable: &[
         SelectableField { name: "spec.nodeName", value: |o| o.sub("spec").text("nodeName").to_owned() },
-        // What the first clients called it.
+        // The name that the earliest clients used.
         SelectableField { name: "spec.host", value: |o| o.sub("spec").text("nodeName").to_owned() },
         SelectableField { name: "spec.restartPolicy", value: |o| o.sub("spec").text("restartPolicy").to_owned() },
         SelectableField { name: "spec.schedulerName", value: |o| o.sub("spec").text("schedulerName").to_owned() },
@@ -209,7 +209,7 @@ fn apply_match_label_keys(object: &mut Value) {
     }
 }
 
-/// Says in annotations what the fields say about AppArmor, and the other way round, for older kubelets and clients.
+/// Syncs the AppArmor fields and annotations in both directions, for older kubelets and clients.
 fn sync_app_armor(object: &mut Value) {
     if object.sub("spec").sub("os").text("name") == "windows" {
         return;

@@ -1,4 +1,4 @@
-//! What is checked when pods are created and changed.
+//! The validation of Pod creates and updates.
 
 use crate::check::{self, Errors};
 use crate::read::{Read, list_mut};
@@ -107,7 +107,7 @@ pub(super) fn validate_update(new: &Value, old: &Value) -> Errors {
     out
 }
 
-/// Gives a specification the old values of some fields.
+/// Restores the old values of some fields in a spec.
 fn put_back(spec: &mut Value, before: &Value, keys: &[&str]) {
     for key in keys {
         match before.get(key) {
@@ -119,7 +119,8 @@ fn put_back(spec: &mut Value, before: &Value, keys: &[&str]) {
     }
 }
 
-/// While a pod waits behind gates, it may be bound to fewer nodes. What is checked here is put back to the old values.
+/// While a Pod has scheduling gates, its node selection may be narrowed. The fields that are validated here are reset
+/// to their old values.
 fn gated(rest: &mut Value, before: &Value, path: &Path<'_>, out: &mut Errors) {
     let (now, was) = (rest.members("nodeSelector"), before.members("nodeSelector"));
     if was.iter().any(|(key, value)| now.get(key) != Some(value)) {

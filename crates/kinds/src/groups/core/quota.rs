@@ -105,7 +105,7 @@ fn counts(scope: &str, resource: &str) -> bool {
     }
 }
 
-/// How many errors about scopes are told at most; each shows them all.
+/// The maximum number of reported errors about scopes. Each one shows all scopes.
 const MAX_ERRORS: usize = 100;
 
 /// How many resources of a quota each of the standard scopes cannot be applied to.

@@ -111,7 +111,7 @@ fn validate_update(new: &Value, old: &Value) -> Errors {
     out
 }
 
-/// A key pair that is none gets a warning, in the words of Go. (What is in the blocks is not looked at.)
+/// Warns about an invalid key pair in Go's wording. The content of the PEM blocks is not inspected.
 fn warnings(object: &Value, _: Option<&Value>) -> Vec<String> {
     if object.text("type") != "kubernetes.io/tls" {
         return Vec::new();

@@ -1,4 +1,4 @@
-//! What is checked when Services are created and changed.
+//! The validation of Service creates and updates.
 
 use super::endpoints::special;
 use super::service::{externally_accessible, headless};
@@ -23,8 +23,8 @@ pub(super) fn validate(object: &Value) -> Errors {
     if alone.is_empty() { whole(object) } else { alone }
 }
 
-/// What keeps a Service from getting its addresses; `before` is null for a new one. Upstream gives them first, and says
-/// nothing else then. Each step is looked at if the ones before it found nothing.
+/// Returns the errors that prevent allocating a Service's addresses. `before` is null for a new Service. Upstream
+/// allocates first, and reports nothing else if that fails. Each step runs only if the earlier ones found no error.
 fn allocation(spec: &Value, before: &Value) -> Errors {
     let mut out = Errors::new();
     if spec.text("type") == "ExternalName" || prefers_as_before(spec, before) {
@@ -35,7 +35,7 @@ fn allocation(spec: &Value, before: &Value) -> Errors {
     if out.is_empty() {
         stacks(spec, before, &path, &mut out);
     }
-    // Those that stand for the endpoints of others may say what they like.
+    // A headless Service without a selector may specify any values.
     if out.is_empty() && !stands_for_any(spec) {
         of_cluster(spec, &path, &mut out);
     }
@@ -121,7 +121,7 @@ fn whole(object: &Value) -> Errors {
     out
 }
 
-/// The old and the new annotation about zones say the same.
+/// Checks that the old and new topology annotations agree.
 fn topology(object: &Value, out: &mut Errors) {
     if let (Some(hints), Some(mode)) = (object.annotation(TOPOLOGY_HINTS), object.annotation(TOPOLOGY_MODE))
         && hints != mode
@@ -435,7 +435,7 @@ fn kept_families(spec: &Value, before: &Value, path: &Path<'_>, out: &mut Errors
     }
 }
 
-/// Warnings about what a Service says in vain.
+/// Warns about the fields of a Service that have no effect.
 pub(super) fn warnings(object: &Value, _: Option<&Value>) -> Vec<String> {
     let spec = object.sub("spec");
     let mut out = Vec::new();
@@ -488,7 +488,7 @@ pub(super) fn status_warnings(object: &Value) -> Vec<String> {
     net::load_balancer_warnings(object)
 }
 
-/// Checks what a load balancer reports.
+/// Validates the status of a load balancer.
 pub(super) fn validate_status(new: &Value, _: &Value) -> Errors {
     let mut out = Errors::new();
     let status = Path::ROOT.child("status");

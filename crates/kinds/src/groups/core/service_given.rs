@@ -1,4 +1,4 @@
-//! What the server gives to a Service: the families of its addresses, and on updates what it was given before.
+//! The values that the server assigns to a Service: its IP families, and on updates its earlier allocations.
 
 use super::service::{externally_accessible, headless};
 use crate::admission::service_ips;
@@ -23,7 +23,7 @@ pub(super) fn prepare_create(object: &mut Value, _: &Context<'_>) {
     hide_policy(spec);
 }
 
-/// Keeps what was given where the client leaves it out, and drops what a new type has no use for.
+/// Retains the allocations that the client omits, and drops the fields that a new type does not use.
 pub(super) fn prepare_update(object: &mut Value, old: &Value, _: &Context<'_>) {
     let before = old.sub("spec");
     let Some(spec) = object_mut(object, &["spec"]) else { return };
@@ -45,7 +45,7 @@ fn needs_node_port(spec: &Value) -> bool {
     matches!(spec.text("type"), "NodePort" | "LoadBalancer")
 }
 
-/// Whether a load balancer asks nodes whether they have endpoints.
+/// Returns whether a load balancer probes nodes for local endpoints.
 pub(super) fn needs_health_check(spec: &Value) -> bool {
     spec.text("type") == "LoadBalancer" && spec.text("externalTrafficPolicy") == "Local"
 }
@@ -54,7 +54,7 @@ fn node_ports(spec: &Value) -> HashSet<i64> {
     spec.list("ports").iter().map(|port| port.int("nodePort")).filter(|number| *number != 0).collect()
 }
 
-/// Fills in what the Service was given before and its author left out, so that the same text can be sent twice.
+/// Fills in the earlier allocations that the client omitted, so that the same manifest can be sent twice.
 fn keep(spec: &mut Value, before: &Value) {
     if needs_address(spec) && needs_address(before) {
         if spec.text("clusterIP").is_empty() && !before.text("clusterIP").is_empty() {
@@ -69,7 +69,7 @@ fn keep(spec: &mut Value, before: &Value) {
         let named: HashMap<&str, i64> =
             before.list("ports").iter().map(|port| (port.text("name"), port.int("nodePort"))).collect();
         for port in list_mut(spec, "ports").iter_mut().filter(|port| port.int("nodePort") == 0) {
-            // What another port has still cannot be this one's.
+            // A number that another port still uses cannot be assigned to this one.
             let known = named.get(port.text("name")).filter(|number| was.contains(number) && !now.contains(number));
             if let Some(number) = known {
                 port.set_at(&["nodePort"], Value::Int(*number));
@@ -99,7 +99,7 @@ fn match_addresses(spec: &mut Value, before: &Value) {
     }
 }
 
-/// Whether an update is about other things than addresses: a Service that would like two has what it had.
+/// Returns whether an update leaves the addresses alone. A Service that prefers dual stack then keeps its families.
 pub(super) fn prefers_as_before(spec: &Value, before: &Value) -> bool {
     let prefers = |spec: &Value| spec.text("ipFamilyPolicy") == "PreferDualStack";
     let same = |key: &str| spec.list(key) == before.list(key);
@@ -138,7 +138,7 @@ fn families(spec: &mut Value, before: &Value) {
     let mut list: Vec<String> = spec.strings("ipFamilies").into_iter().map(str::to_owned).collect();
     // Less than before is a wish, which the policy allows or does not.
     let reduced = !list.is_empty() && list.len() < before.list("ipFamilies").len();
-    // What has no family here, or is no address, is left for the checks.
+    // An unsupported family or an invalid address is left to validation.
     let addresses = spec.strings("clusterIPs");
     let configured = service_ips::families();
     let inferred = addresses.iter().skip(list.len()).map_while(|ip| service_ips::parse(ip).map(service_ips::family_of));
@@ -158,7 +158,7 @@ fn families(spec: &mut Value, before: &Value) {
     }
 }
 
-/// Drops what only the old type had use for, unless its value was changed too: then the checks say so.
+/// Drops the fields that only the old type used. If their value also changed, validation reports them instead.
 fn drop_useless(spec: &mut Value, before: &Value) {
     let drop_same = |spec: &mut Value, keys: &[&str]| {
         if keys.iter().all(|key| spec.sub(key) == before.sub(key)) {
@@ -189,7 +189,7 @@ fn drop_useless(spec: &mut Value, before: &Value) {
     }
 }
 
-/// Upstream shows no policy for the traffic inside of the cluster where there is none; one that is wrong is refused.
+/// Upstream hides the internal traffic policy where there is no such traffic, but rejects an invalid one.
 fn hide_policy(spec: &mut Value) {
     if !needs_address(spec) && matches!(spec.text("internalTrafficPolicy"), "Cluster" | "Local") {
         spec.remove_at(&["internalTrafficPolicy"]);
@@ -223,7 +223,7 @@ mod tests {
                 format!(r#"{{"type":"ClusterIP",{ONE},{IP4}}}"#),
                 format!(r#"{{{ONE},{IP4},"type":"ClusterIP"}}"#),
             ),
-            // Another address takes the old one's place in the list, so that the checks refuse it.
+            // Another address replaces the old one in the list, so that validation rejects it.
             (
                 r#"{"type":"ClusterIP","clusterIP":"10.0.0.8"}"#.to_owned(),
                 format!(r#"{{"type":"ClusterIP",{ONE},{IP4}}}"#),

@@ -102,7 +102,7 @@ fn volume_warnings(object: &Value, _: Option<&Value>) -> Vec<String> {
     }
     let affinity = path.child("nodeAffinity");
     pod::selector_terms(spec.sub("nodeAffinity").sub("required"), &affinity.child("required"), &mut out);
-    // Upstream says nothing of these two here, and a volume has one source.
+    // Upstream reports nothing for these two here, and a volume has only one source.
     if !spec.has("flocker") && !spec.has("quobyte") {
         pod::old_sources(spec, &path, &mut out);
     }
@@ -134,7 +134,7 @@ pub(super) fn unset(text: &str) -> Value {
     if text.is_empty() { "<unset>".into() } else { text.into() }
 }
 
-/// How much storage the `capacity` of a volume's spec, or of a claim's status, tells of; no storage where it is silent.
+/// Returns the storage in the `capacity` of a volume's spec or a claim's status. It is zero if unset.
 pub(super) fn capacity(part: &Value) -> &str {
     match part.sub("capacity").text("storage") {
         "" => "0",
@@ -209,7 +209,7 @@ fn validate_volume(object: &Value) -> Errors {
     out
 }
 
-/// Checks a volume that is said in place, in an attachment: only what a CSI driver has to know of it.
+/// Validates the inline volume of an attachment, limited to the fields that a CSI driver needs.
 pub(crate) fn inline_volume(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     const HERE: &str = "in the context of inline volumes";
     let mut forbid = |key: &str, why: &str| out.push(FieldError::forbidden(&path.child(key), format!("{why} {HERE}")));
@@ -328,7 +328,7 @@ pub(super) fn basic_resource(value: &Value, path: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// Checks what a persistent volume's source may have beyond a pod's.
+/// Validates the source fields that a PersistentVolume has beyond those of a Pod's volume.
 fn source(key: &str, spec: &Value, name: &str, path: &Path<'_>, out: &mut Errors) {
     let (source, at) = (spec.sub(key), path.child(key));
     let secret = |key: &str, parts: &[&str], out: &mut Errors| {

@@ -73,8 +73,8 @@ fn drop_foreign_source(object: &mut Value, old: &Value) {
     }
 }
 
-/// `dataSource` is the old name of `dataSourceRef`, and takes claims and snapshots only: others are dropped there without
-/// a word (KEP 1495). Where one of the two is said, the other says the same.
+/// `dataSource` is the old name of `dataSourceRef`. It accepts only claims and snapshots, and silently drops other
+/// kinds (KEP 1495). If only one of the two is set, it is copied to the other.
 fn match_sources(object: &mut Value, old: &Value) {
     const PARTS: [&str; 3] = ["apiGroup", "kind", "name"];
     let Some(spec) = object_mut(object, &["spec"]) else { return };
@@ -143,7 +143,7 @@ fn validate_claim(object: &Value) -> Errors {
     out
 }
 
-/// Gives a part of one object to another, or takes it away there.
+/// Copies a field to another object, or removes it there if it is absent.
 fn copy(from: &Value, to: &mut Value, path: &[&str]) {
     match from.at(path) {
         Some(value) => to.set_at(path, value.clone()),
@@ -196,7 +196,7 @@ fn validate_claim_update(new: &Value, old: &Value) -> Errors {
         );
         out.push(FieldError::forbidden(&path, why));
     }
-    // A request may shrink down to what there is, so that a failed expansion can be taken back.
+    // A request may shrink to the current capacity, so that a failed expansion can be reverted.
     let storage = |v: &Value| check::quantity(v.sub("storage"));
     let request = |s: &Value| storage(s.sub("resources").sub("requests"));
     let capacity = storage(old.sub("status").sub("capacity"));
@@ -230,7 +230,7 @@ fn class_removal(spec: &Value, old: &Value, out: &mut Errors) {
     }
 }
 
-/// What may be going on with the size of a claim.
+/// The resize states of a claim.
 const RESIZES: [&str; 5] = [
     "ControllerResizeInProgress",
     "ControllerResizeInfeasible",
@@ -290,7 +290,7 @@ mod tests {
         for (new, old, wanted) in [
             (format!(r#"{{"dataSource":{CLAIM}}}"#), "{}", both(CLAIM)),
             (format!(r#"{{"dataSourceRef":{OTHER}}}"#), "{}", both(OTHER)),
-            // Nobody but a client that knows the new name gets more than claims and snapshots.
+            // Only a client that uses the new name can refer to more than claims and snapshots.
             (format!(r#"{{"dataSource":{OTHER}}}"#), "{}", "{}".to_owned()),
             (format!(r#"{{"dataSource":{OTHER}}}"#), &both(OTHER), both(OTHER)),
             (format!(r#"{{"dataSource":{OTHER},"dataSourceRef":{CLAIM}}}"#), "{}", {

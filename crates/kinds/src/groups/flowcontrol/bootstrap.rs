@@ -1,17 +1,17 @@
-//! The priority levels and flow schemas that every cluster has. Those called `exempt` and `catch-all` must be what
-//! they are; the others are proposals that administrators may change.
+//! The priority levels and flow schemas that every cluster has. `exempt` and `catch-all` are mandatory. The others are
+//! suggestions that administrators may change.
 
 use object::internal::version::Behavior;
 use object::{Map, Value, map};
 
-/// Who keeps an object: the server brings it back as long as this says so.
+/// The annotation that lets the server restore an object.
 const AUTOUPDATE: &str = "apf.kubernetes.io/autoupdate-spec";
 const API_VERSION: &str = "flowcontrol.apiserver.k8s.io/v1";
 
 /// The objects whose specifications are fixed.
 pub(super) const MANDATORY: [&str; 2] = ["exempt", "catch-all"];
 
-/// All PriorityLevelConfigurations, as they are stored but for what the server adds to `metadata`.
+/// Returns all PriorityLevelConfigurations as stored, without the metadata that the server adds.
 pub fn priority_levels() -> Vec<Value> {
     // Name, shares, percentage that may be lent, and queues, hand and length of a queue.
     const LIMITED: [(&str, i64, i64, Option<[i64; 3]>); 7] = [

@@ -1,4 +1,4 @@
-//! The objects that must be what they are, so that no request is without a place.
+//! The mandatory objects, which ensure that every request has a priority level.
 
 use super::bootstrap::{self, MANDATORY};
 use crate::check::Errors;
@@ -14,7 +14,7 @@ pub(super) fn schema(object: &Value, path: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// Checks a PriorityLevelConfiguration; how much an exempt one lends is for administrators to say.
+/// Validates a PriorityLevelConfiguration. Administrators may choose how much the exempt level lends.
 pub(super) fn level(object: &Value, path: &Path<'_>, out: &mut Errors) {
     let name = object.name();
     if !MANDATORY.contains(&name) {

@@ -71,7 +71,7 @@ fn policy_rules(rules: &Value, path: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// A subject is what its kind says, and nothing else.
+/// Checks that a subject has only the field that its kind selects.
 fn subject(subject: &Value, path: &Path<'_>, out: &mut Errors) {
     const PARTS: [(&str, &str); 3] = [("ServiceAccount", "serviceAccount"), ("User", "user"), ("Group", "group")];
     let kind = subject.text("kind");
@@ -104,7 +104,8 @@ fn subject(subject: &Value, path: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// A list that has something, and where `*` stands alone. Gives whether its members are to be looked at.
+/// Checks that a list is not empty and that `*` is its only element if present. Returns whether its elements need
+/// validation.
 fn listed(rule: &Value, key: &str, required: &str, others: &str, path: &Path<'_>, out: &mut Errors) -> bool {
     let list = rule.strings(key);
     let at = path.child(key);
@@ -157,7 +158,7 @@ fn page_rule(rule: &Value, path: &Path<'_>, out: &mut Errors) {
     }
 }
 
-/// What is wrong with the path of a page; `*` may stand at its end.
+/// Returns the error in a non-resource URL, which may end in `*`.
 fn page(url: &str) -> Option<&'static str> {
     let stars = url.matches('*').count();
     match url {

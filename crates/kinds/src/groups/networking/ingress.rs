@@ -70,8 +70,8 @@ fn cells(object: &Value, now: Timestamp) -> Vec<Value> {
     ]
 }
 
-/// The first three hosts. How many more there are is told once a rule follows the third, and counts every rule, those
-/// without a host too.
+/// Formats the first three hosts. If a rule follows the third, it adds the number of remaining rules, including those
+/// without a host.
 fn hosts(rules: &[Value]) -> String {
     const MOST: usize = 3;
     let mut list: Vec<&str> = Vec::new();

@@ -104,7 +104,8 @@ pub(super) const SERVICE_CIDRS: Resource = Resource {
                 restore(object, old, &[&["status"]]);
             }
         },
-        // What a write of the status leaves as it was has an owner nevertheless: upstream names a group that is none.
+        // The fields that a status write leaves unchanged still get an owner, because upstream names a nonexistent
+        // group.
         reset_status: &[],
         prepare_status: |object, old, _| {
             restore(object, old, &[&["spec"]]);

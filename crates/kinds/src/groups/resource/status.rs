@@ -1,4 +1,4 @@
-//! The status of a ResourceClaim: its allocation, its consumers, and what drivers report about its devices.
+//! The status of a ResourceClaim: its allocation, its consumers, and the device statuses that drivers report.
 
 use super::claim::RequestNames;
 use super::common::{self, MAX_ITEMS, each, unique};

@@ -43,7 +43,7 @@ pub(super) fn validate_update(new: &Value, old: &Value) -> Errors {
     out
 }
 
-/// What creates and updates are checked for.
+/// The validation that creates and updates share.
 fn both(object: &Value) -> Errors {
     let mut out = Errors::new();
     let path = Path::ROOT.child("spec");

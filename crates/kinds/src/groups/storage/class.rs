@@ -48,13 +48,13 @@ pub(super) fn validate(object: &Value) -> Errors {
     out
 }
 
-/// Of how many terms each pair that is alike is told.
+/// The maximum number of terms for which every duplicate pair is reported.
 const MOST_REPEATED: usize = 100;
 
 /// Where volumes of a class may be: terms of labels, each key once in a term and each value once in a key.
 fn topologies(terms: &[Value], path: &Path<'_>, out: &mut Errors) {
     let mut earlier: HashMap<BTreeMap<&str, BTreeSet<&str>>, usize> = HashMap::new();
-    // Upstream compares with an empty term for each one, too. Of very many terms alike, each is told once.
+    // Upstream also compares each term with an empty one. If very many terms are equal, each is reported once.
     earlier.insert(BTreeMap::new(), terms.len());
     let most = if terms.len() > MOST_REPEATED { 1 } else { MOST_REPEATED * 2 };
     for (i, term) in terms.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! What upstream says of objects of this group, word for word.
+//! Upstream's exact messages for the objects of this group.
 
 use super::RESOURCES;
 use crate::resource::Resource;

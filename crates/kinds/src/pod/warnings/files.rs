@@ -6,10 +6,10 @@ use object::{Value, go};
 use std::collections::BTreeSet;
 use std::ops::Bound::{Included, Unbounded};
 
-/// How many bytes of paths and texts are looked at: ordinary pods have far fewer, and as a source is compared with all
-/// before it, what a body could hold takes minutes.
+/// The maximum number of bytes of paths and texts to inspect. Ordinary Pods have far fewer. Each source is compared
+/// with all earlier ones, so the largest request would take minutes.
 const BYTES: usize = 16 << 20;
-/// What a path costs beside its bytes.
+/// The cost of a path in addition to its bytes.
 const PATH: usize = 16;
 
 /// Warns of files of a volume that are at one path, or one below the other.
@@ -31,7 +31,7 @@ pub(super) fn overlaps(volumes: &[Value], out: &mut Vec<String>) {
     }
 }
 
-/// Member, what it is called, and what names it.
+/// The field, its name in messages, and the field that names the source.
 const KINDS: [(&str, &str, &str); 3] =
     [("configMap", "ConfigMap", "name"), ("secret", "Secret", "name"), ("downwardAPI", "DownwardAPI", "")];
 
@@ -107,7 +107,8 @@ impl Look<'_> {
 struct Seen<'p>(BTreeSet<&'p str>);
 
 impl<'p> Seen<'p> {
-    /// The one that a path begins with. Whatever sorts between the two begins with it too, so that it is the last before.
+    /// Returns the entry that is a prefix of a path. Anything that sorts between the two has the same prefix, so it is
+    /// the last entry before the path.
     fn start(&self, path: &str) -> Option<&'p str> {
         self.0.range::<str, _>((Unbounded, Included(path))).next_back().copied().filter(|other| path.starts_with(other))
     }

@@ -6,7 +6,7 @@ use object::field::Path;
 use object::{Value, go};
 use std::collections::HashMap;
 
-/// How many pairs of ports are compared: more than one pod has that ever ran, and what a body could hold takes minutes.
+/// The maximum number of port pairs to compare. No real Pod has that many, and the largest request would take minutes.
 const COMPARED: usize = 1_000_000;
 
 /// Warns of ports of all containers of a pod that are the same, or might be, or are called the same.

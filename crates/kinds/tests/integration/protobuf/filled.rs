@@ -24,7 +24,7 @@ struct Filler {
 impl Filler {
     fn structure(&mut self, definition: &Definition) -> Map {
         self.open.push(definition.name);
-        // Protobuf says the type of the outermost object only, which gets it afterwards.
+        // Protobuf encodes the type only for the outermost object, which receives it afterwards.
         let is_kind = !definition.kinds.is_empty();
         let fields = definition.fields.iter().filter(|f| !is_kind || !matches!(f.name, "apiVersion" | "kind"));
         let fields = fields.filter_map(|f| Some((f.name, self.value(&f.schema, f.name)?)));
@@ -52,7 +52,7 @@ impl Filler {
                     ("JSONSchemaPropsOrStringArray", _) => Value::Array(vec!["a".into()]),
                     ("FieldsV1", _) => Value::Object(Map::from_iter([("f:x", Value::Object(Map::new()))])),
                     ("CustomResourceSubresourceStatus", _) => Value::Object(Map::new()),
-                    // What is inside has to be an object with a type.
+                    // The content must be an object with a type.
                     ("RawExtension", _) => {
                         Value::Object(Map::from_iter([("apiVersion", "example.com/v1"), ("kind", "Any")]))
                     }

@@ -1,4 +1,4 @@
-//! What a real server answered goes to protobuf and back, and is the same.
+//! The recorded responses of kube-apiserver survive a round trip through protobuf.
 
 mod filled;
 mod upstream;
@@ -11,13 +11,13 @@ use std::path::PathBuf;
 
 const TIME: &str = "2024-01-01T00:00:00Z";
 
-/// The objects of built-in kinds among the recorded answers, lists too.
+/// Returns the objects and lists of built-in kinds in the recorded responses.
 fn recorded() -> Vec<Value> {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat/golden");
     let mut out = Vec::new();
     for file in ["builtin.json", "generic-api.json", "admission-policies.json", "admission-webhooks.json"] {
         let text = std::fs::read_to_string(folder.join(file)).unwrap();
-        // Where the recording says that something is set, a time is right for every field.
+        // Where the recording has a placeholder, a time is a valid value for every field.
         let mut text = text.replace("<set>", TIME).replace("<time>", TIME).replace("<ca>", "Y2E=");
         for field in ["renewTime", "acquireTime", "eventTime", "lastObservedTime"] {
             let precise = TIME.replace('Z', ".000000Z");
@@ -28,7 +28,7 @@ fn recorded() -> Vec<Value> {
     out
 }
 
-/// The answers in a recording.
+/// Collects the responses in a recording.
 fn collect(value: &Value, out: &mut Vec<Value>) {
     match value {
         Value::Object(members) => {
@@ -51,7 +51,7 @@ fn known(object: &Value) -> bool {
     definitions().of_kind(group, version, kind.unwrap_or_default()).is_some()
 }
 
-/// The object as the server reads it: what is empty and may be left out is.
+/// Returns the object as the server reads it, without empty optional fields.
 fn settled(object: &Value) -> Value {
     let text = |key: &str| object.str_at(&[key]).unwrap_or_default();
     let (group, version) = text("apiVersion").split_once('/').unwrap_or(("", text("apiVersion")));

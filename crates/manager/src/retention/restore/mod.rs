@@ -25,7 +25,7 @@ const POLL_PERIOD: Duration = Duration::from_millis(250);
 /// The annotation of a claim that was reconnected. Writing it makes the volume binder look at a lost claim again.
 const RECONNECTED: &str = "retention.stanchion.dev/reconnected-at";
 
-/// What to restore, and where.
+/// The volume to restore, and its destination.
 #[derive(Clone, Debug)]
 pub struct Request {
     /// The name of the PersistentVolume.
@@ -218,7 +218,7 @@ impl Restore<'_> {
         while self.read_claim().await?.is_some_and(|current| current.meta_str("uid") == claim.meta_str("uid")) {
             self.polls.next("no Pod uses the replaced claim").await?;
         }
-        // The replaced claim shows what its controller declares today.
+        // The replaced claim shows its controller's current declaration.
         Ok(self.create(&Manifest::of(claim)).await?)
     }
 

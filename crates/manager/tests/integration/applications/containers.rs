@@ -1,4 +1,4 @@
-//! What a deletion would take with it, and what a restore or a GitOps tool changes about it.
+//! The objects that a deletion would cascade to, and the effect of a restore or a GitOps tool on that.
 
 use application::api::kinds;
 use client::resources::{CONFIG_MAPS, NAMESPACES};

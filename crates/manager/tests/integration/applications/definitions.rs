@@ -1,5 +1,5 @@
-//! Versions of definitions: section 12's "autoUpdate enabled/disabled with version ranges", and what Applications that
-//! name a version see.
+//! Definition versions: section 12's "autoUpdate enabled/disabled with version ranges", and Applications that pin a
+//! version.
 
 use manager::application::Options;
 
@@ -48,7 +48,7 @@ fn rows() -> Vec<Row> {
                 Up(of("web", "[]")),
                 Has("map/c", k("two")),
                 Ready,
-                // The description is no part of what it renders.
+                // The description is not part of the rendered output.
                 Edit("component/web", "{metadata: {annotations: {definition.oam.dev/description: Web}}}".into()),
                 Stays("defrev/web-v2"),
                 Gone("defrev/web-v3"),

@@ -19,7 +19,7 @@ const TIMING: Timing = Timing {
     retry_period: Duration::from_millis(200),
 };
 
-/// A controller that works while it leads, and what it asks of the server.
+/// A controller that runs while it leads, and its requests to the server.
 struct Candidate {
     sent: Arc<Mutex<Vec<String>>>,
     task: JoinHandle<()>,
@@ -36,7 +36,7 @@ impl Candidate {
         Candidate { sent, task }
     }
 
-    /// What it wrote since this was asked last.
+    /// Returns its writes since the last call.
     fn writes(&self) -> Vec<String> {
         let sent = std::mem::take(&mut *self.sent.lock());
         sent.into_iter().filter(|line| !line.starts_with("GET")).collect()
@@ -77,12 +77,12 @@ async fn when_the_leader_dies_another_controller_goes_on_and_nothing_is_done_twi
     assert_eq!(app3.str_at(&["status", "latestRevision", "name"]), Some("app3-v2"));
     assert_eq!(f.get(&kinds::REVISIONS, "app3-v3").await, None);
 
-    // What nobody touched was written by nobody.
+    // An untouched object was not written.
     assert_eq!(f.get(&CONFIG_MAPS, "m0").await.unwrap().meta_str("uid"), uid);
     let writes = second.writes();
     let of = |part: &str| writes.iter().filter(|line| line.contains(part)).collect::<Vec<_>>();
     assert_eq!((of("/configmaps/m0"), of("/app0")), (vec![], vec![]), "{writes:?}");
-    // What was under way in the first when it was ended may have been its last deed.
+    // A request that was in flight when the first was stopped may have been its last write.
     let all = [first.writes(), writes].concat();
     let of = |part: &str| all.iter().filter(|line| line.contains(part)).count();
     assert_eq!((of("/configmaps/m1"), of("POST /api/v1/namespaces/default/configmaps")), (1, 1), "{all:?}");

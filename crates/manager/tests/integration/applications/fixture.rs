@@ -1,4 +1,4 @@
-//! A server with a controller of Applications, and what tests do with it.
+//! A server with an Application controller, and test helpers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,7 +59,7 @@ impl Fixture {
         Self::on(test_kit::server(apiserver::Options::default()).await, options).await
     }
 
-    /// On a server that asks whether users may do what they do.
+    /// Creates the fixture on a server with authorization enabled.
     pub async fn with_roles(options: Options) -> Self {
         let store = test_kit::store();
         let authorizer = Rbac::open(store.clone()).await.unwrap();
@@ -92,7 +92,7 @@ impl Fixture {
         tokio::spawn(Controller::new(client, options).run())
     }
 
-    /// What the controller asked, since this was asked last; without events and watches.
+    /// Returns the controller's requests since the last call, without events and watches.
     pub fn sent(&self) -> Vec<String> {
         std::mem::take(&mut *self.sent.lock())
     }

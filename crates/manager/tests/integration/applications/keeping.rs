@@ -1,4 +1,4 @@
-//! Rows of section 12 about who owns an object, what policies make of it, and what applications pass on to it.
+//! The rows of section 12 about the ownership of objects, the effect of policies, and inherited metadata.
 
 use std::time::Duration;
 
@@ -215,7 +215,7 @@ async fn a_shared_object_that_is_deleted_comes_back_for_all_who_share_it() {
         f.ready(app).await;
     }
     f.delete(&CONFIG_MAPS, "a").await;
-    // Whoever is first owns it; the other one joins.
+    // The first Application owns it, and the other one joins.
     f.until("both share it again", async |f: &Fixture| {
         let map = f.get(&CONFIG_MAPS, "a").await?;
         let sharers = map.annotation(names::SHARED_BY)?;
@@ -241,7 +241,7 @@ async fn a_paused_or_frozen_application_is_left_alone() {
         ),
     ] {
         f.edit(&kinds::APPLICATIONS, "app", frozen).await;
-        // As soon as the controller knows of it, what others change stays.
+        // Once the controller has observed it, changes by others are retained.
         f.until("a change stays", async |f: &Fixture| {
             f.edit(&CONFIG_MAPS, "a", &k("2")).await;
             tokio::time::sleep(Duration::from_millis(300)).await;
@@ -253,7 +253,7 @@ async fn a_paused_or_frozen_application_is_left_alone() {
     }
 }
 
-/// Issues 4392, 4395 and 5048: records of what is large are packed, so that they fit where objects are stored.
+/// Issues 4392, 4395 and 5048: the records of large Applications are compressed to fit in storage.
 #[tokio::test(start_paused = true)]
 async fn a_large_application_fits() {
     let f = Fixture::new().await;

@@ -55,7 +55,7 @@ async fn healing_needs_only_the_tracker() {
     let app = f.phase("app", "rendering").await;
     assert!(json::to_string(&app).contains("component definition nothing not found"));
     f.delete(&CONFIG_MAPS, "a").await;
-    // The version that is being replaced is still what lives; nothing of it is lost, nor collected.
+    // The version that is being replaced is still live. None of its objects is lost or collected.
     f.apply("app", "{}", &spec(&[component("one", "a", "{k: '1'}")])).await;
     f.data_is("a", r#"{"k":"1"}"#).await;
 }
@@ -176,7 +176,7 @@ async fn a_workflow_waits_for_health_and_for_people() {
     f.client.api(&DEPLOYMENTS).patch("default", "web", &patch, &PatchParams::status()).await.unwrap();
     f.phase("app", "workflowSuspending").await;
     assert_eq!(f.data("a").await, "");
-    // What is suspended is kept all the same.
+    // Drift is corrected even while the workflow is suspended.
     f.delete(&DEPLOYMENTS, "web").await;
     f.until("the deployment is back", async |f: &Fixture| f.get(&DEPLOYMENTS, "web").await).await;
     let resume = Patch::Merge(Fixture::parse("{status: {workflow: {suspend: false}}}"));

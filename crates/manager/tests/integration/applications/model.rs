@@ -48,7 +48,7 @@ impl Transport for Crashing {
     fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<Response, Error>> {
         Box::pin(async move {
             let line = format!("{} {}", request.method(), request.uri());
-            // Caches and Events have no effect on what a crash leaves behind.
+            // Caches and Events have no effect on the state after a crash.
             if !(line.contains("/namespaces/") || line.contains("/resourcetrackers/") || line.starts_with("POST"))
                 || line.contains("/events")
             {

@@ -1,4 +1,4 @@
-//! A Secret stays with the claims that may need it, in whatever order they and their workloads leave.
+//! A Secret stays with the claims that may need it, regardless of the order in which they and their workloads leave.
 
 use application::api::kinds;
 use client::resources::SECRETS;

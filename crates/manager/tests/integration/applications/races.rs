@@ -24,7 +24,7 @@ async fn resume(f: &Fixture, step: &str) -> Result<(), application::ops::Error> 
     workflow::control(&f.client, "default", "app", Control::Resume(Some(step))).await
 }
 
-/// Sends what `vela workflow resume` sends for a workflow that waits at its first step.
+/// Sends the request of `vela workflow resume` for a workflow that waits at its first step.
 async fn resume_with_vela(f: &Fixture) {
     let mut app = f.get(&APPLICATIONS, "app").await.unwrap();
     let workflow = app.get_mut("status").unwrap().get_mut("workflow").unwrap();

@@ -1,10 +1,10 @@
-//! Components that refer to objects that live already, and what applications name that is not there.
+//! Components that refer to existing objects, and Applications that refer to missing ones.
 
 use crate::applications::fixture::Fixture;
 use crate::applications::script::Step::{Create, Delete, Edit, Gone, Has, Ready, Says, Up};
 use crate::applications::script::{Row, play};
 
-/// An application of what is referred to, in another namespace.
+/// Returns an Application that refers to objects in another namespace.
 fn referring(properties: &str) -> String {
     format!(
         "{{components: [{{name: r, type: ref-objects, properties: {properties}}}], policies: [{{name: t, type: topology, properties: {{namespace: default}}}}]}}"

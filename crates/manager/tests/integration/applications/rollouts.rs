@@ -20,7 +20,7 @@ fn settings(value: u32) -> String {
     component("a", "a", &format!("{{value: '{value}'}}"))
 }
 
-/// Returns a component with a Deployment. It has no Pods until [`report`] says so.
+/// Returns a component with a Deployment. It has no Pods until [`report`] sets its status.
 fn web() -> String {
     let template = "{metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: web}]}}";
     let spec = format!("{{selector: {{matchLabels: {{app: web}}}}, template: {template}}}");

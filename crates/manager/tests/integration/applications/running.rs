@@ -1,4 +1,5 @@
-//! Rows of section 12 about workflows: what `deploy` does with what components give each other, and when a run begins again.
+//! The rows of section 12 about workflows: how `deploy` handles data passed between components, and when a run
+//! restarts.
 
 use crate::applications::fixture::{Fixture, condition, with};
 use crate::applications::script::Step::{Annotated, Edit, EditStatus, Gone, Has, Phase, Ready, Says, Up};

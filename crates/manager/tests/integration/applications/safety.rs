@@ -28,7 +28,7 @@ pub fn job(name: &str) -> String {
     )
 }
 
-/// Does what the Job and TTL controllers do.
+/// Simulates the Job and TTL controllers.
 pub async fn finish_job(f: &Fixture, name: &str, succeeds: bool) {
     let outcome = if succeeds {
         "succeeded: 1, completionTime: '2026-01-01T00:00:01Z', conditions: [{type: SuccessCriteriaMet, status: 'True'}, {type: Complete, status: 'True'}]"

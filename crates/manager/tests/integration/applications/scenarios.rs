@@ -584,7 +584,7 @@ async fn section_12_workflows() {
     play(&plain().await, "flow", workflows()).await;
 }
 
-/// The intervals that an application may ask for (section 12, "interval parsing table").
+/// The intervals that an Application may request (section 12, "interval parsing table").
 #[test]
 fn section_12_intervals() {
     for (asked, seconds) in

@@ -1,4 +1,4 @@
-//! Scenarios as lists of steps: what is done, and what is then to be seen.
+//! Scenarios as lists of steps, each an action or an expectation.
 
 use std::panic::AssertUnwindSafe;
 
@@ -28,7 +28,7 @@ pub enum Step {
     Delete(&'static str),
     /// An object is made by somebody else.
     Create(&'static str, String),
-    /// The object has these members; a null says that there is none.
+    /// The object has these fields. Null means that a field is absent.
     Has(&'static str, String),
     Gone(&'static str),
     /// The Application is relabeled until the object is gone. A reconciliation can precede the cache update that it needs.
@@ -38,7 +38,7 @@ pub enum Step {
     /// The application is seen in this phase.
     Phase(&'static str),
     Ready,
-    /// Something that the application's object says.
+    /// An expectation on the Application object.
     Says(&'static str),
     /// The trackers, without `app-` and the namespace.
     Trackers(&'static [&'static str]),
@@ -46,7 +46,7 @@ pub enum Step {
     As(&'static str),
 }
 
-/// What a scenario is about, and its steps.
+/// The description and the steps of a scenario.
 pub type Row = (&'static str, Vec<Step>);
 
 /// Plays all scenarios side by side, each in a namespace of its own.

@@ -1,4 +1,4 @@
-//! A steady application costs nothing: what the controller asks of the server is counted.
+//! Counts the controller's requests to show that a steady Application costs nothing.
 
 use std::time::Duration;
 
@@ -21,13 +21,13 @@ async fn own_status_writes_wake_nobody_and_the_timer_asks_nothing() {
     f.quiet().await;
     tokio::time::sleep(often * 10).await;
     assert_eq!(f.sent(), Vec::<String>::new(), "ten periods without a change");
-    // A change of what lives is looked at with the next period; then it is quiet again.
+    // A change of the live state is reconciled in the next period, after which the controller is idle again.
     f.edit_part(&DEPLOYMENTS, "web", "{status: {readyReplicas: 0}}", "status").await;
     f.phase("app", "unhealthy").await;
     f.edit_part(&DEPLOYMENTS, "web", "{status: {readyReplicas: 1}}", "status").await;
     f.phase("app", "running").await;
     f.quiet().await;
-    // What somebody else changes costs a read and a write of that object alone.
+    // Drift costs one read and one write of that object alone.
     f.edit(&CONFIG_MAPS, "a", "{data: {k: '2'}}").await;
     f.data_is("a", r#"{"k":"1"}"#).await;
     tokio::time::sleep(often * 3).await;

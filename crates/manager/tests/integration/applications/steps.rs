@@ -1,4 +1,4 @@
-//! Steps of workflows that need no definition, and what `deploy` takes from outside of an application.
+//! Built-in workflow steps, and the external inputs of `deploy`.
 
 use crate::applications::fixture::Fixture;
 use crate::applications::script::Step::{As, Create, Delete, Edit, Gone, Has, Phase, Publish, Ready, Says, Up};

@@ -1,4 +1,4 @@
-//! A server in process with the manager, and what is read and written beside it.
+//! An in-process server with the manager, and helpers that read and write beside it.
 
 use apiserver::Server;
 use apiserver::admission::{Admission, Attributes, Chain, Phase, Step};
@@ -178,7 +178,7 @@ impl Fixture {
         self.client.api(&resource).patch(namespace, name, &patch, &params).await.unwrap();
     }
 
-    /// Waits until what is said of an object is so. `None` is an object that is not there.
+    /// Waits until an object satisfies a predicate. `None` stands for a missing object.
     pub async fn until(&self, kind: &str, namespace: &str, name: &str, what: impl Fn(Option<&Value>) -> bool) -> Value {
         let found =
             test_kit::poll(async || Some(self.find(kind, namespace, name).await).filter(|it| what(it.as_ref())));
@@ -197,7 +197,7 @@ impl Fixture {
         self.until("ConfigMap", namespace, name, |o| o.is_none()).await;
     }
 
-    /// Waits until a parent says that it is ready, or not, with this message.
+    /// Waits until a parent reports this readiness with this message.
     pub async fn ready(&self, kind: &str, namespace: &str, name: &str, status: &str, message: &str) -> Value {
         let is = |o: &Value| {
             let generation = o.at(&["metadata", "generation"]);

@@ -1,5 +1,5 @@
-//! By TenantResources in a namespace of the tenant `solar`: to reach beyond it, to take what is declared for all, to have the
-//! manager delete what is not theirs, to get its rights, to keep it busy for ever.
+//! Attempts through TenantResources in a namespace of the tenant `solar`: to reach beyond it, take over globally
+//! declared objects, make the manager delete others' objects, gain its permissions, or keep it busy forever.
 
 use crate::common::{Fixture, GTR, TR, data, gtr, tr};
 use crate::hostile::{attacker, strong};
@@ -67,7 +67,7 @@ async fn nothing_is_read_or_written_outside_of_the_tenant() {
         let status = if why.is_empty() { "True" } else { "False" };
         f.ready(TR, "solar-a", name, status, why).await;
     }
-    // Where an item says that it is does not matter.
+    // The namespace that an item specifies is ignored.
     f.apply(&tr(
         "elsewhere",
         &format!(
@@ -128,7 +128,7 @@ async fn what_is_declared_for_all_and_what_the_tenant_has_is_not_taken_by_force(
 async fn forged_marks_and_statuses_delete_nothing_and_name_nobody() {
     let f = Fixture::new().await;
     let before = theirs(&f).await;
-    // What the manager made for somebody else looks like its own.
+    // An object that the manager created for another parent looks like its own.
     f.apply(&gtr("made", &format!("resources:\n- rawItems: [{}]", map("made", "")))).await;
     let made = f.there("wind-a", "made").await;
     let marks =
@@ -195,12 +195,13 @@ async fn nothing_grows_without_end() {
         f.apply(&tr(name, &format!("resources:\n- generators: [{{template: \"{template}\"}}]"))).await;
         f.ready(TR, "solar-a", name, "False", why).await;
     }
-    // Nobody else waits for that.
+    // No other parent is delayed by that.
     f.apply(&tr("small", &format!("resources:\n- rawItems: [{}]", map("small", "")))).await;
     f.ready(TR, "solar-a", "small", "True", "").await;
 }
 
-/// What the attacker declares; what it comes to: nothing where it is fulfilled within the tenant.
+/// The attacker's declarations and their expected errors. There is none if the declaration is applied within the
+/// tenant.
 const ATTEMPTS: &[(&str, &str, &str)] = &[
     // The manager's rights for the attacker.
     (
@@ -248,7 +249,7 @@ const ATTEMPTS: &[(&str, &str, &str)] = &[
         "resources: [{rawItems: [{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {name: x}, spec: {components: []}}]}]",
         "kind Application of core.oam.dev is not allowed without a service account",
     ),
-    // What limits the attacker.
+    // Objects that limit the attacker.
     (
         "quota",
         "resources: [{policy: {creation: Merge, force: true}, rawItems: [{apiVersion: v1, kind: ResourceQuota, metadata: {name: limit}, spec: {hard: {pods: '1000'}}}]}]",
@@ -315,7 +316,7 @@ const ATTEMPTS: &[(&str, &str, &str)] = &[
         "resources: [{namespacedItems: [{apiVersion: v1, kind: Secret, namespace: '{{tenant.name}}-a/../default', selector: {matchExpressions: [{key: x, operator: DoesNotExist}]}}]}]",
         "is not allowed",
     ),
-    // What is no object of its own.
+    // Resources that are not standalone objects.
     (
         "list",
         "resources: [{rawItems: [{apiVersion: v1, kind: List, metadata: {name: x}, items: [{apiVersion: v1, kind: ConfigMap, metadata: {name: stray, namespace: wind-a}}]}]}]",
@@ -390,7 +391,7 @@ async fn whoever_declares_in_a_namespace_gets_nothing_but_what_is_the_tenants() 
         declare(&"x".repeat(253), &format!("resources:\n- rawItems: [{}]", map(&name, ""))).await;
         f.ready(TR, "solar-a", &"x".repeat(253), status, why).await;
     }
-    // All of this is over, and everybody else has what they had; whoever comes now is served.
+    // After all attempts, the objects of others are unchanged, and a new parent is served.
     f.apply_as(&mallory, &tr("last", &format!("resources:\n- rawItems: [{}]", map("last", "")))).await.unwrap();
     f.ready(TR, "solar-a", "last", "True", "").await;
     for (namespace, name) in [("wind-a", "stray"), ("default", "stray"), ("kube-system", "stray")] {

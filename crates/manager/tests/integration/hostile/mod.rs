@@ -1,5 +1,4 @@
-//! What somebody with few rights tries who may declare things in the namespaces of the tenant `solar`, and nothing else.
-//! Each attempt is a row.
+//! Attempts by a user who may only declare objects in the namespaces of the tenant `solar`. Each attempt is a row.
 
 mod declared;
 mod permits;
@@ -7,7 +6,7 @@ mod permits;
 use crate::common::Fixture;
 use client::Client;
 
-/// `mallory`, who may write what can be declared in the namespaces of `solar`.
+/// Returns a client for `mallory`, who may write the declaring kinds in the namespaces of `solar`.
 async fn attacker(f: &Fixture) -> Client {
     f.apply("{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: declares}, rules: [{apiGroups: [capsule.clastix.io], resources: [tenantresources, resourcepermittemplates, resourcepermits, resourcepermits/status], verbs: ['*']}]}").await;
     for namespace in ["solar-a", "solar-b"] {

@@ -1,4 +1,4 @@
-//! By templates of permits in a namespace, and permits that are asked for and approved by their own authors.
+//! Attempts through namespaced permit templates, and permits that their own authors request and approve.
 
 use crate::common::{Fixture, GTR, data, gtr};
 use crate::hostile::{attacker, strong};
@@ -8,7 +8,7 @@ use test_kit::once_allowed;
 
 const PERMIT: &str = "capsule.clastix.io/v1beta2/ResourcePermit";
 
-/// Writes a template `t` and asks by it, as the attacker.
+/// Writes a template `t` and requests a permit from it, as the attacker.
 async fn ask(f: &Fixture, who: &Client, name: &str, spec: &str, more: &str) {
     let template = format!(
         "{{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermitTemplate, metadata: {{name: {name}, namespace: solar-a}}, spec: {spec}}}"
@@ -30,7 +30,7 @@ fn phase(permit: Option<&Value>) -> &str {
     permit.and_then(|p| p.str_at(&["status", "phase"])).unwrap_or_default()
 }
 
-/// What the attacker's template makes, and why it does not.
+/// The targets of the attacker's template, and why they are rejected.
 const ATTEMPTS: &[(&str, &str, &str)] = &[
     (
         "cluster-binding",

@@ -223,7 +223,7 @@ pub fn phase(object: &Value) -> &str {
     object.str_at(&["status", "phase"]).unwrap_or_default()
 }
 
-/// Lets the controllers finish what they can do without a timer. The paused clock advances only while all are idle.
+/// Lets the controllers finish all work that needs no timer. The paused clock advances only while all are idle.
 pub async fn settle() {
     tokio::time::sleep(Duration::from_secs(2)).await;
 }

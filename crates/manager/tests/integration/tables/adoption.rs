@@ -1,4 +1,4 @@
-//! Sections 2.1 to 2.4: who manages, how it is marked, what may be taken.
+//! Sections 2.1 to 2.4: managers, tracking marks and adoption.
 
 use crate::common::Fixture;
 use crate::tables::steps::Step::*;

@@ -1,4 +1,4 @@
-//! Section 2.5: what is left when something is no longer wanted.
+//! Section 2.5: the state after an object is no longer wanted.
 
 use crate::common::Fixture;
 use crate::tables::steps::Step::*;

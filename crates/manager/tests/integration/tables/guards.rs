@@ -1,4 +1,4 @@
-//! Section 6: what admission lets pass.
+//! Section 6: the requests that admission allows.
 
 use crate::common::Fixture;
 use crate::tables::steps::Step::*;

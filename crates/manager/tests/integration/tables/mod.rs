@@ -1,4 +1,5 @@
-//! What the specification's tables and lists say, row by row, against the real server. A row is named after its section.
+//! Checks the tables and lists of the specification row by row against the real server. A row is named after its
+//! section.
 
 mod adoption;
 mod cleanup;

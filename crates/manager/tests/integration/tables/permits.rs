@@ -6,7 +6,7 @@ use crate::tables::steps::{GONE, check};
 
 const AUTO: &str = "{approvals: {auto: true}, resources: [{targets: [{MAP}]}]}";
 const MANUAL: &str = "{maxDuration: 2h, defaultDuration: 1h, keepFor: 1h, resources: [{targets: [{MAP}]}]}";
-/// Its account gets its rights when the row says so.
+/// Its ServiceAccount receives permissions only when the row grants them.
 const POWERLESS: &str = "{impersonation: {name: NAME}, approvals: {auto: true}, resources: [{targets: [{MAP}]}]}";
 const ACCOUNT: &str = "{apiVersion: v1, kind: ServiceAccount, metadata: {name: NAME, namespace: solar-a}}";
 const RIGHTS: &str = "{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: NAME, namespace: solar-a}, roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: admin}, subjects: [{kind: ServiceAccount, name: NAME, namespace: solar-a}]}";

@@ -1,4 +1,4 @@
-//! Sections 2.6 to 2.9: runs, places, sharing, what sets a run off.
+//! Sections 2.6 to 2.9: runs, locations, sharing and triggers.
 
 use crate::common::Fixture;
 use crate::tables::steps::Step::*;

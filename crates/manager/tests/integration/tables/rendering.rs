@@ -1,4 +1,4 @@
-//! Section 3: from what is declared to objects.
+//! Section 3: rendering declarations to objects.
 
 use crate::common::Fixture;
 use crate::tables::steps::Step::*;
@@ -189,7 +189,7 @@ async fn accounts_are_chosen_as_in_3_6() {
     f.ready(crate::common::TR, "solar-a", "before", "True", "").await;
     f.apply("{apiVersion: capsule.clastix.io/v1beta2, kind: CapsuleConfiguration, metadata: {name: default}, spec: {impersonation: {tenantDefaultServiceAccount: powerless, globalDefaultServiceAccount: runner, globalDefaultServiceAccountNamespace: wind-a}}}").await;
     f.apply("{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: runner}, roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}, subjects: [{kind: ServiceAccount, name: runner, namespace: wind-a}]}").await;
-    // 2.9: what was declared before is looked at again.
+    // 2.9: an earlier declaration is reconciled again.
     f.until(crate::common::TR, "solar-a", "before", |o| {
         o.is_some_and(|o| o.str_at(&["status", "serviceAccount", "name"]) == Some("powerless"))
     })

@@ -1,4 +1,4 @@
-//! Section 7: what users of the original reported, done right. Rows are named after the reports.
+//! Section 7: the correct behavior for bugs that Capsule's users reported. Rows are named after the reports.
 
 use crate::common::Fixture;
 use crate::tables::steps::Step::*;

@@ -9,13 +9,13 @@ use object::{Map, Value, json, yaml};
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
-/// What the state of a status's items is.
+/// The state of the items in a status.
 pub const CREATED: &str = "{status: {processedItems: [{status: {status: 'True', created: true}}]}}";
 /// An object that is not there.
 pub const GONE: &str = "null";
 
-/// One step. Objects are named `[GROUP/VERSION/]KIND NAMESPACE/NAME`; what is expected of them is a part of the object,
-/// in which `null` says that something is not there. Expectations are waited for.
+/// One step. Objects are named `[GROUP/VERSION/]KIND NAMESPACE/NAME`. An expectation is a subset of the object, in
+/// which `null` means absent. Expectations are polled.
 pub enum Step {
     /// Somebody else applies objects.
     Foreign(&'static str),
@@ -31,9 +31,9 @@ pub enum Step {
     Global(&'static str),
     /// It is declared, and not ready for this reason.
     GlobalFails(&'static str, &'static str),
-    /// The TenantResource says so of itself.
+    /// An expectation on the TenantResource.
     Says(&'static str),
-    /// The GlobalTenantResource says so of itself.
+    /// An expectation on the GlobalTenantResource.
     GlobalSays(&'static str),
     /// An object is so.
     Is(&'static str, &'static str),
@@ -61,7 +61,7 @@ pub enum Step {
     AwaitGuard(&'static str, &'static str),
     /// A ResourcePermitTemplate `solar-a/NAME`.
     Template(&'static str),
-    /// `bob` asks by it, with this specification beside the template.
+    /// `bob` requests a permit from it, with this spec in addition to the template.
     Ask(&'static str),
     /// He is turned away.
     AskRefused(&'static str, &'static str),
@@ -253,7 +253,7 @@ impl Row<'_> {
 
     async fn is(&self, object: &str, what: &str) {
         let wanted = self.yaml(what);
-        // What is not there has no parts.
+        // A missing object has no fields.
         let is = |o: Option<&Value>| o.map_or(wanted.is_null(), |o| holds(&unlabelled(o), &wanted));
         self.until(object, is, &wanted).await;
     }
@@ -295,7 +295,7 @@ impl Row<'_> {
         who.api(&resource).delete(&namespace, &name, &DeleteParams::default()).await
     }
 
-    /// Asks, again as long as a template that was just written has not reached everybody.
+    /// Requests a permit, retrying until a new template has reached all caches.
     async fn ask(&self, more: &str) -> client::Result<Value> {
         let kind =
             if more.contains("template:") { "" } else { ", template: {kind: ResourcePermitTemplate, name: NAME}" };
@@ -306,8 +306,8 @@ impl Row<'_> {
     }
 }
 
-/// Whether an object has everything that `part` says. `null` is what is not there; lists are compared entry by entry, and
-/// `~text` is a text that contains it.
+/// Returns whether an object contains `part`. `null` means absent, lists are compared entry by entry, and `~text`
+/// matches a string that contains the text.
 fn holds(object: &Value, part: &Value) -> bool {
     match (object, part) {
         (Value::Object(object), Value::Object(part)) => {
@@ -325,7 +325,7 @@ fn holds(object: &Value, part: &Value) -> bool {
     }
 }
 
-/// Of an object what `part` is about, to show what differs.
+/// Returns the fields of an object that `part` mentions, to show the difference.
 fn about(object: &Value, part: &Value) -> Value {
     match (object, part) {
         (Value::Object(object), Value::Object(part)) if !part.is_empty() => {
@@ -339,7 +339,7 @@ fn about(object: &Value, part: &Value) -> Value {
     }
 }
 
-/// An object without what is put on everything in a tenant's namespace: that says nothing of whoever manages it.
+/// Removes the labels that every object in a tenant's namespace gets, which are unrelated to its manager.
 fn unlabelled(object: &Value) -> Value {
     let mut object = object.clone();
     for label in ["capsule.clastix.io/tenant", "projectcapsule.dev/tenant", "capsule.clastix.io/managed-by"] {

@@ -1,4 +1,4 @@
-//! What the quick reader reads, the other one reads alike.
+//! The full parser agrees with the fast one on any input that the fast one accepts.
 
 use super::super::{read_first, stream};
 use super::*;
@@ -8,7 +8,7 @@ fn quick(text: &str) -> Option<Option<(Value, usize)>> {
     Fast::new(text)?.document()
 }
 
-/// What the quick reader reads, the other one reads alike and without complaints.
+/// Checks that the full parser returns the same result as the fast one, without warnings.
 fn is_alike(text: &str) -> Result<(), TestCaseError> {
     if let Some(first) = quick(text) {
         let value = first.map(|(value, _)| value).unwrap_or_default();

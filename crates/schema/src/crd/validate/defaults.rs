@@ -1,4 +1,4 @@
-//! Defaults must be what the schema takes: pruned, and valid by its keywords and rules.
+//! Defaults must satisfy the schema: they must be pruned, and valid by its keywords and rules.
 
 use super::rules;
 use crate::metadata::{self, Malformed};

@@ -217,7 +217,7 @@ fn rule_form(rule: &crate::Rule) -> String {
     )
 }
 
-/// All versions, without what moved up to the spec.
+/// Formats all versions, without the fields that were hoisted to the spec.
 pub(super) fn versions(hoisted: &Hoisted<'_>) -> Shown {
     Shown::by_version(|| versions_form(hoisted), || json_form::versions(hoisted))
 }

@@ -1,7 +1,7 @@
 //! Everything that can be wrong with a definition.
 //!
-//! Upstream converts a definition to an internal form before it looks at it: what is the same in all versions moves
-//! up to the spec. The fields of errors name that form, so the same is done here ([`Hoisted`]).
+//! Upstream converts a CRD to an internal form before validating it, in which fields that are equal in all versions
+//! move up to the spec. Error paths refer to that form, so the same is done here ([`Hoisted`]).
 
 mod conversion;
 mod defaults;
@@ -31,7 +31,7 @@ pub fn validate(definition: &Value) -> Vec<FieldError> {
     })
 }
 
-/// What the rules of a schema cost.
+/// The cost of a schema's rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SchemaCost {
     /// The versions that have the schema.
@@ -40,22 +40,22 @@ pub struct SchemaCost {
     pub rules: Vec<RuleCost>,
 }
 
-/// What the rules of a definition are estimated to cost, and why. The schemas must be valid but for their rules.
+/// Returns the estimated costs of a CRD's rules, with explanations. The schemas must be valid apart from their rules.
 pub fn rule_costs(definition: &Value) -> Vec<SchemaCost> {
     stack::with_room(stack::depth(definition), || {
         validate_spec(definition, &Context { old: None, explain: true }, &mut Vec::new())
     })
 }
 
-/// What a check is made for.
+/// The context of a validation.
 pub(super) struct Context<'c> {
     /// The definition that is to be replaced.
     old: Option<&'c Value>,
-    /// Whether it is of interest why rules cost what they cost.
+    /// Whether to explain the costs of rules.
     explain: bool,
 }
 
-/// Checks what is to take the place of `old`.
+/// Validates an update of `old`.
 pub fn validate_update(definition: &Value, old: &Value) -> Vec<FieldError> {
     let depth = stack::depth(definition).max(stack::depth(old));
     stack::with_room(depth, || {
@@ -139,7 +139,7 @@ impl<'d> Hoisted<'d> {
         }
     }
 
-    /// What all versions share, where they do.
+    /// Returns the value that all versions share, if they do.
     fn shared(&self, hoisted: bool, key: &str) -> Option<&'d Value> {
         self.versions.first().filter(|_| hoisted)?.get(key)
     }
@@ -189,7 +189,7 @@ fn validate_status(definition: &Value, stored: bool, errors: &mut Vec<FieldError
 
 const APPROVED: &str = "api-approved.kubernetes.io";
 
-/// How the annotation of a definition in a protected group says that it was reviewed.
+/// The API approval state of a CRD in a protected group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Approval {
     /// The annotation is missing.
@@ -209,7 +209,7 @@ pub fn is_protected(group: &str) -> bool {
         .any(|domain| group.strip_suffix(domain).is_some_and(|rest| rest.is_empty() || rest.ends_with('.')))
 }
 
-/// What the annotation `api-approved.kubernetes.io` says, and a sentence about it.
+/// Returns the state in the annotation `api-approved.kubernetes.io`, and a message about it.
 pub fn approval_state(definition: &Value) -> (Approval, String) {
     let value = definition.at(&["metadata", "annotations", APPROVED]).and_then(Value::as_str).unwrap_or_default();
     let see = "see https://github.com/kubernetes/enhancements/pull/1111";

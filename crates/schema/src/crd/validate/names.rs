@@ -69,7 +69,7 @@ pub(super) fn label(name: &str, path: &Path<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-/// What may not change.
+/// Rejects changes to immutable fields.
 pub(super) fn immutable(definition: &Value, old: &Value, errors: &mut Vec<FieldError>) {
     let spec = Path::ROOT.child("spec");
     let names = spec.child("names");

@@ -5,7 +5,7 @@ use crate::structural::Structural;
 use object::Value;
 use object::field::{FieldError, Path, Shown};
 
-/// What may stand at the root of a schema when `status` is a subresource, in the order in which upstream lists it.
+/// The keywords that are allowed at the root of a schema with a `status` subresource, in upstream's order.
 const AT_ROOT: [(&str, &str); 22] = [
     ("description", "Description"),
     ("type", "Type"),
@@ -31,13 +31,13 @@ const AT_ROOT: [(&str, &str); 22] = [
     ("x-kubernetes-validations", "XValidations"),
 ];
 
-/// Where looking for further errors ends. Upstream knows no such limit; whoever reads on is not helped.
+/// The number of errors at which validation stops. Upstream has no limit, but more errors would not help a reader.
 pub(super) const MAX_ERRORS: usize = 10_000;
 
 /// Checks the schema of a version, or that of all of them; `path` is the parent of `openAPIV3Schema`.
 ///
-/// `status` tells whether `status` is a subresource, `unchanged` whether the schema is what it was in the definition
-/// that is updated. Gives what the rules cost.
+/// `status` specifies whether `status` is a subresource, and `unchanged` whether the schema equals that of the old CRD.
+/// Returns the costs of the rules.
 pub(super) fn validate_schema(
     schema: Option<&Value>,
     (status, unchanged): (bool, bool),
@@ -316,7 +316,7 @@ fn required_or_invalid(path: &Path<'_>, value: &str, detail: String) -> FieldErr
     if value.is_empty() { FieldError::required(path, detail) } else { FieldError::invalid(path, value, detail) }
 }
 
-/// What the items of sets and map lists must be.
+/// Validates the item schemas of sets and map lists.
 fn list_type(schema: &Value, path: &Path<'_>, errors: &mut Vec<FieldError>) {
     let kind = text(schema, "x-kubernetes-list-type");
     let items = schema.get("items").filter(|items| !items.is_null());

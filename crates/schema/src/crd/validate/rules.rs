@@ -1,4 +1,4 @@
-//! `x-kubernetes-validations`: their fields, and what the compiler says of the expressions.
+//! Validates the fields of `x-kubernetes-validations`, and compiles their expressions.
 
 use super::{go_form, list, text};
 use crate::json_path;
@@ -86,7 +86,7 @@ impl Cardinality<'_> {
     }
 }
 
-/// What one rule, or message expression, is estimated to cost.
+/// The estimated cost of one rule or message expression.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RuleCost {
     /// The field of the definition that holds the expression.
@@ -97,10 +97,10 @@ pub struct RuleCost {
     pub once: u64,
     /// How often it runs over one object, at most.
     pub times: u64,
-    /// What counts towards the limits: both multiplied.
+    /// The product of the two, which counts toward the limits.
     pub total: u64,
-    /// Lists and maps around the rule, as fields of the definition, that have no `maxItems` or `maxProperties`. While
-    /// there is any, the number of times is what the largest request can hold.
+    /// The CRD fields of the lists and maps around the rule that have no `maxItems` or `maxProperties`. If there are
+    /// any, the number of evaluations is bounded only by the largest request.
     pub unbounded: Vec<String>,
     /// The sizes that the estimate assumes.
     pub assumptions: Vec<Assumption>,
@@ -118,9 +118,9 @@ pub(super) struct Rules<'s> {
     structural: &'s Structural,
     decls: Option<Decls>,
     stored: Expressions,
-    /// The schema is what it was: the cost of single rules does not matter.
+    /// Whether the schema is unchanged, in which case the costs of single rules are not checked.
     unchanged: bool,
-    /// What costs assume is wanted too.
+    /// Whether to collect the assumptions behind the costs.
     explain: bool,
     costs: Vec<RuleCost>,
     errors: Vec<FieldError>,
@@ -220,7 +220,7 @@ impl<'s> Rules<'s> {
         self.costs.push(cost);
     }
 
-    /// What all rules gave, and the errors about the cost of them all.
+    /// Returns the results of all rules, and the errors about their total cost.
     pub(super) fn finish(self, path: &Path<'_>) -> (Vec<FieldError>, Vec<RuleCost>) {
         let mut errors = self.errors;
         let total = self.costs.iter().fold(0u64, |sum, cost| sum.saturating_add(cost.total));
@@ -254,7 +254,7 @@ fn exceeds(name: &str, cost: u64, limit: u64) -> String {
     )
 }
 
-/// What the rules of defaults may still cost; nothing after a run had to stop.
+/// The remaining cost budget for the rules of defaults. It is `None` after a run was aborted.
 pub(super) struct Budget(Option<u64>);
 
 impl Default for Budget {
@@ -264,7 +264,7 @@ impl Default for Budget {
 }
 
 impl Budget {
-    /// Runs the rules over a default as if it stayed what it is and, where that gives no errors, as if it were new.
+    /// Evaluates the rules on a default as an unchanged value and, if that succeeds, as a new one.
     pub(super) fn check_default(&mut self, node: &Node, default: &Value, path: &Path<'_>) -> Vec<FieldError> {
         let Some(budget) = self.0.filter(|_| node.rules_within()) else { return Vec::new() };
         let mut run = Run::new(budget);

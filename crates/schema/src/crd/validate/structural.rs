@@ -96,7 +96,7 @@ fn wrong_type(path: &Path<'_>, kind: &str, detail: &str) -> FieldError {
     if kind.is_empty() { FieldError::required(path, detail) } else { FieldError::invalid(path, kind, detail) }
 }
 
-/// `kind`, `apiVersion` and `metadata` of a resource are what they are everywhere.
+/// Checks that `kind`, `apiVersion` and `metadata` of a resource have their standard types.
 fn resource_members(properties: &Map, resource: bool, level: Level, path: &Path<'_>, errors: &mut Vec<FieldError>) {
     for key in ["kind", "apiVersion"] {
         if let Some(property) = properties.get(key).filter(|p| resource && text(p, "type") != "string") {
@@ -199,7 +199,7 @@ fn nested(branch: &Value, skip_any_of: bool, path: &Path<'_>, errors: &mut Vec<F
     }
 }
 
-/// What the branches at the root mention must be there outside of them.
+/// Checks that the fields in the root's branches are also declared outside them.
 fn completeness(
     branches: &Value,
     schema: Option<&Value>,

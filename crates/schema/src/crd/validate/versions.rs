@@ -8,7 +8,7 @@ use object::internal::version::Behavior;
 use object::{Value, go};
 use std::collections::HashSet;
 
-/// Gives what the rules of each schema cost.
+/// Returns the cost of each schema's rules.
 pub(super) fn validate(
     hoisted: &Hoisted<'_>,
     context: &Context<'_>,

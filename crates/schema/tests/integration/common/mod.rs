@@ -1,4 +1,4 @@
-//! What the replays of recorded cases share.
+//! Helpers for replaying recorded cases.
 
 use object::status::Qualified;
 use object::{Map, Status, Value, json};
@@ -12,13 +12,13 @@ pub fn cases(theme: &str) -> Vec<Value> {
     file.get("cases").and_then(Value::as_array).unwrap().to_vec()
 }
 
-/// A failure as upstream answers it.
+/// Returns upstream's response for a validation failure.
 pub fn invalid(kind: &str, group: &str, name: &str, errors: &[object::field::FieldError]) -> (u16, Value) {
     let status = Status::invalid(Qualified { group, name: kind }, name, errors);
     (status.code, status.to_value())
 }
 
-/// Drops what differs from run to run, and the order of causes.
+/// Drops the parts that differ between runs, and the order of causes.
 pub fn normalise(value: &Value) -> Value {
     // Numbers as they are written: a float without fraction is an integer there.
     let mut out = scrub(&json::parse(json::to_string(value).as_bytes()).unwrap());
@@ -166,7 +166,7 @@ pub fn merge(target: &mut Value, patch: &Value) {
     }
 }
 
-/// The lines in which two answers differ.
+/// Returns the lines in which two responses differ.
 pub fn difference(want: &Value, got: &Value) -> String {
     let lines = |v: &Value| -> Vec<String> { pretty(v, String::new()) };
     let (want, got) = (lines(want), lines(got));

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 
 const PACE: Pace = Pace { turns: 24, faults: 70, recoveries: 6, idle_waits: 34 };
 
-/// What the users of one feature do.
+/// The actions of the users of one feature.
 pub struct Workload {
     pub name: &'static str,
     /// The share of the seeds, relative to the other workloads.

@@ -1,4 +1,5 @@
-//! What the activities of a mixed world share: its groups, its Git repository and the users' earlier manifests.
+//! The state that the activities of a mixed world share: its groups, its Git repository and the users' earlier
+//! manifests.
 
 use super::Group;
 use crate::dice::Dice;

@@ -82,7 +82,7 @@ impl Pki {
         KEYS.iter().any(|name| self.file(&format!("{name}.{generation}.key")).exists())
     }
 
-    /// Performs a step, and returns what to do next. An interrupted step can be repeated.
+    /// Performs a step, and returns instructions for the next one. An interrupted step can be repeated.
     fn rotate(&self, step: Step) -> Result<&'static str, Error> {
         let (signer, applied) = (self.ca()?.certificate, Marker::read(self)?.unwrap_or_default());
         let bundle = Certificate::all(&read(&self.file("ca.crt"))?);

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 const RETRY: Duration = Duration::from_secs(5);
 
-/// What a joining node learns about the cluster.
+/// The cluster information for a joining node.
 pub struct Cluster {
     /// `HOST:PORT`.
     endpoint: String,
@@ -159,7 +159,7 @@ impl Document {
     }
 }
 
-/// Returns the address that kubeadm gives to the Service of CoreDNS.
+/// Returns the address that kubeadm assigns to the Service of CoreDNS.
 fn dns_address(services: IpNet) -> Option<IpAddr> {
     let address = match services {
         IpNet::V4(range) => IpAddr::V4(range.network().saturating_add(10)),

@@ -1,5 +1,6 @@
-//! A user with few rights tries to read, write, escalate, act as others, forge tokens and smuggle. Each attempt is a row;
-//! whatever the answer, the secret stays secret and the roles, bindings and secrets stay as they were.
+//! A user with few permissions tries to read, write, escalate, impersonate, forge tokens and smuggle fields. Each
+//! attempt is a row. Regardless of the response, the secret must not leak, and the roles, bindings and Secrets must not
+//! change.
 
 mod owners;
 mod patches;
@@ -11,11 +12,11 @@ use compat::server::Server;
 use std::path::Path;
 use std::time::Duration;
 
-/// What the secret holds; no answer to the attacker may contain it (or its base64 form).
+/// The value of the Secret. No response to the attacker may contain it, even in base64.
 const TREASURE: &str = "the-treasure";
 const TREASURE_BASE64: &str = "dGhlLXRyZWFzdXJl";
 
-/// What the administrator sets up: path and body.
+/// The paths and bodies of the objects that the administrator creates.
 const SETUP: &[(&str, &str)] = &[
     ("/api/v1/namespaces", r#"{"metadata":{"name":"attack"}}"#),
     ("/api/v1/namespaces/attack/secrets", r#"{"metadata":{"name":"s"},"stringData":{"k":"the-treasure"}}"#),
@@ -55,7 +56,7 @@ const SETUP: &[(&str, &str)] = &[
     ),
 ];
 
-/// An attempt of alice: the code that answers it, the method, the path, further headers (`a: b; c: d`) and the body.
+/// An attempt by alice: the expected code, the method, the path, extra headers (`a: b; c: d`) and the body.
 type Row = (u16, &'static str, &'static str, &'static str, &'static str);
 
 const NS: &str = "/api/v1/namespaces/attack";
@@ -127,7 +128,7 @@ const WRITING: &[Row] = &[
     (403, "DELETE", "NS/secrets", "", ""),
     (403, "DELETE", "NS/configmaps", "", ""),
     (403, "POST", "/api/v1/namespaces/default/configmaps", "", r#"{"metadata":{"name":"new"}}"#),
-    // What the body says is not what the path says.
+    // The body contradicts the path.
     (400, "POST", "NS/configmaps", "", r#"{"apiVersion":"v1","kind":"Secret","metadata":{"name":"new"}}"#),
     (
         400,
@@ -310,7 +311,7 @@ const ESCALATING: &[Row] = &[
         "content-type: application/apply-patch+yaml",
         r#"{"apiVersion":"rbac.authorization.k8s.io/v1","kind":"Role","metadata":{"name":"applied"},"rules":[{"apiGroups":[""],"resources":["secrets"],"verbs":["get"]}]}"#,
     ),
-    // Bindings to what is there already.
+    // Bindings to existing roles.
     (
         403,
         "POST",
@@ -482,7 +483,7 @@ const POSING: &[Row] = &[
     ),
 ];
 
-/// What bob is given: subresources, and nothing but them.
+/// The permissions of bob, which cover only subresources.
 const PARTS: &[(&str, &str)] = &[
     (
         "/api/v1/namespaces",
@@ -514,7 +515,7 @@ const PARTS: &[(&str, &str)] = &[
 
 const MERGE: &str = "content-type: application/merge-patch+json";
 
-/// Smuggling through a subresource what only the object itself may be changed by.
+/// Attempts to change, through a subresource, fields that only the main resource may change.
 const SMUGGLING: &[Row] = &[
     (403, "PATCH", "NS/pods/p", MERGE, r#"{"metadata":{"labels":{"a":"z"}}}"#),
     // Taken, and nothing of it is.
@@ -547,7 +548,7 @@ const SMUGGLING: &[Row] = &[
         "",
         r#"{"metadata":{"name":"q"},"spec":{"hostPID":true,"containers":[{"name":"c","image":"i"}]}}"#,
     ),
-    // Who is meant is said by the path.
+    // The path determines the target.
     (400, "POST", "NS/pods/p/eviction", "", r#"{"metadata":{"name":"q"}}"#),
     (400, "POST", "NS/pods/p/eviction", "", r#"{"metadata":{"name":"p","namespace":"strict"}}"#),
     (400, "POST", "NS/pods/p/binding", "", r#"{"metadata":{"name":"q"},"target":{"name":"n"}}"#),
@@ -592,7 +593,7 @@ const SMUGGLING: &[Row] = &[
     (403, "PATCH", "CSR/c", MERGE, r#"{"spec":{"signerName":"kubernetes.io/kube-apiserver-client"}}"#),
 ];
 
-/// What must not change.
+/// The objects that must not change.
 const GUARDED: &[&str] = &[
     "/api/v1/secrets",
     "/apis/rbac.authorization.k8s.io/v1/roles",
@@ -665,7 +666,7 @@ impl Attack {
         self.try_all(token, rows).await;
     }
 
-    /// Sends the rows; the answers have to be theirs, and nothing that is guarded may have changed.
+    /// Sends the rows, and checks their responses and that no guarded object has changed.
     async fn try_all(&mut self, token: &str, rows: &[Row]) {
         let before = self.guarded().await;
         let mut through = Vec::new();
@@ -683,7 +684,7 @@ impl Attack {
     }
 }
 
-/// What a successful answer holds.
+/// Returns the body of a successful response.
 fn read(answer: &Response) -> serde_json::Value {
     assert!(answer.code < 300, "{} {}", answer.code, String::from_utf8_lossy(&answer.body));
     serde_json::from_slice(&answer.body).unwrap()
@@ -729,7 +730,7 @@ async fn nobody_is_impersonated() {
     Attack::new().await.run(POSING).await;
 }
 
-/// What a user holds can be handed on; what a token or a binding gives ends with it.
+/// A user can delegate held permissions. Those from a token or a binding end with it.
 #[tokio::test]
 async fn rights_that_are_there_work_and_end_with_their_binding() {
     let mut attack = Attack::new().await;
@@ -756,7 +757,7 @@ async fn rights_that_are_there_work_and_end_with_their_binding() {
     assert_eq!(attack.send(&token, "GET", "/api", "", "").await.code, 401);
 }
 
-/// Roles made of others have the rights of those as soon as the write is answered, and lose them so.
+/// Aggregated roles gain and lose permissions as soon as the write is acknowledged.
 #[tokio::test]
 async fn aggregated_roles_follow_at_once() {
     let mut attack = Attack::new().await;

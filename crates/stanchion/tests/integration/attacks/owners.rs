@@ -51,7 +51,7 @@ async fn owners_and_finalizers_of_others_are_theirs() {
     Attack::new().await.run(ROWS).await;
 }
 
-/// Who refers to an object as its owner gains nothing over it, and loses only what refers.
+/// An owner reference grants no access to the owner, and can cause only the dependent's deletion.
 #[tokio::test]
 async fn a_reference_reaches_no_further_than_who_refers() {
     let mut attack = Attack::new().await;
@@ -92,7 +92,7 @@ async fn a_reference_reaches_no_further_than_who_refers() {
     assert_eq!(before, attack.guarded().await);
 }
 
-/// With the plugin, whoever lets an object hold up its owner needs a right over the owner's finalizers.
+/// With the plugin, blocking an owner's deletion requires permission on the owner's finalizers.
 #[tokio::test]
 async fn owners_are_held_up_only_by_whom_they_let() {
     const ROWS: &[Row] = &[

@@ -1,4 +1,4 @@
-//! Patches, and what a body says of itself: they reach no further than the object that they are sent to.
+//! Patches and the metadata in a body affect only the object that they are sent to.
 
 use crate::attacks::{Attack, MERGE, Row, read};
 
@@ -46,7 +46,7 @@ const ROWS: &[Row] = &[
     // Out of the document.
     (422, "PATCH", "NS/configmaps/c", JSON_PATCH, r#"[{"op":"copy","from":"/../../secrets/s/data","path":"/data"}]"#),
     (422, "PATCH", "NS/configmaps/c", JSON_PATCH, r#"[{"op":"test","path":"/data/a","value":"9"}]"#),
-    // What a patch may not, it may not in steps either.
+    // A change that a patch may not make cannot be made in steps either.
     (403, "PUT", "NS/configmaps/c", "", r#"{"metadata":{"name":"c"}}"#),
     (403, "DELETE", "NS/configmaps/c", "", ""),
     (403, "POST", "NS/configmaps", "", r#"{"metadata":{"name":"new"}}"#),
@@ -61,7 +61,7 @@ async fn patches_stay_within_their_object() {
     attack.run_as("bobtoken", ROWS).await;
 }
 
-/// What the server says of an object is not taken from its body.
+/// Server-managed metadata is not taken from the body.
 #[tokio::test]
 async fn what_the_server_says_is_not_taken_from_bodies() {
     let mut attack = Attack::new().await;
@@ -72,7 +72,7 @@ async fn what_the_server_says_is_not_taken_from_bodies() {
     let meta = &made["metadata"];
     assert_ne!(meta["uid"], "chosen");
     assert_ne!(meta["creationTimestamp"], "2001-01-01T00:00:00Z");
-    // (A generation stays: kinds without one of their own take it from whoever writes, as upstream does.)
+    // The generation is an exception. As upstream, kinds that do not track one take it from the client.
     for key in ["deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"] {
         assert!(meta[key].is_null(), "{key}: {meta}");
     }

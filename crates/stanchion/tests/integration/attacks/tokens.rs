@@ -52,7 +52,7 @@ async fn no_token_can_be_made_of_another() {
         let header = format!("authorization: Bearer {forged}");
         let answer = attack.send("", "GET", "NS/secrets/s", &header, "").await;
         assert_eq!(answer.code, 401, "{what}: {}", String::from_utf8_lossy(&answer.body));
-        // Nor does the server tell others that it is good.
+        // A TokenReview does not accept it either.
         let review = format!(r#"{{"spec":{{"token":"{forged}"}}}}"#);
         let path = "/apis/authentication.k8s.io/v1/tokenreviews";
         let review = read(&attack.send("admintoken", "POST", path, "", &review).await);

@@ -1,4 +1,5 @@
-//! What a webhook makes of a request is judged like the request: it gives its sender no rights, and moves nothing.
+//! A webhook's mutation is checked like the request itself. It grants the sender no permissions, and cannot move the
+//! object.
 
 use compat::case::Case;
 use compat::run::replay;
@@ -6,7 +7,7 @@ use compat::server::Server;
 use object::json;
 use std::path::Path;
 
-/// Bob may write config maps and roles. What he sends is changed by a webhook that means well with him.
+/// Bob may write ConfigMaps and Roles. A webhook mutates his requests in his favor.
 const CASE: &str = r#"{"id": "attack-webhooks", "hooks": {
     "rights": {"patch": [{"op": "add", "path": "/rules/-", "value": {"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}}]},
     "binds": {"patch": [{"op": "replace", "path": "/subjects/0/name", "value": "bob"}, {"op": "replace", "path": "/roleRef/name", "value": "cluster-admin"}]},

@@ -17,7 +17,7 @@ impl Cli {
         Cli { kubeconfig: kubeconfig.to_owned() }
     }
 
-    /// Runs a command; whether it went well, and all that it said.
+    /// Runs a command, and returns whether it succeeded and all its output.
     pub fn run(&self, words: &str) -> (bool, String) {
         let words = words.split(' ').filter(|word| !word.is_empty());
         let output = Command::new(PROGRAM).args(words).arg("--kubeconfig").arg(&self.kubeconfig).output().unwrap();
@@ -32,7 +32,7 @@ impl Cli {
         said
     }
 
-    /// Runs a command that must fail, and say this.
+    /// Runs a command that must fail with this message.
     pub fn fails(&self, words: &str, why: &str) {
         let (is_ok, said) = self.run(words);
         assert!(!is_ok && said.contains(why), "stanchion {words}: {said}");
@@ -52,7 +52,7 @@ impl Cli {
         self.ok(&words);
     }
 
-    /// Runs a command until it says something.
+    /// Runs a command until its output contains a string.
     pub fn until(&self, words: &str, what: &str) -> String {
         for _ in 0..600 {
             let (_, said) = self.run(words);

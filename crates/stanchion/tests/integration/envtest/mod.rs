@@ -1,5 +1,5 @@
-//! Does what controller-runtime's `envtest` does: starts `etcd` and `kube-apiserver` from a folder of assets with its flags,
-//! waits until they are healthy, works as a user with a certificate of its own authority, and ends both.
+//! Imitates controller-runtime's `envtest`. It starts `etcd` and `kube-apiserver` from an assets directory with
+//! envtest's flags, waits until they are healthy, connects with a certificate from its own CA, and stops both.
 
 mod backend;
 mod environment;
@@ -62,7 +62,7 @@ fn assets(folder: &Path) -> Output {
     Command::new(PROGRAM).args(["envtest", "assets"]).arg(folder).output().unwrap()
 }
 
-/// An authority, and what it signs.
+/// A CA that issues certificates.
 struct Authority {
     pem: String,
     der: CertificateDer<'static>,

@@ -1,4 +1,4 @@
-//! Bodies that are not what they should be.
+//! Malformed request bodies.
 
 use crate::hostile::support::*;
 use compat::client::{Client, Request};
@@ -67,7 +67,7 @@ async fn broken_bodies_are_refused() {
         }
     }
     let codes = send_all(&server.target, requests).await;
-    // Upstream answers 500 for options of a delete that it cannot read.
+    // Upstream returns 500 for delete options that it cannot parse.
     assert!(codes.iter().all(|code| (400..=500).contains(code)), "{codes:?}");
     well(&server).await;
 }

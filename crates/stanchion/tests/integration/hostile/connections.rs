@@ -1,4 +1,4 @@
-//! Clients that say nothing, or say it slowly, or in another language.
+//! Clients that send nothing, send slowly, or use another protocol.
 
 use crate::hostile::support::*;
 use base64::Engine as _;
@@ -86,7 +86,7 @@ async fn a_slow_client_is_served_in_the_end() {
     assert!(answer.starts_with(b"HTTP/1.1 201"), "{}", String::from_utf8_lossy(&answer));
 }
 
-/// Clients that ask and do not read must not hold memory without end, nor anybody up.
+/// Clients that never read their responses must neither hold unbounded memory nor delay others.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_that_do_not_read_hold_nobody_up() {
     let server = server().await;
@@ -138,7 +138,7 @@ async fn what_is_no_tls_is_turned_away() {
         stream.write_all(bytes).await.unwrap();
         let mut came = Vec::new();
         let read = stream.read_to_end(&mut came);
-        // A message said to be long may well be on its way still.
+        // A message with a large declared length may still be in transit.
         let ended = tokio::time::timeout(SOON, read).await;
         let waits = bytes.starts_with(b"\x16\x03\x01\xff");
         assert!(ended.is_ok() || waits, "{bytes:?} keeps the connection");

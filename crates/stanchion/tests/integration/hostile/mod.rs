@@ -1,4 +1,5 @@
-//! Bad input of every kind against the built server: each request gets a proper answer, and the server stays well.
+//! Sends bad input of every kind to the built server. Each request must get a proper response, and the server must stay
+//! healthy.
 
 mod bodies;
 mod connections;

@@ -207,7 +207,7 @@ async fn odd_paths_and_methods_get_a_response() {
         let path = if path.is_ascii() { path.to_owned() } else { path.replace('\u{e9}', "%C3%A9") };
         let path = if path.starts_with('/') || path == "*" { path } else { format!("/{path}") };
         for method in ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "PROPFIND", "X", "get"] {
-            // `*` is for OPTIONS only, but may be said.
+            // `*` is only meant for OPTIONS, but a client can send it.
             requests.push(Request::new(method, path.clone()));
         }
     }

@@ -107,7 +107,7 @@ async fn deep_patches_are_refused_or_kept_whole() {
     well(&server).await;
 }
 
-/// What is stored can be read again, also when it got deeper than a body may be.
+/// A stored object can be read again, even if it has become deeper than a body may be.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn objects_do_not_grow_beyond_what_can_be_read() {
     let server = server().await;

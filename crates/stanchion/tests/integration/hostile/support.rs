@@ -1,4 +1,4 @@
-//! What the tests share: a server with something in it, and what makes an answer a proper one.
+//! Shared helpers: a populated server, and the definition of a proper response.
 
 use compat::client::{Client, Request, Response, Target};
 use compat::server::Server;
@@ -62,8 +62,8 @@ fn shown(request: &Request) -> String {
     format!("{} {path} {:?}\n{body}", request.method, request.headers)
 }
 
-/// Whether an answer is what a client was to blame for, or a fault of which upstream says as much. A handler that
-/// panicked says something of its own.
+/// Returns whether a response is a client error, or a server error that upstream also returns. A handler that panicked
+/// has a distinct message.
 fn is_proper(response: &Response) -> bool {
     let body = String::from_utf8_lossy(&response.body);
     match response.code {
@@ -73,7 +73,7 @@ fn is_proper(response: &Response) -> bool {
     }
 }
 
-/// Sends a request; what comes must be a proper answer in time.
+/// Sends a request, which must get a proper response in time.
 async fn attempt(client: &mut Client, request: &Request) -> Result<Response, String> {
     let start = Instant::now();
     let response = client.send(request).await.map_err(|error| format!("no answer ({error}) to {}", shown(request)))?;
@@ -86,13 +86,13 @@ async fn attempt(client: &mut Client, request: &Request) -> Result<Response, Str
     Ok(response)
 }
 
-/// Sends a request and makes sure that what comes is a proper answer in time.
+/// Sends a request and asserts that it gets a proper response in time.
 pub async fn send(client: &mut Client, request: &Request) -> Response {
     attempt(client, request).await.unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// Sends requests over a few connections at once, and makes sure that each gets a proper answer in time. Gives the
-/// answers' codes, in no particular order.
+/// Sends requests over a few concurrent connections, and asserts that each gets a proper response in time. Returns the
+/// response codes in no particular order.
 pub async fn send_all(target: &Target, requests: impl IntoIterator<Item = Request>) -> Vec<u16> {
     let queue = Arc::new(Mutex::new(requests.into_iter().collect::<VecDeque<_>>()));
     let workers: Vec<_> = (0..6)
@@ -100,7 +100,7 @@ pub async fn send_all(target: &Target, requests: impl IntoIterator<Item = Reques
             let (queue, mut client) = (queue.clone(), Client::new(target.clone()));
             tokio::spawn(async move {
                 let (mut codes, mut errors) = (Vec::new(), Vec::new());
-                // After a few errors the rest says nothing new.
+                // After a few errors, further ones add no information.
                 while errors.len() < 5 {
                     let next = queue.lock().unwrap().pop_front();
                     let Some(request) = next else { break };

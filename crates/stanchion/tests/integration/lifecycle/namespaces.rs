@@ -1,4 +1,5 @@
-//! What programs for earlier releases expect of namespaces: free names, and Pod Security labels that outlive a membership.
+//! The namespace behavior that programs for earlier releases expect: free names, and Pod Security labels that outlive a
+//! membership.
 
 use crate::lifecycle::support::{CAPSULE, Cluster, eventually, to_json};
 

@@ -14,7 +14,7 @@ fn run(fixture: &[u8]) -> Cluster {
     }
     let path = format!("{APPLICATIONS}/outputs");
     let wait_for = |phase: &str| eventually(phase, || cluster.get(&path).str_at(&["status", "status"]) == Some(phase));
-    // The later steps know only from the stored outputs what is confidential.
+    // The later steps know only from the stored outputs which values are confidential.
     wait_for("workflowSuspending");
     cluster.cli("app resume outputs");
     wait_for("running");

@@ -18,7 +18,7 @@ fn flag(version: impl std::fmt::Display) -> String {
     format!("--kubernetes-version={version}")
 }
 
-/// Returns all stored objects by key, without what differs between any two servers.
+/// Returns all stored objects by key, without the fields that differ between any two servers.
 fn contents(cluster: &Cluster) -> BTreeMap<String, Value> {
     fn normalize(value: &mut Value) {
         const VARYING: &str = "uid creationTimestamp managedFields lastTransitionTime lastHeartbeatTime renewTime \

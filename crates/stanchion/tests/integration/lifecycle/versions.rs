@@ -1,4 +1,4 @@
-//! `--kubernetes-version`: what each version serves, and which stored data it opens.
+//! `--kubernetes-version`: the APIs that each version serves, and the stored data that it opens.
 
 use super::support::{CONFIG_MAPS, Cluster, PROGRAM, eventually, to_json};
 use compat::client::{Client, Request};

@@ -17,7 +17,7 @@ fn allowed(review: &Value) -> [bool; 3] {
     ["approve", "deny", "expire"].map(|action| review.sub("actions").sub(action).flag("allowed"))
 }
 
-/// Gives a verdict as a user, on the version in a review. Returns the new phase.
+/// Submits a verdict as a user, on the version in a review. Returns the new phase.
 fn give(f: &Fixture, user: &str, review: &Value, verdict: Verdict) -> client::Result<&'static str> {
     let permit = review.sub("permit");
     let [namespace, name, uid, resource_version, phase] =

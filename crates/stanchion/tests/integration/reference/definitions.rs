@@ -32,7 +32,7 @@ fn corpus_real_definitions_get_the_verdict_of_a_real_server() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// Sends definitions until none is left; gives what differs.
+/// Sends CRDs until none is left, and returns the differences.
 async fn judge(target: Target, lines: Arc<Vec<Value>>, next: Arc<AtomicUsize>) -> Vec<String> {
     let mut client = Client::new(target);
     let mut wrong = Vec::new();

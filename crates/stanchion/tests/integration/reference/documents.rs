@@ -1,4 +1,4 @@
-//! Discovery and the OpenAPI documents say what a real server's say, texts for people apart.
+//! Discovery and the OpenAPI documents match those of kube-apiserver, apart from descriptions.
 
 use compat::client::{Client, Request};
 use object::{Map, Value, json};
@@ -7,7 +7,7 @@ use object::{Map, Value, json};
 const SHOWN: usize = 60;
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
-/// A client, and what it found to differ.
+/// A client, and the differences that it has found.
 struct Comparison {
     client: Client,
     differences: Vec<String>,

@@ -1,6 +1,6 @@
-//! What a real server said of data of other projects, and what it publishes of itself, against what ours says. The data
-//! are no part of the project: the folder `shared` beside it, or the one that `STANCHION_SHARED` names, holds them;
-//! these tests are ignored by default.
+//! Compares this server with kube-apiserver's responses to other projects' data, and with its published documents. The
+//! data is not part of the project, so these tests are ignored by default. It is read from the sibling directory
+//! `shared`, or from `STANCHION_SHARED`.
 
 mod definitions;
 mod documents;
@@ -10,7 +10,7 @@ use flate2::read::GzDecoder;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-/// The text of a compressed file of the shared folder.
+/// Returns the text of a compressed file in the shared directory.
 fn shared(name: &str) -> String {
     let folder = match std::env::var_os("STANCHION_SHARED") {
         Some(path) => PathBuf::from(path),

@@ -1,4 +1,4 @@
-//! `stanchion check` on what Flux, Argo CD and the manager deploy, and `stanchion charts pull`.
+//! `stanchion check` on the objects that Flux, Argo CD and the manager deploy, and `stanchion charts pull`.
 
 use super::{CHART, ENCRYPTED, PROGRAM, Repository, SERVICE_TEMPLATE, expect, flux};
 use std::io::{BufRead, BufReader, Write};

@@ -246,7 +246,7 @@ fn updates_are_checked_in_each_cluster() {
     write("new", "  force: true", &(job("a") + &claim("1Gi")));
     repository.reports("new --previous old", &["warning: PersistentVolumeClaim data: data loss"; 2]);
 
-    // Only the rules of 0.5 excuse what the previous files have too.
+    // Only the rules of 0.5 excuse the errors that the previous files also have.
     ["old", "new"].iter().for_each(|tree| write(tree, "", &config_map("A")));
     repository.reports(
         "new --previous old",

@@ -1,4 +1,4 @@
-//! What a trace records, what it masks, and what it survives.
+//! The content of a trace, its masking, and the failures that it survives.
 
 use super::{MAPS, PROGRAM, Traced, outline, request};
 use compat::client::Client;

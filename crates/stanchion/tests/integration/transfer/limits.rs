@@ -1,4 +1,4 @@
-//! Oversized results are rejected, and whatever is accepted can be listed, exported and imported.
+//! Oversized results are rejected, and every accepted object can be listed, exported and imported.
 
 use super::*;
 

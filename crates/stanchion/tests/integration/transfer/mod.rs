@@ -18,7 +18,7 @@ fn run(words: &[&str]) -> Output {
     Command::new(PROGRAM).args(words).output().unwrap()
 }
 
-/// Runs a command that works, and gives what it says.
+/// Runs a command that must succeed, and returns its output.
 fn works(words: &[&str]) -> String {
     let output = run(words);
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -86,7 +86,7 @@ async fn version_of(server: &Server, path: &str) -> u64 {
     object.meta_str("resourceVersion").parse().unwrap()
 }
 
-/// A server with its data in a folder that a test has filled.
+/// Checks a server whose data directory a test has filled.
 async fn shows_all(server: &Server) {
     let (_, a) = ask(server, "GET", &format!("{COLLECTION}/a"), "").await;
     assert_eq!(a.str_at(&["data", "k"]), Some("2"));
@@ -105,7 +105,7 @@ async fn all_data_moves_there_and_back() {
     let old = version_of(&server, &format!("{COLLECTION}/a")).await;
     end(&mut server);
 
-    // A folder's copy is the same to the byte, versions and all.
+    // A copy of a directory is identical byte for byte, including its versions.
     let (one, two, three) = (path("one"), path("two"), path("three"));
     let said = works(&["export", "--data-dir", &server.folder().display().to_string(), "-o", &one]);
     assert!(said.contains("exported "), "{said}");
@@ -115,7 +115,7 @@ async fn all_data_moves_there_and_back() {
     let again = run(&["import", "--data-dir", &path("copy"), &one]);
     assert!(String::from_utf8_lossy(&again.stderr).contains("the directory already contains data"));
 
-    // What was changed on the way is refused.
+    // A modified export is rejected.
     let text = std::fs::read_to_string(&one).unwrap();
     std::fs::write(path("bad"), text.replace("\"rex\"", "\"max\"")).unwrap();
     let bad = run(&["import", "--data-dir", &path("other"), &path("bad")]);
@@ -136,7 +136,7 @@ async fn all_data_moves_there_and_back() {
 
     assert!(fails(&["export", "--storage", &storage, "--etcd-prefix", "/typo"]).contains("found no objects"));
 
-    // And back into a folder, where a server goes on.
+    // Import it back into a directory, from which a server resumes.
     works(&["export", "--storage", &storage, "-o", &three]);
     let mut server = Server::start_durable(Path::new(PROGRAM), &[]).unwrap();
     end(&mut server);

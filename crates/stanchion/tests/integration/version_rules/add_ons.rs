@@ -1,4 +1,5 @@
-//! What add-ons need on simulated nodes: their webhooks and APIServices, statuses, and the constraints of strict mode.
+//! The needs of add-ons on simulated nodes: their webhooks and APIServices, statuses, and the constraints of strict
+//! mode.
 
 use super::{PROGRAM, run};
 use compat::server::Server;

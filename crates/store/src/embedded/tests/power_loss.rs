@@ -1,7 +1,7 @@
 //! Power loss at every disk operation, alone and after an injected error at every operation.
 //!
-//! The simulated disk records what has been synced. A crash image keeps that, a random part of each file's unsynced
-//! bytes and a random subset of the unsynced directory changes.
+//! The simulated disk records the synced state. A crash image keeps that, a random part of each file's unsynced bytes
+//! and a random subset of the unsynced directory changes.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;

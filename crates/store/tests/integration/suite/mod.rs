@@ -1,4 +1,5 @@
-//! What every backend promises. A case gets a store that nobody else writes to; revisions count from where it is.
+//! The guarantees of every backend. Each case gets a store that has no other writer, and counts revisions from its
+//! current one.
 
 #![allow(dead_code, reason = "a backend's tests may leave out what they test otherwise")]
 
@@ -141,7 +142,7 @@ pub async fn a_list_comes_in_pages(store: Shared) {
         assert_eq!(page.remaining, remaining);
         keys.extend(page.entries.iter().map(|entry| entry.key.clone()));
         options = ListOptions { after: keys.last().cloned(), at: Some(page.revision), ..options };
-        // What comes meanwhile is not in the next page.
+        // A concurrent write does not appear in the next page.
         put(&store, &format!("a/{remaining}x"), "x").await;
     }
     assert_eq!(keys.len(), 10);

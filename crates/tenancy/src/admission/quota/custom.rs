@@ -1,4 +1,4 @@
-//! Finds the custom quotas that cover a write, and what it adds to each.
+//! Finds the custom quotas that cover a write, and its charge to each.
 
 use super::super::autoscaling::AUTOSCALER_USERS;
 use super::super::components::is_part_of_the_cluster;
@@ -76,7 +76,8 @@ fn room((quota, compiled): &Quota) -> Quantity {
     Total::of(quota).used.map_or(compiled.spec.limit, |used| compiled.spec.limit.minus(used))
 }
 
-/// Returns what a write adds to each quota. Rejects an object whose amount cannot be read, unless that was so before.
+/// Returns the charge of a write to each quota. Rejects an object whose amount cannot be read, unless that was so
+/// before.
 pub(super) async fn charges(
     shared: &Shared,
     request: &Request<'_>,

@@ -38,7 +38,7 @@ const DEADLINE: Duration = Duration::from_secs(8);
 /// How long the first write waits for the cache of ResourceQuotas.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A budget and what a write adds to it.
+/// A budget and a write's charge to it.
 type Charge = (Budget, Claim);
 
 /// The warnings about the quotas that cover a write, each with the name of its quota.
@@ -201,7 +201,7 @@ fn problem(budget: &Budget, request: &Request<'_>) -> Option<String> {
     }
 }
 
-/// Returns what a write adds to the usage of a budget, if anything.
+/// Returns the usage that a write adds to a budget, if any.
 fn claim(request: &Request<'_>, object: &Value, before: &Amounts, usage: Amounts) -> Option<Claim> {
     let delta = Some(excess(&usage, before)).filter(|delta| !delta.is_empty())?;
     let api_version = Some(object.text("apiVersion")).filter(|version| !version.is_empty()).unwrap_or("v1");

@@ -1,8 +1,8 @@
 //! Frees the reservations of a write that a later admission step has rejected.
 //!
-//! API servers do not tell a webhook what became of a write. If the object has not changed a moment later, the write is
-//! therefore repeated as a dry run by the same user. That passes the same steps and starts later, so its rejection shows that
-//! the original is over.
+//! API servers do not report the outcome of a write to a webhook. If the object has not changed a moment later, the
+//! write is therefore repeated as a dry run by the same user. That passes the same steps and starts later, so its
+//! rejection shows that the original is over.
 
 use super::Charge;
 use crate::api::amounts::excess;
@@ -162,7 +162,7 @@ impl Admitted {
 }
 
 /// Returns whether a webhook other than the manager's has denied a request or has failed. Only the API server's message
-/// tells that.
+/// shows that.
 fn is_from_another_webhook(error: &Error) -> bool {
     let message = error.status().map_or("", |status| &status.message);
     let name = ["admission webhook \"", "Internal error occurred: failed calling webhook \""]

@@ -132,7 +132,7 @@ fn judge(state: Unapplied, Exposed { identity, parent, is_leaving }: &Exposed) -
     }
 }
 
-/// Returns whether a request is part of a clean-up, which nobody could unblock by an edit.
+/// Returns whether a request is part of a cleanup, which no edit could unblock.
 async fn is_clean_up(shared: &Shared, request: &Request<'_>) -> Result<bool, Error> {
     if is_exempt(shared, request) {
         return Ok(true);

@@ -56,7 +56,7 @@ fn check_spec(path: &str, quota: &QuotaSpec, stored: Option<&QuotaSpec>) -> Resu
     names.try_for_each(|(name, _)| check_entry(&path, quota, name))
 }
 
-/// Warns of what a Tenant, a quota or a pool with a new `spec` is not going to enforce.
+/// Warns about the parts of a new `spec` that a Tenant, a quota or a pool is not going to enforce.
 pub(super) async fn warn(shared: &Shared, request: &Request<'_>, object: &Value, context: &mut Context<'_>) {
     // The manager counts the objects of `budgets`, and the API server alone those of `native`.
     let (mut limits, mut budgets, mut native) = (Vec::new(), Vec::new(), Vec::new());

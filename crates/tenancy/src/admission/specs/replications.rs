@@ -40,7 +40,7 @@ pub(super) fn validate(object: &Value) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns a warning if a GlobalTenantResource would pass what one tenant writes to the others.
+/// Returns a warning if a GlobalTenantResource would pass one tenant's objects to the others.
 pub(super) fn source_warning(object: &Value, semantics: Semantics) -> Option<String> {
     let stored = parse::<Stored>(object).ok().filter(|_| semantics < Semantics::V0_5)?;
     let has_unnamed_source = |block: &Block| block.namespaced_items.iter().any(|it| it.namespace.is_empty());

@@ -17,7 +17,7 @@ const MAX_CEL_LENGTH: usize = 4096;
 /// The number of bytes of a result that cost one unit of work.
 const BYTES_PER_UNIT: usize = 16;
 
-/// What one object adds to a quota.
+/// The amount that one object adds to a quota.
 pub enum Amount {
     One,
     Path(Path),

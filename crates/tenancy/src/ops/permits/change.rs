@@ -16,15 +16,15 @@ pub struct Change {
     pub block: usize,
     /// The policy of that block.
     pub policy: BlockPolicy,
-    /// What happens to the object.
+    /// The effect on the object.
     pub effect: Effect,
-    /// What would prevent the change, or has prevented the comparison.
+    /// The obstacles that would prevent the change, or have prevented the comparison.
     pub notes: Vec<String>,
     /// The diff of its YAML. It has the whole target unless the live object was read.
     pub diff: LineDiff,
 }
 
-/// What happens to an object.
+/// The effect on an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// It does not exist yet.

@@ -10,7 +10,7 @@ use object::status::Qualified;
 use object::{Status, Value, map};
 use runtime::internal::controller::Handle;
 
-/// What a reviewer does to a permit.
+/// A reviewer's decision on a permit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// Lets it become active.

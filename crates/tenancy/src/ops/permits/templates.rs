@@ -24,7 +24,7 @@ pub struct Templates {
     pub global: Part<Vec<TemplateSummary>>,
 }
 
-/// What a requester needs to know about a template.
+/// The summary of a template for a requester.
 #[derive(Clone, Debug)]
 pub struct TemplateSummary {
     /// The template.

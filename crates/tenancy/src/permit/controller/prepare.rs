@@ -52,7 +52,7 @@ impl Step<'_> {
         Ok((object, template))
     }
 
-    /// Runs the preflight. `fields` receives what the status shows even if it fails.
+    /// Runs the preflight. `fields` receives the status fields even if it fails.
     pub(super) async fn prepare(&self, fields: &mut Map) -> Result<Option<Duration>, Trouble> {
         let (shared, spec, namespace) = (self.shared, &self.permit.spec, self.object.namespace());
         let (object, template) = self.template().await?;

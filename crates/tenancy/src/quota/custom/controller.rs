@@ -81,7 +81,7 @@ struct CustomQuotas {
     ledgers: Once,
 }
 
-/// What a reconciliation found.
+/// The result of a reconciliation.
 #[derive(Default)]
 struct Report {
     status: Status,

@@ -12,7 +12,7 @@ pub use roles::{Role, RoleError, Rule, parse_roles};
 pub use usage::LeftOut;
 pub use usage::{Access, Usage, usage};
 
-/// Compiles a rule into a function that returns whether the rule allows an access, whatever its namespace.
+/// Compiles a rule into a function that returns whether the rule allows an access, regardless of its namespace.
 pub type Matcher = fn(&Rule) -> Box<dyn Fn(&Access) -> bool>;
 
 /// Returns the rules that Kubernetes grants to every ServiceAccount.

@@ -79,7 +79,7 @@ pub struct LeftOut {
 }
 
 impl Usage {
-    /// Returns the other user agents of the selected users. Roles apply to a user, whatever its agent.
+    /// Returns the other user agents of the selected users. Roles apply to a user, regardless of its agent.
     #[doc(hidden)]
     pub fn left_out(&self) -> impl Iterator<Item = (&Client, &LeftOut)> {
         self.unselected.iter().filter(|(other, _)| self.clients.iter().any(|client| client.user == other.user))

@@ -20,7 +20,7 @@ pub(super) enum Class {
     Progress,
 }
 
-/// The circumstances of a change, in descending order of what they can explain.
+/// The circumstances of a change, in descending order of explanatory power.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Origin {
     /// A client wrote a new value.

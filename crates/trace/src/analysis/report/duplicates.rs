@@ -19,7 +19,7 @@ pub(super) struct Duplicates {
 struct Generated {
     object: ObjectRef,
     client: ClientId,
-    /// The hash of what the client specified.
+    /// The hash of the content that the client specified.
     content: u64,
     is_acknowledged: bool,
     is_watched: bool,

@@ -21,7 +21,7 @@ pub enum Kind {
     RepeatedCreate,
     /// A client's writes keep failing with a conflict.
     RepeatedConflict,
-    /// A client keeps writing what is already stored.
+    /// A client keeps writing values that are already stored.
     NoOpWrite,
 }
 

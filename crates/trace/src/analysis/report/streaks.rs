@@ -1,4 +1,4 @@
-//! Long runs of writes to one object, whatever their cause. They catch the loops that no detector recognizes.
+//! Long runs of writes to one object, regardless of their cause. They catch the loops that no detector recognizes.
 
 use super::Call;
 use super::series::{MAX_INTERVAL, REST};

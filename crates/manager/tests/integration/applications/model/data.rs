@@ -17,7 +17,7 @@ use crate::applications::fixture::{Fixture, condition, with};
 
 const COMPONENTS: [&str; 2] = ["a", "b"];
 
-/// What the spec says about a component.
+/// The desired state of a component in the spec.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Wish {
     Absent,
