@@ -36,7 +36,7 @@ impl Etcd {
     ///
     /// If etcd is not on `PATH`, so that no test passes without it.
     pub fn start_with(scheme: &str, flags: &[&str]) -> Option<Self> {
-        let program = find().expect("etcd must be on PATH (Debian package: etcd-server)");
+        let program = which::which("etcd").expect("etcd must be on PATH (Debian package: etcd-server)");
         let folder = tempfile::tempdir().ok()?;
         let (endpoint, peer) = (format!("127.0.0.1:{}", free_port()), format!("http://127.0.0.1:{}", free_port()));
         let client = format!("{scheme}://{endpoint}");
@@ -84,11 +84,6 @@ impl Drop for Etcd {
     fn drop(&mut self) {
         self.kill();
     }
-}
-
-fn find() -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).map(|folder| folder.join("etcd")).find(|file| file.is_file())
 }
 
 fn spawn(program: &PathBuf, flags: &[String]) -> Option<Child> {

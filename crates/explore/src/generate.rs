@@ -6,8 +6,10 @@
 use crate::edit::{Edit, to_json};
 use crate::scenario::Manifest;
 use crate::state::{items, text};
+use fnv::FnvHasher;
 use regex::Regex;
 use serde_json::{Map, Value, json};
+use std::hash::Hasher;
 
 /// The depth below which fields are not visited.
 const MAX_DEPTH: usize = 12;
@@ -203,10 +205,11 @@ impl Walk {
 
     /// Hashes a text with the seed. The result is the same on every platform and in every release.
     fn random(&self, text: &str) -> u64 {
-        let bytes = self.seed.to_le_bytes().into_iter().chain(text.bytes());
-        // FNV-1a, whose high bits are the better mixed.
-        bytes.fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
-            >> 16
+        let mut hasher = FnvHasher::default();
+        hasher.write(&self.seed.to_le_bytes());
+        hasher.write(text.as_bytes());
+        // The high bits of FNV-1a are better mixed.
+        hasher.finish() >> 16
     }
 }
 

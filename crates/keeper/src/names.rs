@@ -4,6 +4,8 @@
 //! functions of `plan`, `tracking` and `managed` take no parameter that could supply other names.
 
 use compact_str::CompactString;
+use fnv::FnvHasher;
+use std::hash::Hasher;
 
 /// Label: the family that created the object.
 pub const CREATED_BY: &str = "projectcapsule.dev/created-by";
@@ -158,11 +160,13 @@ pub(crate) fn is_manager_for(manager: &str, namespace: &str, tenant: &str) -> bo
     place().is_some_and(|place| place.split_once('/') == Some((namespace, tenant)) || place == hash(namespace, tenant))
 }
 
-/// FNV-1a (64 bits) of two texts with a NUL between, in base 36.
+/// Returns the 64-bit FNV-1a hash of two strings with a NUL between them, in base 36.
 fn hash(first: &str, second: &str) -> CompactString {
-    let bytes = first.bytes().chain([0]).chain(second.bytes());
-    let mut hash = bytes
-        .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3));
+    let mut hasher = FnvHasher::default();
+    hasher.write(first.as_bytes());
+    hasher.write_u8(0);
+    hasher.write(second.as_bytes());
+    let mut hash = hasher.finish();
     let mut digits = Vec::new();
     loop {
         let digit = u8::try_from(hash % 36).unwrap_or_default();

@@ -40,6 +40,7 @@ pub mod url;
 mod value;
 mod version;
 pub mod webhook;
+mod wildcard;
 pub mod yaml;
 
 pub use members::Map;
@@ -73,5 +74,10 @@ pub mod internal {
     /// The Kubernetes version of this process, its feature gates and its behaviors.
     pub mod version {
         pub use crate::version::*;
+    }
+
+    /// Patterns in which only `*` is special.
+    pub mod wildcard {
+        pub use crate::wildcard::matches;
     }
 }

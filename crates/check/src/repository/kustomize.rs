@@ -26,7 +26,7 @@ const RENDERED: &str = "stanchion-rendered.yaml";
 
 /// Returns the user's kustomize, or else kubectl, which contains it.
 pub(super) fn program() -> Option<PathBuf> {
-    process::find("kustomize").or_else(|| process::find("kubectl"))
+    which::which("kustomize").or_else(|_| which::which("kubectl")).ok()
 }
 
 /// Builds `directory`. `place` is the kustomization or the Flux object that findings about the whole build point to.

@@ -2,8 +2,6 @@
 
 use std::fs::File;
 use std::io::{self, Read, Seek};
-use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
@@ -40,13 +38,6 @@ impl RunError {
     pub fn needs_network(&self) -> bool {
         matches!(self, RunError::Failed(message) if message.contains("proxyconnect"))
     }
-}
-
-/// Looks for an executable file on `PATH`.
-pub(super) fn find(name: &str) -> Option<PathBuf> {
-    let is_executable =
-        |path: &PathBuf| path.metadata().is_ok_and(|m| m.is_file() && m.permissions().mode() & 0o111 != 0);
-    std::env::split_paths(&std::env::var_os("PATH")?).map(|directory| directory.join(name)).find(is_executable)
 }
 
 /// Makes Git, and HTTP requests to other hosts, fail in a Go program.

@@ -53,7 +53,7 @@ pub fn pull(
     report: impl Fn(&RemoteChart, Pulled) + Sync,
 ) -> Result<Vec<Finding>, PullError> {
     let cache = sources.cache.as_deref().ok_or(PullError::NoCache)?;
-    let helm = process::find("helm").ok_or(PullError::NoHelm)?;
+    let helm = which::which("helm").map_err(|_| PullError::NoHelm)?;
     let listed = process::run(Command::new(&helm).args(["repo", "list", "--output=json"]), sources.timeout);
     let repositories = listed.ok().and_then(|output| json::parse(&output).ok()).unwrap_or_default();
     let (puller, mut seen) = (Puller { sources, options, helm, repositories }, BTreeSet::new());

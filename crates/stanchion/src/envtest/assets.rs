@@ -2,7 +2,7 @@
 
 use super::PROGRAMS;
 use object::internal::version::{UnsupportedVersion, Version};
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
@@ -76,11 +76,9 @@ fn link(target: &Path, path: &Path) -> Result<(), AssetsError> {
 
 /// Returns the absolute path of the first executable kubectl on the PATH outside the assets directory.
 fn find_kubectl(assets: &Path) -> Option<PathBuf> {
-    let is_executable =
-        |path: &PathBuf| path.metadata().is_ok_and(|m| m.is_file() && m.permissions().mode() & 0o111 != 0);
-    env::split_paths(&env::var_os("PATH")?)
-        .filter_map(|directory| directory.canonicalize().ok())
-        .filter(|directory| directory != assets)
-        .map(|directory| directory.join("kubectl"))
-        .find(is_executable)
+    let directory = which::which_all("kubectl")
+        .ok()?
+        .filter_map(|path| path.parent()?.canonicalize().ok())
+        .find(|directory| directory != assets)?;
+    Some(directory.join("kubectl"))
 }

@@ -164,14 +164,6 @@ fn alternatives<const N: usize>(parts: [Option<String>; N]) -> String {
     parts.into_iter().flatten().collect::<Vec<_>>().join(" or ")
 }
 
-/// Returns whether a pattern in which `*` stands for any text matches a value.
-pub fn glob(pattern: &str, value: &str) -> bool {
-    let Some((prefix, rest)) = pattern.split_once('*') else { return pattern == value };
-    let (middle, suffix) = rest.rsplit_once('*').unwrap_or(("", rest));
-    let inner = value.strip_prefix(prefix).and_then(|value| value.strip_suffix(suffix));
-    inner.and_then(|inner| middle.split('*').try_fold(inner, |text, part| Some(text.split_once(part)?.1))).is_some()
-}
-
 /// Compiles the key pattern of a metadata rule: an anchored expression in which a bare `*` stands for any text.
 pub fn key_pattern(key: &str) -> Result<Regexp, String> {
     regex(&format!("^(?:{})$", key.trim().replace(".*", "*").replace('*', ".*")))
@@ -190,7 +182,7 @@ mod tests {
             ("a*a", "a", false),
             ("a", "ab", false),
         ] {
-            assert_eq!(glob(pattern, value), expected, "{pattern} {value}");
+            assert_eq!(object::internal::wildcard::matches(pattern, value), expected, "{pattern} {value}");
             assert_eq!(key_pattern(pattern).unwrap().is_match(value), expected, "{pattern} {value}");
         }
     }

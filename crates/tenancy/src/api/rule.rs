@@ -1,11 +1,12 @@
 //! A Tenant's `rules`.
 
-use super::matching::{Matcher, Selector, glob};
+use super::matching::{Matcher, Selector};
 use super::metadata::{Field, Metadata, entries};
 use super::subject::Subject;
 use super::tenant::Binding;
 use kinds::read::{Read, list_mut};
 use object::Value;
+use object::internal::wildcard;
 use runtime::internal::typed::{self, Invalid, Raw};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -215,12 +216,15 @@ impl MetadataRule {
 
 /// Returns whether an entry of `apiGroups` and one of `kinds` match a kind. Wildcards do not match Namespace.
 pub fn targets(api_group: &str, pattern: &str, (group, version, kind): GroupVersionKind<'_>) -> bool {
-    let is_kind = if group.is_empty() && kind == NAMESPACE.2 { pattern == kind } else { glob(pattern, kind) };
+    let is_kind =
+        if group.is_empty() && kind == NAMESPACE.2 { pattern == kind } else { wildcard::matches(pattern, kind) };
     is_kind
         && match api_group {
             "v1" => group.is_empty(),
-            _ if api_group.contains('/') => !group.is_empty() && glob(api_group, &format!("{group}/{version}")),
-            _ => glob(api_group, group),
+            _ if api_group.contains('/') => {
+                !group.is_empty() && wildcard::matches(api_group, &format!("{group}/{version}"))
+            }
+            _ => wildcard::matches(api_group, group),
         }
 }
 

@@ -10,9 +10,11 @@ use crate::api::subject::{RBAC, RbacSubject, Subject};
 use crate::api::tenant::Tenant;
 use crate::generated::Generated;
 use crate::index::TENANT_LABEL;
+use fnv::FnvHasher;
 use object::{Value, map};
 use runtime::internal::typed;
 use std::collections::BTreeMap;
+use std::hash::Hasher;
 
 /// Returns the RoleBindings of one namespace.
 pub fn desired(generated: &Generated, tenant: &Tenant, namespace: &Value, access: &Access) -> Vec<Value> {
@@ -79,5 +81,7 @@ fn hash(role: &str, subjects: &[RbacSubject]) -> String {
 
 /// Computes the 64-bit FNV-1a hash.
 pub(super) fn fnv(bytes: impl Iterator<Item = u8>) -> u64 {
-    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
+    let mut hasher = FnvHasher::default();
+    bytes.for_each(|byte| hasher.write_u8(byte));
+    hasher.finish()
 }

@@ -4,9 +4,11 @@ use super::rule::{Rule, rules_of};
 use crate::auth::UserInfo;
 use crate::auth::authorize::{Attributes, Decision, Reason};
 use arc_swap::ArcSwapOption;
+use fnv::FnvHasher;
 use object::{Value, go};
 use std::collections::{HashMap, HashSet};
 use std::fmt;
+use std::hash::Hasher;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -98,12 +100,11 @@ impl Marks {
     }
 }
 
-/// One of the lowest `count` bits, by a text (FNV-1a).
+/// Returns one of the lowest `count` bits, selected by the hash of a string.
 fn bit(text: &str, count: u64) -> u64 {
-    let hash = text
-        .bytes()
-        .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3));
-    1 << ((hash >> 32) % count)
+    let mut hasher = FnvHasher::default();
+    hasher.write(text.as_bytes());
+    1 << ((hasher.finish() >> 32) % count)
 }
 
 #[derive(Debug)]

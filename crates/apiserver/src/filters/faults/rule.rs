@@ -2,6 +2,7 @@
 
 use crate::api::request::{RequestInfo, Verb};
 use crate::filters::Origin;
+use object::internal::wildcard;
 use parking_lot::Mutex;
 use std::time::Duration;
 use trace::record::{Fault, FaultKind};
@@ -60,7 +61,9 @@ impl Selector {
             let (qualified, subresource) = pattern.split_once('/').unwrap_or((pattern, ""));
             let (resource, group) = qualified.split_once('.').unwrap_or((qualified, "*"));
             pattern == "*"
-                || glob(resource, &info.resource) && glob(group, &info.group) && glob(subresource, &info.subresource)
+                || wildcard::matches(resource, &info.resource)
+                    && wildcard::matches(group, &info.group)
+                    && wildcard::matches(subresource, &info.subresource)
         };
         self.paths.is_empty()
             && self.verbs.contains(&info.verb)
@@ -71,20 +74,12 @@ impl Selector {
 
     fn selects_path(&self, path: &str) -> bool {
         let health = HEALTH_PATHS.into_iter().find(|health| path.starts_with(health)).unwrap_or_default();
-        self.paths.iter().any(|pattern| pattern.starts_with(health) && glob(pattern, path))
+        self.paths.iter().any(|pattern| pattern.starts_with(health) && wildcard::matches(pattern, path))
     }
 }
 
 fn allows(patterns: &[String], text: &str) -> bool {
-    patterns.is_empty() || patterns.iter().any(|pattern| glob(pattern, text))
-}
-
-/// Matches a pattern in which `*` stands for any text.
-fn glob(pattern: &str, text: &str) -> bool {
-    let Some((pattern, suffix)) = pattern.rsplit_once('*') else { return pattern == text };
-    let mut parts = pattern.split('*');
-    let rest = text.strip_suffix(suffix).and_then(|text| text.strip_prefix(parts.next()?));
-    rest.and_then(|rest| parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1))).is_some()
+    patterns.is_empty() || patterns.iter().any(|pattern| wildcard::matches(pattern, text))
 }
 
 /// Returns the verbs into which a fault can be injected.

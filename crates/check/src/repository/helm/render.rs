@@ -72,7 +72,7 @@ impl Rendering<'_> {
     /// Returns the objects, or records why there are none.
     fn run(&mut self) -> Option<Vec<Manifest>> {
         let chart = self.chart()?;
-        let Some(helm) = process::find("helm") else {
+        let Ok(helm) = which::which("helm") else {
             self.gap(Gap::NotBuilt, "helm is not on PATH");
             return None;
         };

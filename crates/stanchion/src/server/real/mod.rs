@@ -10,7 +10,6 @@ pub(super) use supervisor::{Program, write_metrics};
 use super::controllers::Workloads;
 use super::flag_values::FlagError;
 use super::pki::Pki;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 const SCHEDULER: &str = "kube-scheduler";
@@ -77,7 +76,7 @@ impl Args {
                 if !extra.is_empty() {
                     tracing::warn!("ignoring --{name}-arg: --{name} is none");
                 }
-            } else if let Some(path) = find(wanted) {
+            } else if let Ok(path) = which::which(wanted) {
                 programs.push(Program {
                     name,
                     path,
@@ -98,14 +97,4 @@ impl Args {
         }
         Ok(programs)
     }
-}
-
-/// Finds an executable as a shell does.
-fn find(program: &Path) -> Option<PathBuf> {
-    let is_executable =
-        |path: &PathBuf| path.metadata().is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0);
-    if program.components().count() > 1 {
-        return Some(program.to_owned()).filter(is_executable);
-    }
-    std::env::split_paths(&std::env::var_os("PATH")?).map(|directory| directory.join(program)).find(is_executable)
 }
