@@ -5,7 +5,7 @@ use super::{Location, Release, Values, capabilities, failure, locate, remote};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, file, files};
-use crate::repository::process::{self, RunError};
+use crate::repository::process::RunError;
 use crate::repository::{Build, Context, kustomize};
 use application::internal::helm::loses_last_line;
 use object::internal::version::{self, Version};
