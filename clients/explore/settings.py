@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
-It is correct unless its arguments name some of the planted bugs.
+It is correct unless its arguments name some of the planted bugs. `defaults` and `external` select other correct behavior.
 """
 
 import base64
@@ -32,11 +32,20 @@ def find(path: str) -> Json:
 
 def reconcile(database: Json) -> None:
     name, uid = database["metadata"]["name"], database["metadata"]["uid"]
+    if "defaults" in BUGS and "tier" not in database["spec"]:
+        database["spec"]["tier"] = f"size-{database['spec']['replicas']}"
+        send("PUT", f"{DATABASES}/{name}", database)
+        return
+    if "external" in BUGS:
+        report_external_work(database)
+        return
     old = find(f"{CONFIG_MAPS}/{name}").get("data", {})
     data = {key: str(value) for key, value in database.get("spec", {}).items()}
     data["id"] = PROCESS_ID if "new-id" in BUGS else old.get("id", os.urandom(8).hex())
     if "keeps-settings" in BUGS:
         data = old | data
+    if "ignores-edits" in BUGS:
+        data = data | old
     owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": name, "uid": uid}
     body = {"metadata": {"name": name, "ownerReferences": [owner]}, "data": data}
     if data != old and (old or send("POST", CONFIG_MAPS, body, tolerated=409).status == 409):
@@ -45,6 +54,16 @@ def reconcile(database: Json) -> None:
         send("POST", CONFIG_MAPS, {"metadata": {"name": "Not_Valid"}}, tolerated=422)
     if "ignores-conflict" in BUGS:
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"phase": "Ready"}}, tolerated=409)
+
+
+def report_external_work(database: Json) -> None:
+    """Writes only a finalizer and a status, as the operator of an external system does."""
+    path = f"{DATABASES}/{database['metadata']['name']}"
+    status = {"conditions": [{"type": "Synced", "status": str("fails" not in BUGS)}]}
+    if "finalizers" not in database["metadata"]:
+        send("PUT", path, database | {"metadata": database["metadata"] | {"finalizers": ["example.com/external"]}})
+    elif "silent" not in BUGS and database.get("status") != status:
+        send("PUT", f"{path}/status", database | {"status": status})
 
 
 def sweep() -> None:

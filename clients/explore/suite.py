@@ -190,6 +190,28 @@ def test_a_new_cluster_that_fails_voids_the_history_oracle(work: Path) -> None:
     expect(result.stdout + result.stderr, "a new cluster fails with its manifests", "invariant")
 
 
+def test_a_stored_default_excuses_only_its_own_effects(work: Path) -> None:
+    crd = work / "crd.yaml"
+    crd.write_text((HERE / "crd.yaml").read_text().replace("{replicas: ", "{tier: {type: string}, replicas: "))
+    scenario = {"setup": [str(crd)], "operator": "./settings.py defaults", "steps": ["small.yaml", "large.yaml"]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "checks": {"oracles": ["history"]}}))
+    arguments = [f"--replay={work}/replay", f"--setup={crd}"]
+    expect(explore(work, 0, *arguments).stdout, "Hint", 'spec.tier: "size-1" instead of "size-2"')
+    expect(explore(work, 1, *arguments, "--operator=./settings.py defaults ignores-edits").stdout, 'data.replicas: "1" instead of "2"')
+
+
+def test_an_operator_without_children_passes_only_with_a_result(work: Path) -> None:
+    restart = {"type": "restart"}
+    inject(work, 0, "external", restart)
+    for bug in ["silent", "fails"]:
+        [doubt] = json.loads(inject(work, 2, f"external {bug}", restart, "-ojson"))["doubts"]
+        assert doubt["limit"] == "missing-work" and "only finalizers" in doubt["message"], doubt
+    inject(work, 0, "external silent", restart, "--accept=missing-work")
+    scenario = {"operator": "./settings.py external silent", "steps": ["small.yaml", "run:true"]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario}))
+    explore(work, 0, f"--replay={work}/replay")
+
+
 def passes(test: Callable[[Path], None]) -> bool:
     with tempfile.TemporaryDirectory() as work:
         try:

@@ -4,12 +4,13 @@
 //! run with them. Every run has its own thread, in-memory server and operator process.
 //!
 //! Each module imports only those after it: `search`, `project`, `checks`, `verdict`, `report`, `replay`, `reference`,
-//! `plan`, `run`, `rig`, `invariant`, `inputs`, `generate`, `perturbation`, `scenario`, `edit`, [`traces`] and
-//! [`state`]; any of them may read the settings in `checks`. This crate is internal.
+//! `evidence`, `plan`, `run`, `rig`, `invariant`, `inputs`, `generate`, `perturbation`, `scenario`, `edit`, [`traces`]
+//! and [`state`]; any of them may read the settings in `checks`. This crate is internal.
 
 mod checks;
 mod edit;
 mod error;
+mod evidence;
 mod generate;
 mod inputs;
 mod invariant;

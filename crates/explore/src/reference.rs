@@ -128,28 +128,3 @@ pub(crate) fn stuck_deletions(run: &Recording) -> Vec<Symptom> {
     });
     stuck.collect()
 }
-
-/// Returns the custom resources that report their readiness, but were not ready after any step.
-pub(crate) fn never_ready(run: &Recording) -> BTreeSet<&Id> {
-    const READINESS: [&str; 4] =
-        [".status.conditions.Ready", ".status.conditions.Available", ".status.ready", ".status.phase"];
-    const WAITING: [&str; 10] = [
-        "false",
-        "unknown",
-        "pending",
-        "wait",
-        "creating",
-        "starting",
-        "initializing",
-        "provisioning",
-        "fail",
-        "error",
-    ];
-    let (mut waiting, mut ready) = (BTreeSet::new(), BTreeSet::new());
-    for object in run.checkpoints.iter().flat_map(|it| &it.objects).filter(|it| it.id.builtin_kind().is_empty()) {
-        let Some(value) = READINESS.iter().find_map(|path| object.fields.get(*path)) else { continue };
-        let value = value.to_string().to_lowercase();
-        if WAITING.iter().any(|word| value.contains(word)) { &mut waiting } else { &mut ready }.insert(&object.id);
-    }
-    &waiting - &ready
-}

@@ -55,7 +55,7 @@ pub enum Limit {
     Unrepeated,
     /// The time was over before most of the work was done.
     Incomplete,
-    /// In a replay, the operator no longer does the work that the finding was about.
+    /// The operator shows no work, no longer does that of a replay, or its state cannot be compared with a new cluster.
     MissingWork,
 }
 

@@ -169,7 +169,14 @@ impl Interceptor {
         let Some(commit) = commit else { return (response, false) };
         commit.request = Some(request);
         let writes = if is_user { &mut activity.user_writes } else { &mut activity.writes };
-        writes.push(Write { verb, resource, id: commit.id.clone(), revision: commit.revision, is_locked });
+        writes.push(Write {
+            verb,
+            resource,
+            id: commit.id.clone(),
+            revision: commit.revision,
+            change: commit.change,
+            is_locked,
+        });
         (response, true)
     }
 

@@ -2,7 +2,7 @@
 
 use crate::invariant::Monitor;
 use crate::perturbation::Point;
-use crate::state::{Checkpoint, Id, Object, Rules, differing, is_lock, items, text};
+use crate::state::{Change, Checkpoint, Id, Object, Rules, differing, is_lock, items, text};
 use apiserver::registry::Stored;
 use bytes::Bytes;
 use confidential::Redactor;
@@ -37,6 +37,7 @@ pub(crate) struct Commit {
     pub revision: Revision,
     pub id: Id,
     pub effect: Effect,
+    pub change: Change,
     is_derived: bool,
     /// The client and its request, unless a built-in controller made the change.
     pub request: Option<String>,
@@ -72,6 +73,7 @@ pub(crate) struct Write {
     pub resource: String,
     pub id: Id,
     pub revision: Revision,
+    pub change: Change,
     /// Whether it specifies a resourceVersion, so that it can get a conflict.
     pub is_locked: bool,
 }
@@ -241,6 +243,7 @@ impl Journal {
                 Effect::Updated(paths.take(3).collect::<Vec<_>>().join(", "))
             }
         };
+        let change = Change::of(previous.as_deref(), event.value.as_ref().map(|_| object.as_ref()));
         if effect == Effect::Created && is_ownerless {
             self.stillborn.insert(object.uid.clone());
         }
@@ -255,7 +258,7 @@ impl Journal {
             }
         }
         let (revision, id) = (event.revision, object.id.clone());
-        self.commits.push(Commit { revision, id, effect, is_derived: object.is_derived, request: None });
+        self.commits.push(Commit { revision, id, effect, change, is_derived: object.is_derived, request: None });
     }
 
     /// Records the digests that an update has changed.

@@ -1,6 +1,7 @@
 //! Reports the limits that the undisturbed runs put on testing.
 
 use super::Search;
+use crate::evidence;
 use crate::perturbation::Fault;
 use crate::reference::{self, Reference};
 use crate::report::rejections;
@@ -30,7 +31,16 @@ impl Search<'_> {
         } else if let Some(requests) = rejections(&runs[0]) {
             self.warn(format!("the server rejected {requests} without any fault"));
         }
-        for id in reference::never_ready(&runs[0]) {
+        let never_ready = evidence::never_ready(&runs[0]);
+        let shows_work = runs.iter().any(|run| evidence::shows_work(&reference.sequence.actions, run));
+        // A finding can cut the steps short, and a resource that is never ready has its own doubt.
+        let is_explained = !never_ready.is_empty() || !self.outcome.lock().report.findings.is_empty();
+        if is_given && !shows_work && !is_explained {
+            let message = "the operator wrote only finalizers, defaults or a status without a result; \
+                raise --settle, or add a run: step that verifies its work";
+            self.doubt(Some(Limit::MissingWork), message.to_owned());
+        }
+        for id in never_ready {
             let remedy = "raise --settle, unless the operator has to talk to its Pods, which are simulated";
             note(Limit::NeverReady, format!("{id} never became ready; {remedy}"));
         }

@@ -9,7 +9,7 @@ mod symptom;
 pub(crate) use baseline::{Baseline, Checkpoint};
 pub use ignore::Ignore;
 pub use object::Id;
-pub(crate) use object::{Object, Rules, is_lock, is_volatile, items, text};
+pub(crate) use object::{Change, Object, Rules, is_lock, is_volatile, items, text};
 pub use symptom::Symptom;
 
 use serde_json::Value;

@@ -1,6 +1,6 @@
 //! Reduces an object to the fields that should not depend on timing.
 
-use super::{Fields, Ignore, flatten, is_within};
+use super::{Fields, Ignore, differing, flatten, is_within};
 use confidential::{Exposure, mentions_secret};
 use regex::Regex;
 use serde::Serialize;
@@ -27,6 +27,9 @@ const INCIDENTAL: [(&str, &[&str]); 8] = [
 /// Parts of the paths of such fields in any kind.
 const INCIDENTAL_PARTS: [&str; 6] =
     ["/last-applied", "/last-handled", ".kube-api-access-", ".podIP", ".hostIP", ".resourceVersion"];
+
+/// The annotations in which kopf records the attempts of its handlers.
+const KOPF_ANNOTATIONS: &str = ".metadata.annotations.kopf.zalando.org/";
 
 /// The fields that identify the items of a list.
 const LIST_KEYS: [&str; 3] = ["name", "type", "mountPath"];
@@ -90,7 +93,9 @@ pub(crate) struct Object {
     pub is_derived: bool,
     pub bears_data: bool,
     pub fields: Fields,
-    /// Digests of what differs between runs, but must not change within one: the exact Pod template, and each UUID.
+    /// The unmasked `spec`, which a new cluster can get as its input. It must never be printed.
+    pub spec: Value,
+    /// Digests of the values that differ between runs but not within one: the exact Pod template, and each UUID.
     pub digests: BTreeMap<String, u64>,
 }
 
@@ -100,6 +105,41 @@ impl Object {
 
     pub fn is_terminating(&self) -> bool {
         self.fields.contains_key(Self::DELETION)
+    }
+}
+
+/// The significance of a write, from the least to the most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Change {
+    /// A finalizer, a default in a custom resource, or a framework's record of its progress.
+    Preparation,
+    /// The status of a custom resource, which may report a result or only an attempt.
+    Status,
+    /// Anything else.
+    Work,
+}
+
+impl Change {
+    /// Classifies the write that has replaced `old` with `new`. `None` stands for an object that does not exist.
+    pub fn of(old: Option<&Object>, new: Option<&Object>) -> Change {
+        let (old, new) = match (old, new) {
+            (Some(old), Some(new)) => (old, new),
+            // Only the removal of the last finalizer deletes a terminating object.
+            (Some(old), None) if old.is_terminating() => return Change::Preparation,
+            _ => return Change::Work,
+        };
+        let is_custom = new.id.builtin_kind().is_empty();
+        let changes = differing(&old.fields, &new.fields).map(|(path, old, _)| {
+            let is_default = is_custom && old.is_none() && is_within(path, ".spec");
+            if is_default || path == ".metadata.finalizers" || path.starts_with(KOPF_ANNOTATIONS) {
+                Change::Preparation
+            } else if is_custom && is_within(path, ".status") {
+                Change::Status
+            } else {
+                Change::Work
+            }
+        });
+        changes.max().unwrap_or(Change::Preparation)
     }
 }
 
@@ -141,6 +181,7 @@ impl Rules {
                 || INCIDENTAL_PARTS.iter().any(|part| path.contains(part))
                 || ignores.iter().any(|ignore| ignore.covers_field(path))
         };
+        let spec = value["spec"].clone();
         let digests = digests(&value, matches!(kind, "Deployment" | "StatefulSet" | "DaemonSet"), is_masked);
         normalize(&mut value, Place { exposure, generation: &metadata["generation"], in_status: false });
         let fields = flatten(&value, is_masked);
@@ -152,6 +193,7 @@ impl Rules {
             bears_data: DATA_KINDS.contains(&kind)
                 || self.data_kinds.iter().any(|it| it.eq_ignore_ascii_case(&id.kind)),
             fields,
+            spec,
             digests,
             id,
         })
@@ -283,6 +325,37 @@ mod tests {
     use super::*;
 
     #[test]
+    fn preparations_are_not_work() {
+        let finalizer = json!({"metadata": {"finalizers": ["a.io/f"]}});
+        let terminating = json!({"metadata": {"finalizers": ["a.io/f"], "deletionTimestamp": "now"}});
+        let progress = json!({"metadata": {"annotations": {"kopf.zalando.org/create": "{}"}}});
+        let (custom, builtin) = ("a.io/v1", "v1");
+        for (version, old, new, expected) in [
+            (custom, json!({}), finalizer.clone(), Change::Preparation),
+            (builtin, json!({}), finalizer, Change::Preparation),
+            (custom, terminating, Value::Null, Change::Preparation),
+            (custom, json!({}), progress, Change::Preparation),
+            (custom, json!({}), json!({"spec": {"tier": "a"}}), Change::Preparation),
+            (custom, json!({}), json!({"spec": {"tier": "a"}, "status": {"a": 1}}), Change::Status),
+            (custom, json!({"spec": {"size": 1}}), json!({"spec": {"size": 2}}), Change::Work),
+            (custom, json!({}), json!({"metadata": {"labels": {"a": "b"}}}), Change::Work),
+            (builtin, json!({}), json!({"spec": {"tier": "a"}}), Change::Work),
+            (builtin, json!({}), json!({"status": {"a": 1}}), Change::Work),
+            (custom, Value::Null, json!({}), Change::Work),
+            (custom, json!({}), Value::Null, Change::Work),
+        ] {
+            let [before, after] = [&old, &new].map(|value| {
+                let mut object = Value::Object(value.as_object()?.clone());
+                object["apiVersion"] = json!(version);
+                object["kind"] = json!("Pod");
+                object["metadata"]["name"] = json!("a");
+                Rules::default().reduce(object)
+            });
+            assert_eq!(Change::of(before.as_ref(), after.as_ref()), expected, "{version}: {old} {new}");
+        }
+    }
+
+    #[test]
     fn digests_show_the_changes_that_fields_hide() {
         let uuid = |digit: u8| format!("0000000{digit}-0000-4000-8000-000000000000");
         let env = |names: [&str; 2]| json!({"spec": {"template": {"env": names.map(|name| json!({"name": name}))}}});
@@ -300,7 +373,7 @@ mod tests {
                 rules.reduce(object).unwrap()
             });
             assert_eq!(old.fields, new.fields);
-            let changed = super::super::differing(&old.digests, &new.digests).next();
+            let changed = differing(&old.digests, &new.digests).next();
             assert_eq!(changed.map(|(path, ..)| path.as_str()), expected);
         }
     }

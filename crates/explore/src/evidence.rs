@@ -1,0 +1,143 @@
+//! Decides whether an undisturbed run shows that the operator has done its work.
+
+use crate::run::Recording;
+use crate::scenario::{Action, Step};
+use crate::state::{Change, Fields, Id, is_within, text};
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+const PHASE: &str = ".status.phase";
+/// The fields that report readiness, in order of precedence.
+const READINESS: [&str; 4] = [".status.conditions.Ready", ".status.conditions.Available", ".status.ready", PHASE];
+/// Parts of the values that mean "not ready".
+const WAITING: [&str; 10] =
+    ["false", "unknown", "pending", "wait", "creating", "starting", "initializing", "provisioning", "fail", "error"];
+/// Parts of the names of the conditions and fields that report a problem if they are set.
+const PROBLEMS: [&str; 5] = ["degraded", "error", "fail", "invalid", "stalled"];
+/// Parts of the names of the conditions and fields that report a problem if they are false.
+const GOALS: [&str; 6] = ["ready", "available", "reconciled", "synced", "succe", "complete"];
+/// Parts of the names and values that show only that the operator has seen an object.
+const ATTEMPTS: [&str; 8] =
+    ["observedgeneration", "progress", "reconciling", "pending", "paused", "suspended", "attempt", "retr"];
+
+/// The message of one field of a status, in ascending order of precedence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Signal {
+    Nothing,
+    Result,
+    Problem,
+}
+
+/// Returns the custom resources that report their readiness, but were not ready after any step.
+pub(crate) fn never_ready(run: &Recording) -> BTreeSet<&Id> {
+    let (mut waiting, mut ready) = (BTreeSet::new(), BTreeSet::new());
+    for object in run.checkpoints.iter().flat_map(|it| &it.objects).filter(|it| it.id.builtin_kind().is_empty()) {
+        let Some(is_ready) = readiness(&object.fields) else { continue };
+        if is_ready { &mut ready } else { &mut waiting }.insert(&object.id);
+    }
+    &waiting - &ready
+}
+
+/// Returns whether a run has any evidence of the operator's work.
+///
+/// An operator that manages an external system may write only a status. That counts if it reports a result, or if the
+/// user checks the work with a command.
+pub(crate) fn shows_work(actions: &[Action], run: &Recording) -> bool {
+    let mut reported = BTreeSet::new();
+    let mut has_reacted = false;
+    // The first activity and checkpoint are those of the operator's start, which no step has caused.
+    let steps = actions.iter().zip(run.activities.iter().zip(&run.checkpoints).skip(1));
+    for (action, (activity, checkpoint)) in steps {
+        let is_assertion = matches!(action.step, Step::Run(_)) && activity.user_writes.is_empty();
+        if (is_assertion && has_reacted) || activity.writes.iter().any(|write| write.change == Change::Work) {
+            return true;
+        }
+        has_reacted |= !activity.writes.is_empty();
+        reported.extend(activity.writes.iter().filter(|write| write.change == Change::Status).map(|write| &write.id));
+        if checkpoint.objects.iter().any(|object| reported.contains(&object.id) && has_result(&object.fields)) {
+            return true;
+        }
+    }
+    false
+}
+
+/// Returns whether an object is ready, if it reports that.
+fn readiness(fields: &Fields) -> Option<bool> {
+    let value = READINESS.iter().find_map(|path| fields.get(*path))?;
+    Some(!mentions(&value.to_string(), &WAITING))
+}
+
+/// Returns whether a status reports a result and no problem.
+fn has_result(fields: &Fields) -> bool {
+    // A phase can have any name, so only the other fields of `READINESS` prove readiness by themselves.
+    let is_explicit = READINESS.iter().any(|path| *path != PHASE && fields.contains_key(*path));
+    if is_explicit {
+        return readiness(fields) == Some(true);
+    }
+    let status = fields.iter().filter(|(path, _)| is_within(path, ".status") && !is_within(path, ".status.kopf"));
+    status.map(|(path, value)| signal(path, value)).max() == Some(Signal::Result)
+}
+
+fn signal(path: &str, value: &Value) -> Signal {
+    let name = path.strip_prefix(".status").unwrap_or(path);
+    let is_false = *value == false || value == "False";
+    // `*` is a masked time or UID.
+    let is_empty = *value == 0 || matches!(value.as_str(), Some("" | "*" | "Unknown"));
+    match name {
+        ".phase" | ".state" | ".status" if mentions(text(value), &WAITING) || mentions(text(value), &ATTEMPTS) => {
+            Signal::Problem
+        }
+        ".message" | ".reason" if mentions(text(value), &PROBLEMS) => Signal::Nothing,
+        _ if is_empty => Signal::Nothing,
+        // A count of failures can be part of a result.
+        _ if mentions(name, &PROBLEMS) && (is_false || value.is_number()) => Signal::Nothing,
+        _ if mentions(name, &PROBLEMS) || (is_false && mentions(name, &GOALS)) => Signal::Problem,
+        _ if mentions(name, &ATTEMPTS) => Signal::Nothing,
+        _ => Signal::Result,
+    }
+}
+
+fn mentions(text: &str, parts: &[&str]) -> bool {
+    let text = text.to_lowercase();
+    parts.iter().any(|part| text.contains(part))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::Rules;
+    use serde_json::json;
+
+    #[test]
+    fn a_status_is_evidence_only_if_it_reports_a_result() {
+        let conditions = |pairs: &[(&str, &str)]| {
+            let list: Vec<_> = pairs.iter().map(|(name, status)| json!({"type": name, "status": status})).collect();
+            json!({"conditions": list})
+        };
+        for (status, expected) in [
+            (json!({"phase": "Running"}), true),
+            (json!({"state": "Active", "lastError": ""}), true),
+            (json!({"endpoint": "db.example.com"}), true),
+            (json!({"passed": 3, "failed": 1}), true),
+            (json!({"message": "created"}), true),
+            (json!({"kopf": {"progress": {"a": {"failure": true}}}, "create": {"id": 1}}), true),
+            (conditions(&[("Ready", "True"), ("Degraded", "True")]), true),
+            (conditions(&[("Reconciled", "True"), ("Progressing", "True"), ("Degraded", "False")]), true),
+            (conditions(&[("Compliant", "False")]), true),
+            (json!({}), false),
+            (json!({"observedGeneration": 1, "lastSeen": "2026-01-01T00:00:00Z", "retries": 2, "nodes": 0}), false),
+            (json!({"phase": "Failed", "endpoint": "a"}), false),
+            (json!({"phase": "Reconciling", "message": "started"}), false),
+            (json!({"state": "Error"}), false),
+            (json!({"endpoint": "a", "lastError": "no route"}), false),
+            (json!({"message": "failed to connect"}), false),
+            (json!({"kopf": {"dummy": "a"}}), false),
+            (conditions(&[("Degraded", "True"), ("Reconciled", "False")]), false),
+            (conditions(&[("Synced", "False"), ("Accepted", "True")]), false),
+            (conditions(&[("Progressing", "True"), ("Degraded", "False"), ("Synced", "Unknown")]), false),
+        ] {
+            let object = json!({"apiVersion": "a.io/v1", "metadata": {}, "spec": {"size": 1}, "status": status});
+            assert_eq!(has_result(&Rules::default().reduce(object).unwrap().fields), expected, "{status}");
+        }
+    }
+}
