@@ -16,12 +16,12 @@ use crate::identity::{Identity, ObjectKey};
 use crate::item::Item;
 use crate::keeper::Desired;
 use crate::managed;
-use crate::names::{Family, LIFECYCLE_MANAGER, REPLICA};
+use crate::names::{Family, LIFECYCLE_MANAGER, MANAGED_BY, REPLICA};
 use crate::outage::is_transient;
 use crate::parent::Parent;
 use crate::plan::{self, Rivals, Target};
 use crate::policy::{Creation, Deletion};
-use crate::prune::{GENERATED, is_generated};
+use crate::prune::{GENERATED, is_generated, is_parent};
 use crate::removal::{self, Clearance};
 use crate::run::{Done, Work, digest, manager};
 use crate::secrets;
@@ -124,7 +124,10 @@ impl Work<'_> {
     /// deletes it before any verdict, so it must be one that a rendering brings back.
     fn is_referenced(&self, desired: &Desired, live: Option<&Value>) -> bool {
         let rules = self.keeper.shared.prune_rules.lock();
-        let is_data = |object: &Value| Identity::of(object).is_some_and(|id| rules.is_data(&id.object(), object));
+        // An Application or a replication can gain data at any time.
+        let is_data = |object: &Value| {
+            Identity::of(object).map(|id| id.object()).is_some_and(|key| is_parent(&key) || rules.is_data(&key, object))
+        };
         rules.semantics < Semantics::V0_5
             && desired.policy.deletion == Deletion::Remove
             && desired.condition.is_none()
@@ -462,6 +465,9 @@ impl Work<'_> {
         }
         item.state.ready = Some(true);
         item.state.message = "ConditionNotMet: apply skipped".to_owned();
+        if live.is_some_and(|live| managed::has_keeper_entry(live) && live.label(MANAGED_BY).is_none()) {
+            item.state.message += "; the object was orphaned, and is not protected unless policy.creation is Merge";
+        }
         Done { inherited, ..Done::kept(item, 0) }
     }
 

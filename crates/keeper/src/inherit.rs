@@ -13,6 +13,7 @@ use crate::names::{CREATED_BY, Family, MANAGED_BY, PROTECTED_BY};
 use crate::plan::{Rivals, Target};
 use crate::policy::Creation;
 use crate::prune::{GENERATED, holds_values};
+use crate::removal::Content;
 use crate::run::Work;
 use crate::tracking::{self, Others};
 use crate::{managed, names};
@@ -52,7 +53,8 @@ impl Work<'_> {
             return None;
         }
         let key = item.identity.object();
-        let is_data = [live, &desired.object].iter().any(|object| shared.prune_rules.lock().is_data(&key, object));
+        let content = |object: &Value| Content::of(&shared.prune_rules.lock(), &key, object);
+        let is_data = [live, &desired.object].into_iter().any(|object| content(object) == Content::Data);
         // Any other object may grant access. It survives only if the target would create it again, for the same tenant.
         if !is_data && desired.condition.as_ref()?(None) != Ok(true) {
             return None;

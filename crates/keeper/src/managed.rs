@@ -3,6 +3,7 @@
 use object::{Map, Value};
 
 use crate::names;
+use crate::prune::APPLICATION_NAME;
 
 /// The entry of `manager` that came by apply, outside of subresources.
 pub fn applied<'a>(live: &'a Value, manager: &str) -> Option<&'a Value> {
@@ -75,6 +76,18 @@ pub(crate) fn has_foreign_key(live: &Value, key: &str) -> bool {
 pub(crate) fn has_keeper_entry(live: &Value) -> bool {
     let mut managers = entries(live).iter().filter_map(|entry| entry.str_at(&["manager"]));
     managers.any(|manager| names::is_replication_manager(manager) || names::is_permit_manager(manager))
+}
+
+/// Returns whether both an Application and a replication or a permit manage the object. A copy can have the label of an
+/// Application too, but its replication has applied that.
+pub(crate) fn has_two_families(live: &Value) -> bool {
+    let is_of_keeper = |entry: &&Value| {
+        entry.str_at(&["manager"]).is_some_and(|it| names::is_replication_manager(it) || names::is_permit_manager(it))
+    };
+    let mut applied_labels = entries(live).iter().filter(is_of_keeper).flat_map(|entry| keys(entry, "labels"));
+    names::Family::ALL.iter().any(|family| live.label(names::MANAGED_BY) == Some(family.label()))
+        && live.label(APPLICATION_NAME).is_some()
+        && !applied_labels.any(|label| label == APPLICATION_NAME)
 }
 
 /// Returns whether an entry owns fields outside the metadata.

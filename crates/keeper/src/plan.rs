@@ -170,7 +170,7 @@ pub fn release(
 ) -> Release {
     let Some(live) = live else { return Release::Forget };
     let sharing = Sharing { heirs, rivals, family_protects };
-    match decide(&facts(live, target, sharing, Content::Plain), &Guard::default()) {
+    match decide(&facts(live, target, sharing, Facts::new(Content::Plain, Cause::Requested)), &Guard::default()) {
         Verdict::Leave => Release::Forget,
         Verdict::Wait(_) => Release::Wait(AWAITS_HEIR),
         Verdict::Delete(_) if is_deleted(live) => Release::Wait(DELETING),
@@ -197,8 +197,8 @@ pub(crate) struct Sharing {
     pub family_protects: bool,
 }
 
-/// Returns the facts that the object, its item and the other claims show, for a release on request.
-pub(crate) fn facts(live: &Value, target: Target<'_>, sharing: Sharing, content: Content) -> Facts {
+/// Adds what the item and the other claims show to the facts about an object.
+pub(crate) fn facts(live: &Value, target: Target<'_>, sharing: Sharing, known: Facts) -> Facts {
     let Target { item, parent, .. } = target;
     // The fields of an orphan that this item has never applied belong to an earlier parent of the same name.
     let is_untouched = item.state.last_apply.is_none()
@@ -215,7 +215,7 @@ pub(crate) fn facts(live: &Value, target: Target<'_>, sharing: Sharing, content:
         Heirs::Holding => Heir::Ready,
     };
     let is_kept = deletion(item, parent) == Deletion::Orphan;
-    Facts { ownership, heir, is_kept, ..Facts::new(content, Cause::Requested) }
+    Facts { ownership, heir, is_kept, ..known }
 }
 
 fn has_created(live: &Value, target: Target<'_>, Sharing { heirs, rivals, .. }: Sharing) -> bool {

@@ -5,9 +5,11 @@ use std::fmt;
 
 use object::{Value, map};
 use runtime::internal::Semantics;
+use runtime::status::is_observed;
 
-use crate::identity::{Kind, ObjectKey};
+use crate::identity::{Identity, Kind, ObjectKey};
 use crate::item::Item;
+use crate::names::MANAGED_BY;
 use crate::removal::Choice;
 
 /// Annotation of a parent: `true` holds every deletion of a data-bearing object.
@@ -22,6 +24,8 @@ pub const APPROVE: &str = "prune.stanchion.dev/approve";
 pub const RELEASE: &str = "prune.stanchion.dev/release";
 /// Annotation of a Secret or ConfigMap: `true` if its values were generated once, and cannot be rendered again.
 pub const GENERATED: &str = "prune.stanchion.dev/generated";
+/// Annotation of data: no parent deletes it. Annotation of a parent: it deletes none of its data.
+pub const KEEP: &str = "prune.stanchion.dev/keep";
 /// The type of the condition, and the reason of the Event, that report held objects.
 pub const DELETION_HELD: &str = "DeletionHeld";
 
@@ -32,12 +36,14 @@ pub(crate) const NAMESPACE: (&str, &str) = ("", "Namespace");
 pub(crate) const TENANT: (&str, &str) = ("capsule.clastix.io", "Tenant");
 pub(crate) const STATEFUL_SET: (&str, &str) = ("apps", "StatefulSet");
 const APPLICATION: (&str, &str) = ("core.oam.dev", "Application");
+/// The kinds whose objects delete other objects when they are deleted, without being their owners.
+const PARENTS: [(&str, &str); 3] = [APPLICATION, (TENANT.0, "TenantResource"), (TENANT.0, "GlobalTenantResource")];
 const DATA_KINDS: [(&str, &str); 5] = [("", "PersistentVolumeClaim"), ("", "PersistentVolume"), NAMESPACE, CRD, TENANT];
 
 /// The number of held objects that a message lists.
 const LISTED: usize = 10;
 
-/// The settings of the guard. A parent's annotations override `confirm` and the limits.
+/// The settings of the guard. A parent's annotations override `confirm` and the limits, and set `keeps_data`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rules {
     /// Whether objects that no edit removed are held.
@@ -52,6 +58,8 @@ pub struct Rules {
     pub max_percent: Option<u32>,
     /// The value of `--semantics`.
     pub semantics: Semantics,
+    /// Whether the parent has the annotation [`KEEP`].
+    pub keeps_data: bool,
 }
 
 impl Default for Rules {
@@ -63,47 +71,62 @@ impl Default for Rules {
             max_count: None,
             max_percent: None,
             semantics: Semantics::default(),
+            keeps_data: false,
         }
     }
 }
 
 impl Rules {
     /// Returns whether an object is data, which no rendering can bring back: a volume, a container of other objects, a kind
-    /// that the user has listed, a StatefulSet whose claims are deleted with it, or a value that was generated once.
+    /// that the user has listed, a StatefulSet whose claims are deleted with it, a value that was generated once, or a managed
+    /// Application or replication that may have applied any of these.
     pub fn is_data(&self, key: &ObjectKey, object: &Value) -> bool {
         let is_listed = |listed: &String| match listed.split_once('.') {
             Some((kind, group)) => key.kind.eq_ignore_ascii_case(kind) && key.group == group,
             None => key.kind.eq_ignore_ascii_case(listed),
         };
-        let policy = object.str_at(&["spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted"]);
+        let is_managed = [APPLICATION_NAME, MANAGED_BY].iter().any(|label| object.label(label).is_some());
         DATA_KINDS.contains(&kind_of(key))
             || self.data_kinds.iter().any(is_listed)
-            || has_claims(key, object) && policy == Some("Delete")
+            || deletes_claims(key, object)
             || is_generated(key, object)
-            || self.has_applied_data(key, object)
+            || is_managed && self.has_applied_data(key, object)
     }
 
-    /// Returns whether an object is the child of an Application, and is itself an Application that may have applied data.
-    /// Its status names only the kinds of its objects, and lists all of them only once its workflow has succeeded.
-    fn has_applied_data(&self, key: &ObjectKey, object: &Value) -> bool {
-        let is_child = kind_of(key) == APPLICATION && object.label(APPLICATION_NAME).is_some();
-        let is_data = |applied: &Value| {
-            let [version, kind] = ["apiVersion", "kind"].map(|field| applied.str_at(&[field]).unwrap_or_default());
-            let Kind { group, kind, .. } = Kind::new(version, kind);
-            let applied = ObjectKey { group, kind, ..key.clone() };
-            [APPLICATION, STATEFUL_SET].contains(&kind_of(&applied)) || self.is_data(&applied, &Value::Null)
+    /// Returns whether an object is an Application or a replication that may have applied data. Its status names only the
+    /// kinds of its objects, and does not always list all of them.
+    pub(crate) fn has_applied_data(&self, key: &ObjectKey, object: &Value) -> bool {
+        let listed = |field| object.at(&["status", field]).and_then(Value::as_array).unwrap_or_default();
+        let (items, is_complete) = match kind_of(key) {
+            APPLICATION => {
+                let item = |applied: &Value| {
+                    let [version, kind] = ["apiVersion", "kind"].map(|it| applied.str_at(&[it]).unwrap_or_default());
+                    let identity = Identity { kind: Kind::new(version, kind), ..Identity::default() };
+                    Item { identity, ..Item::default() }
+                };
+                let has_succeeded = object.str_at(&["status", "workflow", "status"]) == Some("succeeded");
+                let holds_nothing = object.at(&["status", "heldDeletions"]).is_none();
+                (Vec::from_iter(listed("appliedResources").iter().map(item)), has_succeeded && holds_nothing)
+            }
+            _ if is_parent(key) => {
+                let items = Vec::from_iter(listed("processedItems").iter().filter_map(Item::read));
+                let size = object.at(&["status", "size"]).and_then(Value::as_int).unwrap_or_default();
+                let is_paged = usize::try_from(size).is_ok_and(|size| size > items.len());
+                (items, is_observed(object) && !is_paged)
+            }
+            _ => return false,
         };
-        let is_complete = object.str_at(&["status", "workflow", "status"]) == Some("succeeded")
-            && object.at(&["status", "heldDeletions"]).is_none();
-        let applied = object.at(&["status", "appliedResources"]).and_then(Value::as_array).unwrap_or_default();
-        is_child && (!is_complete || applied.iter().any(is_data))
+        !is_complete || items.iter().any(|item| self.may_be_data(item))
     }
 
     /// Returns whether the object of an item may be data, for callers that have not read it.
     pub fn may_be_data(&self, item: &Item) -> bool {
         let key = item.identity.object();
         let is_from_template = item.origin.contains("generator");
-        self.is_data(&key, &Value::Null) || key.kind == "StatefulSet" || holds_values(&key) && is_from_template
+        self.is_data(&key, &Value::Null)
+            || key.kind == "StatefulSet"
+            || is_parent(&key)
+            || holds_values(&key) && is_from_template
     }
 
     /// Returns the rules as JSON.
@@ -131,6 +154,7 @@ impl Rules {
             max_count: number("maxCount"),
             max_percent: number("maxPercent"),
             semantics: rules.str_at(&["semantics"]).and_then(|text| text.parse().ok()).unwrap_or_default(),
+            keeps_data: false,
         }
     }
 }
@@ -142,7 +166,7 @@ pub enum Reason {
     NotRemovedByEdit,
     /// The same spec now places it in another namespace.
     Moved,
-    /// It is a Namespace or a CRD, and deleting it would delete objects that stay.
+    /// It is a Namespace, a CRD or a StatefulSet, and deleting it would delete objects that stay.
     InUse,
     /// It bears data, and such deletions need confirmation.
     NeedsConfirmation,
@@ -220,7 +244,8 @@ pub struct Guard {
 impl Guard {
     /// Reads the annotations of a parent. If one is invalid, the guard holds every prune.
     pub fn of(defaults: &Rules, parent: &Value) -> Self {
-        let (mut rules, mut is_invalid) = (defaults.clone(), false);
+        let mut rules = Rules { keeps_data: is_marked(parent), ..defaults.clone() };
+        let mut is_invalid = false;
         if let Some(text) = parent.annotation(CONFIRM) {
             rules.confirm = text == "true";
             is_invalid |= !matches!(text, "true" | "false");
@@ -263,6 +288,22 @@ impl Guard {
 pub fn has_claims(key: &ObjectKey, object: &Value) -> bool {
     let templates = object.at(&["spec", "volumeClaimTemplates"]).and_then(Value::as_array).unwrap_or_default();
     key.kind == "StatefulSet" && !templates.is_empty()
+}
+
+/// Returns whether an object is a StatefulSet whose claims are deleted with it.
+pub(crate) fn deletes_claims(key: &ObjectKey, object: &Value) -> bool {
+    let policy = object.str_at(&["spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted"]);
+    has_claims(key, object) && policy == Some("Delete")
+}
+
+/// Returns whether an object is an Application or a replication.
+pub fn is_parent(key: &ObjectKey) -> bool {
+    PARENTS.contains(&kind_of(key))
+}
+
+/// Returns whether an object has the annotation [`KEEP`]. A mistyped value counts as `true`.
+pub fn is_marked(object: &Value) -> bool {
+    object.annotation(KEEP).is_some_and(|value| value != "false")
 }
 
 /// Returns whether an object is a Secret or a ConfigMap.
@@ -363,6 +404,27 @@ pub(crate) mod tests {
             );
             let object = object::yaml::parse(text.as_bytes()).unwrap();
             assert_eq!(Rules::default().is_data(&key("Application.core.oam.dev/n/child"), &object), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_child_replication_bears_data_unless_its_status_proves_otherwise() {
+        for (status, expected) in [
+            ("observedGeneration: 1, size: 1, processedItems: [{kind: PersistentVolumeClaim, name: a}]", true),
+            (
+                "observedGeneration: 1, size: 1, processedItems: [{kind: Secret, name: a, origin: 0/generator-0-0}]",
+                true,
+            ),
+            ("observedGeneration: 1, size: 1, processedItems: [{kind: Secret, name: a, origin: 0/raw-0}]", false),
+            ("observedGeneration: 1, size: 2, processedItems: [{kind: Secret, name: a, origin: 0/raw-0}]", true),
+            ("", true),
+        ] {
+            let text = format!(
+                "{{metadata: {{generation: 1, labels: {{{MANAGED_BY}: replications}}}}, status: {{{status}}}}}"
+            );
+            let object = object::yaml::parse(text.as_bytes()).unwrap();
+            let key = key("TenantResource.capsule.clastix.io/n/child");
+            assert_eq!(Rules::default().is_data(&key, &object), expected, "{status}");
         }
     }
 

@@ -19,7 +19,7 @@ use crate::plan::{self, DELETING, Heirs, Sharing, Target};
 use crate::policy::Deletion;
 use crate::promise::{self, Declarer};
 use crate::prune::{Guard, is_generated};
-use crate::removal::{Cause, Content, Contents, Facts, Heir, Need, Ownership, Verdict, contains, decide, is_container};
+use crate::removal::{Cause, Content, Contents, Facts, Need, Ownership, Verdict, contains, decide, has_contents};
 use crate::run::{Done, Work, manager};
 use crate::surroundings::{Surroundings, Survey};
 use crate::tracking::{self, MANAGED_BY, Operations};
@@ -63,9 +63,9 @@ impl Work<'_> {
         let may_delete = |item: Item| async move {
             match self.observe(&item, &manager(self.parent, &item), prune.guard).await {
                 Ok(Some(Observed { live, facts, .. })) => {
+                    let verdict = decide(&facts, prune.guard);
                     facts.ownership == Ownership::Created
-                        && !facts.is_kept
-                        && facts.heir != Heir::Ready
+                        && matches!(verdict, Verdict::Delete(_) | Verdict::Wait(_))
                         && !is_deleted(&live)
                 }
                 observed => observed.is_err(),
@@ -139,13 +139,17 @@ impl Work<'_> {
             return Ok(None);
         };
         let (key, target) = (id.object(), Target { item, manager, parent: self.parent });
-        let content = match (Content::of(&guard.rules, &key, &live), self.parent.family) {
-            (content, Family::Replications) => content,
+        let known = Facts::of(&guard.rules, &key, &live, Cause::Requested);
+        let known = match (self.parent.family, known.content) {
+            (Family::Replications, _) => known,
             // Any object of a permit may grant access, and its holder must not prolong that with an annotation.
-            (Content::Data, Family::ResourcePermit) if !is_generated(&key, &live) => Content::Data,
-            (_, Family::ResourcePermit) => Content::Access,
+            (Family::ResourcePermit, Content::Data) if !is_generated(&key, &live) => {
+                Facts { is_marked: false, ..known }
+            }
+            (Family::ResourcePermit, Content::Parent) => Facts::new(Content::Parent, known.cause),
+            (Family::ResourcePermit, _) => Facts::new(Content::Access, known.cause),
         };
-        let (shared, is_data) = (&self.keeper.shared, content == Content::Data);
+        let (shared, is_data) = (&self.keeper.shared, known.content == Content::Data);
         let mut index = shared.index.lock();
         let rivals = index.rivals(&key, manager);
         let bequeathed =
@@ -156,7 +160,7 @@ impl Work<'_> {
         }
         let sharing =
             Sharing { heirs, rivals, family_protects: index.family_protects(&key, manager, self.parent.family) };
-        let mut facts = plan::facts(&live, target, sharing, content);
+        let mut facts = plan::facts(&live, target, sharing, known);
         let is_last_owner = facts.ownership == Ownership::Created && heirs == Heirs::None;
         facts.is_kept |= is_data && is_last_owner && index.is_orphaned_by_other(&key, &live, manager);
         facts.is_redeclared = index.claimants(&key).iter().any(|parent| **parent == *self.parent.key);
@@ -188,7 +192,7 @@ impl Work<'_> {
         }
         let key = item.identity.object();
         let is_inside = |other: &ObjectKey| contains(&key, live, other);
-        let has_staying = is_container(&key)
+        let has_staying = has_contents(&key, live)
             && (prune.cause != Cause::Requested && prune.holds.keys().any(is_inside)
                 || self.keeper.shared.index.lock().staying(&self.parent.key).any(is_inside));
         let hold = prune.holds.get(&key);

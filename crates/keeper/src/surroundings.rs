@@ -41,7 +41,7 @@ impl Survey {
 pub struct Location {
     /// Whether it belongs to another tenant.
     pub is_foreign: bool,
-    /// Whether it has left or outlived its tenant, and has no other.
+    /// Whether it has left or outlived a tenant, and is not in that of the parent.
     pub has_left: bool,
     /// Whether it or its Tenant is cordoned.
     pub is_cordoned: bool,

@@ -1,7 +1,8 @@
 //! The inputs of the decision about one object.
 
 use crate::identity::ObjectKey;
-use crate::prune::{Reason, Rules};
+use crate::managed::has_two_families;
+use crate::prune::{Reason, Rules, is_marked, is_parent};
 use object::Value;
 
 /// The facts about an object that its parent no longer wants.
@@ -19,10 +20,14 @@ pub struct Facts {
     pub cordon: Cordon,
     /// Whether a policy keeps it.
     pub is_kept: bool,
+    /// Whether it or its parent has the annotation that keeps data.
+    pub is_marked: bool,
     /// Whether an heir that is no longer awaited had declared it with the policy `Orphan`.
     pub is_promised: bool,
     /// Who else declares it.
     pub heir: Heir,
+    /// Whether both an Application and a replication or a permit have applied it. Neither sees the other as an heir.
+    pub has_two_families: bool,
     /// Whether the parent itself declares it for another tenant.
     pub is_redeclared: bool,
     /// The user's decision about its UID. It counts only while the object is held.
@@ -31,7 +36,7 @@ pub struct Facts {
     pub is_over_limit: bool,
     /// The data that needs it, if it is a Secret.
     pub need: Need,
-    /// The objects that would be deleted with it, if it is a Namespace or a CRD.
+    /// The objects that would be deleted with it, if it is a Namespace, a CRD or a StatefulSet.
     pub contents: Contents,
 }
 
@@ -45,14 +50,31 @@ impl Facts {
             standing: Standing::Own,
             cordon: Cordon::None,
             is_kept: false,
+            is_marked: false,
             is_promised: false,
             heir: Heir::None,
+            has_two_families: false,
             is_redeclared: false,
             choice: None,
             is_over_limit: false,
             need: Need::None,
             contents: Contents::Nothing,
         }
+    }
+
+    /// Returns the facts that an object and the rules of its parent show.
+    pub fn of(rules: &Rules, key: &ObjectKey, object: &Value, cause: Cause) -> Self {
+        Facts {
+            is_marked: rules.keeps_data || is_marked(object),
+            has_two_families: has_two_families(object),
+            ..Facts::new(Content::of(rules, key, object), cause)
+        }
+    }
+
+    /// Returns whether the object is data, or would delete data. A parent in a namespace that has left may grant access to
+    /// the former tenant, so it is deleted without its data instead.
+    pub fn bears_data(&self) -> bool {
+        self.content == Content::Data || self.content == Content::Parent && self.standing != Standing::Departed
     }
 }
 
@@ -76,12 +98,15 @@ pub enum Content {
     Access,
     /// Data, as [`Rules::is_data`] defines it.
     Data,
+    /// The data and the access that an Application or a replication may have applied.
+    Parent,
 }
 
 impl Content {
     /// Classifies a live object.
     pub fn of(rules: &Rules, key: &ObjectKey, object: &Value) -> Self {
         match (key.group.as_str(), key.kind.as_str()) {
+            _ if rules.is_data(key, object) && is_parent(key) => Content::Parent,
             _ if rules.is_data(key, object) => Content::Data,
             ("rbac.authorization.k8s.io", _) | ("", "Secret" | "ServiceAccount") => Content::Access,
             _ => Content::Plain,
@@ -167,7 +192,7 @@ pub enum Need {
     ReleasedData,
 }
 
-/// The objects that would be deleted with a Namespace or a CRD.
+/// The objects that would be deleted with a Namespace, a CRD or a StatefulSet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Contents {
     /// No data, or only data that the parent deletes anyway.
@@ -178,6 +203,6 @@ pub enum Contents {
     Managed,
     /// They could not be listed.
     Unknown,
-    /// Objects that the parent itself still wants, keeps or holds.
+    /// Objects that the parent itself still wants, keeps or holds, or that are marked to be kept.
     Staying,
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use object::Value;
 
-use super::{Cause, Choice, Content, Contents, Facts, Need, Verdict, contains, decide, is_container};
+use super::{Cause, Choice, Contents, Facts, Need, Verdict, contains, decide, has_contents};
 use crate::identity::ObjectKey;
 use crate::prune::{Guard, NAMESPACE, Reason, kind_of};
 
@@ -92,7 +92,7 @@ fn note_contents(
             _ => all.push((candidate.cluster, &candidate.key)),
         }
     }
-    for (candidate, facts) in candidates.iter().zip(facts).filter(|(candidate, _)| is_container(&candidate.key)) {
+    for (candidate, facts) in candidates.iter().zip(facts).filter(|(it, _)| has_contents(&it.key, it.object)) {
         let is_inside = |key: &ObjectKey| {
             let namespace = if kind_of(key) == NAMESPACE { &key.name } else { &key.namespace };
             contains(&candidate.key, candidate.object, key)
@@ -119,7 +119,7 @@ fn note_needs(candidates: &[Candidate<'_>], verdicts: &[Verdict], facts: &mut [F
     {
         match (facts.cause, verdict, part.role) {
             (_, Verdict::Hold(_), _) | (Cause::Held(_), Verdict::Wait(_), _) => held.extend(&part.units),
-            (_, Verdict::Wait(_), _) if facts.content == Content::Data => waiting.extend(&part.units),
+            (_, Verdict::Wait(_), _) if facts.bears_data() => waiting.extend(&part.units),
             (Cause::Held(_), Verdict::Orphan, Role::Other) => released.extend(&part.units),
             (Cause::Held(_), Verdict::Delete(_), Role::Other) => approved.extend(&part.units),
             _ => {}

@@ -19,7 +19,7 @@ use crate::prune::{STATEFUL_SET, has_claims, kind_of};
 /// Annotation of a Secret or a generated ConfigMap: the [`Volume`]s that may need its values, separated by commas.
 pub const NEEDED_BY: &str = "prune.stanchion.dev/needed-by";
 
-const CLAIM: (&str, &str) = ("", "PersistentVolumeClaim");
+pub(super) const CLAIM: (&str, &str) = ("", "PersistentVolumeClaim");
 
 /// One or more claims in the namespace of a Secret.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,7 +55,7 @@ impl Volume {
     }
 
     /// Returns whether a claim belongs to the volume. Only the name `TEMPLATE-SET-ORDINAL` ties one to its StatefulSet.
-    fn includes(&self, claim: &str) -> bool {
+    pub(super) fn includes(&self, claim: &str) -> bool {
         match self {
             Volume::Claim(name) => name == claim,
             Volume::StatefulSet(name) => claim.rsplit_once('-').is_some_and(|(prefix, ordinal)| {

@@ -10,17 +10,19 @@ pub mod links;
 #[cfg(test)]
 mod tests;
 
-use client::{DeleteParams, Error};
+use client::{DeleteParams, Error, Patch, PatchParams};
+use object::map;
 use runtime::internal::Semantics;
 
 pub(crate) use contents::contains;
-pub use contents::{dependent_namespaces, is_container, read_contents};
+pub use contents::{dependent_namespaces, has_contents, is_container, read_contents};
 pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Ownership, Standing};
 pub use group::{Candidate, Part, Role, decide_all};
 
 use crate::cluster::{Cluster, Deleted};
 use crate::identity::Identity;
-use crate::prune::{Guard, Reason};
+use crate::names::LIFECYCLE_MANAGER;
+use crate::prune::{Guard, KEEP, Reason};
 use crate::surroundings::namespace_of;
 
 /// The message of [`Obstacle::Heir`].
@@ -58,11 +60,14 @@ pub enum Obstacle {
 
 /// The permission to delete an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Clearance(());
+pub struct Clearance {
+    /// Whether the object is a parent that must leave its data behind.
+    keeps_data: bool,
+}
 
 impl Clearance {
     /// The permission for an object that is still wanted, and is deleted only to be created again as its parent specifies.
-    pub const TO_REPLACE: Clearance = Clearance(());
+    pub const TO_REPLACE: Clearance = Clearance { keeps_data: false };
 }
 
 impl Verdict {
@@ -100,7 +105,7 @@ pub fn decide(facts: &Facts, guard: &Guard) -> Verdict {
     if facts.ownership == Ownership::None {
         return Verdict::Leave;
     }
-    if facts.standing == Standing::Foreign || is_stranded || facts.is_kept {
+    if facts.standing == Standing::Foreign || is_stranded || facts.is_kept || facts.is_marked && is_data {
         return Verdict::Orphan;
     }
     match (facts.cause, facts.choice, facts.heir) {
@@ -117,7 +122,10 @@ pub fn decide(facts: &Facts, guard: &Guard) -> Verdict {
     match facts.ownership {
         _ if is_unknown => Verdict::Wait(Obstacle::Unknown),
         _ if is_cordoned => Verdict::Wait(Obstacle::Cordon),
-        Ownership::Created => Verdict::Delete(Clearance(())),
+        Ownership::Created => {
+            let keeps_data = facts.is_marked || facts.standing == Standing::Departed;
+            Verdict::Delete(Clearance { keeps_data: keeps_data && facts.content == Content::Parent })
+        }
         Ownership::Adopted | Ownership::None => Verdict::Withdraw,
     }
 }
@@ -126,10 +134,10 @@ pub fn decide(facts: &Facts, guard: &Guard) -> Verdict {
 fn spare(facts: &Facts, guard: &Guard) -> Option<Verdict> {
     let rules = &guard.rules;
     let is_strict = rules.is_enabled && rules.semantics >= Semantics::V0_5;
-    let is_data = facts.content == Content::Data;
+    let is_data = facts.bears_data();
     let has_claims = facts.need == Need::RemainingClaims;
     let has_other_data = rules.is_enabled && matches!(facts.contents, Contents::Managed | Contents::Unmanaged);
-    if facts.is_promised || facts.need == Need::ReleasedData {
+    if facts.is_promised || facts.has_two_families && is_data || facts.need == Need::ReleasedData {
         return Some(Verdict::Orphan);
     }
     let reason = match facts.cause {
@@ -141,7 +149,8 @@ fn spare(facts: &Facts, guard: &Guard) -> Option<Verdict> {
                 Contents::Unmanaged => is_strict,
                 Contents::Nothing | Contents::Unknown => false,
             };
-            return (is_in_use || has_claims && (is_strict || rules.is_enabled && is_data)).then_some(Verdict::Orphan);
+            let is_needed = has_claims && (is_strict || rules.keeps_data || rules.is_enabled && is_data);
+            return (is_in_use || is_needed).then_some(Verdict::Orphan);
         }
         Cause::Held(_) if facts.need == Need::HeldData => Reason::NeededByData,
         Cause::Held(_) if facts.contents == Contents::Staying => Reason::InUse,
@@ -167,14 +176,24 @@ fn spare(facts: &Facts, guard: &Guard) -> Option<Verdict> {
 ///
 /// # Errors
 ///
-/// The request fails.
+/// A request fails.
 #[allow(clippy::disallowed_methods, reason = "this is the one call")]
 pub async fn delete(
     cluster: &dyn Cluster,
     id: &Identity,
     uid: &str,
-    _: Clearance,
-    params: DeleteParams,
+    clearance: Clearance,
+    mut params: DeleteParams,
 ) -> Result<Deleted, Error> {
+    if clearance.keeps_data {
+        let mut metadata = map! { "uid" => uid, "annotations" => map! { KEEP => "true" } };
+        // The patch changes the version, so it checks that precondition in place of the deletion.
+        if !params.resource_version.is_empty() {
+            metadata.insert("resourceVersion", std::mem::take(&mut params.resource_version));
+        }
+        let field_manager = LIFECYCLE_MANAGER.into();
+        let patching = PatchParams { field_manager, dry_run: params.dry_run, ..PatchParams::default() };
+        cluster.patch(id, &Patch::Merge(map! { "metadata" => metadata }.into()), &patching).await?;
+    }
     cluster.delete(id, &params.with_uid(uid)).await
 }

@@ -31,7 +31,11 @@ fn every_fact(content: Content, cause: Cause) -> Vec<Facts> {
     all = vary(all, &standings, |it, value| it.standing = value);
     all = vary(all, &[Cordon::None, Cordon::OfData, Cordon::OfAll], |it, value| it.cordon = value);
     all = vary(all, &[false, true], |it, value| it.is_kept = value);
-    all = vary(all, &[false, true], |it, value| it.is_promised = value);
+    all = vary(all, &[false, true], |it, value| it.is_marked = value);
+    // These two have the same effect.
+    all = vary(all, &[(false, false), (true, false), (false, true)], |it, value| {
+        (it.is_promised, it.has_two_families) = value;
+    });
     all = vary(all, &[Heir::None, Heir::Ready, Heir::Awaited, Heir::Unknown], |it, value| it.heir = value);
     all = vary(all, &[false, true], |it, value| it.is_redeclared = value);
     all = vary(all, &[None, Some(Choice::Approve), Some(Choice::Release)], |it, value| it.choice = value);
@@ -57,8 +61,8 @@ fn no_combination_of_facts_deletes_data_in_doubt() {
         for guard in &guards {
             for facts in all.iter().filter(|facts| decide(facts, guard).is_deletion()) {
                 let is_own = facts.ownership == Ownership::Created && facts.standing == Standing::Own;
-                let is_free =
-                    facts.heir == Heir::None && facts.cordon == Cordon::None && !facts.is_kept && !facts.is_promised;
+                let is_kept = facts.is_kept || facts.is_marked || facts.is_promised || facts.has_two_families;
+                let is_free = facts.heir == Heir::None && facts.cordon == Cordon::None && !is_kept;
                 let is_known = !matches!(facts.contents, Contents::Unknown | Contents::Staying);
                 let is_intended = match cause {
                     Cause::Requested => true,
@@ -72,6 +76,21 @@ fn no_combination_of_facts_deletes_data_in_doubt() {
             }
         }
     }
+}
+
+#[test]
+fn a_parent_is_deleted_with_its_data_only_if_that_data_would_be() {
+    let guard = guard(true, Semantics::V0_5);
+    for cause in [Cause::Requested, Cause::Edit, Cause::Rollback, Cause::Unexplained] {
+        // A parent waits for a cordon by itself.
+        for facts in every_fact(Content::Parent, cause).into_iter().filter(|it| it.cordon == Cordon::None) {
+            if decide(&facts, &guard) == Verdict::Delete(Clearance { keeps_data: false }) {
+                assert!(decide(&Facts { content: Content::Data, ..facts }, &guard).is_deletion(), "{facts:?}");
+            }
+        }
+    }
+    let departed = Facts { standing: Standing::Departed, ..Facts::new(Content::Parent, Cause::Unexplained) };
+    assert_eq!(decide(&departed, &guard), Verdict::Delete(Clearance { keeps_data: true }));
 }
 
 #[test]
@@ -95,6 +114,11 @@ fn each_row_of_the_manual_has_its_verdict() {
         (Facts { standing: Standing::Foreign, ..plain }, "Orphan", "Orphan"),
         (Facts { standing: Standing::Departed, ..plain }, "Delete", "Delete"),
         (moved, "Orphan", "Orphan"),
+        (Facts { is_marked: true, ..requested }, "Orphan", "Orphan"),
+        (Facts { has_two_families: true, ..data }, "Orphan", "Orphan"),
+        (Facts { has_two_families: true, ..plain }, "Delete", "Delete"),
+        (Facts { is_marked: true, ..plain }, "Delete", "Delete"),
+        (Facts::new(Content::Parent, Cause::Unexplained), "NotRemovedByEdit", "NotRemovedByEdit"),
         (Facts { is_redeclared: true, ..moved }, "HandOver", "HandOver"),
         (Facts { heir: Heir::Awaited, is_promised: true, ..data }, "Wait(Heir)", "Wait(Heir)"),
         (Facts { is_promised: true, ..approved }, "Orphan", "Orphan"),

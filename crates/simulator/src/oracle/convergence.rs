@@ -24,7 +24,7 @@ const HISTORICAL_KINDS: [&str; 8] = [
 const CLUSTER_KINDS: [&str; 6] =
     ["Namespace", "Tenant", "GlobalTenantResource", "GlobalResourceQuota", "GlobalCustomQuota", "ResourcePool"];
 /// Parts of the paths of fields that record history, or that the server allocates.
-const HISTORICAL_FIELDS: [&str; 18] = [
+const HISTORICAL_FIELDS: [&str; 19] = [
     "evision",
     "rollback",
     "publishVersion",
@@ -40,6 +40,7 @@ const HISTORICAL_FIELDS: [&str; 18] = [
     "stanchion.dev/confined",
     "pv.kubernetes.io",
     "former-tenant",
+    "stanchion.dev/moved",
     "annotations.note",
     "active-until",
     "template.generation",

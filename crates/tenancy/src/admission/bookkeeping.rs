@@ -1,7 +1,7 @@
 //! The annotations by which a write to a namespace leaves work for the controllers. No client can set or remove them.
 
 use super::namespaces::is_exempt;
-use crate::api::labels::{BOOKKEEPING, FORMER_TENANT, HAS_TENANT, RELABEL};
+use crate::api::labels::{BOOKKEEPING, FORMER_TENANT, HAS_TENANT, MOVED, RELABEL};
 use crate::api::metadata::Field;
 use crate::api::rule::NAMESPACE;
 use crate::index::{TENANT_LABEL, is_terminating};
@@ -31,6 +31,9 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
     let has_left = is_moved && namespace.label(TENANT_LABEL).is_none();
     if has_left {
         Field::Labels.set(namespace, FORMER_TENANT, "true");
+    }
+    if is_moved && !has_left && old.label(TENANT_LABEL).or(old.label(FORMER_TENANT)).is_some() {
+        Field::Annotations.set(namespace, MOVED, "true");
     }
     match namespace.label(TENANT_LABEL) {
         Some(_) if shared.trust.namespace_decides() => Field::Annotations.set(namespace, HAS_TENANT, "true"),

@@ -17,7 +17,7 @@ use crate::shared::{REPLICATION_PREFIX, Shared};
 use crate::tenant::owners::is_administrator;
 use client::Cache;
 use client::cache::Selection;
-use keeper::internal::prune::is_generated;
+use keeper::internal::prune::{KEEP, is_generated};
 use keeper::{Item, ObjectKey};
 use kinds::read::Read;
 use object::Value;
@@ -183,8 +183,9 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     {
         return Ok(());
     }
-    // No rendering brings generated values back, so an administrator has to restore them.
-    if request.operation == "UPDATE" && is_administrator(shared, request) && is_generated(&target, old) {
+    // No rendering brings generated values back, so an administrator has to restore them, and may mark data to be kept.
+    let is_rescue = || is_generated(&target, old) || object.is_some_and(|new| changes_only_keep(old, new));
+    if request.operation == "UPDATE" && is_administrator(shared, request) && is_rescue() {
         return Ok(());
     }
     let parents = indexed(shared, BY_PROTECTED, &key);
@@ -325,6 +326,18 @@ fn is_harmless(request: &Request<'_>, object: Option<&Value>) -> bool {
         "status" => is_workload && ["labels", "annotations", "ownerReferences", "finalizers"].iter().all(is_unchanged),
         _ => request.operation == "CONNECT",
     }
+}
+
+/// Returns whether an update changes the annotation [`KEEP`], and nothing else that a parent declares.
+fn changes_only_keep(old: &Value, new: &Value) -> bool {
+    let rest = |object: &Value| {
+        let (mut rest, mut annotations) = (object.clone(), Field::Annotations.of(object).clone());
+        annotations.remove(KEEP);
+        rest.set_at(&["metadata", "annotations"], annotations.into());
+        rest.remove_at(&["metadata", "managedFields"]);
+        rest
+    };
+    old.annotation(KEEP) != new.annotation(KEEP) && rest(old) == rest(new)
 }
 
 /// Rejects a request that adds or removes marks that only the manager may set.

@@ -47,9 +47,12 @@ pub const UNRECORDED: &str = "tenancy.stanchion.dev/unrecorded-metadata";
 pub const RELABEL: &str = "tenancy.stanchion.dev/relabel";
 /// The annotation of a namespace that is in a tenant, with `--semantics 0.5`. It stays until [`FORMER_TENANT`] replaces it.
 pub const HAS_TENANT: &str = "tenancy.stanchion.dev/has-tenant";
+/// The annotation of a namespace that has come from another tenant. The Applications outside its tenant leave its data alone.
+pub const MOVED: &str = "tenancy.stanchion.dev/moved";
 /// The annotations of a namespace that only the manager and admission set.
 pub const BOOKKEEPING: [&str; 3] = [UNRECORDED, RELABEL, HAS_TENANT];
-/// The annotation of a replication or an Application that a permit deletes when it ends. A backup has no other record of that.
+/// The label of a replication or an Application that a permit deletes when it ends, and of the bindings that it applies. A
+/// backup has no other record of that.
 pub const ENDS_WITH_PERMIT: &str = "permit.stanchion.dev/deleted-at-expiry";
 /// The annotation of a permit with the manager's signature of its snapshot.
 pub const SIGNATURE: &str = "permit.stanchion.dev/signature";
@@ -75,7 +78,7 @@ pub fn is_reserved(key: &str) -> bool {
         ),
         Some(("capsule.clastix.io" | "protection.projectcapsule.dev" | "reconcile.projectcapsule.dev", _)) => true,
         _ => {
-            key == NAME
+            [NAME, MOVED].contains(&key)
                 || BOOKKEEPING.contains(&key)
                 || key == PROMOTE_OWNER
                 || [COUNT_QUOTA, COUNT_USED].iter().any(|prefix| key.starts_with(prefix.trim_end_matches('/')))

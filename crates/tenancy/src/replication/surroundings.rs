@@ -40,7 +40,7 @@ pub struct Neighbourhood<'a> {
 impl Surroundings for Neighbourhood<'_> {
     fn survey<'a>(&'a self, item: &'a Item, live: &'a Value, facts: Facts, is_overdue: bool) -> Answer<'a, Survey> {
         Box::pin(async move {
-            let is_data = facts.content == Content::Data;
+            let is_data = matches!(facts.content, Content::Data | Content::Parent);
             let is_at_stake = facts.ownership == Ownership::Created && facts.heir != Heir::Ready;
             // No rule about the namespace spares any other object, and a permit's access must end whatever the caches show.
             let needs_namespace = is_data || self.acts_for_tenant();
@@ -51,7 +51,10 @@ impl Surroundings for Neighbourhood<'_> {
             if is_data && facts.cause != Cause::Requested && self.is_edited().await? {
                 return Ok(unknown(facts, self.object.name()));
             }
-            let mut survey = match (is_at_stake, is_data) {
+            // The access that a parent has granted must end with its permit or its tenant, whatever others declare.
+            let awaits_heirs = facts.content == Content::Data
+                || self.stored.is_some() && Facts { standing: self.standing(item), ..facts }.bears_data();
+            let mut survey = match (is_at_stake, awaits_heirs) {
                 (true, true) => self.declarations.of_data(&item.identity, facts).await?,
                 // The object may grant access, so no other parent can prolong its life for long.
                 (true, false) if !is_overdue && self.parent.family == Family::Replications => {

@@ -1,7 +1,7 @@
 //! Which namespaces the clean-up of a tenant's objects may touch.
 
 use crate::api::TENANTS;
-use crate::api::labels::{CORDONED, FORMER_TENANT};
+use crate::api::labels::{CORDONED, FORMER_TENANT, MOVED};
 use crate::index::{TENANT_LABEL, is_terminating};
 use crate::shared::Shared;
 use client::Error;
@@ -35,7 +35,9 @@ impl TenantTerritory {
             && api.find("", &self.home).await?.is_none_or(|it| it.label(TENANT_LABEL) != Some(tenant));
         let tenant = self.shared.client.api(&TENANTS).find("", tenant).await?;
         let is_cordoned = tenant.as_ref().is_some_and(|tenant| is_cordoned(&namespace, tenant));
-        Ok(Location { is_foreign, has_left: tenant.is_none() && !is_terminating(&namespace), is_cordoned })
+        let has_left =
+            tenant.is_none() && !is_terminating(&namespace) || is_foreign && namespace.annotation(MOVED).is_some();
+        Ok(Location { is_foreign, has_left, is_cordoned })
     }
 }
 
