@@ -141,7 +141,7 @@ pub fn bound<'a>(pool: &Pool, grants: &'a [Grant], quotas: &BTreeMap<String, Quo
 fn entries(state: &State) -> Vec<Entry<'_>> {
     let mut grants: BTreeMap<_, _> = state.grants.iter().map(|grant| (&grant.id, grant)).collect();
     let mut claims: Vec<&Claim> = state.claims.iter().filter(|claim| !claim.is_released).collect();
-    claims.sort_by_key(|claim| (&claim.created, &claim.id));
+    claims.sort_by_key(|claim| (claim.was_waiting, &claim.created, &claim.id));
     let entry = |grant: Grant, request| Entry { allowed: grant.amounts.clone(), grant, request, is_served: false };
     let mut entries = Vec::new();
     for claim in claims {
@@ -291,6 +291,7 @@ mod tests {
                 created: name.clone(),
                 amounts: pods(claimed),
                 is_released: false,
+                was_waiting: false,
             };
             state.claims.extend((claimed > 0).then_some(claim));
             state.grants.extend((granted > 0).then(|| Grant { id: id(&name), uid, amounts: pods(granted) }));

@@ -1,7 +1,7 @@
 //! Reports results on claims, and maintains their metadata.
 
 use super::allocation::Outcome;
-use super::spec::{RELEASE, is_released};
+use super::spec::{RELEASE, WAITING_UID, is_released};
 use crate::api::POOLS;
 use crate::api::amounts::{Amounts, get};
 use crate::api::pool::{ClaimSpec, ClaimStatus, PoolRef};
@@ -36,9 +36,9 @@ pub enum Report<'a> {
 /// Updates a claim. `has_grant` specifies whether the pool's stored status lists it.
 pub async fn update(shared: &Shared, handle: &Handle, report: &Report<'_>, has_grant: bool) -> Result<(), Error> {
     let claim = handle.seen();
-    if metadata_patch(claim, has_grant).is_some() {
+    if metadata_patch(claim, report, has_grant).is_some() {
         // The report is outdated by this change, which queues the pool again.
-        return handle.patch(|latest| metadata_patch(latest, has_grant)).await;
+        return handle.patch(|latest| metadata_patch(latest, report, has_grant)).await;
     }
     let (generation, mut conditions) = (status::generation(claim), claim.sub("status").list("conditions").to_vec());
     let current = report.conditions(claim);
@@ -67,12 +67,21 @@ pub async fn delete(handle: &Handle) -> Result<(), Error> {
     live.delete(Some(Propagation::Background)).await
 }
 
-/// Completes a release. Also removes Capsule's owner reference, through which the garbage collector would delete the claim
+/// Completes a release, and marks a claim that waits. Also removes Capsule's owner reference, through which the garbage collector would delete the claim
 /// with its pool regardless of `deleteBoundResources`.
-fn metadata_patch(claim: &Value, has_grant: bool) -> Option<Value> {
-    let mut metadata = Map::new();
+fn metadata_patch(claim: &Value, report: &Report<'_>, has_grant: bool) -> Option<Value> {
+    let (mut metadata, mut annotations) = (Map::new(), Map::new());
     if is_released(claim) && !has_grant {
-        metadata.insert("annotations", map! { RELEASE => Value::Null });
+        annotations.insert(RELEASE, Value::Null);
+    }
+    if let Report::Assigned { outcome: Some(outcome), .. } = report {
+        let waiting_uid = (**outcome != Outcome::Granted && !has_grant).then(|| claim.meta_str("uid"));
+        if claim.annotation(WAITING_UID) != waiting_uid {
+            annotations.insert(WAITING_UID, waiting_uid.map_or(Value::Null, Value::from));
+        }
+    }
+    if !annotations.is_empty() {
+        metadata.insert("annotations", annotations);
     }
     let owners = claim.sub("metadata").list("ownerReferences");
     let is_pool = |owner: &Value| owner.text("kind") == POOLS.kind && owner.text("apiVersion") == POOLS.api_version();

@@ -193,7 +193,7 @@ impl Pools {
         let mut fields = self.conditions(&object, pool, &plan, &errors, idle);
         extend_status(&mut fields, &status);
         store(handle, &object, fields).await?;
-        errors.into_iter().next().map_or(Ok(again), Err)
+        errors.into_iter().next().map_or(Ok(again.into_iter().chain(plan.deferral).min()), Err)
     }
 
     /// Returns the conditions of a pool, and its `observedGeneration`. `idle` describes the entries that limit nothing.
@@ -283,6 +283,7 @@ impl Pools {
             prior_usage: BTreeMap::new(),
             remaining_usage: BTreeMap::new(),
             counts_uncovered: self.shared.semantics >= runtime::internal::Semantics::V0_5,
+            now: self.shared.now(),
         }
     }
 

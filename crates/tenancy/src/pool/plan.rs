@@ -1,12 +1,17 @@
 //! Derives a pool's allocation from the objects that were observed. Performs no I/O.
 
 use super::allocation::{Allocation, Grant, State, allocate};
-use super::spec::{Claim, ClaimId, Pool};
+use super::spec::{Claim, ClaimId, Pool, deferral};
 use super::status;
 use crate::api::amounts::Amounts;
+use jiff::Timestamp;
 use object::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
+
+/// The status of a claim during its [`deferral`].
+const DEFERRED: &str = "the claim was waiting when it was backed up, and joins the queue a minute after its restore";
 
 /// The objects that one allocation depends on.
 pub struct Snapshot {
@@ -21,6 +26,7 @@ pub struct Snapshot {
     pub remaining_usage: BTreeMap<String, Amounts>,
     /// See [`State::counts_uncovered`].
     pub counts_uncovered: bool,
+    pub now: Timestamp,
 }
 
 /// An allocation with its input.
@@ -30,6 +36,8 @@ pub struct Plan {
     pub rejected: BTreeMap<ClaimId, String>,
     /// The ResourceQuotas in namespaces that are not selected.
     pub obsolete: Vec<Arc<Value>>,
+    /// The time until the next restored claim joins the queue.
+    pub deferral: Option<Duration>,
     pub state: State,
     pub allocation: Allocation,
 }
@@ -57,16 +65,23 @@ impl Snapshot {
             remaining_usage,
             counts_uncovered: self.counts_uncovered,
         };
-        let mut rejected = BTreeMap::new();
+        let (mut rejected, mut deferrals) = (BTreeMap::new(), Vec::new());
         for claim in &self.claims {
+            let id = ClaimId::of(claim);
+            if let Some(delay) = deferral(claim, self.now).filter(|_| state.grants.iter().all(|it| it.id != id)) {
+                rejected.insert(id, DEFERRED.to_owned());
+                deferrals.push(delay);
+                continue;
+            }
             let is_selected = self.namespaces.contains(claim.namespace());
             match Claim::read(claim).and_then(|read| pool.accept(name, is_selected, &read).map(|()| read)) {
                 Ok(claim) => state.claims.push(claim),
-                Err(reason) => _ = rejected.insert(ClaimId::of(claim), reason),
+                Err(reason) => _ = rejected.insert(id, reason),
             }
         }
         let obsolete =
             self.quotas.values().filter(|quota| !self.namespaces.contains(quota.namespace())).cloned().collect();
-        Plan { claims: self.claims.clone(), rejected, obsolete, allocation: allocate(pool, &state), state }
+        let deferral = deferrals.into_iter().min();
+        Plan { claims: self.claims.clone(), rejected, obsolete, deferral, allocation: allocate(pool, &state), state }
     }
 }

@@ -6,13 +6,19 @@ use crate::api::quota::QuotaSpec;
 use crate::index::is_terminating;
 use crate::quota::Budget;
 use crate::quota::native::check_quota;
+use jiff::{SignedDuration, Timestamp};
 use kinds::quantity::Quantity;
 use kinds::read::Read;
 use object::Value;
 use object::selector::Labels;
+use std::time::Duration;
 
 /// The annotation that returns a claim to the queue.
 pub const RELEASE: &str = "projectcapsule.dev/release";
+/// The annotation of a claim that waits for capacity. It has the claim's UID, so another value shows a restore.
+pub const WAITING_UID: &str = "tenancy.stanchion.dev/waiting-uid";
+/// The time that a restore gets to bring back the claims that were granted.
+const RESTORE: SignedDuration = SignedDuration::from_secs(60);
 /// The label that names the pool of a generated ResourceQuota.
 pub const POOL_LABEL: &str = "projectcapsule.dev/pool";
 
@@ -40,6 +46,8 @@ pub struct Claim {
     pub created: String,
     pub amounts: Amounts,
     pub is_released: bool,
+    /// Whether it was restored from a backup in which it waited for capacity.
+    pub was_waiting: bool,
 }
 
 /// Identifies a claim. One that is recreated or restored from a backup has the same identity, and keeps its grant.
@@ -128,6 +136,7 @@ impl Claim {
             created: claim.meta_str("creationTimestamp").to_owned(),
             amounts,
             is_released: is_released(claim),
+            was_waiting: was_waiting(claim),
         })
     }
 }
@@ -141,6 +150,17 @@ impl ClaimId {
 /// Returns whether a claim has the [`RELEASE`] annotation.
 pub fn is_released(claim: &Value) -> bool {
     claim.annotation(RELEASE).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+}
+
+fn was_waiting(claim: &Value) -> bool {
+    claim.annotation(WAITING_UID).is_some_and(|uid| uid != claim.meta_str("uid"))
+}
+
+/// Returns how long a restored claim still stays out of the queue. It would otherwise take the capacity of one that was granted
+/// and is restored after it.
+pub fn deferral(claim: &Value, now: Timestamp) -> Option<Duration> {
+    let age = now.duration_since(claim.meta_str("creationTimestamp").parse().ok()?);
+    (was_waiting(claim) && age.abs() < RESTORE).then(|| (RESTORE - age).unsigned_abs())
 }
 
 /// Returns the name of the ResourceQuotas of a pool.
