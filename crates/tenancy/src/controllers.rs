@@ -134,6 +134,7 @@ impl Controllers {
             semantics,
             user: options.user,
             impersonated: Mutex::default(),
+            bindings: Default::default(),
             granted: Mutex::default(),
             is_listed: false.into(),
             clock: options.clock,
@@ -217,6 +218,7 @@ impl Controllers {
         );
 
         crate::permit::strays::start(&mut tasks, &shared);
+        crate::permit::derived::start(&mut tasks, &shared);
         permit_controller::follow_namespaces(&shared, &permits);
 
         let cluster: Arc<dyn keeper::Cluster> = Arc::new(shared.client.clone());

@@ -35,6 +35,27 @@ kind: TenantResource
 metadata:
   name: helpers
   namespace: solar-a
-  labels: {projectcapsule.dev/created-by: resource-permit, projectcapsule.dev/managed-by: resource-permit}
-  annotations: {permit.stanchion.dev/deleted-at-expiry: "true"}
+  labels:
+    projectcapsule.dev/created-by: resource-permit
+    projectcapsule.dev/managed-by: resource-permit
+    permit.stanchion.dev/deleted-at-expiry: "true"
 spec: {resources: [], resyncPeriod: 60s}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: helpers
+  labels:
+    projectcapsule.dev/created-by: replications
+    projectcapsule.dev/managed-by: replications
+    permit.stanchion.dev/deleted-at-expiry: "true"
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: edit}
+subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: carol}]
+---
+apiVersion: capsule.clastix.io/v1beta2
+kind: ResourcePoolClaim
+metadata:
+  name: late
+  namespace: solar-a
+  annotations: {tenancy.stanchion.dev/waiting-uid: 3c1e8f50-7b2d-4a96-8e04-5d9a6b7c2f18}
+spec: {pool: shared, claim: {pods: 4}}

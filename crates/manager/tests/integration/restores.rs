@@ -10,7 +10,7 @@ use crate::removals::{activate, password, replicate, settle};
 const BINDING: &str = "rbac.authorization.k8s.io/v1/RoleBinding";
 const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
 const UNTRUSTED_KEYS: &str = "app.stanchion.dev/untrusted-keys";
-/// The permit, the former tenant's namespace and the granted RoleBinding of a backup.
+/// The objects of a backup that carry a record in their metadata, one of each kind.
 const BACKUP: &[u8] = include_bytes!("restores.fixture.yaml");
 
 /// Creates an object as Velero does.
@@ -56,6 +56,56 @@ async fn a_replication_that_no_permit_lists_is_deleted() {
     let f = Fixture::new().await;
     restore(&f, &saved("TenantResource")).await;
     f.until(crate::common::TR, "solar-a", "helpers", |it| it.is_none()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_binding_that_returns_after_the_replication_of_its_permit_is_deleted() {
+    let f = Fixture::new().await;
+    restore(&f, &saved("ClusterRoleBinding")).await;
+    f.until("rbac.authorization.k8s.io/v1/ClusterRoleBinding", "", "helpers", |it| it.is_none()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_binding_of_a_temporary_replication_is_marked_and_stays_as_long_as_that() {
+    let f = Fixture::new().await;
+    f.apply(
+        "{apiVersion: capsule.clastix.io/v1beta2, kind: GlobalTenantResource,
+          metadata: {name: helpers, labels: {permit.stanchion.dev/deleted-at-expiry: 'true'}},
+          spec: {resources: [{rawItems: [{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: helpers},
+                 roleRef: {kind: ClusterRole, name: view}, subjects: [{kind: User, name: carol}]}]}]}}",
+    )
+    .await;
+    let created = f.until(BINDING, "solar-b", "helpers", |it| it.is_some()).await;
+    assert_eq!(created.label("permit.stanchion.dev/deleted-at-expiry"), Some("true"));
+    settle().await;
+    assert_eq!(f.find(BINDING, "solar-b", "helpers").await.unwrap().meta_str("uid"), created.meta_str("uid"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_that_was_waiting_does_not_take_the_capacity_of_one_that_is_restored_after_it() {
+    const CLAIM: &str = "capsule.clastix.io/v1beta2/ResourcePoolClaim";
+    let is_exhausted = |expected: &'static str| {
+        move |claim: Option<&Value>| {
+            claim.and_then(|it| runtime::status::condition(it, "Exhausted")?.str_at(&["status"])) == Some(expected)
+        }
+    };
+    let f = Fixture::new().await;
+    f.apply(
+        "{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePool, metadata: {name: shared},
+          spec: {selectors: [{matchLabels: {capsule.clastix.io/tenant: solar}}], quota: {hard: {pods: 4}}}}",
+    )
+    .await;
+    let late = restore(&f, &saved("ResourcePoolClaim")).await;
+    f.ready(CLAIM, "solar-a", "late", "False", "was waiting when it was backed up").await;
+    f.apply(
+        "{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePoolClaim, metadata: {name: on-time, namespace: solar-b},
+          spec: {pool: shared, claim: {pods: 4}}}",
+    )
+    .await;
+    f.until(CLAIM, "solar-b", "on-time", is_exhausted("False")).await;
+    settle().await;
+    let waiting = f.until(CLAIM, "solar-a", "late", is_exhausted("True")).await;
+    assert_eq!(waiting.annotation("tenancy.stanchion.dev/waiting-uid"), Some(late.meta_str("uid")));
 }
 
 #[tokio::test(start_paused = true)]

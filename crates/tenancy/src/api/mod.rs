@@ -127,9 +127,3 @@ async fn install_all(client: &Client, definitions: &[Value]) -> Result<(), Error
 
 /// The field manager for the manager's own objects and those of tenants.
 pub const MANAGER: &str = "projectcapsule.dev/controller";
-
-/// Returns whether the objects of a kind manage other objects, through which they may grant access.
-pub(crate) fn is_parent(kind: &keeper::Kind) -> bool {
-    let named = (kind.group.as_str(), kind.kind.as_str());
-    matches!(named, (GROUP, "TenantResource" | "GlobalTenantResource") | ("core.oam.dev", "Application"))
-}

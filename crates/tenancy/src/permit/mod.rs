@@ -10,6 +10,7 @@
 pub mod approval;
 pub(crate) mod controller;
 pub(crate) mod deadline;
+pub(crate) mod derived;
 pub(crate) mod parameters;
 pub mod phase;
 pub mod record;

@@ -8,7 +8,7 @@ use crate::api::labels::ENDS_WITH_PERMIT;
 use crate::api::metadata::field_managers;
 use crate::api::permit::Permit;
 use crate::api::subject::RBAC;
-use crate::api::{GLOBAL_TENANT_RESOURCES, PERMITS, is_parent};
+use crate::api::{GLOBAL_TENANT_RESOURCES, PERMITS};
 use crate::replication::surroundings::Neighbourhood;
 use crate::resources::principal::Principal;
 use crate::shared::Shared;
@@ -16,6 +16,7 @@ use crate::shared::watches::isolated;
 use client::cache::Selection;
 use client::{BoxFuture, Cache, ListParams, Queue, Resource};
 use jiff::{SignedDuration, Timestamp};
+use keeper::internal::prune::is_parent;
 use keeper::internal::{Slice, permit_uid};
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
 use keeper::{Deletion, Extent, Family, Identity, Item, Journal, Kind, Naming, Parent, Policy, Run, State};
@@ -39,7 +40,7 @@ const KINDS: [Resource; 9] = [
     Resource::known("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy", true),
 ];
 /// The interval at which a listed object is checked again. That needs no request.
-const RECHECK: Duration = Duration::from_secs(30);
+pub(super) const RECHECK: Duration = Duration::from_secs(30);
 
 /// The longest time that a restored parent gets to adopt its objects, and the interval at which it is checked.
 const ADOPTION: SignedDuration = SignedDuration::from_secs(60);
@@ -54,7 +55,7 @@ struct Strays {
 
 /// Starts the controllers. The keeper must have the inventories of all parents.
 pub(crate) fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
-    let is_watched = |resource: &&Resource| is_parent(&Kind::new(&resource.api_version(), &resource.kind));
+    let is_watched = |resource: &&Resource| is_parent(&identity(resource, &Value::Null).object());
     let parents = shared.trust.resources().filter(is_watched).cloned();
     for resource in KINDS.into_iter().chain([GLOBAL_TENANT_RESOURCES]).chain(parents) {
         let label_selector = format!("{MANAGED_BY}={}", Family::ResourcePermit.label());
@@ -79,9 +80,7 @@ impl Controller for Strays {
     }
 
     async fn reconcile(&self, handle: &Handle, (): &mut ()) -> Result<Option<Duration>, Error> {
-        let (resource, cached) = (handle.api().resource(), handle.seen());
-        let kind = Kind::new(&resource.api_version(), &resource.kind);
-        let identity = Identity { kind, namespace: cached.namespace().into(), name: cached.name().into() };
+        let identity = identity(handle.api().resource(), handle.seen());
         if !self.shared.keeper.claimants(&identity.object()).is_empty() {
             return Ok(Some(resync_after(RECHECK)));
         }
@@ -90,7 +89,7 @@ impl Controller for Strays {
         if live.label(MANAGED_BY) != Some(Family::ResourcePermit.label()) || self.is_listed(&identity).await? {
             return Ok(Some(resync_after(RECHECK)));
         }
-        if is_parent(&identity.kind) && is_adopting(&live, self.shared.now()) {
+        if is_parent(&identity.object()) && is_adopting(&live, self.shared.now()) {
             return Ok(Some(ADOPTION_POLL));
         }
         self.release(identity, &live).await
@@ -124,7 +123,7 @@ impl Strays {
         // Only a parent has a record of its policy. Of the other kinds, only a role or a binding can be deleted without losing
         // a value or lifting a limit.
         let is_removed =
-            identity.kind.group == RBAC || is_parent(&identity.kind) && live.annotation(ENDS_WITH_PERMIT).is_some();
+            identity.kind.group == RBAC || is_parent(&identity.object()) && live.label(ENDS_WITH_PERMIT).is_some();
         let created = live.label(CREATED_BY) == Some(Family::ResourcePermit.label());
         let deletion = if created && !is_removed { Deletion::Orphan } else { Deletion::Remove };
         let state = State {
@@ -162,6 +161,12 @@ impl Strays {
         }
         Ok(outcome.retry_after)
     }
+}
+
+/// Returns the identity of an object of which only the metadata is known.
+pub(super) fn identity(resource: &Resource, object: &Value) -> Identity {
+    let kind = Kind::new(&resource.api_version(), &resource.kind);
+    Identity { kind, namespace: object.namespace().into(), name: object.name().into() }
 }
 
 /// Returns whether a restored parent may not have adopted its objects yet. Its deletion would leave them behind.

@@ -3,7 +3,7 @@
 use super::dependencies::not_ready;
 use super::failures::{Failures, Unrenderable};
 use super::{Replication, Scope};
-use crate::api::labels::FORMER_TENANT;
+use crate::api::labels::{ENDS_WITH_PERMIT, FORMER_TENANT};
 use crate::api::replication::Spec;
 use crate::index::{TENANT_LABEL, Tenancy, is_terminating};
 use crate::resources::block::{Block, Generator, Reference};
@@ -395,6 +395,9 @@ impl<'a> Collector<'a> {
         }
         for mut target in rendered {
             render::add_metadata(&mut target.object, block, &names);
+            if self.metadata.label(ENDS_WITH_PERMIT).is_some() && block.policy.deletion == Deletion::Remove {
+                target.object.set_at(&["metadata", "labels", ENDS_WITH_PERMIT], "true".into());
+            }
             let is_complete = Identity::of(&target.object).is_some();
             let is_namespaced = if is_complete { self.loader.is_namespaced(&target.object).await? } else { None };
             self.place(&mut target, is_namespaced, turn)?;

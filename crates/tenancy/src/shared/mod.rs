@@ -99,6 +99,8 @@ pub(crate) struct Shared {
     pub user: String,
     /// The users that are impersonated for parents, by the parents' keys.
     pub impersonated: Mutex<HashMap<String, String>>,
+    /// The RoleBindings that the Tenant controller generates, if it runs.
+    pub bindings: OnceLock<Arc<Cache>>,
     /// The ClusterRoles whose bindings to the tenant's user have been awaited, by the UID of the namespace.
     pub granted: Mutex<HashMap<String, BTreeSet<String>>>,
     /// Set once the managed objects have been listed after the start.

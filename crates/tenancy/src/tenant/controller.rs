@@ -102,6 +102,7 @@ impl Tenants {
         subscribe(&shared, queue);
         limits::subscribe(&shared, queue);
         let kinds = Kinds::new(|resource, marker| Generated::open(&shared.client, resource, marker, queue));
+        shared.bindings.get_or_init(|| kinds.bindings.cache.clone());
         Tenants { shared, kinds, lowering: Pauses::default() }
     }
 

@@ -15,6 +15,7 @@ use client::cache::Selection;
 use client::resources::ROLE_BINDINGS;
 use client::{Cache, Error, ListParams};
 use object::{Value, map};
+use runtime::admission::wait_until;
 use runtime::internal::controller::Handle;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,6 +27,8 @@ pub use crate::resources::principal::TENANT_USERS as PREFIX;
 const REQUESTED: &str = "tenancy.stanchion.dev/user";
 /// How long the Tenant controller may take to create them.
 const TIMEOUT: Duration = Duration::from_secs(3);
+/// The time within which it normally does.
+const USUAL_DELAY: Duration = Duration::from_millis(500);
 
 /// Returns the user name of a tenant.
 pub fn user(tenant: &str) -> String {
@@ -80,6 +83,12 @@ async fn request(shared: &Shared, tenant: &Tenant, namespace: &str, roles: &BTre
     let are_complete = |bindings: Vec<RoleBinding>| {
         roles.iter().all(|role| bindings.iter().any(|it| it.role_ref.name == *role && it.subjects.contains(&subject)))
     };
+    // The cache can be outdated, so it only chooses the moment of the list. That usually saves a watch.
+    if let Some(cache) = shared.bindings.get() {
+        let are_cached =
+            || are_complete(cache.in_namespace(namespace).iter().map(|it| RoleBinding::read(it)).collect());
+        _ = tokio::time::timeout(USUAL_DELAY, wait_until(are_cached)).await;
+    }
     let (api, label_selector) = (shared.client.api(&ROLE_BINDINGS), ROLE_BINDING.to_owned());
     let listed =
         api.list(namespace, &ListParams { label_selector: label_selector.clone(), ..ListParams::default() }).await?;

@@ -1,7 +1,6 @@
 //! Applies and releases the objects of a permit.
 
 use super::{Step, Trouble, parent};
-use crate::api::is_parent;
 use crate::api::labels::ENDS_WITH_PERMIT;
 use crate::api::permit::{Permit, RenderedBlock};
 use crate::replication::surroundings::Neighbourhood;
@@ -177,8 +176,8 @@ pub(super) fn desired(
             if let Some(end) = end {
                 object.set_at(&["metadata", "annotations", ACTIVE_UNTIL], rfc3339(end).into());
             }
-            if policy.deletion == Deletion::Remove && is_parent(&id.kind) {
-                object.set_at(&["metadata", "annotations", ENDS_WITH_PERMIT], "true".into());
+            if policy.deletion == Deletion::Remove && keeper::internal::prune::is_parent(&id.object()) {
+                object.set_at(&["metadata", "labels", ENDS_WITH_PERMIT], "true".into());
             }
             all.push(Desired { object, tenant: "".into(), origin: "".into(), policy, condition, rendered_from: None });
         }
