@@ -127,6 +127,12 @@ impl Admission {
         context: &mut Context<'_>,
     ) -> Result<(), Rejection> {
         let request = &normalize(request, Some(object));
+        // The namespace may have joined a tenant a moment ago.
+        let is_outside =
+            |shared: &&Arc<Shared>| !request.namespace.is_empty() && !shared.trust.is_guarded(request.namespace);
+        if let Some(tenancy) = self.shared.get().filter(is_outside).map(|shared| &shared.tenancy) {
+            Box::pin(tenancy.catch_up(&tenancy.namespaces, request.namespace)).await?;
+        }
         match self.synced(request, Some(object)).await? {
             Some(shared) if inquiry::concerns(shared, request, object, context.dry_run) => {
                 Err(inquiry::respond(shared, request))

@@ -167,7 +167,12 @@ pub fn for_trust(admission: &super::Admission, user: &str) -> Vec<Value> {
     let other = Hook::of_kinds("other-trust", &executed_kinds(admission), "").for_users(user);
     let other = other.namespaced().fail_open();
     let other = other.set("sideEffects", "NoneOnDryRun".into()).0;
-    vec![current, former, other, inquiry]
+    // Most ConfigMaps and Secrets are written by operators, whose values are not trusted anyway.
+    let values = Hook::new("other-values", "", &["configmaps", "secrets"], WRITES).for_users(user);
+    let values = values.when("is-an-input", can_hold_values.to_owned());
+    let values = values.when("by-an-administrator", format!("{SUPERUSER} || {}", is_allowed("*", "*", "*")));
+    let values = values.namespaced().fail_open().set("sideEffects", "NoneOnDryRun".into()).0;
+    vec![current, former, other, values, inquiry]
 }
 
 /// Returns the recorded kinds other than ConfigMaps and Secrets.
