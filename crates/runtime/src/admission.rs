@@ -1,7 +1,9 @@
 //! Admission requests, and builders for the webhooks that select them.
 
+use client::Client;
+use client::resources::SUBJECT_ACCESS_REVIEWS;
 use jiff::Timestamp;
-use object::{Value, map};
+use object::{Map, Value, map};
 
 /// The message that rejects a request before the caches have synced.
 pub const STARTING: &str = "the manager is starting; try again";
@@ -44,6 +46,20 @@ pub struct Request<'a> {
 }
 
 impl Request<'_> {
+    /// Returns whether the sender has the permission with these `resourceAttributes`.
+    ///
+    /// # Errors
+    ///
+    /// The SubjectAccessReview fails.
+    #[doc(hidden)]
+    pub async fn is_allowed(&self, client: &Client, attributes: Map) -> Result<bool, client::Error> {
+        let resource = &SUBJECT_ACCESS_REVIEWS;
+        let spec = map! { "user" => self.user, "groups" => self.groups.to_vec(), "resourceAttributes" => attributes };
+        let review = map! { "apiVersion" => resource.api_version(), "kind" => &*resource.kind, "spec" => spec };
+        let review = client.api(resource).create("", &review.into()).await?;
+        Ok(review.at(&["status", "allowed"]) == Some(&Value::Bool(true)))
+    }
+
     /// Returns the requesting user, as permits record it.
     pub fn actor(&self) -> Value {
         let kind = if self.user.starts_with("system:serviceaccount:") { "ServiceAccount" } else { "User" };

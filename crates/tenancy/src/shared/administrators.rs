@@ -1,8 +1,7 @@
 //! Finds out which users have every permission in the cluster. They are administrators, like those that the configuration names.
 
-use client::{Cache, Client, Resource};
+use client::{Cache, Client};
 use jiff::{SignedDuration, Timestamp};
-use kinds::read::Read;
 use object::{Map, map};
 use parking_lot::Mutex;
 use runtime::admission::Request;
@@ -10,8 +9,6 @@ use runtime::internal::controller::Error;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-const ACCESS_REVIEWS: Resource =
-    Resource::known("authorization.k8s.io", "v1", "subjectaccessreviews", "SubjectAccessReview", false);
 /// How long a user counts as no administrator without another review, unless a ClusterRoleBinding changes.
 const DENIAL: SignedDuration = SignedDuration::from_secs(10);
 /// How long a result serves the request for which it was obtained.
@@ -59,12 +56,8 @@ impl Administrators {
 
 /// Returns whether the sender of a request has the permission with these `resourceAttributes`.
 pub async fn is_allowed(client: &Client, request: &Request<'_>, attributes: Map) -> Result<bool, Error> {
-    let spec = map! { "user" => request.user, "groups" => request.groups.to_vec(), "resourceAttributes" => attributes };
-    let review = map! { "apiVersion" => ACCESS_REVIEWS.api_version(), "kind" => &*ACCESS_REVIEWS.kind, "spec" => spec };
-    match client.api(&ACCESS_REVIEWS).create("", &review.into()).await {
-        Ok(review) => Ok(review.sub("status").flag("allowed")),
-        Err(error) => Err(Error::transient(format!("failed to review the permissions of {}: {error}", request.user))),
-    }
+    let failed = |error| Error::transient(format!("failed to review the permissions of {}: {error}", request.user));
+    request.is_allowed(client, attributes).await.map_err(failed)
 }
 
 fn key(request: &Request<'_>) -> Sender {
