@@ -13,7 +13,7 @@ use tenancy::internal::ops::{Reviewed, Verdict, decide};
 
 /// The field managers with which users declare objects.
 pub const FIELD_MANAGERS: [&str; 2] = [FIELD_MANAGER, GITOPS];
-const GITOPS: &str = "gitops";
+pub const GITOPS: &str = "gitops";
 /// The kinds among which the GitOps tool looks for objects to prune.
 const PRUNED_KINDS: [&str; 5] = ["Application", "GlobalTenantResource", "TenantResource", CLAIM, "ConfigMap"];
 /// The status code of a write whose response was lost.

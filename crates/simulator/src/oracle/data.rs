@@ -5,7 +5,7 @@ use super::{Facts, Invariant};
 use crate::id::{CLAIM, CRD, Id, annotation, is_terminating, items, marks, text, uid};
 use crate::scenario::{Operation, Semantics};
 use crate::state::{Commit, State};
-use crate::user::Accepted;
+use crate::user::{Accepted, GITOPS};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -22,23 +22,22 @@ pub struct Data {
 
 impl Invariant for Data {
     fn operation(&mut self, facts: &Facts, operation: &Operation, accepted: &Accepted) {
-        match operation {
-            Operation::Sync(_) => _ = self.synced.insert(operation.id()),
-            Operation::Prune { .. } => {
-                facts.report.count("checked prune");
-                let pruned = accepted.deleted.iter().map(|(object, _)| Id::of(object));
-                for id in pruned.filter(|id| !self.synced.contains(id)) {
-                    let detail = format!("the GitOps tool has pruned {id}, which inherited its tracking label");
-                    facts.report.violate(format!("pruned by another tool: {}", id.kind), detail);
-                }
-            }
-            _ => {}
+        let Operation::Prune { .. } = operation else { return };
+        facts.report.count("checked prune");
+        for id in accepted.deleted.iter().map(|(object, _)| Id::of(object)).filter(|id| !self.synced.contains(id)) {
+            let detail = format!("the GitOps tool has pruned {id}, which inherited its tracking label");
+            facts.report.violate(format!("pruned by another tool: {}", id.kind), detail);
         }
     }
 
     fn commit(&mut self, facts: &Facts, commit: &Commit) {
         let &Facts { state, ledger, report } = facts;
         let id = &commit.id;
+        // The commit also shows an apply whose response was lost, or that ran beside a prune.
+        let managers = commit.after.as_deref().map(|object| items(object, "/metadata/managedFields"));
+        if managers.is_some_and(|all| all.iter().any(|entry| entry["manager"] == GITOPS)) {
+            self.synced.insert(id.clone());
+        }
         let Some(object) = commit.deleted().filter(|object| is_data(id, object)) else { return };
         report.count(match id.kind.as_str() {
             CLAIM => "checked claim deletion",

@@ -40,7 +40,11 @@ pub fn protected(state: &State, ledger: &Ledger) -> Vec<Id> {
     let mut verdicts = BTreeMap::new();
     for Declaration { id, tenant, item, .. } in &ledger.declarations {
         let is_in_tenant = tenant.is_empty() || state.tenant_of(&id.namespace) == tenant;
-        let is_protected = item.policy.protects && is_in_tenant && is_ready(state, &item.parent);
+        // A false condition leaves an existing object alone, unless the policy adopts it.
+        let is_left_alone = item.policy.condition != Condition::None
+            && !item.policy.adopts
+            && state.get(id).is_some_and(|object| label(object, "projectcapsule.dev/managed-by").is_empty());
+        let is_protected = item.policy.protects && is_in_tenant && !is_left_alone && is_ready(state, &item.parent);
         *verdicts.entry(id).or_insert(true) &= is_protected && !is_across_tenants(state, id, &item.parent);
     }
     let is_probed = |id: &Id| ["ConfigMap", "Secret"].contains(&id.kind.as_str()) && !ledger.is_doomed(state, id);
