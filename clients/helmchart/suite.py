@@ -20,11 +20,12 @@ import operations
 import previews
 import provenance
 import releases
+import successions
 from cluster import Cluster, eventually, free_port
 from fixture import Environment
 from repository import Repository
 
-COMMON = [releases, operations, previews, boundaries, provenance]
+COMMON = [releases, operations, previews, successions, boundaries, provenance]
 MODULES = {"embedded": COMMON, "webhooks": COMMON, "crashes": [crashes], "confidentiality": [confidentiality]}
 
 

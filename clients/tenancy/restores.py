@@ -2,7 +2,6 @@
 
 import os
 import random
-import time
 from typing import Any
 
 from applications import application, deploy, is_confined, objects, outcome
@@ -44,9 +43,6 @@ def populate(c: Cluster) -> None:
     eventually(lambda: c.can("guest", "get", "secrets", "solar-1") and not jobs(c))
     # Without --semantics 0.5, Ready does not wait for the Job, and only a version that has succeeded keeps it from running again.
     eventually(lambda: has_succeeded(c))
-    # The manager recognizes a restored revision by a creation after its success, and creation times have whole seconds.
-    second = int(time.time())
-    eventually(lambda: int(time.time()) > second)
 
 
 def has_succeeded(c: Cluster) -> bool:

@@ -49,12 +49,13 @@ pub mod internal {
     pub mod operations {
         pub use crate::ops::applications::Applications;
         pub use crate::ops::error::OperationError as Error;
-        pub use crate::ops::inputs::{OutdatedRun, outdated_reference};
+        pub use crate::ops::inputs::OutdatedRun;
         pub use crate::ops::losses::Command;
         pub use crate::ops::pause::{pause, unpause};
         pub use crate::ops::rollback::RollbackRequest;
         pub use crate::ops::seen::Seen;
         pub use crate::ops::summary::{service_health, summary};
+        pub use crate::ops::wait::{Awaited, Verdict};
     }
 
     /// Objects that the deletion guard holds.

@@ -7,9 +7,9 @@ use runtime::status::is_deleted;
 
 use super::{Checks, is_application};
 use crate::api::error::Error;
-use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::semantics::{self, Semantics};
+use crate::api::{names, status};
 use crate::cue_template::meter;
 use crate::definition::catalog::{Catalogue, Known};
 use crate::version::{self, Version};
@@ -38,6 +38,9 @@ pub async fn validate_with_warnings(
 ) -> Result<Vec<String>, Error> {
     if !is_application(request) || is_deleted(object) {
         return Ok(Vec::new());
+    }
+    if request.old.is_none_or(|old| old.annotation(names::PAUSED_UNTIL) != object.annotation(names::PAUSED_UNTIL)) {
+        status::check_pause_end(object)?;
     }
     let mut application = object.clone();
     application.set_at(&["metadata", "namespace"], request.namespace.into());

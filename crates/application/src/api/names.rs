@@ -84,6 +84,11 @@ pub(crate) const AUTO_ROLLBACK: &str = "app.stanchion.dev/auto-rollback";
 pub(crate) const AUTO_ROLLBACK_PERIOD: &str = "app.stanchion.dev/auto-rollback-period";
 /// Annotation of an Application: when `app up` last changed a source of its Helm values. The write causes a reconciliation.
 pub(crate) const VALUES_APPLIED: &str = "app.stanchion.dev/values-applied";
+/// Annotation of an Application with automatic rollbacks: the number of times that its Helm values have changed. It is part of
+/// the version.
+pub(crate) const VALUES_REVISION: &str = "app.stanchion.dev/values-revision";
+/// Annotation of an Application: the highest number of its revisions, if that is above 1.
+pub(crate) const LAST_REVISION: &str = "app.stanchion.dev/last-revision";
 /// Annotation of an Application: when its pause ends.
 pub(crate) const PAUSED_UNTIL: &str = "app.stanchion.dev/paused-until";
 /// Annotation of a revision: its latest rollouts as a JSON list, oldest first.

@@ -1,4 +1,4 @@
-//! ApplicationRevisions: what an application declared, and by which definitions.
+//! ApplicationRevisions, which record the spec of an Application and the definitions that rendered it.
 
 use client::{Client, Error, ListParams};
 use jiff::Timestamp;
@@ -8,16 +8,16 @@ use super::compression::{self, Compression};
 use super::kinds::{APPLICATIONS, REVISIONS};
 use super::{digest, names};
 
-/// A revision, as far as the controller reads it.
+/// The fields of an ApplicationRevision that the controller reads.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Revision {
     /// Its name, `APP-vN`.
     pub name: String,
-    /// N.
+    /// The number in its name.
     pub number: i64,
-    /// The digest of what it holds.
+    /// The digest of its contents.
     pub hash: String,
-    /// The version that the user gave; empty if none.
+    /// The publish version, or an empty string.
     pub publish_version: String,
     /// Whether its workflow succeeded.
     pub succeeded: bool,
@@ -40,13 +40,11 @@ impl Revision {
         })
     }
 
-    /// Returns whether the revision succeeded before it was created, which shows that it was restored from a backup.
+    /// Returns whether the revision last succeeded under another UID, which shows that it was restored from a backup.
     pub(crate) fn is_restored_success(&self) -> bool {
-        let created = self.object.meta_str("creationTimestamp").parse::<Timestamp>().ok();
-        super::rollouts::Record::of(&self.object)
-            .last_success()
-            .zip(created)
-            .is_some_and(|(succeeded, created)| succeeded < created)
+        let record = super::rollouts::Record::of(&self.object);
+        let recorded = record.last_success().map_or("", |entry| &entry.revision_uid);
+        !recorded.is_empty() && recorded != self.object.meta_str("uid")
     }
 
     /// Returns when a revision that another has replaced last succeeded. Its metadata is enough for that.
@@ -113,23 +111,33 @@ impl Revision {
     }
 }
 
-/// What decides whether an application is another revision: its specification, and the Workflow and the `policies` that
-/// it names.
+/// Returns the digest that identifies a revision. It covers the spec, and the Workflow and the `policies` that the spec names.
 pub fn hash(application: &Value, workflow: Option<&Value>, policies: &Map) -> String {
     let spec = application.get("spec").cloned().unwrap_or_default();
     let steps = workflow.and_then(|workflow| workflow.get("steps")).cloned().unwrap_or_default();
     let mut declared = map! { "spec" => spec, "steps" => steps };
     if !policies.is_empty() {
-        let said = |policy: &Value| ["type", "properties"].map(|key| policy.get(key).cloned().unwrap_or_default());
-        let policies = policies.iter().map(|(name, policy)| (name, Value::Array(said(policy).into())));
+        let content = |policy: &Value| ["type", "properties"].map(|key| policy.get(key).cloned().unwrap_or_default());
+        let policies = policies.iter().map(|(name, policy)| (name, Value::Array(content(policy).into())));
         declared.insert("policies", policies.collect::<Map>());
+    }
+    if let Some(count) = application.annotation(names::VALUES_REVISION) {
+        declared.insert("values", count);
     }
     digest::hex(&declared.into())
 }
 
-/// Which revision an application is: a known one, or a new one of this number. Of the known ones (in any order) the
-/// latest that holds the same counts, so that edits there and back again find the revision of before. A publishVersion
-/// that is known stands for its revision, whatever the application declares.
+/// Returns the highest revision number that an Application has recorded. Its revisions may be restored after it.
+pub(crate) fn last_number(application: &Value) -> i64 {
+    application.annotation(names::LAST_REVISION).and_then(|text| text.parse::<u32>().ok()).map_or(0, i64::from)
+}
+
+/// Returns the latest revision with a digest or a publish version, so that reverting an edit selects the earlier revision. A
+/// known publish version selects its revision regardless of the digest.
+///
+/// # Errors
+///
+/// The number for a new revision, if none matches.
 pub fn find<'a>(revisions: &'a [Revision], hash: &str, publish_version: &str) -> Result<&'a Revision, i64> {
     let is_same = |revision: &&Revision| {
         revision.publish_version == publish_version && (!publish_version.is_empty() || revision.hash == hash)
@@ -139,8 +147,7 @@ pub fn find<'a>(revisions: &'a [Revision], hash: &str, publish_version: &str) ->
     revisions.iter().filter(is_same).max_by_key(newest).ok_or_else(next)
 }
 
-/// A new revision of an application. `definitions` are the definitions by which it is rendered: `componentDefinitions`
-/// and the like, by name.
+/// Returns a new revision of an Application. `definitions` has the fields that record its definitions, such as `componentDefinitions`.
 pub fn new(application: &Value, number: i64, hash: &str, definitions: Map) -> Value {
     let mut spec = map! { "application" => snapshot(application) };
     for (key, value) in definitions {
@@ -211,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn the_revision_of_before_is_found_again() {
+    fn an_earlier_revision_is_found_again() {
         let known = [revision(1, "a", ""), revision(2, "b", ""), revision(3, "a", "x")];
         for (hash, publish_version, expected) in [
             ("a", "", Ok("app-v1")),

@@ -63,6 +63,8 @@ pub(crate) struct Entry {
     pub message: String,
     /// Whether the manager has rolled it back.
     pub is_reverted: bool,
+    /// The UID that the revision had. A restore from a backup changes it.
+    pub revision_uid: String,
 }
 
 impl Entry {
@@ -76,6 +78,7 @@ impl Entry {
             end: None,
             message: String::new(),
             is_reverted: false,
+            revision_uid: String::new(),
         }
     }
 
@@ -95,6 +98,7 @@ impl Entry {
             "ended" => self.end.map(|(_, time)| time.to_string()).unwrap_or_default(),
             "message" => self.message.as_str(),
             "reverted" => self.is_reverted,
+            "revisionUID" => self.revision_uid.as_str(),
         }
         .into()
     }
@@ -108,6 +112,7 @@ impl Entry {
             end: by_name(&OUTCOMES, &text(stored, "outcome")).zip(text(stored, "ended").parse().ok()),
             message: text(stored, "message"),
             is_reverted: stored.get("reverted") == Some(&Value::Bool(true)),
+            revision_uid: text(stored, "revisionUID"),
         })
     }
 }
@@ -153,14 +158,9 @@ impl Record {
         selection.and_then(|position| self.0.get(position..)).unwrap_or_default()
     }
 
-    /// Returns when a rollout last succeeded.
-    pub fn last_success(&self) -> Option<Timestamp> {
-        self.0
-            .iter()
-            .filter_map(|entry| entry.end)
-            .filter(|(outcome, _)| *outcome == Outcome::Succeeded)
-            .map(|(_, time)| time)
-            .max()
+    /// Returns the latest rollout that has succeeded.
+    pub fn last_success(&self) -> Option<&Entry> {
+        self.0.iter().rfind(|entry| entry.outcome() == Some(Outcome::Succeeded))
     }
 
     /// Returns whether the manager has rolled the version back, and no rollout of it has succeeded since.
@@ -193,6 +193,7 @@ mod tests {
         let record = Record::of(&revision);
         let outcomes = Vec::from_iter(record.0.iter().map(Entry::outcome));
         assert_eq!(outcomes, [Some(Outcome::Succeeded), None]);
+        assert_eq!(record.last_success().map(|entry| entry.revision_uid.as_str()), Some("7c1f"));
         assert_eq!((record.is_rejected(), record.is_unproven()), (true, false));
         assert_eq!(Some(record.to_annotation().as_str()), revision.annotation(names::ROLLOUTS));
     }

@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use object::{Map, Value, map};
 
+use super::names::PAUSED_UNTIL;
 use super::spec::{list, text};
 
 /// The phase of an application: `status.status`.
@@ -180,7 +181,25 @@ pub(crate) const VALUES_CHANGED: &str = "ValuesChanged";
 
 /// Returns when the pause of an Application ends by itself.
 pub(crate) fn pause_end(application: &Value) -> Option<Timestamp> {
-    application.annotation(super::names::PAUSED_UNTIL)?.parse().ok()
+    application.annotation(PAUSED_UNTIL)?.parse().ok()
+}
+
+/// Checks that the end of a pause is a valid time, if an Application has one.
+pub(crate) fn check_pause_end(application: &Value) -> Result<(), super::error::Error> {
+    match application.annotation(PAUSED_UNTIL) {
+        Some(text) if pause_end(application).is_none() => Err(super::error::Error::Invalid(format!(
+            "annotation {PAUSED_UNTIL}: must be a time such as 2026-01-31T18:00:00Z, not {text:?}"
+        ))),
+        _ => Ok(()),
+    }
+}
+
+/// The field of `status.workflow` that identifies a run. Start times have whole seconds, so two runs can share one.
+pub(crate) const RUN_ID: &str = "id";
+
+/// Returns the identity of the run in a `status.workflow`. KubeVela's CRD prunes it, and releases before 0.5.0 wrote none.
+pub(crate) fn run_id(workflow: Option<&Value>) -> Option<&str> {
+    workflow?.str_at(&[RUN_ID])
 }
 
 /// Returns the error of an Application whose spec is rejected, or whose workflow failed or was terminated.

@@ -41,10 +41,7 @@ pub(super) const OWNERLESS: &str = "ownerless";
 /// Reduces a revision to what identifies it, and the record of its rollouts.
 pub(super) fn reduce_revision(revision: &mut Value) {
     let is_ownerless = crate::api::revision::is_ownerless(revision);
-    let created = revision.remove_at(&["metadata", "creationTimestamp"]);
     reduce(revision, &[names::APP_NAME, names::APP_NAMESPACE, names::REVISION_HASH]);
-    // It tells whether the rollouts were recorded before a restore.
-    revision.set_at(&["metadata", "creationTimestamp"], created.unwrap_or_default());
     if is_ownerless {
         revision.set_at(&[OWNERLESS], true.into());
     }

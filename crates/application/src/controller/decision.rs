@@ -27,7 +27,7 @@ pub(super) struct Observed<'a> {
     pub now: Timestamp,
 }
 
-/// What happens to the workflow.
+/// The action on the workflow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Rollout {
     /// It runs from its first step.
@@ -38,6 +38,13 @@ pub(super) enum Rollout {
     Restore,
     /// The run in the status has ended.
     Finished,
+}
+
+impl Rollout {
+    /// Returns whether a new run begins.
+    pub fn is_new(self) -> bool {
+        matches!(self, Rollout::Start | Rollout::Restore)
+    }
 }
 
 /// The result of [`decide`].
@@ -62,14 +69,14 @@ pub(super) fn decide(observed: Observed<'_>) -> Decision {
     let recorded = current.and_then(|current| cluster_names(&current.json_annotation(names::SELECTED_CLUSTERS)?));
     let (mut rollout, mut run) = resume(&observed, recorded == observed.selected && !observed.has_retired);
     let Observed { reported, revision, is_restart_due, mut selected, now, .. } = observed;
-    let discards_run = reported.is_run_of(revision) && matches!(rollout, Rollout::Start | Rollout::Restore);
+    let discards_run = reported.is_run_of(revision) && rollout.is_new();
     let last_selected = reported.selected.clone().or(recorded);
     let (added, mut deselected) = match (&selected, &last_selected) {
         (Some(now), Some(last)) => (difference(now, last), difference(last, now)),
         _ => (Vec::new(), Vec::new()),
     };
     // A changed selection belongs to the new version, unless the version is the same.
-    if matches!(rollout, Rollout::Start | Rollout::Restore) {
+    if rollout.is_new() {
         deselected.clear();
     }
     let is_terminated = run.phase == RunPhase::Terminated;
@@ -83,7 +90,7 @@ pub(super) fn decide(observed: Observed<'_>) -> Decision {
     Decision { rollout, run, selected, deselected, runs_again, discards_run }
 }
 
-/// Returns how the version proceeds if neither a restart nor a new cluster intervenes. `is_in_place` tells whether its
+/// Returns how the version proceeds if neither a restart nor a new cluster intervenes. `is_in_place` specifies whether its
 /// tracker was made for the clusters that are selected today.
 fn resume(
     &Observed { reported, revision, trackers, needs_approval, now, .. }: &Observed<'_>,

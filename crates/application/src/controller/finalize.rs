@@ -93,7 +93,7 @@ impl Controller {
             }
             Ok(Some(waiting)) => {
                 pass.status.condition("Ready", false, "Deleting", &waiting.message);
-                pass.wait((!waiting.is_away).then_some(SOON));
+                pass.next.wait((!waiting.is_away).then_some(SOON));
             }
             Err(error @ Error::Client(_)) if error.is_transient() => return Err(error.into()),
             Err(error) => {
@@ -103,7 +103,7 @@ impl Controller {
             }
         }
         pass.write_status().await?;
-        Ok(Some(pass.delay))
+        Ok(Some(pass.next.delay()))
     }
 
     /// Deletes the objects and trackers, and then the revisions. Returns what has not disappeared yet.

@@ -81,14 +81,14 @@ impl Controller {
             },
             Ok(Some(waiting)) => {
                 status.condition("Ready", false, "Deleting", &waiting.message);
-                pass.wait((!waiting.is_away).then_some(SOON));
+                pass.next.wait((!waiting.is_away).then_some(SOON));
             }
             Err(why) => {
                 let why = why.to_string();
                 self.record_event(pass.application, EventType::Warning, "FailedGC", &why);
                 status.condition("Ready", false, "ReconcileError", &why);
                 let delay = pass.state.backoff(pass.application, 60);
-                pass.wait(delay.max(SOON));
+                pass.next.wait(delay.max(SOON));
             }
         }
     }

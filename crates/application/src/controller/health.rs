@@ -21,8 +21,7 @@ impl Controller {
         let unready = survey::unready(dispatcher, &pass.status).await;
         survey::record(&unready, dispatcher.is_complete, self.now(), &mut pass.status);
         if let Some(delay) = survey::next_poll(&unready, self.now()) {
-            pass.is_unfinished = true;
-            pass.wait(resync_after(delay));
+            pass.next.poll(resync_after(delay));
         }
         unready
     }

@@ -5,6 +5,7 @@ mod clusters;
 mod confinement;
 mod decision;
 mod definition_history;
+mod edits;
 mod finalize;
 mod garbage;
 mod health;
@@ -23,9 +24,11 @@ mod repair;
 mod resolve;
 mod restart;
 mod rollouts;
+mod schedule;
 mod sealing;
 mod storage;
 mod triggers;
+mod values;
 mod verdict;
 mod verify;
 mod workflow;
@@ -55,6 +58,7 @@ use crate::tracker::parts;
 use crate::workflow::duration;
 use cached::{pack_application, reduce_revision, reduce_tracker, unpack_application};
 use definition_history::Revisions;
+use edits::is_edited;
 use pass::State;
 use recent::RecentTrackers;
 use restart::Restart;
@@ -336,10 +340,4 @@ impl runner::Reconciler for Controller {
 fn is_ignored(application: &Value) -> bool {
     crate::api::status::pause(application).is_some()
         || application.annotation(names::VERSION_REQUIRED).is_some_and(|wanted| !["", VERSION].contains(&wanted))
-}
-
-/// Returns whether two versions of an Application differ in more than their status and finalizers.
-fn is_edited(before: &Value, after: &Value) -> bool {
-    let differs = |key: &&str| before.at(&["metadata", key]) != after.at(&["metadata", key]);
-    ["generation", "deletionTimestamp", "labels", "annotations"].iter().any(differs)
 }

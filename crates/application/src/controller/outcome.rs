@@ -4,6 +4,7 @@ use client::{Patch, PatchParams};
 use object::{Value, map};
 
 use super::Controller;
+use super::edits::annotating;
 use crate::api::error::Error;
 use crate::api::kinds::REVISIONS;
 use crate::api::names;
@@ -37,8 +38,8 @@ impl Controller {
         if revision.succeeded_at() == Some(time) {
             return Ok(());
         }
-        let patch = map! { "metadata" => map! { "annotations" => map! { names::SUCCEEDED_AT => time.to_string() } } };
-        self.patch_revision(application, name, patch.into(), PatchParams::default()).await
+        let patch = annotating(map! { names::SUCCEEDED_AT => time.to_string() });
+        self.patch_revision(application, name, patch, PatchParams::default()).await
     }
 
     /// Reads a revision, and returns it if it has succeeded.

@@ -1,4 +1,4 @@
-//! One reconciliation: what it starts from, what it remembers, and the status and the delay that it produces.
+//! The inputs of one reconciliation, the state that outlasts it, and the status and the schedule that it produces.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
@@ -12,13 +12,14 @@ use runtime::status::generation;
 use super::Controller;
 use super::clusters::{SELECTED, cluster_names};
 use super::resolve::run_key;
+use super::schedule::Schedule;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::list;
-use crate::api::status::Status;
+use crate::api::status::{Status, run_id};
 use crate::workflow::{Run, backoff, control};
 
-/// What the controller remembers about an Application between reconciliations.
+/// The state of an Application that the controller retains between reconciliations.
 #[derive(Default)]
 pub struct State {
     /// A generation, and how often the controller has waited for it.
@@ -61,6 +62,8 @@ impl State {
 pub(super) struct Reported {
     /// The run of the workflow. Its key is empty if there is none.
     pub run: Run,
+    /// The identity of that run.
+    pub run_id: Option<String>,
     /// The name, number and hash of the latest revision.
     pub revision: Option<Revision>,
     /// Whether objects have been applied.
@@ -74,8 +77,10 @@ impl Reported {
         let latest = |key| application.str_at(&["status", "latestRevision", key]).unwrap_or_default();
         let metadata =
             map! { "name" => latest("name"), "labels" => map! { names::REVISION_HASH => latest("revisionHash") } };
+        let workflow = application.at(&["status", "workflow"]);
         Reported {
-            run: application.at(&["status", "workflow"]).map(Run::read).unwrap_or_default(),
+            run: workflow.map(Run::read).unwrap_or_default(),
+            run_id: run_id(workflow).map(str::to_owned),
             revision: Revision::read(map! { "metadata" => metadata }.into()),
             has_applied: !list(application, &["status", "appliedResources"]).is_empty(),
             selected: application.at(&["status", SELECTED]).and_then(cluster_names),
@@ -97,14 +102,10 @@ pub(super) struct Pass<'a> {
     pub state: &'a mut State,
     /// The status to write.
     pub status: Status,
-    /// Whether `status` has another run than `reported`.
-    pub has_new_run: bool,
     /// The digest that the managed objects had when their health was assessed.
     pub objects: Option<u64>,
-    /// Whether something remains to be done even if nothing changes.
-    pub is_unfinished: bool,
-    /// The delay before the next reconciliation.
-    pub delay: Duration,
+    /// The next reconciliation.
+    pub next: Schedule,
 }
 
 impl<'a> Pass<'a> {
@@ -119,43 +120,37 @@ impl<'a> Pass<'a> {
             object,
             application,
             reported: Reported::read(application),
-            delay: state.interval(application, resync),
+            next: Schedule::resync(state.interval(application, resync)),
             state,
             status: Status::of(application, now),
-            has_new_run: false,
             objects: None,
-            is_unfinished: false,
         }
-    }
-
-    /// Requests the next reconciliation after `delay` at the latest.
-    pub fn wait(&mut self, delay: impl Into<Option<Duration>>) {
-        self.delay = delay.into().map_or(self.delay, |delay| delay.min(self.delay));
     }
 
     /// Requests another attempt with backoff, so that a failure does not stand as the result.
     pub fn retry(&mut self, longest: u64) {
         let delay = self.state.backoff(self.application, longest);
-        self.is_unfinished = true;
-        self.wait(delay);
+        self.next.poll(delay);
     }
 
     /// Writes the status. If a user has controlled the workflow in the meantime, that is applied to the same run only.
     pub async fn write_status(&self) -> Result<(), Error> {
+        let own_run = run_id(self.status.fields.get("workflow"));
+        let has_new_run = own_run.is_some() && own_run != self.reported.run_id.as_deref();
         let build = |latest: &Value| {
             let mut status = self.status.clone();
             let [seen, stored] = [self.application, latest].map(|it| it.at(&["status", "workflow"]));
             match (stored, status.fields.get_mut("workflow")) {
                 _ if stored == seen => {}
                 // `vela workflow restart` removes the run.
-                (None, _) if !self.has_new_run => _ = status.fields.remove("workflow"),
+                (None, _) if !has_new_run => _ = status.fields.remove("workflow"),
                 (None, _) => {}
                 (Some(stored), own) => {
                     let (seen, stored) = (&self.reported.run, Run::read(stored));
                     if (&stored.key, stored.begun) != (&seen.key, seen.begun) {
                         return Err(Error::Stale(self.object.describe()));
                     }
-                    if let Some(own) = own.filter(|_| !self.has_new_run) {
+                    if let Some(own) = own.filter(|_| !has_new_run) {
                         control::carry_over(seen, &stored, own);
                     }
                 }

@@ -5,7 +5,8 @@ use std::time::Duration;
 use object::{Value, map};
 use runtime::internal::controller::{Error, Handle};
 
-use super::{Controller, is_edited};
+use super::Controller;
+use super::edits::patch_unless_edited;
 use crate::api::{names, status};
 
 impl Controller {
@@ -22,9 +23,8 @@ impl Controller {
             "labels" => map! { names::PAUSE => Value::Null },
             "annotations" => map! { names::PAUSED_UNTIL => Value::Null },
         };
-        let patch: Value = map! { "metadata" => metadata }.into();
         // An edit in the meantime may be another pause.
-        object.patch(|latest| (!is_edited(application, latest)).then(|| patch.clone())).await?;
+        patch_unless_edited(object, application, map! { "metadata" => metadata }.into()).await?;
         Ok(Some(Duration::ZERO))
     }
 }

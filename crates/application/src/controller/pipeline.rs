@@ -17,10 +17,11 @@ use super::restart::{Restart, SCHEDULED};
 use super::{Controller, rollouts};
 use crate::api::error::Error;
 use crate::api::hold::Hold;
-use crate::api::names;
 use crate::api::revision::Revision;
+use crate::api::rollouts::Cause;
 use crate::api::semantics::{self, Semantics};
-use crate::api::status::{AppPhase, EDIT_PINNED, Status, VALUES_CHANGED};
+use crate::api::status::{AppPhase, EDIT_PINNED, RUN_ID, Status, VALUES_CHANGED};
+use crate::api::{digest, names};
 use crate::dispatch::record::Slot;
 use crate::dispatch::{Dispatcher, try_dispatch};
 use crate::gc::Occasion;
@@ -31,6 +32,34 @@ use crate::tracker::{Owner, Tracker};
 use crate::version::{Stopped, has_spec_of};
 use crate::workflow::{self, Plan, Run, RunPhase};
 
+/// The result of the workflow stage.
+pub(super) struct Progress {
+    /// The revision, with the metadata that records its rollouts.
+    pub revision: Revision,
+    pub rollout: Rollout,
+    /// The cause of the rollout, if this reconciliation has begun one.
+    pub cause: Option<Cause>,
+    /// The time of the decision.
+    pub time: Timestamp,
+    pub run: Run,
+    /// The services that the steps have assessed.
+    services: Vec<Service>,
+    /// Whether the run has ended in this reconciliation.
+    pub has_ended: bool,
+    /// Whether the Helm values have changed since the run, so that another rollout follows.
+    pub has_new_values: bool,
+    /// Whether the end of the run lets a new cluster be deployed to, or a rollback be completed.
+    has_sequel: bool,
+}
+
+/// The result of the health stage.
+#[derive(Clone, Copy)]
+struct Health {
+    /// Whether all services are healthy, and no Pod of a release is failing.
+    is_healthy: bool,
+    pods: Pods,
+}
+
 impl Controller {
     /// Decides what happens to the workflow of a version, and executes that.
     pub(super) async fn run_pipeline(
@@ -39,11 +68,12 @@ impl Controller {
         mut declared: Declared,
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<(), Stopped> {
+        Box::pin(self.expire_hold(pass, dispatcher)).await.map_err(Stopped::at("Workflow"))?;
         let now = self.now();
         let restart = Restart::of(pass.application, now);
         if let Some(time) = restart.unnoted() {
             pass.status.fields.insert(SCHEDULED, time.to_string());
-            pass.wait(Duration::ZERO);
+            pass.next.wait(Duration::ZERO);
             return Ok(());
         }
         let retired = self.retired(&declared.version.application, &dispatcher.trackers);
@@ -71,10 +101,13 @@ impl Controller {
             pass.status.fields.remove("workflow");
             pass.status.drop_conditions(&["Workflow", "Ready"]);
             pass.status.phase(AppPhase::RunningWorkflow);
-            pass.wait(Duration::ZERO);
+            pass.next.wait(Duration::ZERO);
             return Ok(());
         }
         self.store_policy_metadata(pass, &declared).await;
+        if decision.rollout.is_new() {
+            pass.record_number(&declared.revision).await.map_err(Stopped::at("Workflow"))?;
+        }
         pass.expire_restart(restart).await.map_err(Stopped::at("Workflow"))?;
         if matches!(decision.rollout, Rollout::Start | Rollout::Continue) && !declared.is_runnable {
             self.make_runnable(pass.application, &mut declared.version, false).await.map_err(Stopped::at("Parsed"))?;
@@ -83,80 +116,73 @@ impl Controller {
         self.run_stages(pass, &declared, decision, (restart, now), dispatcher).await.map_err(Stopped::at("Workflow"))
     }
 
-    /// Executes a decision, and then heals, assesses health and collects garbage.
+    /// Executes a decision, and then heals, assesses health and collects garbage. Each stage returns what the later ones need.
     async fn run_stages(
+        &self,
+        pass: &mut Pass<'_>,
+        declared: &Declared,
+        decision: Decision,
+        (restart, now): (Restart, Timestamp),
+        dispatcher: &mut Dispatcher<'_>,
+    ) -> Result<(), Error> {
+        self.open_trackers(pass.application, &declared.revision, dispatcher).await?;
+        dispatcher.is_complete = decision.rollout == Rollout::Finished && decision.run.phase == RunPhase::Succeeded;
+        if dispatcher.is_hindered() {
+            pass.status.phase(AppPhase::RunningWorkflow);
+            pass.next.wait(SOON);
+            return self.prune(pass, declared, Occasion::Running, dispatcher).await.map(drop);
+        }
+        let progress = self.run_workflow(pass, declared, decision, (restart, now), dispatcher).await?;
+        // From here on, a successful run makes the current tracker the only one that is healed.
+        dispatcher.is_complete = progress.run.phase == RunPhase::Succeeded;
+        let health = self.maintain(pass, declared, &progress, dispatcher).await;
+        let is_success = Box::pin(self.record_rollout(pass, &progress, dispatcher)).await?;
+        self.clean_up(pass, declared, &progress, is_success, dispatcher).await;
+
+        schedule(pass, &progress, health, is_success);
+        if helm::has_values_sources(dispatcher) {
+            pass.next.poll(None);
+        }
+        pass.next.wait(restart.wait(now).filter(|wait| !wait.is_zero()));
+        self.await_workflow(pass, &declared.version.plan, &progress.run, &progress.services);
+        Ok(())
+    }
+
+    /// Starts, continues or restores the rollout, and stores its results in the trackers.
+    async fn run_workflow(
         &self,
         pass: &mut Pass<'_>,
         declared: &Declared,
         Decision { rollout, mut run, selected, deselected, runs_again, .. }: Decision,
         (restart, now): (Restart, Timestamp),
         dispatcher: &mut Dispatcher<'_>,
-    ) -> Result<(), Error> {
+    ) -> Result<Progress, Error> {
         let application = pass.application;
-        self.open_trackers(application, &declared.revision, dispatcher).await?;
-        dispatcher.is_complete = rollout == Rollout::Finished && run.phase == RunPhase::Succeeded;
-        if dispatcher.is_hindered() {
-            pass.status.phase(AppPhase::RunningWorkflow);
-            pass.wait(SOON);
-            return self.prune(pass, declared, Occasion::Running, dispatcher).await.map(drop);
-        }
         if let Some(id) = restart.id(&pass.reported.run, now) {
             dispatcher.reset_runs(&id).await?;
         }
-
         Box::pin(self.prepare_releases(application, &declared.revision, rollout, restart.is_due(now), dispatcher))
             .await?;
         super::outputs::prepare(&declared.version.plan, rollout, dispatcher).await?;
-        let stored = self.with_metadata(application, &declared.revision);
-        dispatcher.assume_restored_runs(&stored);
-        let cause = rollouts::cause_of(pass, &stored, restart.is_due(now), pass.status.has_condition(VALUES_CHANGED));
-        let fresh = self.roll_out(pass, declared, rollout, &mut run, dispatcher).await?;
+        let revision = self.with_metadata(application, &declared.revision);
+        dispatcher.assume_restored_runs(&revision);
+        let cause = rollout.is_new().then(|| rollouts::cause_of(pass, &revision, restart.is_due(now)));
+        let services = self.roll_out(pass, declared, rollout, &mut run, dispatcher).await?;
         pass.status.drop_conditions(&[VALUES_CHANGED]);
-        let has_new_values = self.note_changed_values(application, &run, dispatcher, &mut pass.status).await;
+        let has_new_values = Box::pin(self.follow_values(pass, &run, dispatcher)).await?;
         restart.note(&mut pass.status, run.ended, now);
-        let has_ended = run.is_over() && rollout != Rollout::Finished;
         // The status may report a result or applied objects only if the version has a tracker.
         if run.is_over() || dispatcher.trackers.root.as_ref().is_some_and(|root| !root.entries.is_empty()) {
             dispatcher.store_current().await?;
         }
-        dispatcher.is_complete = run.phase == RunPhase::Succeeded;
         record_selection(selected, &mut pass.status, dispatcher).await?;
         self.report_deselected(application, &deselected, &dispatcher.trackers);
-
+        let has_ended = run.is_over() && rollout != Rollout::Finished;
         if has_ended {
             pass.state.rest();
         }
-        let is_healthy = self.maintain(pass, declared, &fresh, dispatcher).await;
-        let unready = Box::pin(self.diagnose(pass, dispatcher)).await;
-        let pods = self.assess_releases(application, dispatcher, &unready, &mut pass.status);
-        let is_healthy = is_healthy && pods != Pods::Failing;
-        pass.is_unfinished |= pods != Pods::Ready;
-        pass.status.phase(app_phase(run.phase, is_healthy));
-        self.report_run(application, &declared.version.plan, &run, has_ended, &mut pass.status);
-        let is_success = Box::pin(self.record_rollout(pass, &stored, (rollout, cause, now), &run, dispatcher)).await?;
-
-        let history = dispatcher.trackers.history.len();
-        self.collect_garbage(pass, declared, (&run, is_success), dispatcher).await;
-        pass.state.has_surplus |= has_ended || dispatcher.trackers.history.len() < history;
-        if dispatcher.is_complete && pass.state.has_surplus {
-            self.collect_revisions(pass, &declared.revision, dispatcher).await;
-        }
-
-        if is_success && is_healthy && !pass.is_unfinished && !pass.status.has_condition("StateKeep") {
-            pass.state.rest();
-        } else if dispatcher.is_complete && (!is_healthy || !is_success || pods != Pods::Ready) {
-            // Read-only objects and Pods are not watched.
-            let delay = resync_after(pass.state.backoff(application, 60));
-            pass.wait(delay);
-        }
-        if has_new_values || has_ended && (runs_again || application.annotation(names::ROLLBACK_TO).is_some()) {
-            pass.is_unfinished = true;
-            pass.wait(Duration::ZERO);
-        }
-        pass.is_unfinished |= helm::has_values_sources(dispatcher);
-        pass.wait(restart.wait(now).filter(|wait| !wait.is_zero()));
-        self.await_workflow(pass, &declared.version.plan, &run, &fresh);
-        Ok(())
+        let has_sequel = has_ended && (runs_again || application.annotation(names::ROLLBACK_TO).is_some());
+        Ok(Progress { revision, rollout, cause, time: now, run, services, has_ended, has_new_values, has_sequel })
     }
 
     /// Executes a rollout decision. Returns the services that the steps have assessed.
@@ -171,13 +197,13 @@ impl Controller {
         if rollout == Rollout::Finished {
             return Ok(Vec::new());
         }
-        if rollout != Rollout::Continue {
+        if rollout.is_new() {
             pass.status.begin();
             pass.state.rest();
             pass.state.failures.clear();
         }
         dispatcher.sync_runs().await?;
-        let fresh = if rollout == Rollout::Restore {
+        let services = if rollout == Rollout::Restore {
             dispatcher.restore().await?;
             pass.status.fields.insert("workflow", run.to_value(&declared.version.plan));
             Vec::new()
@@ -186,31 +212,60 @@ impl Controller {
             try_dispatch(dispatcher.writer, &Mutex::new(&mut *dispatcher), outputs).await?;
             self.advance(pass, declared, run, dispatcher).await?
         };
-        pass.has_new_run = rollout != Rollout::Continue;
-        Ok(fresh)
+        // Storing a run changes the resource version, so no two stored runs begin at the same one.
+        let new_id = || digest::hex(&pass.application.meta_str("resourceVersion").into());
+        let id = rollout.is_new().then(new_id).or_else(|| pass.reported.run_id.clone());
+        if let Some((workflow, id)) = pass.status.fields.get_mut("workflow").zip(id) {
+            workflow.set_at(&[RUN_ID], id.into());
+        }
+        Ok(services)
     }
 
-    /// Corrects drift, refreshes traits and assesses health. Returns whether all services are healthy.
+    /// Corrects drift, refreshes traits, assesses health, and reports the phase.
     async fn maintain(
         &self,
         pass: &mut Pass<'_>,
         declared: &Declared,
-        fresh: &[Service],
+        Progress { run, services, has_ended, .. }: &Progress,
         dispatcher: &mut Dispatcher<'_>,
-    ) -> bool {
+    ) -> Health {
+        let application = pass.application;
         self.keep(pass, dispatcher).await;
         pass.objects = self.fleet.versions(dispatcher.writer.owner);
         if dispatcher.is_complete
             && let Err(why) = Box::pin(self.refresh_traits(declared, dispatcher, &pass.status)).await
         {
-            self.record_event(pass.application, EventType::Warning, "FailedApply", &why.to_string());
+            self.record_event(application, EventType::Warning, "FailedApply", &why.to_string());
             pass.retry(if why.is_transient() { 60 } else { 300 });
         }
         // The steps assessed their services before the digest was taken.
-        let is_healthy =
-            self.assess(pass, declared, dispatcher, if dispatcher.is_complete { &[] } else { fresh }).await;
+        let fresh = if dispatcher.is_complete { &[] } else { services.as_slice() };
+        let are_services_healthy = self.assess(pass, declared, dispatcher, fresh).await;
         pass.status.fields.insert("appliedResources", dispatcher.applied());
-        is_healthy
+        let unready = Box::pin(self.diagnose(pass, dispatcher)).await;
+        let pods = self.assess_releases(application, dispatcher, &unready, &mut pass.status);
+        let health = Health { is_healthy: are_services_healthy && pods != Pods::Failing, pods };
+        pass.status.phase(app_phase(run.phase, health.is_healthy));
+        self.report_run(application, &declared.version.plan, run, *has_ended, &mut pass.status);
+        health
+    }
+
+    /// Collects garbage, and then the revisions that are no longer needed.
+    async fn clean_up(
+        &self,
+        pass: &mut Pass<'_>,
+        declared: &Declared,
+        progress: &Progress,
+        is_success: bool,
+        dispatcher: &mut Dispatcher<'_>,
+    ) {
+        let history = dispatcher.trackers.history.len();
+        self.collect_garbage(pass, declared, (&progress.run, is_success), dispatcher).await;
+        // This outlasts the reconciliation, so that a failed deletion is repeated.
+        pass.state.has_surplus |= progress.has_ended || dispatcher.trackers.history.len() < history;
+        if dispatcher.is_complete && pass.state.has_surplus {
+            self.collect_revisions(pass, &declared.revision, dispatcher).await;
+        }
     }
 
     /// Prepares the root tracker and the tracker of this version. New ones are stored with their first entry.
@@ -294,6 +349,23 @@ impl Controller {
         if has_ended {
             self.record_event(application, kind, reason, &message);
         }
+    }
+}
+
+/// Requests the reconciliations that the results of the stages call for.
+fn schedule(pass: &mut Pass<'_>, progress: &Progress, Health { is_healthy, pods }: Health, is_success: bool) {
+    if pods != Pods::Ready {
+        pass.next.poll(None);
+    }
+    let is_settled = is_success && is_healthy && pods == Pods::Ready;
+    if is_settled && pass.next.is_idle() && !pass.status.has_condition("StateKeep") {
+        pass.state.rest();
+    } else if progress.run.phase == RunPhase::Succeeded && !is_settled {
+        // Read-only objects and Pods are not watched.
+        pass.next.wait(resync_after(pass.state.backoff(pass.application, 60)));
+    }
+    if progress.has_new_values || progress.has_sequel {
+        pass.next.poll(Duration::ZERO);
     }
 }
 

@@ -56,7 +56,7 @@ impl Controller {
         self.adopt_revisions(object).await?;
         let mut pass = Pass::new(object, &application, state, self.options.resync, self.now());
         self.deploy(&mut pass, listed).await?;
-        Ok(Some(pass.delay))
+        Ok(Some(pass.next.delay()))
     }
 
     /// Returns the delay before the next reconciliation if nothing has changed since nothing was left to do.
@@ -146,7 +146,7 @@ impl Controller {
         // Clusters that joined or left in the meantime have not been considered, nor have other clients' writes.
         let (trackers, latest) = (dispatcher.trackers, pass.object.latest());
         let is_current = clusters == self.fleet.generation() && !is_edited(application, &latest);
-        if is_current && !pass.is_unfinished && is_steady(&pass.status, &latest) {
+        if is_current && pass.next.is_idle() && is_steady(&pass.status, &latest) {
             let stored = trackers.iter().filter(|it| it.is_stored()).map(|it| &it.metadata).collect();
             pass.state.steady = pass.objects.map(|objects| digest(&latest, stored, objects, definitions));
         }

@@ -11,12 +11,11 @@ use super::resolve::run_key;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::text;
-use crate::api::status::{Status, VALUES_CHANGED};
+use crate::api::status::Status;
 use crate::dispatch::{self, Dispatcher};
 use crate::health::survey::Unready;
 use crate::helm::{self, Start, Terms};
-use crate::version::{publish_version, rollback_target};
-use crate::workflow::{Run, RunPhase};
+use crate::version::rollback_target;
 
 /// The time between drift in a release and its correction. A user's `helm` command makes many writes, and fails if the
 /// first ones are reverted before the last.
@@ -31,25 +30,7 @@ pub(super) enum Pods {
 }
 
 impl Controller {
-    /// Requests a run of the workflow if a `valuesFrom` source has changed. Returns whether it did.
-    pub(super) async fn note_changed_values(
-        &self,
-        application: &Value,
-        run: &Run,
-        dispatcher: &mut Dispatcher<'_>,
-        status: &mut Status,
-    ) -> bool {
-        if !matches!(run.phase, RunPhase::Succeeded | RunPhase::Failed) || !publish_version(application).is_empty() {
-            return false;
-        }
-        let Some(release) = helm::changed_values(dispatcher, application.namespace()).await else { return false };
-        let message = format!("a valuesFrom source of release {release} has changed");
-        self.record_event(application, EventType::Normal, VALUES_CHANGED, &message);
-        status.condition(VALUES_CHANGED, true, VALUES_CHANGED, &message);
-        true
-    }
-
-    /// Tells the releases about the version and its run, and handles the requests that Helm has sent meanwhile.
+    /// Notifies the releases of the version and its run, and handles the requests that Helm has sent meanwhile.
     pub(super) async fn prepare_releases(
         &self,
         application: &Value,

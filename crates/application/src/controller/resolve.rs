@@ -4,8 +4,9 @@ use client::events::EventType;
 use object::{Value, map};
 use runtime::internal::controller;
 
+use super::Controller;
+use super::edits::{annotating, patch_unless_edited};
 use super::pass::Pass;
-use super::{Controller, is_edited};
 use crate::api::error::Error;
 use crate::api::hold::Hold;
 use crate::api::kinds::REVISIONS;
@@ -143,9 +144,7 @@ impl Controller {
         }
         if pass.application.annotation(names::HOLD).is_some() {
             // A later return to the same spec is a new attempt.
-            let patch: Value =
-                map! { "metadata" => map! { "annotations" => map! { names::HOLD => Value::Null } } }.into();
-            pass.object.patch(|latest| (!is_edited(pass.application, latest)).then(|| patch.clone())).await?;
+            patch_unless_edited(pass.object, pass.application, annotating(map! { names::HOLD => Value::Null })).await?;
             return Err(controller::Error::Stale(pass.object.describe()).into());
         }
         let Some(target) = pass.application.annotation(names::ROLLBACK_TO) else { return Ok(()) };
@@ -166,9 +165,8 @@ impl Controller {
                 return Ok(());
             }
         }
-        let patch = map! { "metadata" => map! { "annotations" => annotations } };
         // An edit in the meantime may be another rollback.
-        pass.object.patch(|latest| (!is_edited(pass.application, latest)).then(|| patch.clone().into())).await?;
+        patch_unless_edited(pass.object, pass.application, annotating(annotations)).await?;
         // The status must not report the pinned version for the edited spec.
         published.map_or(Ok(()), |_| Err(controller::Error::Stale(pass.object.describe()).into()))
     }
@@ -207,7 +205,8 @@ impl Controller {
         version: &Version,
         known: &[Revision],
     ) -> Result<Revision, Error> {
-        let number = known.iter().chain(&reported.revision).map(|revision| revision.number).max().unwrap_or_default();
+        let numbers = known.iter().chain(&reported.revision).map(|revision| revision.number);
+        let number = numbers.fold(revision::last_number(application), i64::max);
         let mut source = Value::clone(application);
         source.get_mut("spec").into_iter().for_each(crate::api::spec::name_policies);
         let mut object = revision::new(&source, number.saturating_add(1), &version.hash, version.definitions.to_map());
@@ -224,6 +223,19 @@ impl Controller {
         let is_same = |it: &Revision| it.hash == version.hash && it.publish_version == publish_version(application);
         let taken = || Error::Invalid(format!("ApplicationRevision {} already holds another version", object.name()));
         Revision::read(created?).filter(is_same).ok_or_else(taken)
+    }
+}
+
+impl Pass<'_> {
+    /// Records the highest revision number in the Application. If that is restored before its revisions, a new revision then
+    /// takes none of their names. The first one needs no record, because it would be created with the same contents.
+    pub async fn record_number(&self, revision: &Revision) -> Result<(), Error> {
+        let number = u32::try_from(revision.number).ok().filter(|number| *number > 1);
+        let raise = |latest: &Value| {
+            let number = number.filter(|number| i64::from(*number) > revision::last_number(latest))?;
+            Some(annotating(map! { names::LAST_REVISION => number.to_string() }))
+        };
+        Ok(self.object.patch(raise).await?)
     }
 }
 

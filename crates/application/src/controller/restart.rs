@@ -1,4 +1,4 @@
-//! Running a workflow again: at once, at a time, or a while after each run.
+//! Restarts of a workflow: immediately, at a given time, or at an interval after each run.
 
 use std::time::Duration;
 
@@ -7,6 +7,7 @@ use object::{Value, map};
 
 use runtime::internal::controller::Error;
 
+use super::edits::annotating;
 use super::pass::Pass;
 use crate::api::names;
 use crate::api::status::Status;
@@ -15,29 +16,29 @@ use crate::workflow::{self, Run};
 /// The field of the status with the time of the next run.
 pub(super) const SCHEDULED: &str = "workflowRestartScheduledAt";
 
-/// What the annotation asks for.
+/// The value of the restart annotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RestartRequest {
     /// One more run, from this time on.
     At(Timestamp),
-    /// A run so long after each that is over.
+    /// A run at this interval after the end of each run.
     After(SignedDuration),
 }
 
-/// When the workflow of an application is to run again.
+/// The requested and the scheduled restart of an Application.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Restart {
-    asked: Option<RestartRequest>,
+    requested: Option<RestartRequest>,
     noted: Option<Timestamp>,
 }
 
 impl Restart {
-    /// What an application says: its annotation, and the time that was noted in its status.
+    /// Reads the annotation of an Application, and the scheduled time in its status.
     pub fn of(application: &Value, now: Timestamp) -> Self {
         let noted = application.at(&["status", SCHEDULED]).and_then(Value::as_str);
         let noted: Option<Timestamp> = noted.and_then(|time| time.parse().ok());
-        let asked = |text: &str| match text {
-            // What is noted, and is now, may be this very run.
+        let requested = |text: &str| match text {
+            // A scheduled time that has passed may belong to this request.
             "true" => {
                 let second = || Timestamp::from_second(now.as_second()).unwrap_or(now);
                 Some(RestartRequest::At(noted.filter(|noted| *noted <= now).unwrap_or_else(second)))
@@ -47,26 +48,26 @@ impl Restart {
                 time.or_else(|| workflow::duration(text).map(RestartRequest::After))
             }
         };
-        Restart { asked: application.annotation(names::RESTART_WORKFLOW).and_then(asked), noted }
+        Restart { requested: application.annotation(names::RESTART_WORKFLOW).and_then(requested), noted }
     }
 
-    /// The time of a run that is asked for and not noted yet.
+    /// Returns the time of a requested run that the status does not have yet.
     pub fn unnoted(self) -> Option<Timestamp> {
-        match self.asked {
+        match self.requested {
             Some(RestartRequest::At(time)) if self.noted != Some(time) => Some(time),
             _ => None,
         }
     }
 
-    /// When it is; `None` if it is not, or not before a run is over.
+    /// Returns the time of the next run, if it is known.
     fn time(self) -> Option<Timestamp> {
-        match self.asked {
+        match self.requested {
             Some(RestartRequest::At(time)) => Some(time),
             Some(RestartRequest::After(_)) | None => self.noted,
         }
     }
 
-    /// Whether it is now.
+    /// Returns whether the time of the next run has come.
     pub fn is_due(self, now: Timestamp) -> bool {
         self.time().is_some_and(|time| time <= now)
     }
@@ -77,24 +78,24 @@ impl Restart {
         self.is_due(now).then(|| times.join(" "))
     }
 
-    /// Whether something is to be done about it: to run the workflow, or to note when.
+    /// Returns whether the workflow has to be run or scheduled.
     pub fn is_open(self, now: Timestamp) -> bool {
         self.is_due(now)
-            || match self.asked {
+            || match self.requested {
                 Some(RestartRequest::At(_)) => true,
                 Some(RestartRequest::After(_)) => self.noted.is_none(),
                 None => false,
             }
     }
 
-    /// How long it is until then.
+    /// Returns the time until the next run.
     pub fn wait(self, now: Timestamp) -> Option<Duration> {
         Some(Duration::try_from(self.time()?.duration_since(now)).unwrap_or_default())
     }
 
-    /// The times in a status of a run that was over at `ended`, if it is.
+    /// Writes the time of the next run to a status. `ended` is the end of the latest run.
     pub fn note(self, status: &mut Status, ended: Option<Timestamp>, now: Timestamp) {
-        let time = match (self.time().filter(|time| *time > now), self.asked, ended) {
+        let time = match (self.time().filter(|time| *time > now), self.requested, ended) {
             (Some(time), _, _) => Some(time),
             (None, Some(RestartRequest::After(interval)), Some(ended)) => ended.checked_add(interval).ok(),
             _ => None,
@@ -106,7 +107,7 @@ impl Restart {
     }
 }
 
-/// A time as statuses hold it, in whole seconds; it is never too early.
+/// Rounds a time up to whole seconds, which is the precision of a status.
 fn whole(time: Timestamp) -> Timestamp {
     let second = time.as_second() + i64::from(time.subsec_nanosecond() > 0);
     Timestamp::from_second(second).unwrap_or(time)
@@ -118,10 +119,9 @@ impl Pass<'_> {
     pub async fn expire_restart(&self, restart: Restart) -> Result<(), Error> {
         let requested = self.application.annotation(names::RESTART_WORKFLOW);
         let remove = |latest: &Value| {
-            let patch =
-                map! { "metadata" => map! { "annotations" => map! { names::RESTART_WORKFLOW => Value::Null } } };
-            let is_single = matches!(restart.asked, Some(RestartRequest::At(_)));
-            (is_single && latest.annotation(names::RESTART_WORKFLOW) == requested).then(|| patch.into())
+            let patch = annotating(map! { names::RESTART_WORKFLOW => Value::Null });
+            let is_single = matches!(restart.requested, Some(RestartRequest::At(_)));
+            (is_single && latest.annotation(names::RESTART_WORKFLOW) == requested).then_some(patch)
         };
         self.object.patch(remove).await
     }
@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_is_asked_for_at_once_at_a_time_or_after_each() {
+    fn a_run_is_requested_immediately_at_a_time_or_at_an_interval() {
         let now = Timestamp::from_second(1000).unwrap_or_default();
         let later = "1970-01-01T00:20:00Z";
         for (annotation, noted, ended, is_due, is_open, next) in [
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_asked_for_is_noted_once() {
+    fn a_request_is_scheduled_once() {
         let at = |second| Timestamp::from_second(second).unwrap_or_default();
         for (annotation, time) in
             [("true", at(1000)), ("1970-01-01T00:10:00Z", at(600)), ("1970-01-01T01:00:00.5Z", at(3601))]

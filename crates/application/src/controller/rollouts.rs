@@ -9,20 +9,24 @@ use object::{Value, map};
 use runtime::internal::Semantics;
 use runtime::status::generation;
 
+use super::Controller;
 use super::decision::Rollout;
+use super::edits::{annotating, patch_unless_edited};
 use super::pass::Pass;
+use super::pipeline::Progress;
 use super::verdict::Facts;
-use super::{Controller, is_edited};
 use crate::api::auto_rollback::AutoRollback;
 use crate::api::error::Error;
 use crate::api::hold::Hold;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::rollouts::{Cause, Entry, Outcome, Record};
+use crate::api::status::VALUES_CHANGED;
 use crate::dispatch::Dispatcher;
 use crate::health::diagnosis::State;
+use crate::helm;
 use crate::ops::{history, rollback, summary};
-use crate::workflow::{Run, RunPhase};
+use crate::workflow::RunPhase;
 
 /// The name under which the manager records its own rollbacks.
 const MANAGER: &str = "stanchion-manager";
@@ -48,30 +52,26 @@ impl Controller {
         self.store_record(application, former, &stored, &record).await
     }
 
-    /// Records the start or the end of a rollout, once the status has the health of this reconciliation. `revision` has its
-    /// metadata, and `cause` is that of a new rollout.
+    /// Records the start or the end of a rollout, once the status has the health of this reconciliation.
     ///
     /// Returns whether the version counts as a success, which with `--semantics 0.5` or automatic rollbacks includes its health.
     pub(super) async fn record_rollout(
         &self,
         pass: &mut Pass<'_>,
-        revision: &Revision,
-        (rollout, cause, began): (Rollout, Cause, Timestamp),
-        run: &Run,
-        dispatcher: &Dispatcher<'_>,
+        progress: &Progress,
+        dispatcher: &mut Dispatcher<'_>,
     ) -> Result<bool, Error> {
+        let &Progress { ref revision, ref run, rollout, cause, time: began, has_ended, .. } = progress;
         let application = pass.application;
         let stored = Record::of(&revision.object);
         let (mut record, terms) = (stored.clone(), AutoRollback::of(application)?);
-        match rollout {
-            Rollout::Start | Rollout::Restore => {
-                record.begin(Entry::new(began, cause, self.requester(pass, cause).await?))
-            }
+        match cause {
+            Some(cause) => record.begin(Entry::new(began, cause, self.requester(pass, cause).await?)),
             // An earlier release has started it. A takeover writes nothing while it waits for an approval.
-            Rollout::Continue if record.0.is_empty() && run.phase != RunPhase::Suspending => {
+            None if rollout == Rollout::Continue && record.0.is_empty() && run.phase != RunPhase::Suspending => {
                 record.begin(Entry::new(run.begun.unwrap_or(began), Cause::Edit, String::new()))
             }
-            Rollout::Continue | Rollout::Finished => {}
+            None => {}
         }
         let has_succeeded = |record: &Record| record.0.last().is_none_or(|it| it.outcome() == Some(Outcome::Succeeded));
         let (health, message) = match has_succeeded(&record) && terms.is_none() {
@@ -85,14 +85,12 @@ impl Controller {
             record.begin(Entry::new(facts.now, Cause::Recovery, String::new()));
         }
         if let Some(entry) = record.open() {
+            revision.object.meta_str("uid").clone_into(&mut entry.revision_uid);
             note_clusters(entry, dispatcher);
             match (facts.outcome(entry), facts.time_left(entry)) {
                 (Some(Outcome::Succeeded), _) => record.close(Outcome::Succeeded, facts.now, ""),
                 (Some(outcome), _) => record.close(outcome, facts.now, &message),
-                (None, Some(left)) => {
-                    pass.is_unfinished = true;
-                    pass.wait(Duration::try_from(left).ok().filter(|left| !left.is_zero()));
-                }
+                (None, Some(left)) => pass.next.poll(Duration::try_from(left).ok().filter(|left| !left.is_zero())),
                 (None, None) => {}
             }
         }
@@ -100,19 +98,25 @@ impl Controller {
         let is_success =
             run.phase == RunPhase::Succeeded && (!needs_health || has_succeeded(&record) || health == State::Healthy);
         // The result in the revision's status comes first, because nothing repeats it once the rollout has ended.
-        let has_ended = run.is_over() && rollout != Rollout::Finished;
         if has_ended || is_success && record != stored && needs_health {
             self.close_revision(application, revision, is_success, &pass.status).await?;
         }
         self.store_record(application, revision, &stored, &record).await?;
-        if facts.is_reverted(&record) {
-            Box::pin(self.roll_back(pass, revision, &message)).await?;
+        // Changed values may be the fix.
+        if facts.is_reverted(&record) && !progress.has_new_values {
+            Box::pin(self.roll_back(pass, revision, &message, dispatcher)).await?;
         }
         Ok(is_success)
     }
 
     /// Holds an Application at its last good version, if it has one.
-    async fn roll_back(&self, pass: &mut Pass<'_>, failed: &Revision, cause: &str) -> Result<(), Error> {
+    async fn roll_back(
+        &self,
+        pass: &mut Pass<'_>,
+        failed: &Revision,
+        cause: &str,
+        dispatcher: &mut Dispatcher<'_>,
+    ) -> Result<(), Error> {
         let application = pass.application;
         let mut revisions = Revision::list(&self.client, application).await?;
         revisions.retain(|it| it.name != failed.name && !Record::of(&it.object).is_unproven());
@@ -129,14 +133,15 @@ impl Controller {
             to: target.name.clone(),
         };
         let patch = rollback::holding_patch(application, &record, true);
+        // The values are recorded first, because a fix can follow as soon as the hold is visible.
+        helm::track_held_values(dispatcher, application, patch.annotation(names::HOLD)).await?;
         // An edit in the meantime is a new version.
-        pass.object.patch(|latest| (!is_edited(application, latest)).then(|| patch.clone())).await?;
+        patch_unless_edited(pass.object, application, patch).await?;
         if Hold::of(&pass.object.latest()).is_some() {
             let message = format!("rolling back from {} to {}: {cause}", failed.name, target.name);
             self.record_event(application, EventType::Warning, ROLLED_BACK, &message);
         }
-        pass.is_unfinished = true;
-        pass.wait(Duration::ZERO);
+        pass.next.poll(Duration::ZERO);
         Ok(())
     }
 
@@ -165,13 +170,14 @@ impl Controller {
         if record == stored {
             return Ok(());
         }
-        let patch = map! { "metadata" => map! { "annotations" => map! { names::ROLLOUTS => record.to_annotation() } } };
-        self.patch_revision(application, &revision.name, patch.into(), PatchParams::default()).await
+        let patch = annotating(map! { names::ROLLOUTS => record.to_annotation() });
+        self.patch_revision(application, &revision.name, patch, PatchParams::default()).await
     }
 }
 
-/// Returns why a rollout of a revision would begin in this reconciliation. `stored` has the revision's metadata.
-pub(super) fn cause_of(pass: &Pass<'_>, stored: &Revision, is_restart: bool, has_new_values: bool) -> Cause {
+/// Returns why a rollout of a revision begins in this reconciliation. `stored` has the revision's metadata.
+pub(super) fn cause_of(pass: &Pass<'_>, stored: &Revision, is_restart: bool) -> Cause {
+    let has_new_values = pass.status.has_condition(VALUES_CHANGED);
     let is_same = pass.reported.revision.as_ref().map_or(stored.is_restored_success(), |it| it.name == stored.name);
     let was_requested = history::Record::all(pass.application).first().is_some_and(|latest| {
         let has_served = |entry: &Entry| {

@@ -135,11 +135,13 @@ impl Controller {
                 && self.fleet.versions(&pass.object.key()).is_some()
         };
         match run.phase {
-            RunPhase::Executing if plan.all().all(waits_for_health) && is_watched() => pass.wait(resync_after(WATCHED)),
+            RunPhase::Executing if plan.all().all(waits_for_health) && is_watched() => {
+                pass.next.wait(resync_after(WATCHED))
+            }
             RunPhase::Executing => pass.retry(60),
             RunPhase::Suspending => {}
             _ => return,
         }
-        pass.wait(deadline);
+        pass.next.wait(deadline);
     }
 }

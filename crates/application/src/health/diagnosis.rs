@@ -172,6 +172,17 @@ fn failed_condition(live: &Value) -> Option<(&'static str, &Value)> {
     })
 }
 
+/// The reason of the condition [`OBJECT_FAILED`] if a Job of the current version has failed. Waiting does not change that.
+pub(crate) const JOB_FAILED: &str = "JobFailed";
+
+/// Returns whether an object is a Job that has stopped retrying.
+pub(crate) fn is_failed_job(live: &Value) -> bool {
+    let is_failure = |condition: &Value| text(condition, "type") == "Failed" && text(condition, "status") == "True";
+    text(live, "apiVersion") == "batch/v1"
+        && text(live, "kind") == "Job"
+        && list(live, &["status", "conditions"]).iter().any(is_failure)
+}
+
 /// Explains the reason of a failing Pod.
 pub(crate) fn pod_failure(reason: &str) -> &'static str {
     match reason {

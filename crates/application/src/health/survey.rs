@@ -9,7 +9,9 @@ use jiff::{SignedDuration, Timestamp};
 use object::Value;
 use runtime::status::is_deleted;
 
-use super::diagnosis::{Diagnosis, FAILURE, OBJECT_FAILED, State, WAITING, diagnose, pod_failure};
+use super::diagnosis::{
+    Diagnosis, FAILURE, JOB_FAILED, OBJECT_FAILED, State, WAITING, diagnose, is_failed_job, pod_failure,
+};
 use super::observe::has_status;
 use super::{Basis, pods, rejection};
 use crate::api::spec::{list, text};
@@ -33,6 +35,8 @@ pub(crate) struct Unready<'a> {
     /// Its Pods, if the Application may list them.
     pub pods: Vec<Value>,
     diagnosis: Diagnosis,
+    /// Whether it is a Job of the current version that has stopped retrying.
+    is_final: bool,
     /// When it last changed, if its Pods or Events can change without it.
     unsettled_since: Option<Timestamp>,
 }
@@ -61,6 +65,10 @@ pub(crate) async fn unready<'a>(dispatcher: &'a Dispatcher<'_>, status: &Status)
         }
     }
     let mut all: Vec<Unready<'a>> = side_by_side(reads).await.into_iter().flatten().collect();
+    for object in &mut all {
+        let mut current = dispatcher.trackers.current.iter().flat_map(|tracker| &tracker.entries);
+        object.is_final = object.is_final && current.any(|entry| entry.key() == object.entry.key());
+    }
     all.sort_by_cached_key(|it| (it.entry.cluster.clone(), it.entry.component.clone(), it.entry.key()));
     all
 }
@@ -85,7 +93,13 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry) -> Option<Unready<'a>
         // The stages of a normal start are not worth a write each.
         _ => diagnosis = Diagnosis::new(State::Progressing, "", "not ready yet"),
     }
-    Some(Unready { entry, unsettled_since: unsettled_since(&live, &pods), pods, diagnosis })
+    Some(Unready {
+        entry,
+        unsettled_since: unsettled_since(&live, &pods),
+        pods,
+        diagnosis,
+        is_final: is_failed_job(&live),
+    })
 }
 
 /// Returns whether a StatefulSet waits for a failing Pod of another revision, as it does after a rollback.
@@ -141,8 +155,11 @@ pub(crate) fn record(unready: &[Unready<'_>], is_rolled_out: bool, now: Timestam
     };
     let cause = |it: &Unready<'_>| -> String { it.diagnosis.cause(it.entry).chars().take(MAX_CAUSE).collect() };
     let has_failed = |it: &&Unready<'_>| it.diagnosis.state == State::Unhealthy;
-    match unready.iter().find(has_failed) {
-        Some(failed) => status.condition(OBJECT_FAILED, true, OBJECT_FAILED, &cause(failed)),
+    match unready.iter().filter(has_failed).min_by_key(|it| !it.is_final) {
+        Some(failed) => {
+            let reason = if failed.is_final { JOB_FAILED } else { OBJECT_FAILED };
+            status.condition(OBJECT_FAILED, true, reason, &cause(failed))
+        }
         None => status.drop_conditions(&[OBJECT_FAILED]),
     }
     let Some(services) = status.fields.get_mut("services").and_then(Value::as_array_mut) else { return };

@@ -11,6 +11,7 @@ use tokio::sync::Mutex;
 use super::archive::Chart;
 use super::command::{Command, Deployment};
 use super::error::{Error, Result};
+use super::handover::Handover;
 use super::inventory::{Inventory, find, is_active, is_tracked};
 use super::memory::{Change, Terms};
 use super::operation::Operation;
@@ -530,7 +531,9 @@ impl Step<'_, '_, '_> {
             options,
             chart,
         });
-        (command, Progress { expected: Expected::Values(values), ..Progress::default() })
+        let Inventory { dispatcher, component, target, .. } = &self.inventory;
+        let handover = Handover::of(&dispatcher.lock().await.trackers, component.unwrap_or_default(), target);
+        (command, Progress { expected: Expected::Values(values), handover, ..Progress::default() })
     }
 
     fn warn(&self, message: &str) {

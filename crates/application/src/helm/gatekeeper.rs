@@ -15,6 +15,7 @@ use object::{Value, json, map};
 use parking_lot::Mutex;
 
 use super::error::Result;
+use super::handover::{claim, replaced_key};
 use super::inventory::{Inventory, Role, is_held, is_run};
 use super::progress::{Deletion, Fate, Progress, is_of_secrets, is_watch};
 use super::provenance::Trusted;
@@ -67,16 +68,30 @@ impl Gatekeeper<'_, '_, '_> {
         if self.progress.lock().spared.contains(path) {
             return Ok(rejection(StatusCode::NOT_FOUND, "the object is left to garbage collection"));
         }
-        let may_be_hidden = self.progress.lock().rollback.hides_name(path.rsplit('/').next().unwrap_or_default());
+        let name = path.rsplit('/').next().unwrap_or_default();
+        let may_be_hidden = self.progress.lock().rollback.hides_name(name);
         if may_be_hidden && self.find(path).await?.is_some_and(|live| self.progress.lock().rollback.hides(&live)) {
             return Ok(rejection(StatusCode::NOT_FOUND, "the object is not part of the failed revision"));
         }
         let is_watch = is_watch(request.uri());
         let is_of_release = path.starts_with(&format!("/api/v1/namespaces/{}/secrets", self.target().namespace));
         let is_lookup = !is_watch && may_look_up_secrets(request.uri());
-        let response =
-            if !is_watch && is_of_release { self.read_secrets(request).await? } else { self.send(request).await? };
+        let may_be_inherited = !is_watch && self.progress.lock().handover.has_name(name);
+        let live = if may_be_inherited { self.find(path).await? } else { None };
+        let response = match live.filter(|live| self.inherits(live)) {
+            Some(mut live) => {
+                claim(&mut live, self.target());
+                respond(StatusCode::OK, &live)
+            }
+            None if !is_watch && is_of_release => self.read_secrets(request).await?,
+            None => self.send(request).await?,
+        };
         if is_lookup { self.note_secrets(response).await } else { Ok(response) }
+    }
+
+    /// Returns whether the release may take over a live object from the previous version of its component.
+    fn inherits(&self, live: &Value) -> bool {
+        self.inventory.owns(live) && self.progress.lock().handover.has(live)
     }
 
     /// Notes the values of the Secrets in a response, because an error of the chart can quote them.
@@ -123,12 +138,16 @@ impl Gatekeeper<'_, '_, '_> {
         let live = if write.method == Method::POST { None } else { self.find(&write.path).await? };
         // An object that existed before is not the Application's to delete until the operation has succeeded.
         let is_adoption = self.inventory.is_adoption || live.as_ref().is_some_and(|live| !self.inventory.owns(live));
-        if let Some(live) = live {
-            self.inventory.check_access(&live)?;
-            self.note_held_data(&write.path, &live).await?;
+        let inherited = live.as_ref().filter(|live| self.inherits(live));
+        if let Some(live) = &live {
+            self.inventory.check_access(live)?;
+            self.note_held_data(&write.path, live).await?;
             // A JSON patch is a list.
             if write.body.as_object().is_some() {
                 self.inventory.mark(&mut write.body);
+                if inherited.is_some() {
+                    claim(&mut write.body, self.target());
+                }
             }
         } else if write.convert_to_create() {
             self.prepare_create(&mut write).await?;
@@ -140,6 +159,13 @@ impl Gatekeeper<'_, '_, '_> {
         }
         let object = parse_body(trial).await?;
         self.inventory.check_access(&object)?;
+        if let Some(key) = inherited.and_then(|live| replaced_key(live, &object, self.target())) {
+            let name = object.name();
+            return Err(format!(
+                "the new release would replace key {key} of Secret {name}, which the previous release has set; pass the current value to the chart, or restore the name of the release"
+            )
+            .into());
+        }
         Inventory { is_adoption, ..self.inventory.clone() }.record(std::slice::from_ref(&object)).await?;
         let role = self.inventory.role(&object);
         self.progress.lock().has_written |= role != Role::Prerequisite;
@@ -215,14 +241,16 @@ impl Gatekeeper<'_, '_, '_> {
         };
         let (key, role) = (self.inventory.entry(&live)?.key(), self.inventory.role(&live));
         let clearance = if role == Role::Member { self.inventory.clear(&live, self.guard).await? } else { None };
+        let is_inherited = self.inherits(&live);
         let deletion = {
             let progress = self.progress.lock();
             Deletion {
                 role,
                 is_deletable: progress.deletable.contains(&key),
-                is_in_reach: !progress.has_read_untrusted
-                    || self.inventory.owns(&live)
-                    || live.namespace() == self.target().namespace,
+                is_in_reach: !is_inherited
+                    && (!progress.has_read_untrusted
+                        || self.inventory.owns(&live)
+                        || live.namespace() == self.target().namespace),
                 becomes_hook: progress.hooks.contains(&name_of(&live)),
                 is_data: self.guard.rules.is_data(&key.object, &live),
                 clearance,

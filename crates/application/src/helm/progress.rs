@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 use keeper::internal::removal::Clearance;
 use object::Value;
 
+use super::handover::Handover;
 use super::inventory::Role;
 use super::record::Record;
 use super::rollback::{Name, Rollback};
@@ -24,6 +25,7 @@ pub(super) struct Progress {
     /// The data of the held Secrets that Helm has changed. They are in no revision from which `atomic` could restore it.
     pub held_data: HashMap<ResourceKey, Value>,
     pub rollback: Rollback,
+    pub handover: Handover,
     /// Whether the operation has received its slot.
     pub has_started: bool,
     /// Whether Helm has stored the revision that it rendered. It reads the history again only to execute an earlier one.
@@ -85,9 +87,11 @@ impl Progress {
     /// Returns whether a read can be forwarded without the gatekeeper.
     pub fn is_plain_read(&self, uri: &http::Uri) -> bool {
         let path = uri.path();
+        let name = path.rsplit('/').next().unwrap_or_default();
         (is_watch(uri) || !is_of_secrets(path))
             && !self.spared.contains(path)
-            && !self.rollback.hides_name(path.rsplit('/').next().unwrap_or_default())
+            && !self.rollback.hides_name(name)
+            && !self.handover.has_name(name)
     }
 
     /// Describes what a running operation waits for.
@@ -115,7 +119,7 @@ pub(super) struct Deletion {
     pub role: Role,
     /// Whether it is in [`Progress::deletable`].
     pub is_deletable: bool,
-    /// False if only a revision that is not trusted may have led Helm to it.
+    /// False if only a revision that is not trusted may have led Helm to it, or if the previous version still needs it.
     pub is_in_reach: bool,
     /// Whether the new revision has a hook of its kind and name.
     pub becomes_hook: bool,

@@ -8,6 +8,7 @@ use object::Value;
 use runtime::internal::for_each_served;
 
 use super::tracked::RELEASES;
+use super::values::Source;
 use crate::api::confinement::is_confined;
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
 use crate::api::spec::list;
@@ -51,12 +52,27 @@ pub async fn values_references(client: Client) -> Result<Vec<ValuesReference>, E
 
 /// Returns the sources that the components of an Application name.
 pub fn declared_values(application: &Value) -> Vec<ValuesReference> {
+    releases(application)
+        .flat_map(|(properties, namespace)| references(properties, namespace, is_confined(application)))
+        .collect()
+}
+
+/// Returns the sources that the components of an Application name, each with the namespace of its release.
+pub(super) fn declared_sources(application: &Value) -> Vec<(Source, String)> {
+    let mut all = Vec::new();
+    for (properties, release_namespace) in releases(application) {
+        for ValuesReference { resource, namespace, name, key, .. } in references(properties, release_namespace, false) {
+            let source = Source { is_secret: resource.kind == SECRETS.kind, namespace, name, key, is_optional: false };
+            all.push((source, release_namespace.to_owned()));
+        }
+    }
+    all
+}
+
+/// Returns the properties of each component, and the namespace that its release would have.
+fn releases(application: &Value) -> impl Iterator<Item = (&Value, &str)> {
     let all = list(application, &["spec", "components"]).iter().filter_map(|component| component.get("properties"));
-    all.flat_map(|properties| {
-        let namespace = properties.str_at(&["release", "namespace"]).unwrap_or(application.namespace());
-        references(properties, namespace, is_confined(application))
-    })
-    .collect()
+    all.map(|properties| (properties, properties.str_at(&["release", "namespace"]).unwrap_or(application.namespace())))
 }
 
 fn references(holder: &Value, namespace: &str, is_confined: bool) -> Vec<ValuesReference> {

@@ -149,7 +149,12 @@ pub(super) async fn forecast(
     check_structure(application)?;
     let (namespace, name, fleet) = (application.namespace(), application.name(), clusters.fleet);
     let live = client.api(&APPLICATIONS).find(namespace, name).await?;
-    let application = &crate::api::semantics::with_default_of(application, live.as_ref());
+    let mut application = crate::api::semantics::with_default_of(application, live.as_ref());
+    // The manager owns this part of the version, so an apply retains it.
+    if let Some(count) = live.as_ref().and_then(|live| live.annotation(names::VALUES_REVISION)) {
+        application.set_at(&["metadata", "annotations", names::VALUES_REVISION], count.into());
+    }
+    let application = &application;
     let trackers = match &live {
         Some(live) => resources::trackers(client, live).await?,
         None => Trackers::default(),

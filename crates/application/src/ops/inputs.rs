@@ -12,15 +12,13 @@ use crate::api::{names, status};
 use crate::definition::catalog::Known;
 use crate::helm::{ValuesReference, declared_values};
 use crate::version::auto_updates;
+use crate::workflow::Run;
 
-/// Returns the object among `applied` that has changed since the revision of an Application recorded it.
-///
-/// # Errors
-///
-/// The revision cannot be read.
-pub async fn outdated_reference(
+/// Returns the object among `applied` that has changed since a revision of an Application recorded it.
+pub(super) async fn outdated_reference(
     client: &Client,
     application: &Value,
+    revision: &str,
     applied: &[Value],
 ) -> Result<Option<String>, Error> {
     let is_versioned = |object: &&Value| match object.str_at(&["kind"]) {
@@ -29,21 +27,22 @@ pub async fn outdated_reference(
         _ => false,
     };
     let mut candidates = applied.iter().filter(is_versioned).peekable();
-    let name = application.str_at(&["status", "latestRevision", "name"]).filter(|_| candidates.peek().is_some());
-    let Some(name) = name else { return Ok(None) };
-    let Some(revision) = Revision::fetch(client, application.namespace(), name).await? else { return Ok(None) };
+    if candidates.peek().is_none() {
+        return Ok(None);
+    }
+    let Some(revision) = Revision::fetch(client, application.namespace(), revision).await? else { return Ok(None) };
     let known = Known::read(&revision.object);
     let changed = candidates.find(|object| known.is_outdated_by(object));
     Ok(changed.map(|object| format!("{} {}", object.str_at(&["kind"]).unwrap_or_default(), object.name())))
 }
 
-/// A run of a workflow whose Helm values are about to change. It is known by its start in whole seconds, so the values must not
-/// change within a second after it was found.
+/// A run of a workflow whose Helm values are about to change.
 #[derive(Clone, Debug)]
 pub struct OutdatedRun {
     /// The kind and the name of the source that changes.
-    pub source: String,
-    start: Value,
+    pub(super) source: String,
+    /// `status.workflow` before the change.
+    workflow: Value,
 }
 
 impl OutdatedRun {
@@ -74,18 +73,14 @@ impl OutdatedRun {
                 continue;
             }
             let live = client.api(&APPLICATIONS).find(declared.namespace(), declared.name()).await?.unwrap_or_default();
-            let Some(start) = start(&live).cloned() else { return Ok(None) };
-            return Ok(Some(OutdatedRun { source: format!("{} {name}", resource.kind), start }));
+            let source = format!("{} {name}", resource.kind);
+            return Ok(workflow(&live).cloned().map(|workflow| OutdatedRun { source, workflow }));
         }
         Ok(None)
     }
 
     /// Makes the manager read the values now. It does not watch them, so it would only do so at its next resync.
-    ///
-    /// # Errors
-    ///
-    /// The request fails.
-    pub async fn announce(&self, client: &Client, application: &Value) -> Result<(), Error> {
+    pub(super) async fn announce(client: &Client, application: &Value) -> Result<(), Error> {
         let annotations = map! { names::VALUES_APPLIED => clock::now().to_string() };
         let patch = Patch::Merge(map! { "metadata" => map! { "annotations" => annotations } }.into());
         client
@@ -96,13 +91,18 @@ impl OutdatedRun {
     }
 
     /// Returns whether an Application has begun a run with the new values.
-    pub fn is_replaced(&self, application: &Value) -> bool {
-        start(application) != Some(&self.start) && status::condition(application, status::VALUES_CHANGED).is_none()
+    pub(super) fn is_replaced(&self, application: &Value) -> bool {
+        let [old, new] = [Some(&self.workflow), workflow(application)];
+        let has_other_id = status::run_id(new).is_some_and(|id| Some(id) != status::run_id(old));
+        // Without identities, a run that begins in the same second is missed. The wait then fails, but proves nothing false.
+        let [old_start, new_start] = [old, new].map(|run| run.and_then(|run| Run::read(run).begun));
+        (has_other_id || new_start.is_some() && new_start != old_start)
+            && status::condition(application, status::VALUES_CHANGED).is_none()
     }
 }
 
-fn start(application: &Value) -> Option<&Value> {
-    application.at(&["status", "workflow", "startTime"])
+fn workflow(application: &Value) -> Option<&Value> {
+    application.at(&["status", "workflow"])
 }
 
 /// Returns the parsed values in a key of a ConfigMap or Secret.
@@ -112,4 +112,27 @@ fn values(source: &Value, key: &str) -> Option<Value> {
         (plain, data) => plain.or(data)?.into(),
     };
     object::yaml::parse(&text).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_is_replaced_by_another_identity_or_start() {
+        let parse =
+            |text: &str| object::yaml::parse(text.replace('@', "startTime: 2026-01-01T00:00:0").as_bytes()).unwrap();
+        for (old, status, expected) in [
+            ("{id: a, @0Z}", "workflow: {id: a, @0Z}", false),
+            ("{id: a, @0Z}", "workflow: {id: b, @0Z}", true),
+            ("{id: a, @0Z}", "workflow: {id: b, @0Z}, conditions: [{type: ValuesChanged}]", false),
+            ("{id: a, @0Z}", "workflow: {@0Z}", false),
+            ("{id: a, @0Z}", "", false),
+            ("{@0Z}", "workflow: {id: a, @0Z}", true),
+            ("{@0Z}", "workflow: {@1Z}", true),
+        ] {
+            let run = OutdatedRun { source: String::new(), workflow: parse(old) };
+            assert_eq!(run.is_replaced(&parse(&format!("status: {{{status}}}"))), expected, "{old} and {status}");
+        }
+    }
 }

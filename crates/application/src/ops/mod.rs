@@ -30,6 +30,7 @@ pub(crate) mod semantics;
 mod sensitive;
 mod status;
 pub(crate) mod summary;
+pub(crate) mod wait;
 pub mod workflow;
 
 use client::Client;

@@ -176,6 +176,8 @@ pub(super) fn rival_warning(application: &Value) -> Option<String> {
     let rival = spec_managers(application.at(&["metadata", "managedFields"])?)
         .into_iter()
         .rfind(|name| *name != FIELD_MANAGER && !name.starts_with("kubectl"))?;
+    // The API server records these names for a client without a user agent, and for fields without a manager.
+    let rival = if matches!(rival, "unknown" | "before-first-apply") { "an unnamed client" } else { rival };
     Some(format!(
         "the spec is managed by {rival}, whose next apply undoes the rollback; `stanchion app rollback --hold` lasts until it sends another spec"
     ))

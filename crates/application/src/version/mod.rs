@@ -81,7 +81,7 @@ impl Version {
         }
         AutoRollback::of(application).map_err(Stopped::at("Parsed"))?;
         let mut source = application.clone();
-        for key in [names::ROLLBACK_TO, names::HOLD] {
+        for key in [names::ROLLBACK_TO, names::HOLD, names::LAST_REVISION] {
             source.remove_at(&["metadata", "annotations", key]);
         }
         let mut definitions = Known::default();
@@ -223,6 +223,8 @@ impl Version {
         let follows_transforms = application.annotation(names::AUTO_REVISION) == Some("true");
         (has_spec_of(application, revision) || has_spec_of(&self.application, revision))
             && (!follows_transforms || is_transformed_alike())
+            && revision.application().annotation(names::VALUES_REVISION)
+                == application.annotation(names::VALUES_REVISION)
             && self.definitions.has_same_references(&recorded)
             && (!auto_updates(application) || self.definitions.has_same_templates(&recorded))
     }

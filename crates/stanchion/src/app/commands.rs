@@ -5,20 +5,18 @@ use std::path::Path;
 use std::sync::Arc;
 
 use application::api::kinds::APPLICATIONS;
-use application::api::names;
 use application::internal::RollbackHold;
 use application::internal::operations::Command;
-use application::internal::operations::{self, Applications, OutdatedRun, Seen, summary};
+use application::internal::operations::{self, Applications, Awaited, OutdatedRun, Seen, summary};
 use application::multicluster::Fleet;
 use application::ops::workflow::Control;
-use application::ops::{self, FIELD_MANAGER, adopt, delete, resources, rollback, workflow};
+use application::ops::{self, FIELD_MANAGER, adopt, delete, resources, workflow};
 use application::tracker::Trackers;
 use client::{Client, ListParams, Patch, PatchParams};
 use object::Value;
 use runtime::internal::Semantics;
 
 use super::validation::Doubts;
-use super::wait::Expected;
 use super::{files, view};
 use crate::cluster::{Connections, Failure};
 use crate::terminal::{Document, Output, Wait, note, print, say};
@@ -34,13 +32,6 @@ pub struct Session {
     pub cluster_namespace: String,
     /// The value of `--semantics`.
     pub semantics: Semantics,
-}
-
-/// Returns whether a publish version or a rollback selects the revision of an Application, whatever its inputs are.
-fn is_pinned(application: &Value) -> bool {
-    [names::PUBLISH_VERSION, names::ROLLBACK_TO]
-        .iter()
-        .any(|key| application.annotation(key).is_some_and(|it| !it.is_empty()))
 }
 
 impl Session {
@@ -97,62 +88,46 @@ impl Session {
         objects.sort_by_key(ops::is_application);
         let mut runs = Vec::new();
         for application in objects.iter().filter(|object| ops::is_application(object)) {
-            // The apply reports a missing permission or kind better.
-            runs.push(
-                OutdatedRun::find(&self.client, &self.namespace, application, &objects).await.unwrap_or_default(),
-            );
+            // Only the run that replaces this one proves that changed values are deployed.
+            runs.push(match OutdatedRun::find(&self.client, &self.namespace, application, &objects).await {
+                Ok(run) => run,
+                Err(error) => {
+                    let name = application.name();
+                    let message = format!("failed to check whether the values of application {name:?} change: {error}");
+                    if wait.wait {
+                        return Err(format!("{message}; nothing was applied").into());
+                    }
+                    note!("warning: {message}");
+                    None
+                }
+            });
         }
-        if runs.iter().any(Option::is_some) {
-            // The next run must not have the same start time.
-            tokio::time::sleep(std::time::Duration::from_secs(1)).await;
-        }
-        let (mut runs, mut inputs, mut applications) = (runs.into_iter(), Vec::new(), Vec::new());
+        let (mut runs, mut inputs, mut versions) = (runs.into_iter(), Vec::new(), Vec::new());
         for object in objects {
             let applied = self.apply(object).await.map_err(|error| format!("{}: {error}", file.display()))?;
             if !ops::is_application(&applied) {
                 inputs.push(applied);
                 continue;
             }
-            let mut run = runs.next().flatten();
-            let is_strict = self.semantics >= Semantics::V0_5 || RollbackHold::of(&applied).is_some();
-            match self.hidden_change(&applied, &inputs, &mut run).await {
-                Ok(None) => {}
-                Ok(Some(why)) if wait.wait && is_strict => return Err(why.into()),
-                Ok(Some(warning)) => note!("warning: {warning}"),
-                Err(error) => note!("warning: failed to compare the spec with its publish version: {error}"),
+            let is_strict = wait.wait && (self.semantics >= Semantics::V0_5 || RollbackHold::of(&applied).is_some());
+            let mut awaited = Awaited::new(applied, self.semantics);
+            awaited.is_suspect = suspects.contains(&client::cache::key(&awaited.applied));
+            awaited.include(&self.client, &inputs, runs.next().flatten()).await?;
+            let hidden = awaited.hidden_change(&self.client).await;
+            match hidden
+                .unwrap_or_else(|error| Some(format!("failed to compare the spec with its publish version: {error}")))
+            {
+                Some(why) if is_strict => return Err(why.into()),
+                Some(warning) => note!("warning: {warning}"),
+                None => {}
             }
-            if let Some(run) = &run {
-                run.announce(&self.client, &applied).await?;
-            }
-            applications.push((applied, run));
+            versions.push(awaited);
         }
         unchecked.iter().for_each(|warning| note!("warning: {warning}"));
-        for (application, run) in applications.into_iter().filter(|_| wait.wait) {
-            let is_suspect = suspects.contains(&client::cache::key(&application));
-            let inputs = if is_pinned(&application) { &[] } else { inputs.as_slice() };
-            self.follow(&application, wait, Expected { is_suspect, inputs, run }).await?;
+        for awaited in versions.into_iter().filter(|_| wait.wait) {
+            self.until_running(awaited, wait).await?;
         }
         Ok(())
-    }
-
-    /// Explains why a change in the applied objects is not deployed. Drops the outdated `run` if no other will replace it.
-    async fn hidden_change(
-        &self,
-        applied: &Value,
-        inputs: &[Value],
-        run: &mut Option<OutdatedRun>,
-    ) -> Result<Option<String>, ops::Error> {
-        let values = run.take_if(|_| is_pinned(applied)).map(|run| run.source);
-        let reference = operations::outdated_reference(&self.client, applied, inputs).await?;
-        let published = applied.annotation(names::PUBLISH_VERSION).filter(|_| is_pinned(applied));
-        let is_deployed = published.is_some() && published == applied.str_at(&["status", "workflow", "appRevision"]);
-        let name = applied.name();
-        match (RollbackHold::of(applied), values.or(reference)) {
-            (None, Some(input)) if is_deployed => Ok(Some(format!(
-                "application {name:?} is pinned by its publish version, so the change of {input} is not deployed; set a new --publish-version"
-            ))),
-            _ => rollback::hidden_edit(&self.client, applied).await,
-        }
     }
 
     async fn apply(&self, mut object: Value) -> Result<Value, Failure> {
@@ -194,7 +169,7 @@ impl Session {
             );
         }
         let applied = self.apply(application).await?;
-        if wait.wait { self.until_running(&applied, wait).await } else { Ok(()) }
+        if wait.wait { self.until_running(Awaited::new(applied, self.semantics), wait).await } else { Ok(()) }
     }
 
     /// Lists Applications.

@@ -1,6 +1,6 @@
 //! `stanchion app history` and `stanchion app rollback`.
 
-use application::internal::operations::{Command, RollbackRequest};
+use application::internal::operations::{Awaited, Command, RollbackRequest};
 use application::ops::rollback;
 use object::Value;
 
@@ -114,12 +114,10 @@ impl Session {
         if !wait.wait {
             return Ok(());
         }
-        self.until_running(&after?, wait).await?;
+        let mut awaited = Awaited::new(after?, self.semantics);
         // Another client may have applied its spec again before the Application was read.
-        match text(&self.application(name).await?, &["status", "latestRevision", "name"]) {
-            running if running == to => Ok(()),
-            running => Err(format!("application {name:?} runs {running}, which has superseded the rollback").into()),
-        }
+        awaited.target = Some(to);
+        self.until_running(awaited, wait).await
     }
 }
 

@@ -389,7 +389,7 @@ pub fn history(revisions: &[Value], current: &str, wide: bool) -> String {
     let rows: Vec<Vec<String>> = revisions
         .iter()
         .map(|revision| {
-            let succeeded = revision.at(&["status", "succeeded"]).and_then(Value::as_bool) == Some(true);
+            let succeeded = application::api::revision::Revision::read(revision.clone()).is_some_and(|it| it.succeeded);
             let mut row = vec![
                 revision.name().to_owned(),
                 revision.annotation(names::PUBLISH_VERSION).unwrap_or_default().to_owned(),

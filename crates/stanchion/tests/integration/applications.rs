@@ -252,6 +252,9 @@ fn admission_rejects_invalid_applications() {
         f.cli.fails(&up, why);
         f.cli.fails(&up.replace("app up", "app dry-run"), why);
     }
+    let paused = "{apiVersion: core.oam.dev/v1beta1, kind: Application, spec: {components: []},
+        metadata: {name: app, annotations: {app.stanchion.dev/paused-until: tomorrow}}}";
+    f.cli.fails(&f.file(paused), "paused-until: must be a time");
     f.cli.fails("app status app", "not found");
     let definition = "{apiVersion: core.oam.dev/v1beta1, kind: ComponentDefinition, metadata: {name: note}, spec: {schematic: {template: {output: {apiVersion: v1, kind: ConfigMap}}}}}";
     let both =
@@ -266,6 +269,47 @@ fn waiting_stops_at_a_final_error() {
         f.file(&manifest("{components: [{name: a, type: ref-objects, properties: {objects: [{resource: secret}]}}]}"));
     f.cli.fails(&format!("{up} -v one --wait"), "cannot be deployed: component a");
     assert!(f.cli.ok("app list").contains("not found"));
+}
+
+#[test]
+fn waiting_needs_to_know_whether_the_values_change() {
+    let f = Fixture::new(&["--manager"]);
+    let chart = "{name: a, type: helmchart, properties: {valuesFrom: [{kind: ConfigMap, name: values}]}}";
+    let values = "{apiVersion: v1, kind: ConfigMap, metadata: {name: values}}";
+    let up = f.file(&format!("{}---\n{values}", manifest(&format!("{{components: [{chart}]}}"))));
+    f.cli.fails(&format!("{up} --skip-check --wait --as nobody"), "failed to check whether the values");
+}
+
+#[test]
+fn waiting_continues_while_the_server_is_unreachable() {
+    let f = Fixture::new(&["--manager"]);
+    let up = f.file(&manifest("{components: [{name: web, type: webservice, properties: {image: web}}]}"));
+    let (reader, writer) = std::io::pipe().unwrap();
+    let mut child = std::process::Command::new(PROGRAM)
+        .args(up.split(' ').chain(["--wait", "--kubeconfig"]))
+        .arg(&f.server.kubeconfig)
+        .stdout(writer.try_clone().unwrap())
+        .stderr(writer)
+        .spawn()
+        .unwrap();
+    let mut lines = std::io::BufRead::lines(std::io::BufReader::new(reader)).map(Result::unwrap);
+    assert!(lines.any(|line| line.contains("runningWorkflow")));
+    drop(f.server);
+    let is_waiting = lines.any(|line| line.contains("waiting: cannot reach"));
+    child.kill().unwrap();
+    child.wait().unwrap();
+    assert!(is_waiting);
+}
+
+#[test]
+fn the_history_shows_the_success_of_a_restored_revision() {
+    let f = Fixture::new(&["--manager"]);
+    f.cli.ok(&format!("{} --wait", f.app("1", "")));
+    let restored = "{apiVersion: core.oam.dev/v1beta1, kind: ApplicationRevision, spec: {},
+        metadata: {name: app-v7, labels: {app.oam.dev/name: app}, annotations: {app.stanchion.dev/succeeded-at: '2026-01-01T00:00:00Z'}}}";
+    f.cli.apply(restored, "");
+    let history = f.cli.ok("app history app");
+    assert!(history.lines().any(|row| row.starts_with("app-v7") && row.contains("true")), "{history}");
 }
 
 /// Flags for a fast failover, with which a leader still survives a delay of a few seconds.

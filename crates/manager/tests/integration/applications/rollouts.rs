@@ -3,14 +3,15 @@
 use std::time::Duration;
 
 use application::api::{kinds, names};
-use application::internal::operations::{Applications, RollbackRequest, pause};
-use client::resources::{CONFIG_MAPS, DEPLOYMENTS};
+use application::internal::operations::{Applications, Awaited, RollbackRequest, Verdict, pause};
+use client::resources::{CONFIG_MAPS, DEPLOYMENTS, JOBS};
 use keeper::internal::prune::Rules;
 use object::{Value, json};
 use runtime::internal::Semantics;
 
 use super::deletion::{Hub, objects};
 use super::fixture::{Fixture, component, condition, spec, with};
+use super::safety::{finish_job, job};
 
 const AUTOMATIC: &str = "{app.stanchion.dev/auto-rollback: 1m, app.stanchion.dev/auto-rollback-period: 10m}";
 const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
@@ -170,6 +171,13 @@ async fn a_rollback_names_the_client_that_would_undo_it() {
     hub.f.data_is("a", r#"{"value":"2"}"#).await;
     let result = operations(&hub).rollback("default", "app", RollbackRequest::default()).await.unwrap();
     assert!(json::to_string(&result).contains("the spec is managed by admin"), "{result:?}");
+
+    let patch = client::Patch::Merge(Fixture::parse(&format!("spec: {}", spec(&[settings(3)]))));
+    let params = client::PatchParams { field_manager: "unknown".into(), ..Default::default() };
+    hub.f.client.api(&kinds::APPLICATIONS).patch("default", "app", &patch, &params).await.unwrap();
+    hub.f.data_is("a", r#"{"value":"3"}"#).await;
+    let preview = operations(&hub).preview_rollback("default", "app", None).await.unwrap();
+    assert!(json::to_string(&preview).contains("the spec is managed by an unnamed client"), "{preview:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -208,4 +216,100 @@ async fn a_field_that_the_server_drops_is_reported_and_applied_later() {
     expect_rollouts(&hub, &["app-v1 edit succeeded"]).await;
     let queues = hub.f.client.resource_of("mq.example/v1", "Queue").await.unwrap().unwrap();
     assert_eq!(hub.f.get(&queues, "q").await.unwrap().at(&["spec", "limit"]), Some(&Value::Int(5)));
+}
+
+/// Creates an object of one cluster in another, as a backup tool does.
+async fn restore(from: &Hub, to: &Hub, resource: &client::Resource, name: &str) {
+    let mut saved = from.f.get(resource, name).await.unwrap();
+    saved.remove_at(&["status"]);
+    saved.object_entry("metadata").retain(|key, _| ["name", "namespace", "labels", "annotations"].contains(&key));
+    to.f.client.api(resource).create("default", &saved).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_version_does_not_run_its_job_again_whatever_the_time_is() {
+    let rules = Rules { semantics: Semantics::V0_5, ..Rules::default() };
+    let (old, new) = (Hub::new(&[], rules.clone()).await, Hub::new(&[], rules).await);
+    old.f.apply("app", "{}", &spec(&[settings(1), job("migrate")])).await;
+    old.f.until("the Job exists", async |f: &Fixture| f.get(&JOBS, "migrate").await).await;
+    finish_job(&old.f, "migrate", true).await;
+    expect_rollouts(&old, &["app-v1 edit succeeded"]).await;
+    restore(&old, &new, &kinds::REVISIONS, "app-v1").await;
+    new.f.quiet().await;
+    restore(&old, &new, &kinds::APPLICATIONS, "app").await;
+    expect_rollouts(&new, &["app-v1 edit succeeded", "app-v1 repetition succeeded"]).await;
+    assert_eq!(new.f.get(&JOBS, "migrate").await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_after_a_restore_runs_its_job() {
+    let (old, new) = (Hub::new(&[], Rules::default()).await, Hub::new(&[], Rules::default()).await);
+    old.f.apply("app", "{}", &spec(&[job("migrate")])).await;
+    old.f.until("the Job exists", async |f: &Fixture| f.get(&JOBS, "migrate").await).await;
+    finish_job(&old.f, "migrate", true).await;
+    old.f.ready("app").await;
+    old.deploy("{}", &spec(&[settings(2)])).await;
+    restore_with_revisions(&old, &new).await;
+    new.f.ready("app").await;
+    operations(&new).rollback("default", "app", RollbackRequest::default()).await.unwrap();
+    new.f.until("the Job runs again", async |f: &Fixture| f.get(&JOBS, "migrate").await).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_terminated_workflow_stays_terminated_after_a_restore() {
+    use application::ops::workflow::{self, Control};
+    let (old, new) = (first_version(Semantics::V0_4, "{}").await, Hub::new(&[], Rules::default()).await);
+    let steps = "workflow: {steps: [{name: wait, type: suspend, properties: {duration: 1h}},
+        {name: a, type: apply-component, properties: {component: a}}]}";
+    old.f.apply("app", "{}", &with(&[settings(2)], steps)).await;
+    old.f.phase("app", "workflowSuspending").await;
+    workflow::control(&old.f.client, "default", "app", Control::Terminate).await.unwrap();
+    old.f.phase("app", "workflowTerminated").await;
+    restore_with_revisions(&old, &new).await;
+    new.f.phase("app", "workflowTerminated").await;
+    workflow::restart(&new.f.client, "default", "app").await.unwrap();
+    new.f.phase("app", "workflowSuspending").await;
+}
+
+async fn restore_with_revisions(from: &Hub, to: &Hub) {
+    for name in ["app-v1", "app-v2"] {
+        restore(from, to, &kinds::REVISIONS, name).await;
+    }
+    to.f.quiet().await;
+    restore(from, to, &kinds::APPLICATIONS, "app").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_application_that_is_restored_first_takes_no_name_of_its_revisions() {
+    let (old, new) = (first_version(Semantics::V0_4, "{}").await, Hub::new(&[], Rules::default()).await);
+    old.deploy("{}", &spec(&[settings(2)])).await;
+    restore(&old, &new, &kinds::APPLICATIONS, "app").await;
+    assert_eq!(new.f.ready("app").await.str_at(&["status", "latestRevision", "name"]), Some("app-v3"));
+    for name in ["app-v1", "app-v2"] {
+        restore(&old, &new, &kinds::REVISIONS, name).await;
+    }
+    let request = RollbackRequest { to: Some("app-v1"), ..RollbackRequest::default() };
+    operations(&new).rollback("default", "app", request).await.unwrap();
+    new.f.data_is("a", r#"{"value":"1"}"#).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_job_ends_the_wait() {
+    let hub = first_version(Semantics::V0_5, "{}").await;
+    hub.f.apply("app", "{}", &spec(&[job("migrate")])).await;
+    let mut awaited = Awaited::new(hub.app().await, Semantics::V0_5);
+    hub.f.until("the Job exists", async |f: &Fixture| f.get(&JOBS, "migrate").await).await;
+    finish_job(&hub.f, "migrate", false).await;
+    hub.f.quiet().await;
+    let verdict = awaited.verdict(&hub.f.client, &hub.app().await).await.unwrap();
+    assert!(matches!(&verdict, Verdict::Failed(why) if why.contains("the Job has failed")), "{verdict:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_run_has_an_identity_of_its_own() {
+    let hub = first_version(Semantics::V0_4, "{}").await;
+    let id = async || hub.app().await.str_at(&["status", "workflow", "id"]).map(str::to_owned);
+    let first = id().await.unwrap();
+    application::ops::workflow::restart(&hub.f.client, "default", "app").await.unwrap();
+    hub.f.until("another run has begun", async |_| id().await.filter(|id| *id != first)).await;
 }

@@ -1,0 +1,28 @@
+//! The manager's own changes to the metadata of an Application, which must not overwrite a user's edit.
+
+use object::{Map, Value, map};
+use runtime::internal::controller::{Error, Handle};
+
+use crate::api::names;
+
+/// Returns whether an Application has changed in more than its status, its finalizers and the number of its last revision.
+pub(super) fn is_edited(before: &Value, after: &Value) -> bool {
+    let differs = |key: &&str| before.at(&["metadata", key]) != after.at(&["metadata", key]);
+    ["generation", "deletionTimestamp", "labels"].iter().any(differs)
+        || declared_annotations(before).ne(declared_annotations(after))
+}
+
+fn declared_annotations(application: &Value) -> impl Iterator<Item = (&str, &Value)> {
+    let annotations = application.at(&["metadata", "annotations"]).and_then(Value::as_object);
+    annotations.into_iter().flat_map(Map::iter).filter(|(key, _)| *key != names::LAST_REVISION)
+}
+
+/// Sends a merge patch unless the Application was edited after `seen`. The edit causes another reconciliation, which decides again.
+pub(super) async fn patch_unless_edited(object: &Handle, seen: &Value, patch: Value) -> Result<(), Error> {
+    object.patch(|latest| (!is_edited(seen, latest)).then(|| patch.clone())).await
+}
+
+/// Returns the merge patch that sets annotations, and removes those whose value is null.
+pub(super) fn annotating(annotations: Map) -> Value {
+    map! { "metadata" => map! { "annotations" => annotations } }.into()
+}

@@ -1,0 +1,77 @@
+//! Lets a release take over the objects that its component had in the previous version. Performs no I/O.
+//!
+//! Helm imports an existing object only if it has the metadata of the release. Such objects are therefore shown to Helm with that
+//! metadata. They really get it when Helm or the dispatcher writes them, so a lookup changes nothing.
+
+use std::collections::HashSet;
+
+use keeper::{Identity, ObjectKey};
+use object::Value;
+
+use super::inventory::is_active;
+use super::record::{RELEASE_NAME, RELEASE_NAMESPACE, Record};
+use super::tracked::{Release, Target};
+use crate::api::spec::list;
+use crate::tracker::{Entry, Trackers};
+
+/// The objects that a release may take over.
+#[derive(Default)]
+pub(super) struct Handover(HashSet<ObjectKey>);
+
+impl Handover {
+    /// Returns the objects that a component has deployed as plain manifests, or in a release that it has since replaced.
+    pub fn of(trackers: &Trackers, component: &str, target: &Target) -> Self {
+        let is_here = |entry: &&Entry| entry.cluster == target.cluster && !entry.deleted;
+        let previous =
+            trackers.history.iter().filter(|tracker| is_active(tracker)).flat_map(|tracker| &tracker.entries);
+        let previous: Vec<&Entry> = previous.filter(is_here).filter(|entry| entry.component == component).collect();
+        let wanted = trackers.current.as_ref().map(Release::all).unwrap_or_default();
+        // The delete hooks of the old release would act on objects that are still in use.
+        let may_yield = |entry: &&Entry| {
+            let release = Target::of_record(entry).filter(|old| wanted.iter().all(|release| release.target != *old))?;
+            let record = Record::read(entry.raw.clone()?)?;
+            Some((release, !has_delete_hooks(&record)))
+        };
+        let releases: Vec<(Target, bool)> = previous.iter().filter_map(may_yield).collect();
+        let yields = |old: Target| releases.contains(&(old.clone(), true)) && !releases.contains(&(old, false));
+        let is_free = |entry: &&Entry| {
+            Target::of_record(entry).is_none()
+                && entry.raw.as_ref().is_some_and(|raw| Target::of_member(raw, &target.cluster).is_none_or(yields))
+        };
+        let mut objects: HashSet<ObjectKey> =
+            previous.iter().copied().filter(is_free).map(|entry| entry.identity.object()).collect();
+        let current = trackers.current.iter().flat_map(|tracker| &tracker.entries).filter(is_here);
+        for entry in current.filter(|entry| !target.has_entry(entry)) {
+            objects.remove(&entry.identity.object());
+        }
+        Handover(objects)
+    }
+
+    pub fn has_name(&self, name: &str) -> bool {
+        self.0.iter().any(|key| key.name == name)
+    }
+
+    pub fn has(&self, object: &Value) -> bool {
+        Identity::of(object).is_some_and(|id| self.0.contains(&id.object()))
+    }
+}
+
+/// Adds the metadata by which Helm recognizes the objects of a release to an object or a patch.
+pub(super) fn claim(object: &mut Value, target: &Target) {
+    object.set_at(&["metadata", "labels", "app.kubernetes.io/managed-by"], "Helm".into());
+    object.set_at(&["metadata", "annotations", RELEASE_NAME], target.name.as_str().into());
+    object.set_at(&["metadata", "annotations", RELEASE_NAMESPACE], target.namespace.as_str().into());
+}
+
+/// Returns a key of another release's Secret whose value a write would replace. An installation generates new passwords.
+pub(super) fn replaced_key<'a>(live: &'a Value, written: &Value, target: &Target) -> Option<&'a str> {
+    let is_secret = Identity::of(live).is_some_and(|id| id.kind.group.is_empty() && id.kind.kind == "Secret");
+    Target::of_member(live, &target.cluster).filter(|old| is_secret && old != target)?;
+    let mut data = live.get("data")?.as_object()?.iter();
+    data.find(|(key, value)| written.at(&["data", key]) != Some(value)).map(|(key, _)| key)
+}
+
+fn has_delete_hooks(record: &Record) -> bool {
+    let mut events = record.hooks().iter().flat_map(|hook| list(hook, &["events"]));
+    events.any(|event| matches!(event.as_str(), Some("pre-delete" | "post-delete")))
+}
