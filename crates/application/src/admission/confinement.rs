@@ -8,6 +8,7 @@ use runtime::internal::confinement::{record, require, warning};
 
 use crate::api::confinement::is_confined;
 use crate::api::kinds::{APPLICATIONS, DEFINITION_REVISIONS, POLICIES, REVISIONS, WORKFLOWS};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::spec::list;
 use crate::definition::kind::DefinitionKind;
@@ -95,7 +96,7 @@ fn is_revision(request: &Request<'_>) -> bool {
 fn changes_workflow_context(request: &Request<'_>, object: &Value) -> bool {
     fn outputs(store: &Value) -> (Vec<&Value>, Option<&Value>) {
         let owners = list(store, &["metadata", "ownerReferences"]).iter();
-        let owners = owners.filter(|owner| owner.str_at(&["kind"]) == Some("Application"));
+        let owners = owners.filter(|owner| owner.kind() == "Application");
         (owners.collect(), store.at(&["data", "vars"]))
     }
     (request.group, request.resource) == ("", "configmaps")

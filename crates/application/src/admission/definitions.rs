@@ -65,7 +65,7 @@ pub async fn validate(client: &Client, request: &Request<'_>, object: &Value, ch
     let compiled = runtime::runner::offload(move || {
         validation::validate(&definition)?;
         if checks.resources_exist && !is_of_addon(&definition) {
-            validation::output_kinds(&definition)
+            validation::output_kinds(&definition).map_err(String::from)
         } else {
             Ok(Vec::new())
         }

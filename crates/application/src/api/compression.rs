@@ -23,7 +23,7 @@ pub enum Compression {
     Zstd,
 }
 
-/// The longest list that is unpacked, in bytes: what comes from a cluster may claim to be anything.
+/// The maximum size of a decompressed list, in bytes. Data from a cluster is not trusted.
 const LONGEST: u64 = 256 << 20;
 
 impl Compression {
@@ -62,7 +62,7 @@ pub fn pack(compression: Compression, value: &Value) -> String {
     STANDARD.encode(packed)
 }
 
-/// Unpacks what [`pack`], or the original, packed.
+/// Decompresses the result of [`pack`], or a list that KubeVela has compressed.
 ///
 /// # Errors
 ///

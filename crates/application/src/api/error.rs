@@ -30,6 +30,9 @@ pub enum Error {
     /// The spec, a definition, a manifest or a stored record is invalid.
     #[error("{0}")]
     Invalid(String),
+    /// A later stage has rejected its input. Retrying does not help until that changes.
+    #[error(transparent)]
+    Permanent(Box<dyn std::error::Error + Send + Sync>),
     #[error("{context}: {source}")]
     Within { context: String, source: Box<Error> },
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
@@ -40,6 +43,11 @@ impl Error {
     /// Returns the error of a request for an object.
     pub(crate) fn request(object: &Identity, source: client::Error) -> Self {
         Error::Request { object: Box::new(object.clone()), source }
+    }
+
+    /// Returns the error for a cause that no retry overcomes.
+    pub(crate) fn permanent(cause: impl std::error::Error + Send + Sync + 'static) -> Self {
+        Error::Permanent(Box::new(cause))
     }
 
     /// Returns an error that is prefixed with the part or the operation that failed.
@@ -82,6 +90,12 @@ impl From<Error> for controller::Error {
             error if error.is_transient() => controller::Error::transient(error),
             error => controller::Error::permanent(error),
         }
+    }
+}
+
+impl From<crate::cue_template::Error> for Error {
+    fn from(error: crate::cue_template::Error) -> Self {
+        Error::permanent(error)
     }
 }
 

@@ -44,7 +44,7 @@ pub fn definitions() -> Result<Vec<Value>, String> {
 ///
 /// # Errors
 ///
-/// The server refuses a definition, or its names.
+/// The server rejects a CRD or its names.
 pub async fn install(client: &Client) -> Result<(), Error> {
     let all = definitions().map_err(Error::Content)?;
     runtime::crds::install(client, &all).await

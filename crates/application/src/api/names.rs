@@ -1,8 +1,8 @@
 //! Labels, annotations and finalizers of Applications.
 
-/// Label: the name of the application that owns an object; with [`APP_NAMESPACE`] the mark of ownership.
+/// Label: the name of the Application that owns an object. Together with [`APP_NAMESPACE`], it marks ownership.
 pub const APP_NAME: &str = "app.oam.dev/name";
-/// Label: the namespace of the application that owns an object.
+/// Label: the namespace of the Application that owns an object.
 pub const APP_NAMESPACE: &str = "app.oam.dev/namespace";
 /// Label of a tracker: the uid of its application.
 pub const APP_UID: &str = "app.oam.dev/uid";
@@ -16,7 +16,7 @@ pub const REPLICA_KEY: &str = "app.oam.dev/replicaKey";
 pub const RESOURCE_TYPE: &str = "app.oam.dev/resourceType";
 /// Label: the cluster.
 pub const CLUSTER: &str = "app.oam.dev/cluster";
-/// Label of a revision: the digest of what it holds.
+/// Label of a revision: the digest of its contents.
 pub const REVISION_HASH: &str = "app.oam.dev/app-revision-hash";
 /// Label: the component's definition.
 pub const WORKLOAD_TYPE: &str = "workload.oam.dev/type";
@@ -28,41 +28,41 @@ pub const BARE_WORKLOAD_TYPE: &str = "app.stanchion.dev/workload-type";
 pub const BARE_TRAIT_TYPE: &str = "app.stanchion.dev/trait-type";
 /// Label: which of a template's outputs an object is.
 pub const TRAIT_RESOURCE: &str = "trait.oam.dev/resource";
-/// Label: a digest of what was rendered.
+/// Label: a digest of the rendered manifest.
 pub const RENDER_HASH: &str = "oam.dev/render-hash";
-/// Label of an application: `true` stops the controller.
+/// Label of an Application: `true` stops the controller.
 pub const PAUSE: &str = "controller.core.oam.dev/pause";
 /// Label of applications that are addons; they are applied once.
 pub const ADDON: &str = "addons.oam.dev/name";
 
-/// Annotation: what was applied last, for the three-way merge; `-` or `skip` on a rendered object keeps it from being
-/// recorded.
+/// Annotation: the last applied manifest, for the three-way merge. The value `-` or `skip` in a rendered object
+/// disables it.
 pub const LAST_APPLIED: &str = "app.oam.dev/last-applied-configuration";
 /// Annotation: when the object was made.
 pub const LAST_APPLIED_TIME: &str = "app.oam.dev/last-applied-time";
-/// Annotation: the applications that share an object, `NAMESPACE/NAME` with commas between.
+/// Annotation: the Applications that share an object, as a comma-separated list of `NAMESPACE/NAME`.
 pub const SHARED_BY: &str = "app.oam.dev/shared-by";
 /// Annotation: the version that the user gave.
 pub const PUBLISH_VERSION: &str = "app.oam.dev/publishVersion";
-/// Annotation of an application: how often it is looked at.
+/// Annotation of an Application: its resync period.
 pub const RECONCILE_INTERVAL: &str = "app.oam.dev/reconcile-interval";
-/// Annotation of an application: the version of the controller that may handle it.
+/// Annotation of an Application: the version of the controller that may handle it.
 pub const VERSION_REQUIRED: &str = "app.oam.dev/controller-version-require";
-/// Annotation of an application: `true` carries it out anew when its definitions change.
+/// Annotation of an Application: `true` deploys it again when its definitions change.
 pub const AUTO_UPDATE: &str = "app.oam.dev/autoUpdate";
 /// Annotation of a definition: the name of its revision, which then never changes.
 pub const DEFINITION_REVISION: &str = "definitionrevision.oam.dev/name";
-/// Annotation of an application: the service account of its namespace that writes its objects.
+/// Annotation of an Application: the ServiceAccount in its namespace that writes its objects.
 pub const SERVICE_ACCOUNT: &str = "app.oam.dev/service-account-name";
-/// Annotation of an application: the user as whom its objects are written.
+/// Annotation of an Application: the user that is impersonated to write its objects.
 pub const USERNAME: &str = "app.oam.dev/username";
-/// Annotation of an application: the groups of that user, with commas between.
+/// Annotation of an Application: the groups of that user, separated by commas.
 pub const GROUP: &str = "app.oam.dev/group";
-/// Annotation of an application: keeps policies for everybody from changing it.
+/// Annotation of an Application: `true` exempts it from global policies.
 pub const SKIP_GLOBAL: &str = "policy.oam.dev/skip-global";
-/// Annotation of an application: what its policies change makes a revision.
+/// Annotation of an Application: `true` creates a revision when the result of its policies changes.
 pub const AUTO_REVISION: &str = "policy.oam.dev/auto-revision";
-/// Annotation of an application: runs the workflow again.
+/// Annotation of an Application: runs the workflow again.
 pub const RESTART_WORKFLOW: &str = "app.oam.dev/restart-workflow";
 /// Annotation of a tracker whose objects are gone, but whose record serves a rollback.
 pub const ARCHIVED: &str = "tracker.stanchion.dev/archived";
@@ -101,7 +101,7 @@ pub const REFERRED_BY: &str = "app.stanchion.dev/referred-by";
 pub(crate) const WAIT_FOR_HEALTH: &str = "app.stanchion.dev/wait-for-health";
 /// Annotation of an object: its manifest names its cluster, so the placement of its component does not apply.
 pub(crate) const OWN_CLUSTER: &str = "app.stanchion.dev/own-cluster";
-/// Annotation of an object: what has produced it, if not a template.
+/// Annotation of an object: its producer, if that is not a template.
 pub(crate) const PRODUCER: &str = "app.oam.dev/owner";
 /// The value of [`PRODUCER`] for the objects of a `helmchart` component.
 pub(crate) const HELM_PRODUCER: &str = "helm-provider";
@@ -115,9 +115,9 @@ pub const COMPLETED_AT: &str = "stanchion.dev/completed-at";
 /// Finalizer of a Job with a TTL: its outcome is not recorded yet.
 pub const RUN_FINALIZER: &str = "app.stanchion.dev/record-outcome";
 
-/// Finalizer of an application: its trackers are cleaned up.
+/// Finalizer of an Application: its trackers are cleaned up.
 pub const FINALIZER: &str = "app.oam.dev/resource-tracker-finalizer";
-/// Finalizer of an application: its objects stay when it is deleted.
+/// Finalizer of an Application: its objects stay when it is deleted.
 pub const ORPHAN_FINALIZER: &str = "app.oam.dev/orphan-resource";
 /// Finalizer of a tracker: its objects are gone, or handed on.
 pub const TRACKER_FINALIZER: &str = "resourcetracker.core.oam.dev/finalizer";

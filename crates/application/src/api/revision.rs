@@ -6,6 +6,8 @@ use object::{Map, Value, map};
 
 use super::compression::{self, Compression};
 use super::kinds::{APPLICATIONS, REVISIONS};
+use super::metadata::Object;
+use super::view::StatusView;
 use super::{digest, names};
 
 /// The fields of an ApplicationRevision that the controller reads.
@@ -44,7 +46,7 @@ impl Revision {
     pub(crate) fn is_restored_success(&self) -> bool {
         let record = super::rollouts::Record::of(&self.object);
         let recorded = record.last_success().map_or("", |entry| &entry.revision_uid);
-        !recorded.is_empty() && recorded != self.object.meta_str("uid")
+        !recorded.is_empty() && recorded != self.object.uid()
     }
 
     /// Returns when a revision that another has replaced last succeeded. Its metadata is enough for that.
@@ -55,8 +57,8 @@ impl Revision {
     /// Returns when the version last succeeded, or else when its workflow ended.
     pub(crate) fn completed_at(&self) -> Option<Timestamp> {
         let time = |path: &[&str]| self.object.str_at(path)?.parse().ok();
-        let has_failed_since = self.succeeded
-            && matches!(self.object.str_at(&["status", "workflow", "status"]), Some("failed" | "terminated"));
+        let has_failed_since =
+            self.succeeded && matches!(StatusView::of(&self.object).run.phase_name, "failed" | "terminated");
         let ended = time(&["status", "workflow", "endTime"]).filter(|_| !has_failed_since);
         time(&["status", "workflowContext", names::COMPLETED_AT]).max(ended).max(self.succeeded_at())
     }
@@ -196,7 +198,7 @@ pub(crate) fn owner(application: &Value) -> Value {
         "apiVersion" => APPLICATIONS.api_version(),
         "kind" => "Application",
         "name" => application.name(),
-        "uid" => application.meta_str("uid"),
+        "uid" => application.uid(),
         "controller" => true,
     }
     .into()

@@ -1,4 +1,4 @@
-//! What an Application declares, read once.
+//! The components of an Application, and the inputs and outputs that connect them.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -20,11 +20,11 @@ pub struct Component {
     pub properties: Value,
     /// The components that must be healthy first.
     pub depends_on: Vec<String>,
-    /// What is attached to it.
+    /// Its traits.
     pub traits: Vec<Attached>,
-    /// What it takes from the outputs of others: name and place in the properties.
+    /// Its inputs, each with the name of an output and the path in the properties that receives it.
     pub inputs: Vec<(String, String)>,
-    /// What it gives: name and path of the value in its objects.
+    /// Its outputs, each with a name and the path of the value in its objects.
     pub outputs: Vec<(String, String)>,
     /// The key that a replication policy set; empty for none.
     pub replica_key: String,
@@ -55,7 +55,7 @@ impl Component {
         }
     }
 
-    /// Whether another component gives something that this one takes.
+    /// Returns whether an input of this component is an output of another one.
     pub fn takes_from(&self, giver: &Component) -> bool {
         let gives = |name: &str| giver.outputs.iter().any(|(given, _)| given == name);
         self.inputs.iter().any(|(from, _)| gives(from))
@@ -74,7 +74,7 @@ impl Attached {
     }
 }
 
-/// The components of an application.
+/// Returns the components of an Application.
 ///
 /// # Errors
 ///
@@ -103,12 +103,12 @@ pub(crate) fn depends(application: &Value) -> HashMap<String, Vec<String>> {
     all.iter().map(|component| (component.name.clone(), needs(component))).collect()
 }
 
-/// What a component or a step takes: name and place in the properties.
+/// Returns the inputs of a component or a step, each with the name of an output and a path in the properties.
 pub(crate) fn inputs(of: &Value) -> Vec<(String, String)> {
     pairs(of, "inputs", "from", "parameterKey")
 }
 
-/// What a component or a step gives: name and path of the value.
+/// Returns the outputs of a component or a step, each with a name and the path of its value.
 pub(crate) fn outputs(of: &Value) -> Vec<(String, String)> {
     pairs(of, "outputs", "name", "valueFrom")
 }
@@ -118,11 +118,11 @@ fn pairs(of: &Value, list: &str, first: &str, second: &str) -> Vec<(String, Stri
     items.iter().map(|item| (text(item, first), text(item, second))).collect()
 }
 
-/// What the expressions of outputs may look at.
+/// The variables of an output's expression.
 static NAMES: LazyLock<Env> = LazyLock::new(|| environment(&["output", "outputs", "context"]));
 
-/// What `outputs` give of an `output`, which has the live objects of a component, or what a step came to, and what
-/// templates see. Their values are paths, or CEL, which reads what is joined by `+`, and texts in quotes, as CUE does.
+/// Evaluates `outputs`. `output` has the live objects of a component or the result of a step, and the context of
+/// templates. Each source is a path, or an expression in CEL or CUE.
 pub(crate) fn given(outputs: &[(String, String)], output: &Value) -> Map {
     let part = |key| output.get(key).unwrap_or(&Value::Null);
     let value = |path: &str| {
@@ -143,7 +143,7 @@ pub(crate) fn given(outputs: &[(String, String)], output: &Value) -> Map {
     outputs.iter().filter_map(|(name, path)| Some((name.as_str(), value(path)?))).collect()
 }
 
-/// `properties`, with what `inputs` take put in, as far as it was given.
+/// Returns `properties` with the values of those `inputs` that are available.
 pub(crate) fn filled(inputs: &[(String, String)], given: &Map, mut properties: Value) -> Value {
     for (from, key) in inputs.iter().filter(|(_, key)| !key.is_empty()) {
         let key = key.strip_prefix("properties.").unwrap_or(key);
@@ -188,7 +188,7 @@ pub(crate) fn list<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
     value.at(path).and_then(Value::as_array).unwrap_or_default()
 }
 
-/// Gives the unnamed policies of a spec the names that KubeVela generates.
+/// Sets the names that KubeVela generates for the unnamed policies of a spec.
 pub(crate) fn name_policies(spec: &mut Value) {
     let policies = spec.get_mut("policies").and_then(Value::as_array_mut).into_iter().flatten();
     for (index, policy) in policies.enumerate().filter(|(_, policy)| text(policy, "name").is_empty()) {

@@ -1,12 +1,13 @@
-//! What the status of an Application says.
+//! The status of an Application.
 
 use jiff::Timestamp;
 use object::{Map, Value, map};
 
 use super::names::PAUSED_UNTIL;
-use super::spec::{list, text};
+use super::spec::list;
+use super::view::StatusView;
 
-/// The phase of an application: `status.status`.
+/// The phase of an Application: `status.status`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AppPhase {
     /// Its trackers, finalizers or policies are at fault.
@@ -30,7 +31,16 @@ pub enum AppPhase {
 }
 
 impl AppPhase {
-    /// As statuses have it.
+    /// Returns the phase with a name.
+    pub(crate) fn parse(name: &str) -> Option<Self> {
+        use AppPhase::{
+            Deleting, Failed, Rendering, Running, RunningWorkflow, Starting, Suspending, Terminated, Unhealthy,
+        };
+        let all = [Starting, Rendering, RunningWorkflow, Suspending, Terminated, Failed, Running, Unhealthy, Deleting];
+        all.into_iter().find(|phase| phase.name() == name)
+    }
+
+    /// Returns the name in the status.
     pub fn name(self) -> &'static str {
         match self {
             AppPhase::Starting => "starting",
@@ -49,19 +59,19 @@ impl AppPhase {
 /// A status under construction.
 #[derive(Clone, Debug)]
 pub struct Status {
-    /// What is said so far.
+    /// The fields that have been set so far.
     pub fields: Map,
     now: Timestamp,
 }
 
 impl Status {
-    /// Goes on from what the application's status says.
+    /// Starts from the stored status of an Application.
     pub fn of(application: &Value, now: Timestamp) -> Self {
         let fields = application.get("status").and_then(Value::as_object).cloned().unwrap_or_default();
         Status { fields, now }
     }
 
-    /// Sets a condition; one that says the same already keeps its time.
+    /// Sets a condition. An unchanged one retains its transition time.
     pub fn condition(&mut self, kind: &str, is_true: bool, reason: &str, message: &str) {
         let mut condition = map! {
             "type" => kind,
@@ -91,7 +101,7 @@ impl Status {
         }
     }
 
-    /// A run begins: what was said of the one before counts no longer.
+    /// Removes the results of the previous run.
     pub fn begin(&mut self) {
         for field in ["services", "appliedResources"] {
             self.fields.remove(field);
@@ -105,7 +115,17 @@ impl Status {
         conditions.iter().any(|condition| condition.str_at(&["type"]) == Some(kind))
     }
 
-    /// Takes conditions away.
+    /// Returns the entries of `services`.
+    pub(crate) fn services(&self) -> &[Value] {
+        self.fields.get("services").and_then(Value::as_array).unwrap_or_default()
+    }
+
+    /// Returns the run of the workflow.
+    pub(crate) fn workflow(&self) -> Option<&Value> {
+        self.fields.get("workflow")
+    }
+
+    /// Removes conditions.
     pub fn drop_conditions(&mut self, kinds: &[&str]) {
         if let Some(conditions) = self.fields.get_mut("conditions").and_then(Value::as_array_mut) {
             conditions.retain(|condition| condition.str_at(&["type"]).is_none_or(|kind| !kinds.contains(&kind)));
@@ -128,7 +148,7 @@ impl Status {
         self.fields.insert("status", phase.name());
     }
 
-    /// Returns the merge patch that gives an Application this status, or `None` if it has it.
+    /// Returns the merge patch that sets this status on an Application, or `None` if it is unchanged.
     pub fn patch(self, application: &Value) -> Option<Value> {
         self.patch_at(application.at(&["metadata", "generation"]).and_then(Value::as_int), application)
     }
@@ -165,7 +185,8 @@ pub(crate) const EDIT_PINNED: &str = "EditPinned";
 /// Returns why the objects of an Application may differ from its version, if the manager has failed to correct their drift.
 #[doc(hidden)]
 pub fn uncorrected_drift(application: &Value) -> Option<String> {
-    condition(application, "StateKeep").filter(|it| text(it, "status") == "False").map(|it| text(it, "message"))
+    let condition = StatusView::of(application).condition("StateKeep")?;
+    (condition.is_true == Some(false)).then(|| condition.message.to_owned())
 }
 
 /// Returns a message if the reconciliation of an Application is paused.
@@ -204,11 +225,12 @@ pub(crate) fn run_id(workflow: Option<&Value>) -> Option<&str> {
 
 /// Returns the error of an Application whose spec is rejected, or whose workflow failed or was terminated.
 pub fn failure(application: &Value) -> Option<String> {
-    let ready = condition(application, "Ready").filter(|ready| text(ready, "reason") == "ReconcileError");
-    let message = ready.map(|ready| text(ready, "message")).filter(|message| !message.is_empty());
-    match application.str_at(&["status", "status"])? {
-        phase @ ("workflowFailed" | "workflowTerminated") => Some(message.unwrap_or_else(|| phase.to_owned())),
-        "starting" | "rendering" => message,
+    let status = StatusView::of(application);
+    let ready = status.condition("Ready").filter(|ready| ready.reason == "ReconcileError");
+    let message = ready.map(|ready| ready.message).filter(|message| !message.is_empty());
+    match status.phase? {
+        AppPhase::Failed | AppPhase::Terminated => Some(message.unwrap_or(status.phase_name).to_owned()),
+        AppPhase::Starting | AppPhase::Rendering => message.map(str::to_owned),
         _ => None,
     }
 }

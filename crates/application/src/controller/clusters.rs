@@ -1,4 +1,4 @@
-//! Which clusters an application concerns.
+//! Tracks the clusters that an Application uses.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -19,11 +19,11 @@ use crate::tracker::{Entry, ResourceKey, Trackers};
 pub(super) const SELECTED: &str = "selectedClusters";
 
 impl Controller {
-    /// Notes which clusters concern an application, and says which of them cannot be asked.
+    /// Records the clusters that an Application uses, and reports those that are unreachable.
     pub(super) fn place(&self, key: &str, trackers: &Trackers, status: &mut Status) {
         let entries = trackers.iter().filter(|tracker| !tracker.is_archived()).flat_map(|tracker| &tracker.entries);
         let mut clusters: BTreeSet<CompactString> = entries.map(|entry| entry.cluster.clone()).collect();
-        let services = status.fields.get("services").and_then(Value::as_array).unwrap_or_default();
+        let services = status.services();
         clusters.extend(services.iter().map(|service| self.fleet.name_now(&text(service, "cluster"))));
         let troubles: Vec<String> = clusters.iter().filter_map(|cluster| self.fleet.trouble(cluster)).collect();
         self.fleet.place(key, clusters);

@@ -13,6 +13,7 @@ use crate::admission::confinement::executed_kinds;
 use crate::api::confinement::is_confined;
 use crate::api::error::Error;
 use crate::api::kinds::{APPLICATIONS, DEFINITION_REVISIONS};
+use crate::api::metadata::Object;
 use crate::definition::catalog::{HELD_BY, SYSTEM_NAMESPACE};
 use crate::multicluster::boundary::Limits;
 use crate::version::Version;
@@ -84,7 +85,7 @@ impl Controller {
                 self.distrust(source).await.map_err(|error| Error::within("failed to verify a source", error))?;
             if let Some(reason) = reason {
                 let key = client::cache::key(application);
-                let confined = self.fleet.confine(&key, application.meta_str("uid"), &reason).await;
+                let confined = self.fleet.confine(&key, application.uid(), &reason).await;
                 confined.map_err(|error| Error::within("failed to confine the Application", error))?;
                 return Err(self.report_confined(application, &reason).into());
             }
@@ -104,8 +105,7 @@ impl Controller {
             return Ok(Some(format!("a tenant member wrote {kind} {}", source.name())));
         }
         // Built-in definitions have no UID. Nor have those in an ApplicationRevision, which is a source itself.
-        let Some(boundary) = self.fleet.limits().boundary.as_ref().filter(|_| !stored.meta_str("uid").is_empty())
-        else {
+        let Some(boundary) = self.fleet.limits().boundary.as_ref().filter(|_| !stored.uid().is_empty()) else {
             return Ok(None);
         };
         let is_meant = |resource: &Resource| stored.str_at(&["kind"]) == Some(&resource.kind);

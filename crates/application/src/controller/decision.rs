@@ -7,6 +7,7 @@ use super::pass::Reported;
 use super::resolve::run_key;
 use crate::api::names;
 use crate::api::revision::Revision;
+use crate::api::view::StatusView;
 use crate::helm;
 use crate::tracker::{Tracker, Trackers};
 use crate::workflow::{Run, RunPhase};
@@ -110,7 +111,7 @@ fn resume(
             && tracker.policies().is_ok_and(|policies| policies.is_none_or(|policies| !policies.uses_root()))
             && trackers.root.as_ref().is_none_or(|root| root.entries.len() == root.holds().len())
     };
-    let recorded = revision.object.at(&["status", "workflow"]).map(Run::read).unwrap_or_default();
+    let recorded = StatusView::of(&revision.object).run.source.map(Run::read).unwrap_or_default();
     let is_complete = revision.succeeded && !matches!(recorded.phase, RunPhase::Failed | RunPhase::Terminated);
     if is_complete
         && is_in_place

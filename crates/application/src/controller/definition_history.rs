@@ -9,7 +9,9 @@ use object::{Value, map};
 
 use super::Controller;
 use crate::api::kinds::DEFINITION_REVISIONS;
-use crate::api::spec::{bare, components, list, text, versioned};
+use crate::api::metadata::Object;
+use crate::api::spec::{bare, components, text, versioned};
+use crate::api::view::SpecView;
 use crate::definition::catalog::SYSTEM_NAMESPACE;
 use crate::definition::kind::DefinitionKind;
 use crate::definition::revisions::{DefinitionRevision, holds, new, revision_name, revision_of, surplus, version_of};
@@ -28,7 +30,7 @@ impl Revisions {
         let (Some(old), Some(new)) = (&change.old, &change.new) else { return };
         let Ok(Some(version)) = version_of(old) else { return };
         let is_stored = old.str_at(&["status", "latestRevision", "name"]) == Some(&revision_name(old.name(), version));
-        if !is_stored && version_of(new) != Ok(Some(version)) {
+        if !is_stored && version_of(new).ok() != Some(Some(version)) {
             let mut memory = self.0.memory.lock();
             let replaced = memory.replaced.entry(key.to_owned()).or_default();
             replaced.push(old.clone());
@@ -108,7 +110,7 @@ impl Revisions {
                 status.insert("latestRevision", latest);
                 status
             }
-            Err(why) => condition(false, &why),
+            Err(why) => condition(false, &why.to_string()),
         };
         self.write_status(object, patch).await
     }
@@ -147,7 +149,7 @@ impl Revisions {
 
 /// Returns whether an Application may use a PolicyDefinition that was created, changed or deleted.
 pub(super) fn concerns(application: &Value, change: &Change) -> bool {
-    let names = |name| list(application, &["spec", "policies"]).iter().any(|it| bare(&text(it, "type")) == name);
+    let names = |name| SpecView::of(application).policies.iter().any(|policy| bare(policy.kind) == name);
     [&change.old, &change.new].into_iter().flatten().any(|definition| {
         [application.namespace(), SYSTEM_NAMESPACE].contains(&definition.namespace())
             && (definition.at(&["spec", "global"]) == Some(&Value::Bool(true)) || names(definition.name()))
@@ -186,7 +188,7 @@ impl Reconciler for Revisions {
         {
             let object = Handle::new(&self.0.client.api(&of.resource()), definition.clone());
             for old in &replaced {
-                if old.meta_str("uid") == definition.meta_str("uid") {
+                if old.uid() == definition.uid() {
                     match self.reconcile(of, &object, old).await {
                         // An invalid old version must not block the current one.
                         Err(Error::Request(error)) if error.is_invalid() => {

@@ -55,7 +55,7 @@ impl Controller {
             let found = here.flat_map(|(_, components)| components).chain(&components).find(|it| it.name == name);
             found.cloned().map(|component| (component, placement))
         };
-        let reported = status.fields.get("services").and_then(Value::as_array).unwrap_or_default().to_vec();
+        let reported = status.services().to_vec();
         let mut placed: Vec<(Component, Placement)> = Vec::new();
         if reported.is_empty() && dispatcher.is_complete {
             // No step reported the services of a version that was restored from its tracker.
@@ -105,7 +105,7 @@ fn identity(service: &Value) -> Identity {
 /// Writes services to a status, replacing the entries with the same identity.
 pub(super) fn merge_services(status: &mut Status, services: &[Service], namespace: &str) {
     let mut all: Vec<Value> = services.iter().map(|service| service.to_value(namespace)).collect();
-    all.extend_from_slice(status.fields.get("services").and_then(Value::as_array).unwrap_or_default());
+    all.extend_from_slice(status.services());
     all.sort_by_cached_key(identity);
     all.dedup_by_key(|service| identity(service));
     status.fields.insert("services", all);

@@ -47,6 +47,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 use crate::api::kinds::{APPLICATIONS, REVISIONS, TRACKERS};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::names::MANAGER;
 use crate::api::revision::Revision;
@@ -71,7 +72,7 @@ use verify::Listed;
 
 /// The version that `app.oam.dev/controller-version-require` is compared with.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// The shortest interval that an application may ask for.
+/// The shortest resync period that an Application can request.
 const SHORTEST: Duration = Duration::from_secs(10);
 
 /// How the controller runs.
@@ -79,9 +80,9 @@ const SHORTEST: Duration = Duration::from_secs(10);
 pub struct Options {
     /// The time.
     pub clock: Clock,
-    /// How often everything is looked at, although nothing was heard.
+    /// The period of the resync.
     pub resync: Duration,
-    /// How many revisions of an application are kept beside the current one.
+    /// The number of revisions of an Application that are retained besides the current one.
     pub revision_limit: usize,
     /// How many revisions of a definition are kept beside the current one and those that applications name.
     pub definition_revision_limit: usize,
@@ -91,7 +92,7 @@ pub struct Options {
     pub workers: usize,
     /// Makes connections to other clusters; without it there are none.
     pub connector: Option<Arc<dyn Connector>>,
-    /// The namespace of the Secrets that say which other clusters there are.
+    /// The namespace of the Secrets that register managed clusters.
     pub cluster_namespace: String,
     /// Where its measurements go.
     pub metrics: Metrics,
@@ -131,7 +132,7 @@ pub struct Controller {
     semantics: Mutex<Semantics>,
 }
 
-/// What listeners and metrics share with the reconciliations. Losing it only costs work.
+/// The state that listeners and metrics share with the reconciliations. Losing it only costs work.
 #[derive(Default)]
 struct Memory {
     /// The Applications whose running workflow depends on another Application.
@@ -150,7 +151,7 @@ struct Memory {
 }
 
 impl Controller {
-    /// A controller of the applications of a cluster, as a client sees it that may do everything. Its caches are opened.
+    /// Creates the controller and opens its caches. `client` needs all permissions in the cluster.
     pub fn new(client: &Client, options: Options) -> Arc<Self> {
         let client = client.with_user_agent(MANAGER);
         let metadata = Selection { metadata_only: true, ..Selection::default() };
@@ -249,7 +250,8 @@ impl Controller {
         self.recorder.event(application, kind, reason, message);
     }
 
-    /// The interval that an application asks for, or `resync` if that is no duration of ten seconds or more.
+    /// Returns the resync period that an Application requests, or `resync` unless that is a duration of at least ten
+    /// seconds.
     pub fn period(asked: Option<&str>, resync: Duration) -> Duration {
         let asked = asked.and_then(duration).and_then(|asked| Duration::try_from(asked).ok());
         asked.filter(|asked| *asked >= SHORTEST).unwrap_or(resync)
@@ -301,7 +303,7 @@ impl controller::Controller for Controller {
         let now = self.now();
         is_observed(application)
             && !is_deleted(application)
-            && application.meta_list("finalizers").contains(&names::FINALIZER)
+            && application.finalizers().contains(&names::FINALIZER)
             && !Restart::of(application, now).is_open(now)
     }
 

@@ -24,7 +24,7 @@ impl Controller {
         let completed = earlier.as_ref().and_then(Revision::completed_at).unwrap_or_else(|| self.now());
         let status = map! {
             "succeeded" => has_succeeded || earlier.is_some(),
-            "workflow" => status.fields.get("workflow").cloned().unwrap_or_default(),
+            "workflow" => status.workflow().cloned().unwrap_or_default(),
             "workflowContext" => map! { names::COMPLETED_AT => completed.to_string() },
         };
         self.patch_revision(application, &revision.name, map! { "status" => status }.into(), PatchParams::status())

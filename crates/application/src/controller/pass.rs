@@ -13,9 +13,11 @@ use super::Controller;
 use super::clusters::{SELECTED, cluster_names};
 use super::resolve::run_key;
 use super::schedule::Schedule;
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::Revision;
-use crate::api::spec::list;
+use crate::api::view::StatusView;
+
 use crate::api::status::{Status, run_id};
 use crate::workflow::{Run, backoff, control};
 
@@ -53,7 +55,7 @@ impl State {
     pub(super) fn interval(&mut self, application: &Value, resync: Duration) -> Duration {
         self.rounds += 1;
         let period = Controller::period(application.annotation(names::RECONCILE_INTERVAL), resync);
-        resync_after(keeper::jittered(period, application.meta_str("uid"), self.rounds))
+        resync_after(keeper::jittered(period, application.uid(), self.rounds))
     }
 }
 
@@ -77,12 +79,13 @@ impl Reported {
         let latest = |key| application.str_at(&["status", "latestRevision", key]).unwrap_or_default();
         let metadata =
             map! { "name" => latest("name"), "labels" => map! { names::REVISION_HASH => latest("revisionHash") } };
-        let workflow = application.at(&["status", "workflow"]);
+        let status = StatusView::of(application);
+        let workflow = status.run.source;
         Reported {
             run: workflow.map(Run::read).unwrap_or_default(),
             run_id: run_id(workflow).map(str::to_owned),
             revision: Revision::read(map! { "metadata" => metadata }.into()),
-            has_applied: !list(application, &["status", "appliedResources"]).is_empty(),
+            has_applied: !status.applied_resources.is_empty(),
             selected: application.at(&["status", SELECTED]).and_then(cluster_names),
         }
     }
@@ -135,11 +138,11 @@ impl<'a> Pass<'a> {
 
     /// Writes the status. If a user has controlled the workflow in the meantime, that is applied to the same run only.
     pub async fn write_status(&self) -> Result<(), Error> {
-        let own_run = run_id(self.status.fields.get("workflow"));
+        let own_run = run_id(self.status.workflow());
         let has_new_run = own_run.is_some() && own_run != self.reported.run_id.as_deref();
         let build = |latest: &Value| {
             let mut status = self.status.clone();
-            let [seen, stored] = [self.application, latest].map(|it| it.at(&["status", "workflow"]));
+            let [seen, stored] = [self.application, latest].map(|it| StatusView::of(it).run.source);
             match (stored, status.fields.get_mut("workflow")) {
                 _ if stored == seen => {}
                 // `vela workflow restart` removes the run.
@@ -165,7 +168,7 @@ impl<'a> Pass<'a> {
 /// trackers and its objects, and the number of changes of definitions.
 pub(super) fn digest(application: &Value, mut trackers: Vec<&Value>, objects: u64, definitions: u64) -> u64 {
     let mut hasher = DefaultHasher::new();
-    (application.meta_str("resourceVersion"), objects, definitions).hash(&mut hasher);
+    (application.resource_version(), objects, definitions).hash(&mut hasher);
     trackers.sort_by_key(|metadata| metadata.str_at(&["name"]));
     for metadata in trackers {
         (metadata.str_at(&["name"]), metadata.str_at(&["resourceVersion"])).hash(&mut hasher);

@@ -17,6 +17,7 @@ use super::restart::{Restart, SCHEDULED};
 use super::{Controller, rollouts};
 use crate::api::error::Error;
 use crate::api::hold::Hold;
+use crate::api::metadata::Object;
 use crate::api::revision::Revision;
 use crate::api::rollouts::Cause;
 use crate::api::semantics::{self, Semantics};
@@ -213,7 +214,7 @@ impl Controller {
             self.advance(pass, declared, run, dispatcher).await?
         };
         // Storing a run changes the resource version, so no two stored runs begin at the same one.
-        let new_id = || digest::hex(&pass.application.meta_str("resourceVersion").into());
+        let new_id = || digest::hex(&pass.application.resource_version().into());
         let id = rollout.is_new().then(new_id).or_else(|| pass.reported.run_id.clone());
         if let Some((workflow, id)) = pass.status.fields.get_mut("workflow").zip(id) {
             workflow.set_at(&[RUN_ID], id.into());
@@ -275,8 +276,7 @@ impl Controller {
         revision: &Revision,
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<(), Error> {
-        let owner =
-            Owner { namespace: application.namespace(), name: application.name(), uid: application.meta_str("uid") };
+        let owner = Owner { namespace: application.namespace(), name: application.name(), uid: application.uid() };
         let (compression, generation) = (self.options.compression, runtime::status::generation(application));
         let trackers = &mut dispatcher.trackers;
         trackers.root.get_or_insert_with(|| Tracker::root(owner, compression));

@@ -9,6 +9,7 @@ use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::{Attached, Component, bare, text};
 use crate::api::status::Status;
+use crate::api::view::{Items, SpecView};
 use crate::cue_template;
 use crate::definition::catalog::{BUILT_IN_STEPS, Known};
 use crate::dispatch::{Dispatcher, Error, try_dispatch};
@@ -37,7 +38,7 @@ impl Controller {
         if may_alter_components(version, &definitions) {
             return Ok(());
         }
-        for service in status.fields.get("services").and_then(Value::as_array).unwrap_or_default() {
+        for service in status.services() {
             let cluster: String = self.fleet.name_now(&text(service, "cluster")).into();
             let component = components.iter().find(|it| it.name == text(service, "name") && it.inputs.is_empty());
             if let Some(component) = component.filter(|_| self.fleet.trouble(&cluster).is_none()) {
@@ -53,18 +54,19 @@ impl Controller {
 /// Returns whether the workflow may have applied components that differ from the spec. Only it can render those.
 fn may_alter_components(version: &Version, recorded: &Known) -> bool {
     const DELIVERING: [&str; 4] = ["vela/oam", "vela/multicluster", "vela/op", "#do"];
-    let has_patch = |policies: Option<&Value>| {
-        let mut policies = policies.and_then(Value::as_array).unwrap_or_default().iter();
-        policies.any(|policy| matches!(policy.str_at(&["type"]), Some("override" | "env-binding" | "envbinding")))
+    let has_patch = |policies: Items<'_>| {
+        policies.iter().any(|policy| matches!(policy.kind, "override" | "env-binding" | "envbinding"))
     };
     let delivers = |kind: &str| {
         let source = recorded.step(kind).or(version.definitions.step(kind)).and_then(cue_template::source);
         !BUILT_IN_STEPS.contains(&bare(kind))
             && source.is_some_and(|source| DELIVERING.iter().any(|it| source.contains(it)))
     };
-    has_patch(version.application.at(&["spec", "policies"]))
+    has_patch(SpecView::of(&version.application).policies)
         || version.plan.all().any(|step| {
-            !step.inputs.is_empty() || has_patch(step.properties.get("inlinePolicies")) || delivers(&step.kind)
+            !step.inputs.is_empty()
+                || has_patch(Items::at(&step.properties, &["inlinePolicies"]))
+                || delivers(&step.kind)
         })
 }
 
@@ -84,7 +86,7 @@ async fn refresh(
     let render = |live| match render_in(component, definitions, context, live, &environment) {
         Ok(objects) => Ok(objects),
         Err(Interruption::Call(_)) => Ok(Vec::new()),
-        Err(Interruption::Failed(message)) => Err(message),
+        Err(Interruption::Failed(error)) => Err(error),
     };
     let definition = definitions.component(&component.kind);
     let look = Look { component, definition, definitions, placement, context, wants_output: true };

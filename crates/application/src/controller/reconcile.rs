@@ -16,6 +16,7 @@ use super::{Controller, is_edited, is_ignored};
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::status::{AppPhase, DRIFT_CORRECTED, Status};
+use crate::api::view::StatusView;
 use crate::dispatch::Dispatcher;
 use crate::dispatch::write::Writer;
 use crate::policy::Policies;
@@ -69,9 +70,9 @@ impl Controller {
             && application.annotation(names::ROLLBACK_TO).is_none()
             && before == digest(application, trackers, self.fleet.versions(&key)?, self.catalogue.changes());
         state.steady = Some(is_steady.then_some(before)?);
-        let delay = match application.str_at(&["status", "status"]) {
+        let delay = match StatusView::of(application).phase {
             // No watch reports that it becomes healthy without a change of its objects.
-            Some("unhealthy") => resync_after(state.backoff(application, 60)),
+            Some(AppPhase::Unhealthy) => resync_after(state.backoff(application, 60)),
             _ => state.interval(application, self.options.resync),
         };
         Some(restart.wait(now).map_or(delay, |wait| delay.min(wait)))
@@ -103,7 +104,7 @@ impl Controller {
             Err(stopped) => {
                 trackers.select_dispatched();
                 let recorded = trackers.current.as_ref().and_then(|current| current.policies().transpose());
-                (recorded.unwrap_or_else(|| Policies::read(application)), Err(stopped))
+                (recorded.unwrap_or_else(|| Policies::parse(application).map_err(Into::into)), Err(stopped))
             }
         };
         let (actor, unknown) = (self.fleet.actor_of(application), Policies::default());
@@ -177,7 +178,7 @@ impl Controller {
             _ => AppPhase::Rendering,
         });
         // Repeats would use up the Application's budget of Events.
-        if crate::api::status::condition(application, stage).and_then(|it| it.str_at(&["message"])) != Some(why) {
+        if StatusView::of(application).message(stage) != Some(why) {
             let reason = if *stage == "Parsed" { "Parse" } else { stage };
             self.record_event(application, EventType::Warning, &format!("Failed{reason}"), why);
         }
@@ -202,11 +203,11 @@ fn has_succeeded(run: &Run, tracker: &Tracker) -> bool {
 /// Returns whether time alone will not change a status: the workflow is over, everything is healed, and no garbage is
 /// left. `stored` is the Application after the status was written.
 fn is_steady(status: &Status, stored: &Value) -> bool {
-    let is_ready =
-        crate::api::status::condition(stored, "Ready").is_some_and(|it| it.str_at(&["status"]) == Some("True"));
+    let stored = StatusView::of(stored);
+    let is_ready = stored.condition("Ready").is_some_and(|ready| ready.is_true == Some(true));
     // Held objects are not watched.
     is_ready
-        && stored.at(&["status", "workflow"]).is_some()
+        && stored.run.source.is_some()
         && !status.has_condition("StateKeep")
         && !status.has_condition(DELETION_HELD)
 }

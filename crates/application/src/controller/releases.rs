@@ -12,6 +12,7 @@ use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::text;
 use crate::api::status::Status;
+use crate::api::view::StatusView;
 use crate::dispatch::{self, Dispatcher};
 use crate::health::survey::Unready;
 use crate::helm::{self, Start, Terms};
@@ -45,9 +46,9 @@ impl Controller {
         self.fleet.releases.set_terms(key, Some(Terms { guard: self.guard(application), is_pinned, is_rollback }));
         match rollout {
             Rollout::Start => {
-                let start = match application.str_at(&["status", "workflow", "appRevision"]) {
+                let start = match StatusView::of(application).run.key {
                     _ if is_restart => Start::Restart,
-                    Some(previous) if previous == run_key(revision) => Start::Repetition,
+                    previous if previous == run_key(revision) => Start::Repetition,
                     _ if is_pinned => Start::Selection,
                     _ => Start::Edit,
                 };

@@ -9,6 +9,7 @@ use runtime::status::is_deleted;
 use super::Controller;
 use super::cached::OWNERLESS;
 use crate::api::error::Error;
+use crate::api::metadata::Object;
 use crate::api::revision::{self, Revision};
 use crate::dispatch::Dispatcher;
 use crate::dispatch::record::Slot;
@@ -33,7 +34,7 @@ impl Controller {
 
     async fn set_owners(&self, revisions: &[Revision], owners: Value) -> Result<(), Error> {
         for Revision { object, name, .. } in revisions {
-            let metadata = map! { "uid" => object.meta_str("uid"), "ownerReferences" => owners.clone() };
+            let metadata = map! { "uid" => object.uid(), "ownerReferences" => owners.clone() };
             self.patch_revision(object, name, map! { "metadata" => metadata }.into(), PatchParams::default()).await?;
         }
         Ok(())

@@ -11,7 +11,8 @@ use crate::api::error::Error;
 use crate::api::hold::Hold;
 use crate::api::kinds::REVISIONS;
 use crate::api::revision::{self, Revision};
-use crate::api::spec::list;
+use crate::api::view::SpecView;
+
 use crate::api::{digest, names};
 use crate::render::Context;
 use crate::version::{self, Stopped, Version, auto_updates, publish_version};
@@ -56,7 +57,7 @@ impl Controller {
         }
         self.make_runnable(application, &mut version, true).await.map_err(&parsed)?;
         version.validate().map_err(Stopped::at("Parsed"))?;
-        if list(application, &["spec", "policies"]).iter().any(|policy| policy.str_at(&["type"]) == Some("debug")) {
+        if SpecView::of(application).policies.iter().any(|policy| policy.kind == "debug") {
             let message = "the debug policy has no effect; use `stanchion app dry-run` to inspect rendered objects";
             self.record_event(application, EventType::Warning, "PolicySkipped", message);
         }

@@ -18,6 +18,7 @@ use super::verdict::Facts;
 use crate::api::auto_rollback::AutoRollback;
 use crate::api::error::Error;
 use crate::api::hold::Hold;
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::rollouts::{Cause, Entry, Outcome, Record};
@@ -85,7 +86,7 @@ impl Controller {
             record.begin(Entry::new(facts.now, Cause::Recovery, String::new()));
         }
         if let Some(entry) = record.open() {
-            revision.object.meta_str("uid").clone_into(&mut entry.revision_uid);
+            revision.object.uid().clone_into(&mut entry.revision_uid);
             note_clusters(entry, dispatcher);
             match (facts.outcome(entry), facts.time_left(entry)) {
                 (Some(Outcome::Succeeded), _) => record.close(Outcome::Succeeded, facts.now, ""),

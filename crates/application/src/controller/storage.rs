@@ -11,6 +11,7 @@ use super::Controller;
 use super::pass::Reported;
 use crate::api::error::Error;
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::dispatch::record::update;
 use crate::tracker::{Tracker, Trackers, load, parts};
@@ -26,7 +27,7 @@ impl Controller {
     ) -> Result<Trackers, Error> {
         let application: &Value = object.seen();
         if let Some(all) = self.known_trackers(application, listed).await
-            && let Ok(trackers) = Trackers::classify(all, application.meta_str("uid"), revision, publish_version)
+            && let Ok(trackers) = Trackers::classify(all, application.uid(), revision, publish_version)
             && has_no_garbage(&trackers)
         {
             return Ok(trackers);
@@ -45,7 +46,7 @@ impl Controller {
             tracker.rename_clusters(|name| self.fleet.name_now(name));
         }
         self.adopt(object, &mut all).await?;
-        Ok(Trackers::classify(all, application.meta_str("uid"), revision, publish_version)?)
+        Ok(Trackers::classify(all, application.uid(), revision, publish_version)?)
     }
 
     /// Returns the listed or recently used trackers of a live Application, if the cache has exactly those versions.
@@ -62,7 +63,7 @@ impl Controller {
         let cached = self.trackers.indexed("application", &key);
         let is_current = |tracker: &Tracker| {
             let version = tracker.metadata.str_at(&["resourceVersion"]);
-            cached.iter().any(|it| it.name() == tracker.name() && Some(it.meta_str("resourceVersion")) == version)
+            cached.iter().any(|it| it.name() == tracker.name() && Some(it.resource_version()) == version)
         };
         let is_complete = all.len() == cached.len() && all.iter().all(is_current);
         (is_complete && !is_deleted(application)).then_some(all)
@@ -84,7 +85,7 @@ impl Controller {
 
     /// Adopts the trackers that an earlier Application of the same name has left, as after a restore from a backup.
     async fn adopt(&self, object: &Handle, trackers: &mut [Tracker]) -> Result<(), Error> {
-        let uid = object.seen().meta_str("uid");
+        let uid = object.seen().uid();
         if !trackers.iter().any(|tracker| tracker.is_foreign(uid)) {
             return Ok(());
         }
@@ -113,7 +114,7 @@ impl Controller {
             // A tracker that has changed may have been adopted.
             let release = |latest: &Value| {
                 let patch = map! { "metadata" => map! { "finalizers" => Value::Null } };
-                (latest.meta_str("resourceVersion") == tracker.meta_str("resourceVersion")).then(|| patch.into())
+                (latest.resource_version() == tracker.resource_version()).then(|| patch.into())
             };
             ignore_gone(Handle::new(&self.client.api(&TRACKERS), tracker.clone()).patch(release).await)?;
         }

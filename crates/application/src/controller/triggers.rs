@@ -10,7 +10,9 @@ use runtime::status::{generation, is_deleted};
 
 use super::Controller;
 use super::definition_history::{self, Revisions};
+use crate::api::metadata::Object;
 use crate::api::spec::bare;
+use crate::api::view::{Item, SpecView, StatusView};
 use crate::api::{names, status};
 use crate::definition::kind::DefinitionKind;
 use crate::merge::three_way::owner_of;
@@ -36,7 +38,7 @@ impl Controller {
         let (queue, controller) = (queue.clone(), Arc::downgrade(self));
         self.applications.subscribe(move |change| {
             let [old, new] =
-                [&change.old, &change.new].map(|it| it.as_deref().and_then(|it| it.at(&["status", "status"])));
+                [&change.old, &change.new].map(|it| it.as_deref().map_or("", |it| StatusView::of(it).phase_name));
             if let Some(controller) = controller.upgrade().filter(|_| old != new) {
                 let dependents = controller.memory.lock().dependents.clone();
                 dependents.into_iter().for_each(|key| queue.after(key, HEALTH_DELAY));
@@ -62,8 +64,7 @@ impl Controller {
             // A tracker may come from a backup, or from a write whose response was lost. That of a new Application is
             // already known, and a further reconciliation would cost requests.
             let is_known = || {
-                let is_first =
-                    |it: Arc<Value>| generation(&it) == 1 && tracker.label(names::APP_UID) == Some(it.meta_str("uid"));
+                let is_first = |it: Arc<Value>| generation(&it) == 1 && tracker.label(names::APP_UID) == Some(it.uid());
                 controller.applications.get_key(&owner).is_some_and(is_first) || controller.is_unverified(&owner)
             };
             // Detaching a cluster rewrites the trackers that wait for it.
@@ -96,8 +97,7 @@ impl Controller {
                 }),
                 ClusterEvent::Membership => {
                     // An unfinished workflow may be waiting for a cluster.
-                    let is_finished =
-                        |app: &Value| app.at(&["status", "workflow", "finished"]) == Some(&Value::Bool(true));
+                    let is_finished = |app: &Value| StatusView::of(app).run.is_finished;
                     (controller.applications.list().iter())
                         .filter(|app| placement::selects(app) || has_references(app) || !is_finished(app))
                         .for_each(|app| queue.add(client::cache::key(app)));
@@ -151,27 +151,23 @@ impl Controller {
 
 /// Returns whether an Application updates automatically, or waits for a definition.
 fn follows_definitions(application: &Value) -> bool {
-    let conditions = application.at(&["status", "conditions"]).and_then(Value::as_array).unwrap_or_default();
-    let is_parsed = |condition: &Value| condition.str_at(&["type"]) == Some("Parsed");
-    let waits = |condition: &Value| is_parsed(condition) && condition.str_at(&["status"]) == Some("False");
-    application.annotation(names::AUTO_UPDATE) == Some("true") || conditions.iter().any(waits)
+    application.annotation(names::AUTO_UPDATE) == Some("true")
+        || StatusView::of(application).condition("Parsed").is_some_and(|parsed| parsed.is_true == Some(false))
 }
 
 /// Returns whether a component or trait of an Application uses a definition, which determines its health.
 fn uses(application: &Value, of: DefinitionKind, definition: &str) -> bool {
-    let components = application.at(&["spec", "components"]).and_then(Value::as_array).unwrap_or_default();
-    let has_type = |part: &Value| bare(part.str_at(&["type"]).unwrap_or_default()) == definition;
-    let has_trait =
-        |component: &Value| component.get("traits").and_then(Value::as_array).unwrap_or_default().iter().any(has_type);
+    let mut components = SpecView::of(application).components.iter();
+    let has_type = |item: Item<'_>| bare(item.kind) == definition;
     match of {
-        DefinitionKind::Component => components.iter().any(has_type),
-        DefinitionKind::Trait => components.iter().any(has_trait),
+        DefinitionKind::Component => components.any(has_type),
+        DefinitionKind::Trait => components.any(|component| component.traits().iter().any(has_type)),
         DefinitionKind::Policy | DefinitionKind::WorkflowStep => false,
     }
 }
 
 /// Returns whether an Application may refer to an external Workflow or Policy.
 fn has_references(application: &Value) -> bool {
-    let workflow = application.at(&["spec", "workflow"]);
-    workflow.is_some_and(|workflow| workflow.str_at(&["ref"]).is_some() || workflow.get("steps").is_some())
+    let spec = SpecView::of(application);
+    spec.workflow_ref.is_some() || spec.steps.iter().next().is_some()
 }

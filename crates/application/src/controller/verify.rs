@@ -18,7 +18,8 @@ use tokio::time::{Instant, timeout};
 use super::Controller;
 use crate::api::kinds::TRACKERS;
 use crate::api::names;
-use crate::api::spec::{list, text};
+use crate::api::spec::text;
+use crate::api::view::StatusView;
 use crate::merge::three_way::owner_of;
 use crate::multicluster::journal::{Copies, LiveCopy};
 
@@ -118,7 +119,7 @@ impl Controller {
 }
 
 fn applied(application: &Value) -> &[Value] {
-    list(application, &["status", "appliedResources"])
+    StatusView::of(application).applied_resources
 }
 
 /// Groups sorted keys into batches. A large namespace gets batches of its own, which the API server can list more cheaply.

@@ -32,7 +32,7 @@ impl Controller {
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<Vec<Service>, Error> {
         let (key, version) = (client::cache::key(application), &declared.version);
-        let previous = status.fields.get("workflow").filter(|_| !run.steps.is_empty()).cloned().unwrap_or_default();
+        let previous = status.workflow().filter(|_| !run.steps.is_empty()).cloned().unwrap_or_default();
         // KubeVela's CRD prunes the outputs and the failure counts from the status.
         let mut backend = previous.get("contextBackend").cloned();
         if let Some(backend) = backend.as_ref().filter(|_| run.outputs.is_empty()) {

@@ -7,7 +7,7 @@ use object::{Map, Value, map};
 
 use super::patch::{self, Node};
 use super::registry::{self, Flow, Function, Io, Pure};
-use super::{Template, export};
+use super::{Error, Template, export};
 
 /// The largest number of provider calls in one evaluation of a template.
 const MAX_CALLS: usize = 500;
@@ -61,7 +61,7 @@ impl Call {
 }
 
 impl Results {
-    /// Records what a call returned; null if it returned nothing.
+    /// Records the result of a call, which is null if it has none.
     pub fn record(&mut self, call: Call, mut result: Value) {
         let fields = match (call.is_legacy, call.function) {
             _ if result.is_null() => Value::Null,
@@ -85,7 +85,7 @@ impl Results {
     }
 
     /// Evaluates an instantiated template up to the first call that has side effects and no result yet.
-    pub fn advance<'a>(&mut self, template: &Template, instance: cue::Value<'a>) -> Result<Progress<'a>, String> {
+    pub fn advance<'a>(&mut self, template: &Template, instance: cue::Value<'a>) -> Result<Progress<'a>, Error> {
         loop {
             let root = self.fill(instance);
             let done: Vec<Vec<Selector<'_>>> = self.0.iter().map(|(path, _)| selectors(path)).collect();
@@ -94,13 +94,14 @@ impl Results {
                 return Ok(Progress::Done(root));
             };
             if self.0.len() >= MAX_CALLS {
-                return Err(format!("the template makes more than {MAX_CALLS} provider calls"));
+                return Err(Error::TooManyCalls(MAX_CALLS));
             }
-            root.get("parameter").map_or(Ok(()), cue::Value::validate).map_err(|error| error.to_string())?;
+            root.get("parameter").map_or(Ok(()), cue::Value::validate)?;
             let call = read(template, value, &path)?;
             let Function::Pure(function) = call.function else { return Ok(Progress::Pending(call)) };
             let arguments = value.get("$params").unwrap_or(value);
-            let result = compute(function, arguments).map_err(|error| format!("{}: {error}", call.field()))?;
+            let result = compute(function, arguments)
+                .map_err(|error| Error::Call { field: call.field(), source: Box::new(error) })?;
             self.record(call, result);
         }
     }
@@ -162,11 +163,14 @@ fn next<'a>(value: cue::Value<'a>, path: &mut Vec<Selector<'a>>, done: &[Vec<Sel
     is_call.then_some(value)
 }
 
-fn read(template: &Template, value: cue::Value<'_>, path: &[Selector<'_>]) -> Result<Call, String> {
+fn read(template: &Template, value: cue::Value<'_>, path: &[Selector<'_>]) -> Result<Call, Error> {
     let tag = |name| value.lookup(&[Selector::Definition(name)]).and_then(cue::Value::as_str).unwrap_or_default();
     let (provider, action) = (tag("#provider"), tag("#do"));
-    let function = registry::find(template.role, provider, action)
-        .ok_or_else(|| format!("{}: provider {provider:?} has no function {action:?}", value.path()))?;
+    let function = registry::find(template.role, provider, action).ok_or_else(|| Error::UnknownFunction {
+        path: value.path(),
+        provider: provider.to_owned(),
+        action: action.to_owned(),
+    })?;
     let path = path.iter().map(|selector| match *selector {
         Selector::Field(name) | Selector::Definition(name) => Label::Field(name.to_owned()),
         Selector::Hidden(name) => Label::Hidden(name.to_owned()),
@@ -176,14 +180,14 @@ fn read(template: &Template, value: cue::Value<'_>, path: &[Selector<'_>]) -> Re
     let mut call = Call { function, arguments: Map::new().into(), patch: None, path: path.collect(), is_legacy };
     let arguments = if is_legacy { value } else { value.get("$params").unwrap_or(value) };
     match function {
-        Function::Unsupported(message) => return Err(message.to_owned()),
+        Function::Unsupported(message) => return Err(Error::UnsupportedFunction(message)),
         Function::Pure(_) => return Ok(call),
-        _ => value.validate().map_err(|error| error.to_string())?,
+        _ => value.validate()?,
     }
     // A condition on a status that does not exist yet means "keep waiting".
     let is_lenient = matches!(function, Function::Flow(Flow::Wait) | Function::Io(Io::Log));
     if let Some(error) = value.error().or(arguments.error()).filter(|_| !is_lenient) {
-        return Err(error.to_string());
+        return Err(error.into());
     }
     for (name, argument) in arguments.fields() {
         if name == "patch" && function != Function::Io(Io::ResourcePatch) {
@@ -205,34 +209,33 @@ fn is_result(function: Function, name: &str) -> bool {
         || (name == "value" && function == Function::Flow(Flow::Variable))
 }
 
-fn compute(function: Pure, arguments: cue::Value<'_>) -> Result<Value, String> {
-    let field = |name: &str| arguments.get(name).ok_or_else(|| format!("{name} is required"));
+fn compute(function: Pure, arguments: cue::Value<'_>) -> Result<Value, Error> {
+    let field = |name: &'static str| arguments.get(name).ok_or(Error::Required(name));
     let text = |value| export(value).map(|value| value.as_str().unwrap_or_default().to_owned());
     let decoded = |value| {
-        let bytes = STANDARD.decode(text(value)?).map_err(|error| format!("invalid base64: {error}"))?;
-        Ok::<_, String>(String::from_utf8_lossy(&bytes).into_owned())
+        let bytes = STANDARD.decode(text(value)?)?;
+        Ok::<_, Error>(String::from_utf8_lossy(&bytes).into_owned())
     };
     let patched = || Node::Cue(field("value")?).merge(field("patch")?)?.export();
     let layout = arguments.get("layout").and_then(cue::Value::as_str).unwrap_or_default();
     if !matches!(layout, "" | "2006-01-02T15:04:05Z07:00" | "2006-01-02T15:04:05Z") {
-        return Err(format!("layout {layout:?} is not supported; use RFC 3339"));
+        return Err(Error::TimeLayout(layout.to_owned()));
     }
     Ok(match function {
         Pure::Base64Encode => STANDARD.encode(text(arguments)?).into(),
         Pure::Base64Decode => decoded(arguments)?.into(),
         Pure::ConvertString => map! { "str" => decoded(field("bt")?)? }.into(),
         Pure::StrategyUnify => patched()?,
-        Pure::PatchObject => {
-            patched().map_or_else(|error| map! { "err" => error }, |result| map! { "result" => result }).into()
-        }
+        Pure::PatchObject => patched()
+            .map_or_else(|error| map! { "err" => error.to_string() }, |result| map! { "result" => result })
+            .into(),
         Pure::DateToTimestamp => {
-            let time = text(field("date")?)?.parse::<jiff::Timestamp>().map_err(|error| error.to_string())?;
+            let time = text(field("date")?)?.parse::<jiff::Timestamp>()?;
             map! { "timestamp" => time.as_second() }.into()
         }
         Pure::TimestampToDate => {
-            let seconds = field("timestamp")?.as_int().ok_or("timestamp must be an integer")?;
-            map! { "date" => jiff::Timestamp::from_second(seconds).map_err(|error| error.to_string())?.to_string() }
-                .into()
+            let seconds = field("timestamp")?.as_int().ok_or(Error::NotInteger("timestamp"))?;
+            map! { "date" => jiff::Timestamp::from_second(seconds)?.to_string() }.into()
         }
     })
 }

@@ -3,6 +3,8 @@
 use std::cell::Cell;
 use std::pin::pin;
 
+use super::Error;
+
 /// The CUE steps that rendering a whole version may take.
 const MAX_STEPS: u64 = 100_000_000;
 /// A workflow may render a component twice, and also assesses its health.
@@ -30,9 +32,9 @@ pub(super) fn charge(steps: u64) {
 }
 
 /// Fails if the steps of the open scope are used up.
-pub(crate) fn check() -> Result<(), String> {
+pub(crate) fn check() -> Result<(), Error> {
     match LEFT.get() {
-        Some(0) => Err(format!("rendering the Application exceeds the limit of {MAX_STEPS} CUE steps; split it")),
+        Some(0) => Err(Error::TooManySteps(MAX_STEPS)),
         _ => Ok(()),
     }
 }
@@ -64,11 +66,11 @@ mod tests {
         let render = || {
             let component = Component { name: "c".into(), kind: "k8s-objects".into(), ..Component::default() };
             let rendered = render_in(&component, &Known::default(), &Context::default(), None, &Environment::default());
-            rendered.err().map(String::from).unwrap_or_default()
+            rendered.err().map(|error| crate::render::Error::from(error).to_string()).unwrap_or_default()
         };
         scope(|| {
             charge(MAX_STEPS - 1);
-            assert_eq!(check(), Ok(()));
+            check().unwrap();
             scope(|| crate::cue_template::expression("1 + 1", &object::Map::new().into())).unwrap();
             assert!(render().contains("exceeds the limit of 100000000 CUE steps"), "{}", render());
         });

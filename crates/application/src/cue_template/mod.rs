@@ -4,6 +4,7 @@
 //! evaluates the template again with the result. Admission and dry runs therefore cannot cause side effects.
 
 pub mod calls;
+mod error;
 pub(crate) mod meter;
 pub mod patch;
 pub mod registry;
@@ -18,6 +19,7 @@ use object::{Map, Value};
 use parking_lot::Mutex;
 
 pub use calls::Call;
+pub use error::Error;
 
 /// The total size of the sources whose compiled form is cached, in bytes.
 const CACHE_BYTES: usize = 8 << 20;
@@ -30,7 +32,7 @@ struct Cache {
     bytes: usize,
 }
 
-/// What a template is for. It determines the `vela/` packages that the template can import.
+/// The purpose of a template. It determines the `vela/` packages that the template can import.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     /// A component, trait or policy.
@@ -52,13 +54,13 @@ pub struct Template {
 
 impl Template {
     /// Returns the compiled `spec.schematic.cue.template` of a definition, or `None` if it has none.
-    pub fn of(definition: &Value) -> Option<Result<Arc<Self>, String>> {
+    pub fn of(definition: &Value) -> Option<Result<Arc<Self>, Error>> {
         let is_step = definition.str_at(&["kind"]) == Some("WorkflowStepDefinition");
         Some(Self::compile(definition.name(), source(definition)?, if is_step { Role::Step } else { Role::Resource }))
     }
 
     /// Compiles a source, or returns it from the cache. Errors have the line and column.
-    pub fn compile(name: &str, source: &str, role: Role) -> Result<Arc<Self>, String> {
+    pub fn compile(name: &str, source: &str, role: Role) -> Result<Arc<Self>, Error> {
         let is_same = |known: &&Arc<Template>| known.role == role && known.program.source() == source;
         if let Some(known) = CACHE.lock().by_name.get(name).and_then(|known| known.iter().find(is_same)) {
             return Ok(known.clone());
@@ -68,7 +70,7 @@ impl Template {
             let package = Self::compile(path, &registry::package_source(role, path), Role::Plain)?;
             options = options.package(path, package.program.clone());
         }
-        let program = Program::compile_with(name, source, &options).map_err(|error| error.to_string())?;
+        let program = Program::compile_with(name, source, &options)?;
         let has_calls = source.contains("#do") || program.imports().any(|path| path.starts_with("vela/"));
         let template = Arc::new(Template { program, role, context_fields: context_fields(source), has_calls });
         let mut cache = CACHE.lock();
@@ -110,12 +112,12 @@ pub fn source(definition: &Value) -> Option<&str> {
 }
 
 /// Runs one evaluation within the default budget. Other tasks of the runtime move to another thread meanwhile.
-pub fn evaluate<T, E: From<String>>(run: impl for<'a> FnOnce(cue::Context<'a>) -> Result<T, E>) -> Result<T, E> {
+pub fn evaluate<T, E: From<cue::Error>>(run: impl for<'a> FnOnce(cue::Context<'a>) -> Result<T, E>) -> Result<T, E> {
     runtime::runner::compute(|| evaluate_inline(run))
 }
 
 /// Like [`evaluate`], for work that takes less time than moving the other tasks.
-pub(crate) fn evaluate_inline<T, E: From<String>>(
+pub(crate) fn evaluate_inline<T, E: From<cue::Error>>(
     run: impl for<'a> FnOnce(cue::Context<'a>) -> Result<T, E>,
 ) -> Result<T, E> {
     let evaluated = budget::scope(|| {
@@ -125,34 +127,37 @@ pub(crate) fn evaluate_inline<T, E: From<String>>(
             result
         })
     });
-    evaluated.map_err(|error| error.to_string())?
+    evaluated?
 }
 
 /// Evaluates a CUE expression over the fields of `scope`.
-pub fn expression(source: &str, scope: &Value) -> Result<Value, String> {
+pub fn expression(source: &str, scope: &Value) -> Result<Value, Error> {
     evaluate(|cue| expression_in(cue.json(scope), source))
 }
 
 /// Evaluates a CUE expression over the fields of a struct. Standard packages need no import, so imports are skipped.
-pub fn expression_in(scope: cue::Value<'_>, source: &str) -> Result<Value, String> {
+pub fn expression_in(scope: cue::Value<'_>, source: &str) -> Result<Value, Error> {
     let imports = cue::outline("expression", source).map(|outline| outline.imports).unwrap_or_default();
     let source = source.get(imports.last().map_or(0, |last| last.end)..).unwrap_or(source);
-    export(scope.expression(source.trim()).map_err(|error| error.to_string())?)
+    export(scope.expression(source.trim())?)
 }
 
 /// Returns a concrete value as JSON.
-pub fn export(value: cue::Value<'_>) -> Result<Value, String> {
-    value.export().map_err(|error| error.to_string())
+pub fn export(value: cue::Value<'_>) -> Result<Value, Error> {
+    Ok(value.export()?)
 }
 
 /// Fails if an instantiated template has a conflict or reports errors in `errs`. Errors in parameters come first,
 /// because the others usually follow from them.
-pub fn check(root: cue::Value<'_>) -> Result<(), String> {
+pub fn check(root: cue::Value<'_>) -> Result<(), Error> {
     let reported = root.get("errs").and_then(cue::Value::items).unwrap_or_default();
     let mut errors: Vec<String> = reported.iter().filter_map(|error| error.as_str()).map(str::to_owned).collect();
     let valid = root.get("parameter").map_or(Ok(()), cue::Value::validate).and_then(|()| root.validate());
+    if errors.is_empty() {
+        return Ok(valid?);
+    }
     errors.extend(valid.err().map(|error| error.to_string()));
-    if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }
+    Err(Error::Reported(errors))
 }
 
 fn context_fields(source: &str) -> Option<BTreeSet<String>> {

@@ -6,7 +6,7 @@ use cue::Kinds;
 use object::{Map, Value, json};
 use patch::json_patch::JsonPatch;
 
-use super::{Role, Template, evaluate, export};
+use super::{Error, Role, Template, evaluate, export};
 
 /// The deepest field that a patch can have.
 const MAX_DEPTH: usize = 100;
@@ -29,7 +29,7 @@ impl Default for Node<'_> {
     }
 }
 
-/// What a field inherits from the fields around it.
+/// The settings that a field inherits from its parents.
 #[derive(Clone, Copy, Default)]
 struct Scope<'a> {
     key: Option<&'a str>,
@@ -38,47 +38,47 @@ struct Scope<'a> {
 
 impl<'a> Node<'a> {
     /// Returns the object as JSON. Fails if a value is not concrete.
-    pub fn export(&self) -> Result<Value, String> {
+    pub fn export(&self) -> Result<Value, Error> {
         match self {
             Node::Json(value) => Ok(value.clone()),
             Node::Cue(value) => export(*value),
             Node::Struct(fields) => {
                 let fields = fields.iter().map(|(name, field)| Ok((*name, field.export()?)));
-                fields.collect::<Result<Map, String>>().map(Value::Object)
+                fields.collect::<Result<Map, Error>>().map(Value::Object)
             }
             Node::List(items, _) => items.iter().map(Node::export).collect::<Result<_, _>>().map(Value::Array),
         }
     }
 
     /// [`Node::export`] without a copy.
-    pub fn into_json(self) -> Result<Value, String> {
+    pub fn into_json(self) -> Result<Value, Error> {
         if let Node::Json(value) = self { Ok(value) } else { self.export() }
     }
 
     /// Applies the `patch` field of a trait, which may select one of the two JSON strategies.
-    pub fn apply(self, patch: cue::Value<'a>) -> Result<Self, String> {
+    pub fn apply(self, patch: cue::Value<'a>) -> Result<Self, Error> {
         match marker(patch, "patchStrategy") {
             Some("jsonMergePatch") => Ok(Node::Json(patch::merge::apply(self.into_json()?, export(patch)?))),
             Some("jsonPatch") => {
-                let operations = export(patch.get("operations").ok_or("patch.operations is required")?)?;
-                let patched = JsonPatch::read(operations)?.apply(self.into_json()?);
-                patched.map(Node::Json).map_err(|error| format!("failed to apply the JSON patch: {error}"))
+                let operations = export(patch.get("operations").ok_or(Error::Required("patch.operations"))?)?;
+                let patched = JsonPatch::read(operations).map_err(Error::InvalidJsonPatch)?.apply(self.into_json()?);
+                Ok(Node::Json(patched?))
             }
             _ => self.merge(patch),
         }
     }
 
     /// Unifies the object with a patch. Fails on a conflict.
-    pub fn merge(self, patch: cue::Value<'a>) -> Result<Self, String> {
+    pub fn merge(self, patch: cue::Value<'a>) -> Result<Self, Error> {
         self.merge_in(patch, Scope::default())
     }
 
-    fn merge_in(self, patch: cue::Value<'a>, scope: Scope<'a>) -> Result<Self, String> {
+    fn merge_in(self, patch: cue::Value<'a>, scope: Scope<'a>) -> Result<Self, Error> {
         if let Some(error) = patch.error() {
-            return Err(error.to_string());
+            return Err(error.into());
         }
         if scope.depth > MAX_DEPTH {
-            return Err(format!("{}: the patch is nested too deeply", patch.path()));
+            return Err(Error::DeepPatch { path: patch.path() });
         }
         let scope = Scope { depth: scope.depth + 1, ..scope };
         let cue = patch.context();
@@ -89,7 +89,7 @@ impl<'a> Node<'a> {
                 let unified = base.into_cue(cue).unify(patch);
                 match unified.validate() {
                     Ok(()) => Ok(Node::Cue(unified)),
-                    Err(error) => Err(cue::Error { path: patch.path(), ..error }.to_string()),
+                    Err(error) => Err(cue::Error { path: patch.path(), ..error }.into()),
                 }
             }
         }
@@ -138,24 +138,24 @@ impl<'a> Node<'a> {
 }
 
 /// Applies a patch that [`to_source`] printed to a JSON object.
-pub fn apply_source(object: Value, source: &str) -> Result<Value, String> {
+pub fn apply_source(object: Value, source: &str) -> Result<Value, Error> {
     evaluate(|cue| Node::Json(object).merge(from_source(cue, source)?)?.export())
 }
 
 /// Reads a patch that [`to_source`] printed.
-pub fn from_source<'a>(cue: cue::Context<'a>, source: &str) -> Result<cue::Value<'a>, String> {
+pub fn from_source<'a>(cue: cue::Context<'a>, source: &str) -> Result<cue::Value<'a>, Error> {
     let root = Template::compile("patch", source, Role::Plain)?.load(cue);
-    root.get("patch").ok_or_else(|| "the patch is empty".to_owned())
+    root.get("patch").ok_or(Error::EmptyPatch)
 }
 
 /// Prints a patch with its markers, so that it can be applied in another evaluation.
-pub fn to_source(patch: cue::Value<'_>) -> Result<String, String> {
+pub fn to_source(patch: cue::Value<'_>) -> Result<String, Error> {
     Ok(format!("patch: {}", print(patch, 0)?))
 }
 
-fn print(value: cue::Value<'_>, depth: usize) -> Result<String, String> {
+fn print(value: cue::Value<'_>, depth: usize) -> Result<String, Error> {
     if depth > MAX_DEPTH || value.error().is_some() || shape(value) == Shape::Leaf {
-        return value.to_json().map_err(|error| error.to_string());
+        return Ok(value.to_json()?);
     }
     let mut lines = Vec::new();
     if let Some(items) = value.items() {
@@ -207,7 +207,7 @@ fn merge_struct<'a>(
     mut fields: Vec<(&'a str, Node<'a>)>,
     patch: cue::Value<'a>,
     scope: Scope<'a>,
-) -> Result<Node<'a>, String> {
+) -> Result<Node<'a>, Error> {
     let positions: HashMap<&str, usize> = fields.iter().enumerate().map(|(index, (name, _))| (*name, index)).collect();
     for (name, field) in patch.fields() {
         let Some(&index) = positions.get(name) else {
@@ -230,7 +230,7 @@ fn merge_list<'a>(
     mut rest: Vec<cue::Value<'a>>,
     patch: cue::Value<'a>,
     scope: Scope<'a>,
-) -> Result<Node<'a>, String> {
+) -> Result<Node<'a>, Error> {
     let patches = patch.items().unwrap_or_default();
     let added =
         |item, rest: &[cue::Value<'a>]| rest.iter().try_fold(Node::Cue(item), |item, all| item.merge_in(*all, scope));
@@ -257,8 +257,7 @@ fn merge_list<'a>(
         return Ok(Node::List(items, rest));
     }
     if patches.len() < items.len() && patch.element().is_none() {
-        let (path, have, given) = (patch.path(), items.len(), patches.len());
-        return Err(format!("{path}: incompatible list lengths ({have} and {given}); add a +patchKey marker or `...`"));
+        return Err(Error::ListLengths { path: patch.path(), object: items.len(), patch: patches.len() });
     }
     for (index, item) in items.iter_mut().enumerate() {
         if let Some(patch) = patches.get(index).copied().or_else(|| element(patch)) {

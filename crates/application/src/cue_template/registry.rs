@@ -279,7 +279,10 @@ mod tests {
     fn every_package_compiles() {
         for role in [Role::Resource, Role::Step] {
             for path in packages(role) {
-                assert_eq!(Template::compile(path, &package_source(role, path), Role::Plain).err(), None);
+                assert_eq!(
+                    Template::compile(path, &package_source(role, path), Role::Plain).err().map(String::from),
+                    None
+                );
             }
         }
     }

@@ -3,18 +3,18 @@
 use cue::{Kinds, Presence, Selector};
 use object::{Map, Value, map};
 
-use super::{Template, evaluate};
+use super::{Error, Template, evaluate};
 
 /// Fields below this depth are described as "any value".
 const MAX_DEPTH: usize = 24;
 
 /// Returns the schema of a template's parameters.
-pub fn of(template: &Template) -> Result<Value, String> {
+pub fn of(template: &Template) -> Result<Value, Error> {
     evaluate(|cue| {
         let Some(parameter) = template.load(cue).get("parameter") else {
             return Ok(map! { "type" => "object" }.into());
         };
-        parameter.validate().map_err(|error| error.to_string())?;
+        parameter.validate()?;
         Ok(describe(parameter, 0).into())
     })
 }

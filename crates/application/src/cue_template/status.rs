@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use object::{Map, Value, map};
 
-use super::{Role, Template, evaluate};
+use super::{Error, Role, Template, evaluate};
 
 /// The fields of `spec.status` that hold templates, in the order of their evaluation.
 pub const FIELDS: [&str; 3] = ["details", "healthPolicy", "customStatus"];
@@ -13,14 +13,14 @@ pub const FIELDS: [&str; 3] = ["details", "healthPolicy", "customStatus"];
 const MAX_NAME: usize = 32;
 
 /// Returns one compiled status template of a definition, if it has one.
-pub fn template(definition: &Value, field: &str) -> Result<Option<Arc<Template>>, String> {
+pub fn template(definition: &Value, field: &str) -> Result<Option<Arc<Template>>, Error> {
     // As in KubeVela, those in `spec.extension` have no effect.
     let source = definition.str_at(&["spec", "status", field]).filter(|source| !source.trim().is_empty());
     source.map(|source| Template::compile(field, source, Role::Plain)).transpose()
 }
 
 /// Returns the health, message and details of the live objects in `context`. Without a health policy they are healthy.
-pub fn assess(definition: &Value, properties: &Value, mut context: Value) -> Result<(bool, String, Map), String> {
+pub fn assess(definition: &Value, properties: &Value, mut context: Value) -> Result<(bool, String, Map), Error> {
     let [details, health, message] = FIELDS.map(|field| template(definition, field));
     let (details, health, message) = (details.ok().flatten(), health?, message.ok().flatten());
     if details.is_none() && health.is_none() && message.is_none() {

@@ -1,4 +1,4 @@
-//! The definitions by which an application is rendered, fetched before it is.
+//! Looks up the definitions that render an Application.
 
 mod referred;
 
@@ -19,8 +19,10 @@ use crate::api::kinds::{
     COMPONENT_DEFINITIONS, DEFINITION_REVISIONS, POLICIES, POLICY_DEFINITIONS, TRAIT_DEFINITIONS,
     WORKFLOW_STEP_DEFINITIONS, WORKFLOWS,
 };
+use crate::api::metadata::Object;
 use crate::api::revision::snapshot;
 use crate::api::spec::{self, Component, bare, texts, versioned};
+use crate::api::view::{Item, Items, SpecView};
 use crate::api::{digest, names};
 use crate::policy;
 use crate::render::{Definitions, ref_objects};
@@ -36,7 +38,7 @@ const BUILT_IN: [&str; 2] = ["k8s-objects", "ref-objects"];
 /// Types of steps that have none.
 pub(crate) const BUILT_IN_STEPS: [&str; 4] = ["apply-component", "deploy", "step-group", "suspend"];
 
-/// What applications name that is outside of them.
+/// The kinds of the external objects that Applications can refer to.
 const OUTSIDE: [&Resource; 2] = [&WORKFLOWS, &POLICIES];
 
 /// The definitions of a cluster.
@@ -50,11 +52,11 @@ pub(crate) struct Catalogue {
     /// Workflows and policies outside of applications.
     outside: [(&'static Resource, Arc<Cache>); 2],
     changes: Arc<AtomicU64>,
-    /// What versions were found to be, and after how many changes: any change may make others of them.
+    /// The resolved versions of definitions, and the number of changes at that time. Any change invalidates them.
     versions: Mutex<(u64, HashMap<Version, Arc<Value>>)>,
 }
 
-/// A version of a definition as somebody calls it, and from which namespace.
+/// A requested version of a definition, and the namespace that requests it.
 type Version = (&'static str, String, String);
 
 impl Catalogue {
@@ -97,7 +99,7 @@ impl Catalogue {
         }
     }
 
-    /// Returns a catalogue for one namespace that requests what it does not find among `objects`.
+    /// Returns a catalogue for one namespace, which requests a definition from the server unless it is among `objects`.
     pub async fn uncached(client: &Client, namespace: &str, objects: &[Value]) -> Result<Self, Error> {
         let mut all = objects.to_vec();
         // Global policies apply without being named, so they have to be listed.
@@ -125,7 +127,7 @@ impl Catalogue {
         }
     }
 
-    /// Tells of each change of something outside of applications that they may name.
+    /// Calls a listener for each change of an external Workflow or Policy.
     pub fn follow_outside(&self, tell: &Arc<dyn Fn() + Send + Sync>) {
         for (_, cache) in &self.outside {
             let tell = tell.clone();
@@ -133,11 +135,11 @@ impl Catalogue {
         }
     }
 
-    /// A Workflow or a Policy outside of applications. What was made a moment ago is asked for.
+    /// Returns an external Workflow or Policy. A cache miss is confirmed by a request.
     ///
     /// # Errors
     ///
-    /// If the server cannot tell.
+    /// If a request fails.
     pub async fn outside(&self, resource: &Resource, namespace: &str, name: &str) -> Result<Option<Arc<Value>>, Error> {
         let cache = self.outside.iter().find(|(known, _)| known.kind == resource.kind).map(|(_, cache)| cache);
         if let Some(known) = cache.and_then(|cache| cache.get(namespace, name)) {
@@ -147,12 +149,11 @@ impl Catalogue {
         Ok(client.api(resource).find(namespace, name).await?.map(Arc::new))
     }
 
-    /// The policies outside of an application that its `deploy` steps name, by name; those of `workflow`, which is
-    /// outside, too.
+    /// Returns the external Policies that the `deploy` steps of an Application or of its external `workflow` name.
     ///
     /// # Errors
     ///
-    /// If the server cannot tell. What is missing is missing.
+    /// If a request fails. A Policy that is not found is omitted.
     pub async fn policies_of(&self, application: &Value, workflow: Option<&Value>) -> Result<Map, Error> {
         let mut found = Map::new();
         for name in outside_policies(application, workflow) {
@@ -183,9 +184,9 @@ impl Catalogue {
         self.policies.list().into_iter().filter(|policy| is_shaping(policy)).collect()
     }
 
-    /// The definition that an application of a namespace means by `kind`: one of its namespace, the system's, or one that
-    /// comes with the program; of the version that may be named. What was made a moment ago is asked for, unless it would
-    /// only take the place of one that comes with the program; then, too, if `is_new` says that nothing is rendered by it yet.
+    /// Returns the definition for a type, in the version that the type may name. It is looked up in the namespace of
+    /// the Application, then in the system namespace, and then among the built-in definitions. A cache miss is
+    /// confirmed by a request, unless a built-in definition exists and `is_new` is false.
     pub async fn find(
         &self,
         of: DefinitionKind,
@@ -302,9 +303,9 @@ pub struct Known {
     sources: Vec<Value>,
     /// Definitions of natively implemented types. KubeVela needs them in a revision when it takes over again.
     unused: Vec<(DefinitionKind, Arc<Value>)>,
-    /// Policies outside of the application, by name.
+    /// The external Policies, by name.
     policies: Map,
-    /// The Workflow outside of the application.
+    /// The external Workflow.
     workflow: Option<Value>,
 }
 
@@ -327,18 +328,18 @@ impl Definitions for Known {
 }
 
 impl Known {
-    /// With what the application names that is outside of it: policies by name, and the Workflow.
+    /// Adds the external Policies and the external Workflow of the Application.
     #[must_use]
     pub fn with(self, policies: Map, workflow: Option<&Value>) -> Self {
         Known { policies, workflow: workflow.cloned(), ..self }
     }
 
-    /// The policies outside of the application, by name.
+    /// Returns the external Policies, by name.
     pub fn policies(&self) -> &Map {
         &self.policies
     }
 
-    /// The Workflow outside of the application.
+    /// Returns the external Workflow.
     pub fn workflow(&self) -> Option<&Value> {
         self.workflow.as_ref()
     }
@@ -404,15 +405,14 @@ impl Known {
         application: &Value,
     ) -> Result<(), crate::api::error::Error> {
         let finding = Finding { catalogue, namespace: application.namespace(), is_new: true };
-        for declared in spec::list(application, &["spec", "policies"]) {
-            let kind = declared.str_at(&["type"]).unwrap_or_default();
+        for Item { name, kind, .. } in SpecView::of(application).policies.iter() {
             if policy::BUILT_IN.contains(&kind) {
                 self.retain_unused(&finding, DefinitionKind::Policy, kind);
                 continue;
             }
             finding.add(DefinitionKind::Policy, kind, &mut self.policy_definitions).await?;
             if !self.policy_definitions.contains_key(kind) && !policy::BUILT_IN.contains(&bare(kind)) {
-                let name = declared.str_at(&["name"]).unwrap_or(kind);
+                let name = if name.is_empty() { kind } else { name };
                 let nearest = nearest_type(catalogue, DefinitionKind::Policy, application.namespace(), kind);
                 return Err(format!(
                     "policy {name}: policy definition {kind} not found, and no built-in policy has that name{nearest}"
@@ -515,11 +515,16 @@ impl Known {
         catalogue: &Catalogue,
         namespace: &str,
         components: &[Component],
-    ) -> Result<(), String> {
+    ) -> Result<(), super::error::Error> {
         for component in components {
-            let of = |kind: &str, what: &str, of: DefinitionKind| {
-                let nearest = nearest_type(catalogue, of, namespace, kind);
-                format!("component {}: {what} definition {kind} not found{nearest}", component.name)
+            let of = |name: &str, kind: &'static str, of: DefinitionKind| {
+                let suggestion = nearest_type(catalogue, of, namespace, name);
+                super::error::Error::NotFound {
+                    component: component.name.clone(),
+                    kind,
+                    name: name.to_owned(),
+                    suggestion,
+                }
             };
             if !BUILT_IN.contains(&bare(&component.kind)) && !self.components.contains_key(&component.kind) {
                 return Err(of(&component.kind, "component", DefinitionKind::Component));
@@ -545,7 +550,7 @@ impl Known {
         digest::hex(&all.into())
     }
 
-    /// Reads what a revision holds.
+    /// Reads the definitions that a revision has recorded.
     pub fn read(revision: &Value) -> Self {
         let map = |key: &str| -> BTreeMap<String, Value> {
             let members = revision.at(&["spec", key]).and_then(Value::as_object);
@@ -634,7 +639,7 @@ fn recorded(definition: &Value) -> Value {
     {
         definition.set_at(&["spec", "extension", "schematic"], schematic);
     }
-    if definition.str_at(&["kind"]) == Some("ComponentDefinition") && definition.at(&["spec", "workload"]).is_none() {
+    if definition.kind() == "ComponentDefinition" && definition.at(&["spec", "workload"]).is_none() {
         definition.set_at(&workload::TYPE, workload::AUTODETECT.into());
     }
     definition
@@ -644,19 +649,13 @@ fn bare_name(key: &str) -> &str {
     key.rsplit_once('/').map_or(key, |(_, name)| name)
 }
 
-/// The names of the policies that `deploy` steps name and that the application does not have itself, each once.
+/// Returns the names of the policies that `deploy` steps use and that are not in the spec of the Application.
 fn outside_policies(application: &Value, workflow: Option<&Value>) -> BTreeSet<String> {
-    let own = application.at(&["spec", "policies"]).and_then(Value::as_array).unwrap_or_default();
-    let inline = application.at(&["spec", "workflow", "steps"]);
-    let steps = [inline, workflow.and_then(|workflow| workflow.get("steps"))];
-    let steps = steps.into_iter().flatten().filter_map(Value::as_array).flatten();
-    let steps = steps.flat_map(|step| {
-        let parts = step.get("subSteps").and_then(Value::as_array).unwrap_or_default();
-        [step].into_iter().chain(parts)
-    });
-    let deploys = steps.filter(|step| bare(step.str_at(&["type"]).unwrap_or_default()) == "deploy");
-    let named = deploys.filter_map(|step| step.get("properties")).flat_map(|properties| texts(properties, "policies"));
-    named.filter(|name| own.iter().all(|policy| policy.str_at(&["name"]) != Some(name.as_str()))).collect()
+    let spec = SpecView::of(application);
+    let steps = spec.steps.iter().chain(Items::at(workflow.unwrap_or(&Value::Null), &["steps"]).iter());
+    let steps = steps.flat_map(|step| [step].into_iter().chain(step.sub_steps().iter()));
+    let named = steps.filter(|step| bare(step.kind) == "deploy").flat_map(|step| texts(step.properties, "policies"));
+    named.filter(|name| spec.policies.iter().all(|policy| policy.name != name)).collect()
 }
 
 /// Lets a definition be known by a name with a version, too.
@@ -668,7 +667,7 @@ fn alias(known: &mut BTreeMap<String, Arc<Value>>, kind: &str) {
     }
 }
 
-/// Where definitions are looked for.
+/// The scope of a lookup of definitions.
 struct Finding<'a> {
     catalogue: &'a Catalogue,
     namespace: &'a str,

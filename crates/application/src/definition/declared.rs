@@ -34,7 +34,7 @@ pub(crate) fn undeclared(definition: &Value, properties: &Value) -> Vec<Undeclar
         Ok(ref schematic) if let Some(template) = schematic.cue() => {
             let walked = cue_template::evaluate(|cue| {
                 compare(template.load(cue).get("parameter").into_iter().collect(), properties, &[], &mut found);
-                Ok::<_, String>(())
+                Ok::<_, cue_template::Error>(())
             });
             found.retain(|_| walked.is_ok());
         }

@@ -5,7 +5,9 @@ use std::ops::Range;
 use cue::{Outline, OutlineField};
 use object::{Map, Value, json, map};
 
+use super::error::Error;
 use super::validation::{check_parameters, validate};
+use crate::api::metadata::Object;
 use crate::cue_template::{self, Role, Template, status};
 
 /// The annotation that describes a definition.
@@ -38,7 +40,7 @@ pub fn read(name: &str, source: &str) -> Result<File, String> {
     let source = source.trim_start_matches('\u{feff}').replace("\r\n", "\n");
     let File { definition, warnings } = parse(name, &source)?;
     let outline = cue::outline(name, &source).map_err(|error| error.to_string())?;
-    let is_step = definition.str_at(&["kind"]) == Some("WorkflowStepDefinition");
+    let is_step = definition.kind() == "WorkflowStepDefinition";
     let in_place = only(&source, &template_ranges(&source, &outline));
     check_parameters(&*Template::compile(name, &in_place, if is_step { Role::Step } else { Role::Resource })?)?;
     validate(&definition)?;
@@ -46,17 +48,17 @@ pub fn read(name: &str, source: &str) -> Result<File, String> {
 }
 
 /// Returns the definition in a file without compiling its template.
-pub(super) fn parse(name: &str, source: &str) -> Result<File, String> {
-    let outline = cue::outline(name, source).map_err(|error| error.to_string())?;
+pub(super) fn parse(name: &str, source: &str) -> Result<File, Error> {
+    let outline = cue::outline(name, source)?;
     let (templates, headers): (Vec<&OutlineField>, Vec<_>) =
         outline.fields.iter().partition(|field| field.name == "template");
     if templates.is_empty() {
-        return Err("the file has no `template` field".to_owned());
+        return Err(Error::NoTemplate);
     }
     let header = evaluate_header(name, source, &outline, &headers)?;
     let fields: Vec<(&str, &Value)> = header.as_object().into_iter().flat_map(Map::iter).collect();
     let [(name, Value::Object(header))] = fields[..] else {
-        return Err("besides `template`, the file must have exactly one struct, named after the definition".to_owned());
+        return Err(Error::NoHeader);
     };
     let mut warnings = Vec::new();
     let mut definition = from_header(name, header, &mut warnings)?;
@@ -67,7 +69,7 @@ pub(super) fn parse(name: &str, source: &str) -> Result<File, String> {
 }
 
 /// Evaluates the header. Status templates that are written as structs become strings first.
-fn evaluate_header(name: &str, source: &str, outline: &Outline, headers: &[&OutlineField]) -> Result<Value, String> {
+fn evaluate_header(name: &str, source: &str, outline: &Outline, headers: &[&OutlineField]) -> Result<Value, Error> {
     let mut text = only(source, &headers.iter().map(|header| header.span.clone()).collect::<Vec<_>>());
     let attributes = headers.iter().flat_map(|header| &header.fields).filter(|field| field.name == "attributes");
     let statuses = attributes.flat_map(|field| &field.fields).filter(|field| field.name == "status");
@@ -85,13 +87,15 @@ fn evaluate_header(name: &str, source: &str, outline: &Outline, headers: &[&Outl
             );
         }
     }
-    let program = cue::Program::compile(name, &text).map_err(|error| error.to_string())?;
-    cue_template::evaluate(|cue| cue_template::export(cue.load(&program)))
+    let program = cue::Program::compile(name, &text)?;
+    Ok(cue_template::evaluate(|cue| cue_template::export(cue.load(&program)))?)
 }
 
-fn from_header(name: &str, header: &Map, warnings: &mut Vec<String>) -> Result<Value, String> {
+fn from_header(name: &str, header: &Map, warnings: &mut Vec<String>) -> Result<Value, Error> {
+    let invalid =
+        |field: &str, expected| Error::Header { definition: name.to_owned(), field: field.to_owned(), expected };
     let kind = TYPES.iter().find(|(known, _)| header.get("type").and_then(Value::as_str) == Some(known));
-    let (_, kind) = kind.ok_or_else(|| format!("{name}.type must be component, trait, policy or workflow-step"))?;
+    let (_, kind) = kind.ok_or_else(|| invalid("type", "component, trait, policy or workflow-step"))?;
     let mut definition =
         Value::from(map! { "apiVersion" => API_VERSION, "kind" => *kind, "metadata" => map! { "name" => name } });
     for (field, value) in header.iter() {
@@ -107,8 +111,8 @@ fn from_header(name: &str, header: &Map, warnings: &mut Vec<String>) -> Result<V
                 }
             }
             ("type", _) => {}
-            ("description" | "alias", _) => return Err(format!("{name}.{field} must be a string")),
-            ("attributes" | "labels" | "annotations", _) => return Err(format!("{name}.{field} must be a struct")),
+            ("description" | "alias", _) => return Err(invalid(field, "a string")),
+            ("attributes" | "labels" | "annotations", _) => return Err(invalid(field, "a struct")),
             _ => warnings.push(format!("unknown field {name}.{field} is ignored")),
         }
     }

@@ -2,6 +2,7 @@
 
 pub mod catalog;
 pub(crate) mod declared;
+mod error;
 pub mod file;
 pub(crate) mod kind;
 pub mod library;

@@ -1,12 +1,14 @@
-//! Revisions of definitions: what each version of a definition was, for Applications that name one (`web@v2`).
+//! DefinitionRevisions, which retain each version of a definition for the Applications that name one (`web@v2`).
 
 use std::collections::BTreeSet;
 
 use object::{Value, map};
 
+use super::error::Error;
 use super::kind::DefinitionKind;
 use super::workload;
 use crate::api::kinds::DEFINITION_REVISIONS;
+use crate::api::metadata::Object;
 use crate::api::{digest, names, spec};
 use crate::cue_template;
 
@@ -22,7 +24,7 @@ pub struct DefinitionRevision {
 }
 
 impl DefinitionRevision {
-    /// What an object says.
+    /// Reads a DefinitionRevision.
     pub(crate) fn read(revision: &Value) -> Self {
         DefinitionRevision {
             name: revision.name().to_owned(),
@@ -43,7 +45,7 @@ pub fn revision_of(
     definition: &Value,
     known: &[DefinitionRevision],
     same: &[&str],
-) -> Result<(DefinitionRevision, bool), String> {
+) -> Result<(DefinitionRevision, bool), Error> {
     let hash = digest::hex(definition.get("spec").unwrap_or(&Value::Null));
     let version = version_of(definition)?;
     let is_same = |known: &DefinitionRevision| known.hash == hash || same.contains(&known.name.as_str());
@@ -57,18 +59,16 @@ pub fn revision_of(
     let name = revision_name(definition.name(), version);
     match known.iter().find(|known| known.name == name) {
         Some(same) if is_same(same) => Ok((same.clone(), false)),
-        Some(_) => Err(immutable(&name)),
+        Some(_) => Err(Error::Immutable(name)),
         None => Ok((DefinitionRevision { name, number: next, hash }, true)),
     }
 }
 
 /// Returns the version that a definition declares. Fails if it declares two.
-pub fn version_of(definition: &Value) -> Result<Option<&str>, String> {
+pub fn version_of(definition: &Value) -> Result<Option<&str>, Error> {
     let named = definition.annotation(names::DEFINITION_REVISION).filter(|name| !name.is_empty());
     match (named, definition.str_at(&["spec", "version"]).filter(|version| !version.is_empty())) {
-        (Some(_), Some(_)) => {
-            Err(format!("spec.version and the annotation {} are mutually exclusive", names::DEFINITION_REVISION))
-        }
+        (Some(_), Some(_)) => Err(Error::TwoVersions),
         (named, version) => Ok(named.or(version)),
     }
 }
@@ -131,7 +131,7 @@ pub(crate) fn new(of: DefinitionKind, definition: &Value, revision: &DefinitionR
         "apiVersion" => resource.api_version(),
         "kind" => resource.kind.to_string(),
         "name" => definition.name(),
-        "uid" => definition.meta_str("uid"),
+        "uid" => definition.uid(),
         "controller" => true,
     };
     map! {
@@ -190,7 +190,7 @@ mod tests {
             ("", versioned, 4, Err("DefinitionRevision web-v1.0.0 already exists with a different spec")),
             (annotated, versioned, 0, Err("spec.version and the annotation")),
         ] {
-            let found = revision_of(&definition(metadata, spec), &all[..count], &[]);
+            let found = revision_of(&definition(metadata, spec), &all[..count], &[]).map_err(String::from);
             match expected {
                 Ok((name, is_new)) => {
                     let found = found.as_ref().map(|(revision, is_new)| (revision.name.as_str(), *is_new));

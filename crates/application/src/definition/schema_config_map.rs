@@ -5,6 +5,7 @@ use client::{Client, Error};
 use object::{Map, Value, json, map};
 
 use super::kind::DefinitionKind;
+use crate::api::metadata::Object;
 
 const NAME_LABEL: &str = "definition.oam.dev/name";
 
@@ -25,7 +26,7 @@ pub async fn publish(client: &Client, kind: DefinitionKind, owner: &Value, schem
         "apiVersion" => owner.str_at(&["apiVersion"]),
         "kind" => owner.str_at(&["kind"]),
         "name" => owner.name(),
-        "uid" => owner.meta_str("uid"),
+        "uid" => owner.uid(),
         "controller" => true,
     };
     let desired = Value::from(map! {

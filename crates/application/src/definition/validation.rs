@@ -21,14 +21,12 @@ pub fn validate(definition: &Value) -> Result<(), String> {
     Ok(())
 }
 
-pub(super) fn check_parameters(template: &Template) -> Result<(), String> {
-    cue_template::evaluate(|cue| {
-        template.load(cue).get("parameter").map_or(Ok(()), cue::Value::validate).map_err(|error| error.to_string())
-    })
+pub(super) fn check_parameters(template: &Template) -> Result<(), cue_template::Error> {
+    cue_template::evaluate(|cue| Ok(template.load(cue).get("parameter").map_or(Ok(()), cue::Value::validate)?))
 }
 
 /// Returns the API version and kind of each output of a CUE definition, unless they depend on parameters.
-pub(crate) fn output_kinds(definition: &Value) -> Result<Vec<(String, String)>, String> {
+pub(crate) fn output_kinds(definition: &Value) -> Result<Vec<(String, String)>, cue_template::Error> {
     let Some(template) = Template::of(definition).transpose()? else { return Ok(Vec::new()) };
     cue_template::evaluate(|cue| {
         let root = template.instantiate(cue, &Value::Null, &Value::Null);
@@ -46,7 +44,7 @@ pub(crate) fn missing_parameters(
     definition: &Value,
     properties: &Value,
     context: &Value,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, cue_template::Error> {
     let Some(template) = Template::of(definition).transpose()? else { return Ok(Vec::new()) };
     cue_template::evaluate(|cue| {
         let parameter = template.instantiate(cue, properties, context).get("parameter");

@@ -5,6 +5,7 @@ use runtime::status::is_deleted;
 
 use super::Error;
 use super::write::Writer;
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::merge::three_way::{self, Access, Change};
 use crate::multicluster::journal::LiveCopy;
@@ -44,7 +45,7 @@ impl Writer<'_> {
     fn current_copy(&self, entry: &Entry) -> Option<LiveCopy> {
         let copy = self.fleet.journal.copy(self.owner, entry)?;
         let keeper = self.fleet.site(&entry.cluster).ok()?.keeper;
-        let is_current = keeper.is_current(&entry.identity, copy.object.meta_str("resourceVersion"));
+        let is_current = keeper.is_current(&entry.identity, copy.object.resource_version());
         (is_current && self.fleet.trouble(&entry.cluster).is_none()).then_some(copy)
     }
 }

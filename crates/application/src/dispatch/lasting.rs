@@ -6,6 +6,7 @@ use client::{Error, ListParams};
 use kinds::quantity::Quantity;
 use object::Value;
 
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::multicluster::Fleet;
 use crate::policy::Stage;
@@ -46,8 +47,7 @@ fn is_older(wanted: &Value, live: &Value) -> bool {
 /// Returns whether a live object is a claim that is larger than its manifest. The API server lets no claim shrink.
 fn has_grown(live: &Value, wanted: &Value) -> bool {
     let size = |object: &Value| Quantity::parse(object.str_at(&STORAGE)?).ok();
-    live.str_at(&["kind"]) == Some("PersistentVolumeClaim")
-        && size(live).zip(size(wanted)).is_some_and(|(live, wanted)| live > wanted)
+    live.kind() == "PersistentVolumeClaim" && size(live).zip(size(wanted)).is_some_and(|(live, wanted)| live > wanted)
 }
 
 async fn is_autoscaled(fleet: &Fleet, entry: &Entry) -> Result<bool, Error> {

@@ -34,13 +34,13 @@ use write::{Applied, Attempt, Writer};
 
 pub(crate) use crate::api::error::{Error, described};
 
-/// How many objects of one application are worked on at a time (upstream's `max-dispatch-concurrent`).
+/// The number of objects of one Application that are applied at a time (upstream's `max-dispatch-concurrent`).
 const WIDTH: usize = 10;
 
 /// The maximum number of entries in `status.appliedResources`. More would not fit into the Application.
 const MAX_APPLIED: usize = 10_000;
 
-/// What an application has, and how it is written.
+/// The trackers of an Application, and the writer of its objects.
 pub struct Dispatcher<'a> {
     /// Writes objects.
     pub writer: Writer<'a>,
@@ -48,16 +48,16 @@ pub struct Dispatcher<'a> {
     pub client: &'a Client,
     /// The trackers, as far as they are known to be stored.
     pub trackers: Trackers,
-    /// Whether the current version was applied in full. Until then, what earlier versions have is kept as well.
+    /// Whether the current version was applied in full. Until then, the objects of earlier versions are healed as well.
     pub is_complete: bool,
 }
 
-/// [`Dispatcher::dispatch`] for several who share a dispatcher: it is only held while something is recorded, so that a
-/// cluster that does not answer holds up nobody else.
+/// Like [`Dispatcher::dispatch`], for tasks that share a dispatcher. It is locked only while entries are recorded, so
+/// an unreachable cluster delays no other task.
 ///
 /// # Errors
 ///
-/// Everything that failed, in one text. What was recorded stays so.
+/// All failures in one message. Entries that were recorded remain.
 pub async fn dispatch(
     writer: Writer<'_>,
     dispatcher: &Mutex<&mut Dispatcher<'_>>,
@@ -148,7 +148,7 @@ fn is_inherited(recorded: &Value, rendered: &Value) -> bool {
         && content(recorded) == content(rendered)
 }
 
-/// Applies entries side by side; what each came to.
+/// Applies entries in parallel, and returns the result of each.
 ///
 /// # Errors
 ///
@@ -185,20 +185,20 @@ impl Dispatcher<'_> {
         self.client.api(&TRACKERS)
     }
 
-    /// Applies rendered objects: all are tried without effect, then recorded, then applied. A failure of the trial records
-    /// nothing, so that what cannot be the application's never gets into its trackers.
+    /// Applies rendered objects: first as a dry run, then by recording them, and then for real. If the dry run fails,
+    /// nothing is recorded, so an object that the Application cannot own never enters its trackers.
     ///
     /// # Errors
     ///
-    /// Everything that failed, in one text. What was recorded stays so.
+    /// All failures in one message. Entries that were recorded remain.
     pub async fn dispatch(&mut self, manifests: Vec<Value>) -> Result<(), String> {
         let writer = self.writer;
         dispatch(writer, &Mutex::new(self), manifests).await
     }
 
     /// Keeps the object of one entry; whether the entry has served its time.
-    async fn keep_one(&self, entry: &Entry, policies: &Result<Option<Policies>, String>) -> Result<bool, Error> {
-        let policies = policies.as_ref().map_err(String::clone)?.as_ref().unwrap_or(self.writer.policies);
+    async fn keep_one(&self, entry: &Entry, policies: &Result<Option<Policies>, Error>) -> Result<bool, Error> {
+        let policies = policies.as_ref().map_err(ToString::to_string)?.as_ref().unwrap_or(self.writer.policies);
         let writer = Writer { policies, ..self.writer };
         match (&entry.raw, entry.deleted) {
             // If the object still exists, garbage collection decides about it.
@@ -210,13 +210,13 @@ impl Dispatcher<'_> {
         }
     }
 
-    /// What is recorded of each object.
+    /// Returns the recorded state of each object.
     fn recorded(&self) -> HashMap<ResourceKey, Option<&Value>> {
         let known = [&self.trackers.current, &self.trackers.root].into_iter().flatten();
         known.flat_map(|tracker| &tracker.entries).map(|entry| (entry.key(), entry.raw.as_ref())).collect()
     }
 
-    /// Whether a tracker that was told to go has the name of the current one.
+    /// Returns whether a terminating tracker has the name of the current one.
     pub fn is_hindered(&self) -> bool {
         let current = self.trackers.current.as_ref();
         current.is_some_and(|current| self.trackers.history.iter().any(|old| old.name() == current.name()))
@@ -230,8 +230,8 @@ impl Dispatcher<'_> {
         self.writer.fleet.claim(self.writer.owner, objects);
     }
 
-    /// What is to be kept: the entries of the current tracker and the root, which counts more; and those of earlier
-    /// versions for as long as they are what lives.
+    /// Returns the entries to heal: those of the current tracker and of the root tracker, which takes precedence, and
+    /// those of earlier versions until the current one is complete.
     pub fn kept(&self) -> BTreeMap<ResourceKey, &Entry> {
         self.trackers.kept(self.is_complete).into_iter().map(|(key, (_, entry))| (key, entry)).collect()
     }
@@ -297,7 +297,7 @@ impl Dispatcher<'_> {
             match outcome {
                 Ok(true) => _ = stale.insert(key),
                 Ok(false) => {}
-                // What is in a cluster that cannot be asked is told once, for all of it.
+                // An unreachable cluster is reported once for all its objects.
                 Err(error) => match self.writer.fleet.trouble(&key.cluster) {
                     Some(why) if errors.contains(&why) => {}
                     Some(why) => errors.push(why),

@@ -13,6 +13,7 @@ use runtime::status::is_deleted;
 use super::record::update;
 use super::write::{MANAGER, Writer};
 use super::{Dispatcher, Error};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::merge::normalize::is_core;
@@ -22,7 +23,7 @@ use crate::tracker::{Entry, ResourceKey, Tracker};
 const RESTART: &str = "tracker.stanchion.dev/restart";
 
 fn is_job(object: &Value) -> bool {
-    object.str_at(&["apiVersion"]) == Some("batch/v1") && object.str_at(&["kind"]) == Some("Job")
+    object.api_version() == "batch/v1" && object.kind() == "Job"
 }
 
 /// Returns whether an object runs to completion.
@@ -38,7 +39,7 @@ fn has_ttl(object: &Value) -> bool {
 /// Adds the finalizer to a Job with a TTL that is about to be created.
 pub(super) fn hold(object: &mut Value) {
     if has_ttl(object) {
-        let finalizers = Value::from([object.meta_list("finalizers"), vec![names::RUN_FINALIZER]].concat());
+        let finalizers = Value::from([object.finalizers(), vec![names::RUN_FINALIZER]].concat());
         object.set_at(&["metadata", "finalizers"], finalizers);
     }
 }
@@ -149,7 +150,7 @@ impl Writer<'_> {
 
     /// Removes the finalizer from a live object. Returns the updated object if it had the finalizer.
     pub(crate) async fn release(&self, entry: &Entry, live: &Value) -> Result<Option<Value>, Error> {
-        if !live.meta_list("finalizers").contains(&names::RUN_FINALIZER) {
+        if !live.finalizers().contains(&names::RUN_FINALIZER) {
             return Ok(None);
         }
         let metadata = map! { "$deleteFromPrimitiveList/finalizers" => vec![names::RUN_FINALIZER] };
@@ -193,7 +194,7 @@ impl Writer<'_> {
         if let Some(outcome) = journal.outcome(self.owner, entry.key(), &revision) {
             run.set_at(&["outcome"], outcome.clone());
             note(outcome);
-            if live.as_ref().is_some_and(|live| live.meta_list("finalizers").contains(&names::RUN_FINALIZER)) {
+            if live.as_ref().is_some_and(|live| live.finalizers().contains(&names::RUN_FINALIZER)) {
                 run.set_at(&["held"], true.into());
             } else {
                 run.remove_at(&["held"]);

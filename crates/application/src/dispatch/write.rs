@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::{Error, described, drift, dropped, run_once};
 use crate::api::error::is_overtaken;
+use crate::api::metadata::Object;
 use crate::api::{digest, names};
 use crate::merge::placeholders;
 use crate::merge::three_way::{self, Access, Change};
@@ -24,7 +25,7 @@ pub use crate::api::names::MANAGER;
 
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What applying came to.
+/// The result of applying an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Applied {
     /// The object is as declared; whether a request was needed for that.
@@ -34,7 +35,7 @@ pub enum Applied {
     },
     /// There was no such object, and it was made.
     Made,
-    /// Others deleted it, and a policy says that it does not come back.
+    /// Another client has deleted it, and a policy prevents its recreation.
     Stale,
 }
 
@@ -43,30 +44,30 @@ pub enum Applied {
 pub enum Attempt {
     /// Without effect, to see whether it can be.
     Trial,
-    /// So that it is what is declared.
+    /// The object is written.
     Real {
         /// A trial found a moment ago that there is no such object.
         is_new: bool,
     },
 }
 
-/// Writes objects for one application.
+/// Writes objects for one Application.
 #[derive(Clone, Copy)]
 pub struct Writer<'a> {
     /// The clusters.
     pub fleet: &'a Fleet,
-    /// The application, `NAMESPACE/NAME`: also its name in the keepers.
+    /// The Application as `NAMESPACE/NAME`, which is also its name in the keepers.
     pub owner: &'a str,
     /// Its policies.
     pub policies: &'a Policies,
-    /// The application is to leave its objects behind.
+    /// Whether the Application orphans its objects.
     pub orphans: bool,
-    /// As whom objects are written; the controller itself if nobody is named.
+    /// The identity that writes the objects. With `None`, it is the controller's own.
     pub actor: Option<&'a Actor>,
 }
 
 impl Writer<'_> {
-    /// A cluster, as the application may work with it.
+    /// Returns a cluster with the identity of the Application.
     ///
     /// # Errors
     ///
@@ -79,7 +80,7 @@ impl Writer<'_> {
     ///
     /// # Errors
     ///
-    /// If it has no identity, or its cluster does not serve its kind, or cannot tell.
+    /// If it has no identity, its cluster does not serve its kind, or discovery fails.
     pub async fn entry(&self, manifest: Value) -> Result<Entry, String> {
         Ok(self.scoped_entry(manifest).await?)
     }
@@ -105,7 +106,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Makes the object of an entry what `desired` says.
+    /// Brings the object of an entry to the `desired` state.
     ///
     /// # Errors
     ///
@@ -246,7 +247,7 @@ impl Writer<'_> {
                     return Ok((Applied::Done { written: false }, Some(live)));
                 }
                 let patch = map! { "metadata" => map! {
-                    "resourceVersion" => live.meta_str("resourceVersion"),
+                    "resourceVersion" => live.resource_version(),
                     "annotations" => map! { names::SHARED_BY => sharers },
                 } };
                 let written =
@@ -297,16 +298,14 @@ impl Writer<'_> {
                 let old = live.clone().unwrap_or_default();
                 let old = self.release(entry, &old).await?.unwrap_or(old);
                 let deletion = exactly(&old, Some(Propagation::Cascading));
-                removal::delete(cluster, id, old.meta_str("uid"), Clearance::TO_REPLACE, deletion)
-                    .await
-                    .map_err(failed)?;
+                removal::delete(cluster, id, old.uid(), Clearance::TO_REPLACE, deletion).await.map_err(failed)?;
                 run_once::hold(&mut object);
                 cluster.create(id, &object, &params).await
             }
         };
         let written = written.map_err(failed)?;
-        let version = written.meta_str("resourceVersion");
-        let is_changed = dry_run || live.as_ref().is_none_or(|live| live.meta_str("resourceVersion") != version);
+        let version = written.resource_version();
+        let is_changed = dry_run || live.as_ref().is_none_or(|live| live.resource_version() != version);
         if stage == Stage::Keep
             && !dry_run
             && let Some(drift) = drift::describe(&described(id), live.as_ref(), &written)
@@ -328,13 +327,13 @@ impl Writer<'_> {
             return Ok(live);
         }
         let patch = map! { "metadata" => map! {
-            "resourceVersion" => live.meta_str("resourceVersion"),
+            "resourceVersion" => live.resource_version(),
             "annotations" => map! { names::SHARED_BY => Value::Null },
         } };
         cluster.patch(id, &Patch::Merge(patch.into()), &patching(false)).await
     }
 
-    /// The live object of an entry, if the application owns or shares it.
+    /// Returns the live object of an entry, if the Application owns or shares it.
     ///
     /// # Errors
     ///
@@ -387,7 +386,7 @@ fn is_in_use(error: &client::Error) -> bool {
 pub(super) fn exactly(live: &Value, propagation: Option<Propagation>) -> DeleteParams {
     DeleteParams {
         propagation: (propagation == Some(Propagation::Cascading)).then_some(client::Propagation::Background),
-        ..delete_if_unchanged(live.meta_str("uid"), live.meta_str("resourceVersion"))
+        ..delete_if_unchanged(live.uid(), live.resource_version())
     }
 }
 

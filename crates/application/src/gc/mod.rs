@@ -17,7 +17,7 @@ use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 /// The finalizer that `kubectl delete --cascade=orphan` adds.
 const CASCADE_ORPHAN: &str = "orphan";
 
-/// What an application has come to, as far as collecting goes.
+/// The state of an Application that matters to garbage collection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Occasion {
     /// The version that is declared was applied in full.
@@ -26,25 +26,25 @@ pub enum Occasion {
     Failed,
     /// Its workflow is not through.
     Running,
-    /// The application is being deleted.
+    /// The Application is being deleted.
     Deleting,
 }
 
-/// What one tracker is to undergo.
+/// The action of garbage collection on one tracker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GcDecision {
     /// It stays.
     Stays,
-    /// Its objects go, and then it goes.
+    /// Its objects are deleted, and then the tracker itself.
     Collected,
     /// Its objects go; the record stays, for a rollback.
     Archived,
 }
 
-/// What `tracker`, one of the history, is to undergo.
+/// Returns the action on a tracker of an earlier version.
 ///
-/// Nothing is collected before a newer tracker exists that has applied its own objects in full: so long, what lives may
-/// be all there is.
+/// Nothing is collected until a newer tracker has applied all its objects, because the old ones may be the only ones
+/// that run.
 pub fn fate(tracker: &Tracker, all: &Trackers, occasion: Occasion, policy: &GarbageCollect) -> GcDecision {
     if occasion == Occasion::Deleting || tracker.is_deleting() {
         return GcDecision::Collected;
@@ -91,8 +91,8 @@ pub fn own<'a>(tracker: &'a Tracker, executors: &HashMap<ResourceKey, &str>) -> 
     tracker.entries.iter().filter(is_own).collect()
 }
 
-/// Of `entries`, which all still exist, those that may go now: with an order by dependency, only those on whose
-/// components no other depends. `depends` says which components each component needs.
+/// Returns the `entries` that can be deleted now. All of them still exist. If `depends` lists the dependencies of each
+/// component, an entry waits for the entries of the components that depend on its own.
 pub fn due<'a>(entries: &[&'a Entry], depends: Option<&HashMap<String, Vec<String>>>) -> Vec<&'a Entry> {
     let Some(depends) = depends else { return entries.to_vec() };
     let present: HashSet<&str> = entries.iter().map(|entry| entry.component.as_str()).collect();
@@ -116,7 +116,7 @@ pub fn surplus<'a>(revisions: &'a [String], limit: usize, in_use: &HashSet<&str>
     spare.into_iter().take(excess).collect()
 }
 
-/// Returns whether the user has asked to orphan the objects of a deleted Application.
+/// Returns whether the user has requested that the objects of a deleted Application be orphaned.
 ///
 /// Kubernetes removes its own finalizer as soon as it has removed the owner references of the revisions, which may be
 /// before the manager sees it. Revisions without an owner therefore count as the same request.

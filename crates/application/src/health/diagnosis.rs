@@ -8,8 +8,10 @@ use runtime::status::is_deleted;
 
 use super::rejection::{FAILED_CREATE, FAILED_MOUNT};
 use super::{Basis, is_observed, pods};
+use crate::api::metadata::Object;
 use crate::api::spec::{list, text};
 use crate::api::status;
+use crate::api::view::StatusView;
 use crate::dispatch::located;
 use crate::merge::normalize::is_core;
 use crate::tracker::Entry;
@@ -40,9 +42,10 @@ impl State {
     pub fn reported(application: &Value, service: &Value) -> State {
         let is_set = |key| service.get(key) == Some(&Value::Bool(true));
         let has_detail = |key| service.at(&["details", key]).is_some();
+        let status = StatusView::of(application);
         let is_rolling_out =
-            matches!(application.str_at(&["status", "status"]), Some("runningWorkflow" | "workflowSuspending"));
-        let has_outage = status::condition(application, "ClustersReachable").is_some();
+            matches!(status.phase, Some(status::AppPhase::RunningWorkflow | status::AppPhase::Suspending));
+        let has_outage = status.condition("ClustersReachable").is_some();
         match Basis::stored(service) {
             _ if has_detail(FAILURE) => State::Unhealthy,
             _ if has_detail(WAITING) || is_set("pending") => State::Progressing,
@@ -109,7 +112,7 @@ impl Diagnosis {
 /// The result has only the Pod's reason, because a user who can read an Application may be unable to read its Pods.
 pub(crate) fn diagnose(live: &Value, worst_pod: Option<&Diagnosis>) -> Diagnosis {
     if is_deleted(live) {
-        let message = match live.meta_list("finalizers").join(", ") {
+        let message = match live.finalizers().join(", ") {
             finalizers if finalizers.is_empty() => "is being deleted".to_owned(),
             finalizers => format!("is being deleted, and waits for the finalizers {finalizers}"),
         };
@@ -147,7 +150,7 @@ pub(crate) fn diagnose(live: &Value, worst_pod: Option<&Diagnosis>) -> Diagnosis
 /// Returns whether an object is a CronJob whose latest Job has ended without success.
 fn has_failed_run(live: &Value) -> bool {
     let time = |key| live.str_at(&["status", key]);
-    live.str_at(&["kind"]) == Some("CronJob")
+    live.kind() == "CronJob"
         && live.annotation(super::DISABLED) != Some("true")
         && super::resting_state(live).is_none()
         && list(live, &["status", "active"]).is_empty()
@@ -156,7 +159,7 @@ fn has_failed_run(live: &Value) -> bool {
 
 /// Returns the most specific condition that reports a failure of the current generation, with its meaning.
 fn failed_condition(live: &Value) -> Option<(&'static str, &Value)> {
-    let kind = live.str_at(&["kind"]).unwrap_or_default();
+    let kind = live.kind();
     let failures = [
         ("Failed", "True", if kind == "Job" { "the Job has failed" } else { "it has failed" }),
         ("ReplicaFailure", "True", REJECTED),
@@ -178,8 +181,8 @@ pub(crate) const JOB_FAILED: &str = "JobFailed";
 /// Returns whether an object is a Job that has stopped retrying.
 pub(crate) fn is_failed_job(live: &Value) -> bool {
     let is_failure = |condition: &Value| text(condition, "type") == "Failed" && text(condition, "status") == "True";
-    text(live, "apiVersion") == "batch/v1"
-        && text(live, "kind") == "Job"
+    live.api_version() == "batch/v1"
+        && live.kind() == "Job"
         && list(live, &["status", "conditions"]).iter().any(is_failure)
 }
 

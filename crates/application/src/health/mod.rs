@@ -1,4 +1,4 @@
-//! Whether an object does what it is there for.
+//! The health of live objects.
 
 pub(crate) mod diagnosis;
 pub mod observe;
@@ -9,12 +9,14 @@ pub(crate) mod survey;
 use object::Value;
 use runtime::status::{condition, is_deleted};
 
-/// What is known of an object's health.
+use crate::api::metadata::Object;
+
+/// The health of an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Health {
-    /// Whether it does what it is there for.
+    /// Whether it is healthy.
     pub healthy: bool,
-    /// What it says of itself; often empty.
+    /// Its status message, which is often empty.
     pub message: String,
 }
 
@@ -23,7 +25,7 @@ pub const UNKNOWN: &str = "Unknown: ";
 /// The prefix of the message of a component that could not be applied.
 const NOT_APPLIED: &str = "failed to apply: ";
 
-/// What the health of a service rests on.
+/// The evidence for the health of a service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Basis {
     /// Its live objects.
@@ -69,8 +71,8 @@ impl Health {
 
 const DISABLED: &str = "app.oam.dev/disable-health-check";
 
-/// The health of a live object by the rules of its kind: those of the built-in workloads, and for any other kind what
-/// `observedGeneration` and conditions such as `Ready` say. What says nothing is healthy.
+/// Returns the health of a live object. Built-in workloads have their own rules. Any other kind is assessed by its
+/// `observedGeneration` and by conditions such as `Ready`, and is healthy if it has neither.
 pub fn of(live: &Value) -> Health {
     of_declared(live, live)
 }
@@ -89,9 +91,9 @@ pub(crate) fn of_declared(manifest: &Value, live: &Value) -> Health {
     {
         return Health::when(true, state);
     }
-    let api_version = live.str_at(&["apiVersion"]).unwrap_or_default();
+    let api_version = live.api_version();
     let group = api_version.split_once('/').map_or("", |(group, _)| group);
-    match (group, live.str_at(&["kind"]).unwrap_or_default()) {
+    match (group, live.kind()) {
         ("apps", "Deployment") => workload(live, number(live, "spec", "replicas").unwrap_or(1)),
         ("apps", "StatefulSet") => workload(live, number(live, "spec", "replicas").unwrap_or(1)),
         ("apps", "ReplicaSet") => workload(live, number(live, "spec", "replicas").unwrap_or(1)),
@@ -112,7 +114,7 @@ pub(crate) fn of_declared(manifest: &Value, live: &Value) -> Health {
 /// Returns whether a new object can take time to become healthy: a workload, a load balancer or a custom resource.
 pub(crate) fn takes_time(manifest: &Value) -> bool {
     let group = manifest.str_at(&["apiVersion"]).and_then(|it| it.split_once('/')).map_or("", |(group, _)| group);
-    let takes_time = match (group, manifest.str_at(&["kind"]).unwrap_or_default()) {
+    let takes_time = match (group, manifest.kind()) {
         ("apps", _) | ("batch", "Job") | ("", "Pod") => true,
         ("", "Service") => manifest.str_at(&["spec", "type"]) == Some("LoadBalancer"),
         _ => group.contains('.') && !group.ends_with(".k8s.io"),
@@ -120,7 +122,7 @@ pub(crate) fn takes_time(manifest: &Value) -> bool {
     takes_time && manifest.annotation(DISABLED) != Some("true") && resting_state(manifest).is_none()
 }
 
-/// Returns the state of an object whose spec tells it not to make progress.
+/// Returns the state of an object that its spec pauses or suspends.
 fn resting_state(live: &Value) -> Option<&'static str> {
     let is_set = |field| live.at(&["spec", field]) == Some(&Value::Bool(true));
     let gates = live.at(&["spec", "schedulingGates"]).and_then(Value::as_array).unwrap_or_default();
@@ -151,7 +153,7 @@ fn is_observed(live: &Value) -> bool {
 fn workload(live: &Value, wanted: i64) -> Health {
     let count = |field| number(live, "status", field).unwrap_or_default();
     // Not all workloads count what is updated.
-    let updated = if live.str_at(&["kind"]) == Some("ReplicaSet") { wanted } else { count("updatedReplicas") };
+    let updated = if live.kind() == "ReplicaSet" { wanted } else { count("updatedReplicas") };
     let ready = count("readyReplicas");
     let observed = number(live, "status", "observedGeneration").is_some() && is_observed(live);
     let healthy = observed && ready == wanted && updated >= updates(live, wanted) && count("replicas") == wanted;
@@ -201,9 +203,9 @@ fn service(live: &Value) -> Health {
     Health::when(!is_balanced || has_address, if is_balanced && !has_address { "no address yet" } else { "" })
 }
 
-/// Conditions that say that all is well, most telling first.
+/// The conditions that report health, in order of precedence.
 const GOOD: [&str; 5] = ["Ready", "Available", "Healthy", "Established", "Succeeded"];
-/// Conditions that say that something is wrong.
+/// The conditions that report a failure.
 const BAD: [&str; 4] = ["Stalled", "Failed", "Degraded", "ReconcileError"];
 
 const UNOBSERVED: &str = "the latest generation has not been observed yet";

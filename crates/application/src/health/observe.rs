@@ -1,8 +1,9 @@
-//! How components are, as their live objects tell.
+//! Assesses the health of components from their live objects.
 
 use object::{Map, Value, map};
 
 use super::{Basis, Health};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::semantics::Semantics;
 use crate::api::spec::{Component, bare};
@@ -18,10 +19,10 @@ use runtime::status::is_deleted;
 
 pub use crate::render::Live;
 
-/// What became of a component in one place: how it is, and its live objects as far as they were looked at.
+/// The result of applying a component to one placement: its health, and the live objects that were read.
 pub type Brought = Result<(Service, Live), String>;
 
-/// How something is, with what a definition says beside that.
+/// A health assessment with the details that a definition adds.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Told {
     health: Health,
@@ -33,11 +34,11 @@ struct Told {
 pub struct TraitHealth {
     kind: String,
     told: Told,
-    /// It is brought when its component is healthy.
+    /// It is applied once its component is healthy.
     is_pending: bool,
 }
 
-/// What is known of one component in one place: an entry of `status.services`.
+/// The state of one component in one placement: an entry of `status.services`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Service {
     /// The component.
@@ -171,7 +172,7 @@ impl TraitHealth {
     }
 }
 
-/// What objects of a component are looked at for.
+/// The inputs for assessing the health of a component.
 pub struct Look<'a> {
     /// The component.
     pub component: &'a Component,
@@ -181,14 +182,14 @@ pub struct Look<'a> {
     pub definitions: &'a dyn Definitions,
     /// Where it is.
     pub placement: &'a Placement,
-    /// What templates see.
+    /// The context of templates.
     pub context: &'a Context,
-    /// Whether somebody wants the live objects, whatever their health.
+    /// Whether the caller needs the live objects, whatever their health.
     pub wants_output: bool,
 }
 
 impl Look<'_> {
-    /// What the live objects of a component say. `objects` are those that were rendered.
+    /// Assesses a component. `objects` are its rendered manifests.
     ///
     /// # Errors
     ///
@@ -197,7 +198,7 @@ impl Look<'_> {
         Ok(self.at_known(objects, &[], writer).await?)
     }
 
-    /// [`Look::at`], where some objects were read a moment ago: `are_live` says which.
+    /// Like [`Look::at`], where `are_live` marks the objects that have just been read.
     ///
     /// # Errors
     ///
@@ -335,7 +336,7 @@ impl Look<'_> {
 }
 
 /// Returns whether a component with this definition consists of literal objects. KubeVela considers those healthy once
-/// they exist, so a workflow may apply what they need only in a later step.
+/// they exist, so a workflow may apply their prerequisites only in a later step.
 pub(crate) fn is_plain(definition: Option<&Value>) -> bool {
     definition.is_none_or(|definition| definition.name() == "raw" && library::is_built_in(definition))
 }
@@ -349,12 +350,12 @@ pub(crate) fn is_awaited(component_type: &str, index: usize, object: &Value, sem
     }
 }
 
-/// The schematic of a definition, if it says anything of health.
+/// Returns the schematic of a definition, if it has health rules.
 fn judging(definition: Option<&Value>) -> Option<Schematic<'_>> {
     Schematic::of(definition?).ok().filter(Schematic::has_health)
 }
 
-/// What an object is to its component.
+/// The role of an object in its component.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Part<'a> {
     Workload,
@@ -373,9 +374,9 @@ impl<'a> Part<'a> {
     }
 }
 
-/// Kinds whose objects say nothing of their own health.
+/// Returns whether the kind of an object reports its own health.
 pub(super) fn has_status(object: &Value) -> bool {
-    let kind = object.str_at(&["kind"]).unwrap_or_default();
+    let kind = object.kind();
     !matches!(
         kind,
         "ConfigMap" | "Secret" | "ServiceAccount" | "Role" | "RoleBinding" | "ClusterRole" | "ClusterRoleBinding"

@@ -5,6 +5,7 @@ use object::Value;
 use runtime::status::is_deleted;
 
 use super::diagnosis::{Diagnosis, State};
+use crate::api::metadata::Object;
 use crate::api::spec::{list, text};
 
 /// The most Pods that are read for one workload.
@@ -53,7 +54,7 @@ pub(crate) fn belongs_to(pod: &Value, workload: &Value) -> bool {
             Some("ReplicaSet" | "StatefulSet" | "DaemonSet" | "Job") => "",
             _ => "ReplicaSet",
         };
-        text(owner, "uid") == workload.meta_str("uid") || is_named_after && text(owner, "kind") == intermediate
+        text(owner, "uid") == workload.uid() || is_named_after && text(owner, "kind") == intermediate
     })
 }
 

@@ -6,6 +6,7 @@ use object::Value;
 
 use super::diagnosis::{Diagnosis, State};
 use super::{number, pods};
+use crate::api::metadata::Object;
 use crate::api::spec::text;
 
 pub(crate) const FAILED_MOUNT: &str = "FailedMount";
@@ -31,11 +32,11 @@ pub(crate) fn lacks_pods(workload: &Value, own: &[Value]) -> bool {
 pub(crate) async fn or_worst_pod(client: &Client, workload: &Value, own: &[Value]) -> Option<Diagnosis> {
     if lacks_pods(workload, own) {
         let event = latest(client, workload, FAILED_CREATE).await?;
-        let is_current = own.iter().all(|pod| pod.meta_str("creationTimestamp") <= last_seen(&event));
+        let is_current = own.iter().all(|pod| pod.creation_timestamp() <= last_seen(&event));
         return is_current.then(|| Diagnosis::new(State::Unhealthy, FAILED_CREATE, text(&event, "message")));
     }
     let worst = pods::worst(own)?;
-    let oldest = own.iter().filter(|pod| awaits_volumes(pod)).min_by_key(|pod| pod.meta_str("creationTimestamp"));
+    let oldest = own.iter().filter(|pod| awaits_volumes(pod)).min_by_key(|pod| pod.creation_timestamp());
     if let Some(pod) = oldest.filter(|_| worst.state != State::Unhealthy)
         && latest(client, pod, FAILED_MOUNT).await.is_some()
     {
@@ -52,7 +53,7 @@ fn awaits_volumes(pod: &Value) -> bool {
 
 /// Returns the latest Event of an object with a reason, if the client may list Events.
 async fn latest(client: &Client, object: &Value, reason: &str) -> Option<Value> {
-    let field_selector = format!("involvedObject.uid={},reason={reason}", object.meta_str("uid"));
+    let field_selector = format!("involvedObject.uid={},reason={reason}", object.uid());
     let params = ListParams { field_selector, ..ListParams::default() };
     let events = client.api(&EVENTS).list(object.namespace(), &params).await.ok()?.items;
     events.into_iter().max_by(|a, b| last_seen(a).cmp(last_seen(b)))
@@ -61,5 +62,5 @@ async fn latest(client: &Client, object: &Value, reason: &str) -> Option<Value> 
 /// Returns the time of an Event's last occurrence.
 pub(crate) fn last_seen(event: &Value) -> &str {
     let last = event.str_at(&["series", "lastObservedTime"]).or(event.str_at(&["lastTimestamp"]));
-    last.unwrap_or(event.meta_str("creationTimestamp"))
+    last.unwrap_or(event.creation_timestamp())
 }

@@ -14,6 +14,7 @@ use super::diagnosis::{
 };
 use super::observe::has_status;
 use super::{Basis, pods, rejection};
+use crate::api::metadata::Object;
 use crate::api::spec::{list, text};
 use crate::api::status::Status;
 use crate::dispatch::write::Writer;
@@ -43,7 +44,7 @@ pub(crate) struct Unready<'a> {
 
 /// Returns the unready workloads, and the other unready objects of unhealthy services.
 pub(crate) async fn unready<'a>(dispatcher: &'a Dispatcher<'_>, status: &Status) -> Vec<Unready<'a>> {
-    let services = status.fields.get("services").and_then(Value::as_array).unwrap_or_default();
+    let services = status.services();
     let unhealthy: Vec<&Value> = services.iter().filter(|service| !is_healthy(service)).collect();
     let (writer, mut reads) = (dispatcher.writer, Vec::new());
     for entry in dispatcher.kept().into_values() {
@@ -138,9 +139,9 @@ async fn list_pods(writer: Writer<'_>, entry: &Entry, workload: &Value) -> Optio
 
 fn unsettled_since(workload: &Value, pods: &[Value]) -> Option<Timestamp> {
     let active = pods.iter().filter(|pod| !matches!(pod.str_at(&["status", "phase"]), Some("Succeeded" | "Failed")));
-    let mut times: Vec<&str> = active.map(|pod| pod.meta_str("creationTimestamp")).collect();
+    let mut times: Vec<&str> = active.map(|pod| pod.creation_timestamp()).collect();
     if rejection::lacks_pods(workload, pods) {
-        times.push(workload.meta_str("creationTimestamp"));
+        times.push(workload.creation_timestamp());
         times.extend(list(workload, &["metadata", "managedFields"]).iter().filter_map(|it| it.str_at(&["time"])));
     }
     times.into_iter().filter_map(|time| time.parse().ok()).max()

@@ -30,23 +30,37 @@ pub(super) struct Chart {
     pub unterminated_values: Vec<String>,
 }
 
+/// The reason why a download is not a chart.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Error {
+    #[error(transparent)]
+    Gzip(#[from] std::io::Error),
+    #[error("it is too large")]
+    TooLarge,
+    #[error("it is damaged, or uses unsupported features of tar")]
+    Tar,
+    #[error("{0}")]
+    Metadata(String),
+    #[error("it has no Chart.yaml with a name")]
+    Unnamed,
+}
+
 impl Chart {
-    pub fn read(archive: Vec<u8>) -> Result<Self, String> {
+    pub fn read(archive: Vec<u8>) -> Result<Self, Error> {
         let mut chart = Chart { digest: sha256(&archive), ..Chart::default() };
-        let inspected = chart.inspect(&archive, 0, &mut { MAX_UNPACKED });
-        inspected.map_err(|reason| format!("the download is not a valid chart archive: {reason}"))?;
+        chart.inspect(&archive, 0, &mut { MAX_UNPACKED })?;
         if chart.name.is_empty() {
-            return Err("the download is not a valid chart archive: it has no Chart.yaml with a name".to_owned());
+            return Err(Error::Unnamed);
         }
         Ok(Chart { archive, ..chart })
     }
 
-    fn inspect(&mut self, archive: &[u8], depth: usize, budget: &mut usize) -> Result<(), String> {
+    fn inspect(&mut self, archive: &[u8], depth: usize, budget: &mut usize) -> Result<(), Error> {
         let mut tar = Vec::new();
         let unpacked = MultiGzDecoder::new(archive).take(*budget as u64 + 1).read_to_end(&mut tar);
-        let size = unpacked.map_err(|error| error.to_string())?;
-        *budget = budget.checked_sub(size).filter(|_| depth <= MAX_DEPTH).ok_or("it is too large")?;
-        for (name, content) in files(&tar).ok_or("it is damaged, or uses unsupported features of tar")? {
+        let size = unpacked?;
+        *budget = budget.checked_sub(size).filter(|_| depth <= MAX_DEPTH).ok_or(Error::TooLarge)?;
+        for (name, content) in files(&tar).ok_or(Error::Tar)? {
             let content = content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(content);
             let path = name.split_once('/').map_or("", |(_, path)| path);
             if name.contains("values.schema.json") {
@@ -55,7 +69,7 @@ impl Chart {
             } else if name.contains("charts") && content.starts_with(&[0x1f, 0x8b]) && name.contains(".tgz") {
                 self.inspect(content, depth + 1, budget)?;
             } else if depth == 0 && path == "Chart.yaml" && is_parsable(content) {
-                let metadata = object::yaml::parse(content)?;
+                let metadata = object::yaml::parse(content).map_err(Error::Metadata)?;
                 (self.name, self.version) = (text(&metadata, "name"), text(&metadata, "version"));
             } else if depth == 0 && path.starts_with("templates/") {
                 self.templates.insert(path.to_owned(), sha256(content));
@@ -207,7 +221,7 @@ pub(super) mod tests {
         let sized = pack(&[METADATA, ("pax", b'x', b"10 size=1\n")]);
         let short = pack(&[METADATA, ("pax", b'x', b"1 path=a\n")]);
         for archive in [b"<html>".to_vec(), pack(&[]), sized, short] {
-            assert!(Chart::read(archive).err().unwrap().contains("not a valid chart archive"));
+            assert!(Chart::read(archive).is_err());
         }
     }
 }

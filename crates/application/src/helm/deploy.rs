@@ -23,6 +23,7 @@ use super::settings::{self, Settings};
 use super::tracked::{Release, Target};
 use super::versions::{Deployed, Failure};
 use super::{auth, download, input, sha256, short_digest, values};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::spec::list;
 use crate::dispatch::Dispatcher;
@@ -466,7 +467,7 @@ impl Step<'_, '_, '_> {
     }
 
     fn is_stale(&self, pending: &Record) -> bool {
-        let created = pending.secret.meta_str("creationTimestamp").parse::<Timestamp>();
+        let created = pending.secret.creation_timestamp().parse::<Timestamp>();
         created.is_ok_and(|created| {
             clock::now().duration_since(created).as_secs_f64() > self.settings.timeout.as_secs_f64()
         })

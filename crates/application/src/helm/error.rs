@@ -1,6 +1,6 @@
 //! The errors of Helm releases.
 
-use super::download;
+use super::{auth, download, request};
 use crate::dispatch;
 
 pub(super) type Result<T, E = Error> = std::result::Result<T, E>;
@@ -14,6 +14,10 @@ pub(crate) enum Error {
     Dispatch(#[from] dispatch::Error),
     #[error(transparent)]
     Download(#[from] download::Error),
+    #[error(transparent)]
+    Arguments(#[from] request::Error),
+    #[error("auth secret \"{secret}\" {fault}")]
+    Credentials { secret: String, fault: auth::Fault },
     #[error("failed to run helm: {0}")]
     Process(#[from] std::io::Error),
     #[error("waiting for other Helm operations to finish")]

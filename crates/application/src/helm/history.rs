@@ -10,6 +10,7 @@ use object::{Value, map};
 use super::plan::DESCRIPTION;
 use super::record::Record;
 use super::tracked::Target;
+use crate::api::metadata::Object;
 use crate::tracker::Trackers;
 
 /// Returns the cluster, the namespace and the name of each release.
@@ -29,7 +30,7 @@ pub(crate) async fn revisions(client: &Client, namespace: &str, release: &str) -
 
 fn describe(secret: Value) -> Value {
     let number: i64 = secret.label("version").and_then(|it| it.parse().ok()).unwrap_or_default();
-    let created = secret.meta_str("creationTimestamp").to_owned();
+    let created = secret.creation_timestamp().to_owned();
     let record = Record::read(secret);
     let chart = |key| record.as_ref().map_or("", |it| it.chart(key));
     map! {

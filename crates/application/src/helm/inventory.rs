@@ -17,6 +17,7 @@ use super::error::Result;
 use super::plan::History;
 use super::record::{Record, parse_name, secret_name};
 use super::tracked::Target;
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::dispatch::record::{Slot, update};
 use crate::dispatch::write::Writer;
@@ -59,7 +60,7 @@ fn is_transient(hook: &Value) -> bool {
 
 /// Returns whether Helm waits for a hook to complete.
 pub(super) fn is_run(hook: &Value) -> bool {
-    matches!(hook.str_at(&["kind"]), Some("Job" | "Pod"))
+    matches!(hook.kind(), "Job" | "Pod")
 }
 
 impl Inventory<'_, '_, '_> {
@@ -293,7 +294,7 @@ impl Inventory<'_, '_, '_> {
     async fn label(&self, live: &Value, dry_run: bool) -> Result<()> {
         let (id, mut patch) = (self.entry(live)?.identity, Value::from(Map::new()));
         self.mark(&mut patch);
-        patch.set_at(&["metadata", "uid"], live.meta_str("uid").into());
+        patch.set_at(&["metadata", "uid"], live.uid().into());
         let params = PatchParams { field_manager: names::MANAGER.into(), dry_run, ..PatchParams::default() };
         let patched = self.cluster()?.patch(&id, &Patch::Merge(patch), &params).await;
         Ok(patched.map(drop).map_err(|error| dispatch::Error::request(&id, error))?)
@@ -302,7 +303,7 @@ impl Inventory<'_, '_, '_> {
     /// Deletes exactly the object that was read.
     pub async fn delete(&self, live: &Value, clearance: Clearance) -> Result<()> {
         let (cluster, id) = (self.cluster()?, self.entry(live)?.identity);
-        removal::delete(&*cluster, &id, live.meta_str("uid"), clearance, DeleteParams::background()).await?;
+        removal::delete(&*cluster, &id, live.uid(), clearance, DeleteParams::background()).await?;
         Ok(())
     }
 

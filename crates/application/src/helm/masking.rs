@@ -11,6 +11,7 @@ use object::{Value, json};
 
 use super::record::Record;
 use super::tracked::{Release, Target};
+use crate::api::metadata::Object;
 use crate::api::spec::list;
 use crate::multicluster::Fleet;
 use crate::tracker::Tracker;
@@ -39,7 +40,7 @@ impl ValuesMask {
     /// Visits a whole spec, because overrides and steps also have properties.
     fn note_spec(&mut self, part: &Value) {
         let sources = list(part, &["properties", "valuesFrom"]);
-        self.is_needed |= sources.iter().any(|source| source.str_at(&["kind"]) == Some("Secret"));
+        self.is_needed |= sources.iter().any(|source| source.kind() == "Secret");
         self.declared.extend(part.at(&["properties", "values"]).cloned());
         match part {
             Value::Object(fields) => fields.values().for_each(|field| self.note_spec(field)),

@@ -24,8 +24,10 @@ use super::settings::{self, Settings};
 use super::tracked::{Release, Target};
 use super::versions::Deployed;
 use super::{deploy, download, input, inventory, is_parsable, process, sha256, values};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::spec::{list, text};
+use crate::api::view::SpecView;
 use crate::merge::three_way::owner_of;
 use crate::multicluster::Fleet;
 use crate::policy::Policies;
@@ -269,7 +271,7 @@ impl Previewer<'_> {
             }
             file
         };
-        self.files.iter().filter(|file| file.str_at(&["apiVersion"]) == Some("v1")).map(stored).collect()
+        self.files.iter().filter(|file| file.api_version() == "v1").map(stored).collect()
     }
 
     async fn values(&self, request: &Request, context: &Context, redactor: &mut Redactor) -> Result<Value> {
@@ -299,8 +301,8 @@ impl Previewer<'_> {
             return auth::of(secret, request);
         }
         let succeeded = self.installation.iter().flat_map(|it| it.succeeded);
-        let components = succeeded.flat_map(|application| list(application, &["spec", "components"]));
-        let mut known = components.filter_map(|it| Request::parse(it.get("properties")?, "a", &context.namespace).ok());
+        let components = succeeded.flat_map(|application| SpecView::of(application).components.iter());
+        let mut known = components.filter_map(|it| Request::parse(it.properties, "a", &context.namespace).ok());
         let is_known = known.any(|it| it.auth == request.auth && server(&it.location) == server(&request.location));
         match self.hub()?.filter(|_| is_known) {
             Some(hub) => auth::load(&hub, request, &context.app_namespace).await,

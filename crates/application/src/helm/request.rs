@@ -26,7 +26,26 @@ pub(super) struct Request {
     pub warnings: Vec<String>,
 }
 
-/// Where a chart is.
+/// The reason why the arguments are invalid.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("{path}: Required value")]
+    Required { path: String },
+    #[error("{path} must be {expected}")]
+    WrongType { path: String, expected: &'static str },
+    #[error("{path}: Invalid value: {name:?}: {fault}")]
+    InvalidName { path: String, name: String, fault: String },
+    #[error("release.name: {0:?} must be a DNS name of at most {MAX_RELEASE_NAME} characters")]
+    ReleaseName(String),
+    #[error("options.{option} is not supported; use {alternative}")]
+    Unsupported { option: &'static str, alternative: &'static str },
+    #[error("chart.repoURL is required unless chart.source is a URL")]
+    NoRepository,
+    #[error("chart.repoURL must start with https://, http:// or oci://")]
+    Scheme,
+}
+
+/// The location of a chart.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Location {
     /// The URL of an archive.
@@ -54,12 +73,12 @@ pub(super) struct Options {
 
 impl Request {
     /// Parses the arguments of a call. The release has `name` and `namespace` unless they specify others.
-    pub fn parse(arguments: &Value, name: &str, namespace: &str) -> Result<Self, String> {
+    pub fn parse(arguments: &Value, name: &str, namespace: &str) -> Result<Self, Error> {
         let root = Fields { value: arguments, path: String::new() };
         let (chart, release, options) = (root.object("chart")?, root.object("release")?, root.object("options")?);
         let name = release.name("name", names::dns1123_subdomain)?.unwrap_or(name).to_owned();
         if name.len() > MAX_RELEASE_NAME || !names::dns1123_subdomain(&name).is_empty() {
-            return Err(format!("release.name: {name:?} must be a DNS name of at most {MAX_RELEASE_NAME} characters"));
+            return Err(Error::ReleaseName(name));
         }
         let namespace = release.name("namespace", names::dns1123_label)?.unwrap_or(namespace).to_owned();
         let secret = chart.object("auth")?.object("secretRef")?;
@@ -82,14 +101,15 @@ impl Request {
 }
 
 impl Options {
-    fn parse(options: &Fields<'_>) -> Result<Self, String> {
+    fn parse(options: &Fields<'_>) -> Result<Self, Error> {
         if options.flag("recreatePods", false)? {
-            return Err(
-                "options.recreatePods is not supported; use a checksum annotation in the Pod template".to_owned()
-            );
+            return Err(Error::Unsupported {
+                option: "recreatePods",
+                alternative: "a checksum annotation in the Pod template",
+            });
         }
         if !options.object("postRender")?.value.is_null() {
-            return Err("options.postRender is not supported; use a trait with patchOutputs".to_owned());
+            return Err(Error::Unsupported { option: "postRender", alternative: "a trait with patchOutputs" });
         }
         let count = |value: &Value| u32::try_from(value.as_int()?).ok();
         let duration = |value: &Value| object::duration::go(value.as_str()?).ok().filter(|time| !time.is_zero());
@@ -107,8 +127,8 @@ impl Options {
     }
 }
 
-fn location(chart: &Fields<'_>) -> Result<Location, String> {
-    let source = chart.text("source")?.ok_or("chart.source: Required value")?;
+fn location(chart: &Fields<'_>) -> Result<Location, Error> {
+    let source = chart.text("source")?.ok_or_else(|| Error::Required { path: "chart.source".to_owned() })?;
     let is_url = |text: &str| text.starts_with("http://") || text.starts_with("https://");
     if let Some(reference) = source.strip_prefix("oci://") {
         return Ok(Location::Registry(reference.to_owned()));
@@ -116,18 +136,18 @@ fn location(chart: &Fields<'_>) -> Result<Location, String> {
     if is_url(source) {
         return Ok(Location::Archive(source.to_owned()));
     }
-    let url = chart.text("repoURL")?.ok_or("chart.repoURL is required unless chart.source is a URL")?;
+    let url = chart.text("repoURL")?.ok_or(Error::NoRepository)?;
     match url.trim_end_matches('/') {
         url if is_url(url) => Ok(Location::Repository { url: url.to_owned(), chart: source.to_owned() }),
         url => match url.strip_prefix("oci://") {
             Some(prefix) => Ok(Location::Registry(format!("{prefix}/{source}"))),
-            None => Err("chart.repoURL must start with https://, http:// or oci://".to_owned()),
+            None => Err(Error::Scheme),
         },
     }
 }
 
-fn source(fields: &Fields<'_>, namespace: &str) -> Result<Source, String> {
-    let required = |key: &str| format!("{}{key}: Required value", fields.path);
+fn source(fields: &Fields<'_>, namespace: &str) -> Result<Source, Error> {
+    let required = |key: &str| Error::Required { path: fields.path_of(key) };
     let is_secret =
         |kind: &Value| kind.as_str().filter(|it| ["Secret", "ConfigMap"].contains(it)).map(|it| it == "Secret");
     Ok(Source {
@@ -139,7 +159,7 @@ fn source(fields: &Fields<'_>, namespace: &str) -> Result<Source, String> {
     })
 }
 
-fn warnings(root: &Fields<'_>) -> Result<Vec<String>, String> {
+fn warnings(root: &Fields<'_>) -> Result<Vec<String>, Error> {
     let (chart, options) = (root.object("chart")?, root.object("options")?);
     let auth = chart.object("auth")?;
     let mut all = [
@@ -169,34 +189,45 @@ struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    fn get<T>(&self, key: &str, expected: &str, read: impl Fn(&'a Value) -> Option<T>) -> Result<Option<T>, String> {
-        let value = self.value.get(key).filter(|value| !value.is_null());
-        value.map(|value| read(value).ok_or_else(|| format!("{}{key} must be {expected}", self.path))).transpose()
+    fn path_of(&self, key: &str) -> String {
+        format!("{}{key}", self.path)
     }
 
-    fn object(&self, key: &str) -> Result<Fields<'a>, String> {
+    fn get<T>(
+        &self,
+        key: &str,
+        expected: &'static str,
+        read: impl Fn(&'a Value) -> Option<T>,
+    ) -> Result<Option<T>, Error> {
+        let value = self.value.get(key).filter(|value| !value.is_null());
+        value.map(|value| read(value).ok_or_else(|| Error::WrongType { path: self.path_of(key), expected })).transpose()
+    }
+
+    fn object(&self, key: &str) -> Result<Fields<'a>, Error> {
         let value = self.get(key, "an object", |value| value.as_object().map(|_| value))?;
         Ok(Fields { value: value.unwrap_or(&Value::Null), path: format!("{}{key}.", self.path) })
     }
 
-    fn list(&self, key: &str) -> Result<Vec<Fields<'a>>, String> {
+    fn list(&self, key: &str) -> Result<Vec<Fields<'a>>, Error> {
         let items = self.get(key, "a list", Value::as_array)?.unwrap_or_default().iter().enumerate();
         Ok(items.map(|(index, value)| Fields { value, path: format!("{}{key}[{index}].", self.path) }).collect())
     }
 
-    fn text(&self, key: &str) -> Result<Option<&'a str>, String> {
+    fn text(&self, key: &str) -> Result<Option<&'a str>, Error> {
         Ok(self.get(key, "a string", Value::as_str)?.filter(|text| !text.is_empty()))
     }
 
-    fn name(&self, key: &str, check: names::NameCheck) -> Result<Option<&'a str>, String> {
+    fn name(&self, key: &str, check: names::NameCheck) -> Result<Option<&'a str>, Error> {
         let name = self.text(key)?;
         match name.and_then(|name| check(name).pop()) {
-            Some(fault) => Err(format!("{}{key}: Invalid value: {:?}: {fault}", self.path, name.unwrap_or_default())),
+            Some(fault) => {
+                Err(Error::InvalidName { path: self.path_of(key), name: name.unwrap_or_default().to_owned(), fault })
+            }
             None => Ok(name),
         }
     }
 
-    fn flag(&self, key: &str, default: bool) -> Result<bool, String> {
+    fn flag(&self, key: &str, default: bool) -> Result<bool, Error> {
         Ok(self.get(key, "true or false", Value::as_bool)?.unwrap_or(default))
     }
 
@@ -213,7 +244,7 @@ pub(super) mod tests {
     use super::*;
     use crate::helm::yaml;
 
-    pub fn parse(rest: &str) -> Result<Request, String> {
+    pub fn parse(rest: &str) -> Result<Request, Error> {
         Request::parse(&yaml(&format!("{{chart: {{source: a, repoURL: 'https://r/'}}, {rest}}}")), "web", "team")
     }
 
@@ -238,10 +269,12 @@ pub(super) mod tests {
             ("valuesFrom: [{kind: Pod, name: a}]", "valuesFrom[0].kind must be"),
             ("values: [1]", "values must be an object"),
         ] {
-            let error = parse(rest).unwrap_err();
+            let error = parse(rest).unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");
         }
-        assert!(Request::parse(&yaml("chart: {source: /etc/chart}"), "a", "b").unwrap_err().contains("repoURL"));
+        assert!(
+            Request::parse(&yaml("chart: {source: /etc/chart}"), "a", "b").unwrap_err().to_string().contains("repoURL")
+        );
     }
 
     #[test]

@@ -12,6 +12,7 @@ use super::values::Source;
 use crate::api::confinement::is_confined;
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
 use crate::api::spec::list;
+use crate::api::view::SpecView;
 use crate::merge::three_way::owner_of;
 
 /// A key of a ConfigMap or Secret that an Application reads Helm values from.
@@ -71,7 +72,7 @@ pub(super) fn declared_sources(application: &Value) -> Vec<(Source, String)> {
 
 /// Returns the properties of each component, and the namespace that its release would have.
 fn releases(application: &Value) -> impl Iterator<Item = (&Value, &str)> {
-    let all = list(application, &["spec", "components"]).iter().filter_map(|component| component.get("properties"));
+    let all = SpecView::of(application).components.iter().map(|component| component.properties);
     all.map(|properties| (properties, properties.str_at(&["release", "namespace"]).unwrap_or(application.namespace())))
 }
 

@@ -111,7 +111,7 @@ async fn uninstall(target: Target, deletable: HashSet<ResourceKey>, dispatcher: 
         Ok(false)
     };
     if let Err(reason) = writer.fleet.admit(&target.cluster, writer.actor) {
-        return skip(reason);
+        return skip(reason.to_string());
     }
     let memory = &writer.fleet.releases;
     memory.set_change(writer.owner, &target, None);

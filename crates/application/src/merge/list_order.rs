@@ -1,9 +1,9 @@
-//! The order of lists after a patch: what was there stays where it was, and what is new comes after it. A strategic merge
-//! alone puts what is new first, and with it, for example, a sidecar before the container that it is for.
+//! The order of lists after a patch: existing items keep their positions, and new ones follow them. A strategic merge
+//! alone puts new items first, which would place a sidecar before the main container.
 
 use object::Value;
 
-/// Fields by which items of lists are told apart, most telling first.
+/// The fields that identify the items of a list, in order of precedence.
 const KEYS: [&str; 8] = ["name", "mountPath", "devicePath", "containerPort", "port", "ip", "key", "uid"];
 
 /// Puts lists of objects in `after` into the order that they have in `before`.

@@ -4,6 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use object::Value;
 
+use crate::api::metadata::Object;
 use crate::api::{field, names};
 
 /// Metadata that is written while applying and is not part of the desired state.
@@ -26,7 +27,7 @@ pub(crate) fn built_in(object: &Value) -> Option<&'static kinds::Version> {
 
 /// Returns whether an object has the given kind of the core group.
 pub(crate) fn is_core(object: &Value, kind: &str) -> bool {
-    object.str_at(&["apiVersion"]) == Some("v1") && object.str_at(&["kind"]) == Some(kind)
+    object.api_version() == "v1" && object.str_at(&["kind"]) == Some(kind)
 }
 
 /// Returns a manifest without the fields that clients cannot set, and with `stringData` folded into `data`.

@@ -5,12 +5,13 @@ use std::borrow::Cow;
 use object::Value;
 
 use super::normalize::{self, is_core};
+use crate::api::metadata::Object;
 use crate::api::names;
 
 /// Replaces the placeholders in an object of a Helm release with their live values.
 pub(crate) fn fill(wanted: &mut Cow<'_, Value>, live: Option<&Value>) {
     let Some(live) = live.filter(|_| wanted.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER)) else { return };
-    match wanted.str_at(&["kind"]).unwrap_or_default() {
+    match wanted.kind() {
         // Helm's remedy for a removed API is to edit the stored manifest, and a manual operation supersedes a revision.
         "Secret" if is_intact_revision(live) => {
             for path in [&["data", "release"][..], &["metadata", "labels", "status"]] {

@@ -1,4 +1,5 @@
-//! Client-side three-way apply: what was applied last, what is declared now, and what lives make the patch.
+//! Client-side three-way apply. The patch is derived from the last applied manifest, the desired state and the live
+//! state.
 
 use client::Patch;
 use kinds::{Definition, PatchSchema};
@@ -8,11 +9,12 @@ use patch::strategic::{Error as StrategicError, Member, Schema, Shape};
 use super::foreign::{self, Owners};
 use super::normalize::{self, BOOKKEEPING, is_core};
 use super::{last_applied, list_order, repeated};
+use crate::api::metadata::Object;
 use crate::api::{field, names};
 
 const KUBECTL_LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
-/// What brings a live object to what is declared.
+/// The write that brings a live object to its desired state.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Change {
     /// It is made.
@@ -36,11 +38,11 @@ pub struct Strategy {
     pub recreate_fields: Vec<String>,
 }
 
-/// What brings `live` to `desired`.
+/// Returns the write that brings `live` to the `desired` state.
 ///
-/// Fields that others set and that never were applied stay; what was applied and is no longer declared goes, keys of
-/// ConfigMaps and Secrets too. An object that is as declared causes no request. `declared` is recorded as what was applied:
-/// mostly `desired` itself, but not where that has values of the live object in it.
+/// Fields that other clients have set are retained. Fields that were applied and are no longer declared are removed,
+/// including the keys of ConfigMaps and Secrets. An unchanged object causes no request. `declared` is recorded as the
+/// last applied manifest. It equals `desired`, unless that contains values of the live object.
 ///
 /// # Errors
 ///
@@ -74,7 +76,7 @@ pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy:
                 None => drop(modified.remove_at(path)),
             }
         }
-        modified.set_at(&["metadata", "resourceVersion"], live.meta_str("resourceVersion").into());
+        modified.set_at(&["metadata", "resourceVersion"], live.resource_version().into());
         return Ok(Change::Replace(modified));
     }
     if before == after {
@@ -82,7 +84,7 @@ pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy:
     }
     if patch.annotation(names::SHARED_BY).is_some() || owner_of(live) != owner_of(desired) {
         // Another Application may be joining or adopting the object at the same time.
-        patch.set_at(&["metadata", "resourceVersion"], live.meta_str("resourceVersion").into());
+        patch.set_at(&["metadata", "resourceVersion"], live.resource_version().into());
     }
     if definition(desired).is_some() {
         return Ok(Change::Patch(Patch::Strategic(patch)));
@@ -94,10 +96,10 @@ pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy:
 }
 
 /// Returns the three-way patch from `live` to `modified`, and the result of applying it.
-pub(crate) fn merge(live: &Value, modified: &Value) -> Result<(Value, Value), String> {
+pub(crate) fn merge(live: &Value, modified: &Value) -> Result<(Value, Value), MergeError> {
     let definition = definition(modified);
     let (Some(mut modified), Some(current)) = (modified.as_object().cloned(), live.as_object()) else {
-        return Err("the manifest must be an object".to_owned());
+        return Err(MergeError::Manifest);
     };
     let mut original = original(live).unwrap_or_default();
     repeated::preserve(&mut original, &mut modified, current);
@@ -106,22 +108,20 @@ pub(crate) fn merge(live: &Value, modified: &Value) -> Result<(Value, Value), St
         let patch = Value::Object(patch::merge::three_way(&original, &modified, current));
         return Ok((patch.clone(), patch::merge::apply(live.clone(), patch)));
     };
-    let patch = patch::strategic::three_way(&original, &modified, current, &schema, true).map_err(|e| e.message)?;
-    let merged = patch::strategic::apply(current.clone(), patch.clone(), &schema).map_err(|e| e.message)?;
+    let patch = patch::strategic::three_way(&original, &modified, current, &schema, true)?;
+    let merged = patch::strategic::apply(current.clone(), patch.clone(), &schema)?;
     Ok((patch.into(), merged.into()))
 }
 
-/// What is recorded of what is applied; `None` if the object asks for nothing to be recorded. Of ConfigMaps and Secrets
-/// only the keys are recorded: they tell what to take away, and nothing secret.
+/// Returns the last applied manifest to record, or `None` if the object disables that. For ConfigMaps and Secrets, only
+/// the keys are recorded. They are enough to remove a key later, and reveal no value.
 fn recorded(desired: &Value) -> Option<Value> {
     if matches!(desired.annotation(names::LAST_APPLIED), Some("-" | "skip")) {
         return None;
     }
     let mut recorded = desired.clone();
     recorded.remove_at(&["metadata", "annotations", names::LAST_APPLIED]);
-    if desired.str_at(&["apiVersion"]) == Some("v1")
-        && matches!(desired.str_at(&["kind"]), Some("ConfigMap" | "Secret"))
-    {
+    if desired.api_version() == "v1" && matches!(desired.kind(), "ConfigMap" | "Secret") {
         for field in ["data", "binaryData", "stringData"] {
             if let Some(data) = recorded.get_mut(field).and_then(Value::as_object_mut) {
                 data.values_mut().for_each(|value| *value = "".into());
@@ -133,7 +133,8 @@ fn recorded(desired: &Value) -> Option<Value> {
 
 /// Returns the last applied manifest of a live object.
 ///
-/// Adopting an object also adopts what `kubectl apply` declared, except for the keys of ConfigMaps and Secrets.
+/// Returns the last applied manifest. Adopting an object also adopts the fields that `kubectl apply` declared, except
+/// for the keys of ConfigMaps and Secrets.
 fn original(live: &Value) -> Option<Map> {
     let is_adopted = owner_of(live).is_none() && !is_core(live, "ConfigMap") && !is_core(live, "Secret");
     let text = live.annotation(names::LAST_APPLIED).or(live.annotation(KUBECTL_LAST_APPLIED).filter(|_| is_adopted))?;
@@ -181,45 +182,68 @@ impl Schema for Type {
 /// # Errors
 ///
 /// If the patch does not fit the object's kind.
-pub(crate) fn patched(object: Value, patch: Value) -> Result<Value, String> {
+pub(crate) fn patched(object: Value, patch: Value) -> Result<Value, MergeError> {
     let Some(definition) = definition(&object) else { return Ok(patch::merge::apply(object, patch)) };
     let (Value::Object(object), Value::Object(patch)) = (object, patch) else {
-        return Err("both the manifest and the patch must be objects".to_owned());
+        return Err(MergeError::Operands);
     };
     let before = Value::Object(object.clone());
-    let merged = patch::strategic::apply(object, patch, &Type::of(definition)).map_err(|error| error.message)?;
+    let merged = patch::strategic::apply(object, patch, &Type::of(definition))?;
     let mut merged = Value::Object(merged);
     list_order::keep(&before, &mut merged);
     Ok(merged)
 }
 
-/// Who may write a live object.
+/// The reason why a manifest cannot be merged or patched.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum MergeError {
+    #[error("the manifest must be an object")]
+    Manifest,
+    #[error("both the manifest and the patch must be objects")]
+    Operands,
+    #[error("{}", .0.message)]
+    Strategic(#[from] patch::strategic::Error),
+}
+
+impl From<MergeError> for String {
+    fn from(error: MergeError) -> Self {
+        error.to_string()
+    }
+}
+
+impl From<MergeError> for crate::api::error::Error {
+    fn from(error: MergeError) -> Self {
+        Self::permanent(error)
+    }
+}
+
+/// The permissions that resource policies grant for a live object.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rights {
-    /// An object that belongs to nobody may be adopted.
+    /// An object without an owner may be adopted.
     pub take_over: bool,
-    /// Several applications may share the object.
+    /// Several Applications may share the object.
     pub shared: bool,
-    /// The object is only looked at.
+    /// The object is only read.
     pub read_only: bool,
 }
 
-/// What an application may do with an object.
+/// The access that an Application has to an object.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Access {
     /// Write it; with this annotation of those who share it, if any.
     Write(Option<String>),
     /// Only put the annotation of those who share it right.
     Join(String),
-    /// Nothing: it is only looked at.
+    /// The object is only read.
     Look,
 }
 
-/// Whether the application `owner` (`NAMESPACE/NAME`) may write `live`, which `described` names as errors do.
+/// Returns the access of the Application `owner` (`NAMESPACE/NAME`) to `live`. `described` names the object in errors.
 ///
 /// # Errors
 ///
-/// If the object is somebody else's; in the words of the original.
+/// If the object has another owner. The message has KubeVela's wording.
 pub fn access(live: Option<&Value>, owner: &str, rights: Rights, described: &str) -> Result<Access, String> {
     let Some(live) = live else {
         return match rights {
@@ -246,27 +270,25 @@ pub fn access(live: Option<&Value>, owner: &str, rights: Rights, described: &str
         Some(holder) if rights.shared => Err(format!("application is controlled by {holder} but is not sharable")),
         Some(holder) => Err(format!("existing object {described} is managed by other application {holder}")),
         // What has no version is made up by the server that answers.
-        None if rights.take_over || live.meta_str("resourceVersion").is_empty() => {
-            Ok(Access::Write(rights.shared.then(joined)))
-        }
+        None if rights.take_over || live.resource_version().is_empty() => Ok(Access::Write(rights.shared.then(joined))),
         None => Err(format!("{described} exists but not managed by any application now")),
     }
 }
 
-/// The application that owns an object, as `NAMESPACE/NAME`.
+/// Returns the Application that owns an object, as `NAMESPACE/NAME`.
 pub fn owner_of(object: &Value) -> Option<String> {
     let (namespace, name) = (object.label(names::APP_NAMESPACE)?, object.label(names::APP_NAME)?);
     (!namespace.is_empty() && !name.is_empty()).then(|| format!("{namespace}/{name}"))
 }
 
-/// The patch that lets go of an object that others share: the annotation without `owner`, and the first of those who
-/// remain as the new owner. `None` if nobody remains.
+/// Returns the patch that releases a shared object. It removes `owner` from the annotation, and makes the first
+/// remaining Application the owner. Returns `None` if none remains.
 pub fn leave(live: &Value, owner: &str) -> Option<Value> {
     let sharers = live.annotation(names::SHARED_BY)?;
     let remaining: Vec<&str> = sharers.split(',').filter(|sharer| *sharer != owner && !sharer.is_empty()).collect();
     let (namespace, name) = remaining.first()?.split_once('/')?;
     let mut metadata = map! {
-        "resourceVersion" => live.meta_str("resourceVersion"),
+        "resourceVersion" => live.resource_version(),
         "annotations" => map! { names::SHARED_BY => remaining.join(",") },
     };
     if owner_of(live).is_none_or(|holder| holder == owner) {

@@ -1,19 +1,19 @@
-//! What a Secret says of a cluster.
+//! The Secrets that register managed clusters.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use object::{Map, Value, map};
 
 /// Labels and annotations of cluster Secrets, as KubeVela's cluster-gateway has them, and our own.
 pub mod names {
-    /// Label: which kind of credential the Secret has; what makes a Secret a cluster's.
+    /// Label: the type of the credential in the Secret. It marks the Secret as that of a cluster.
     pub const CREDENTIAL_TYPE: &str = "cluster.core.oam.dev/cluster-credential-type";
     /// Label: how the endpoint is reached; `Const` for an address.
     pub const ENDPOINT_TYPE: &str = "cluster.core.oam.dev/cluster-endpoint-type";
-    /// Label that selectors see: `true` for the cluster in which the applications are, `false` for all others.
+    /// Label for selectors: `true` for the local cluster, and `false` for all others.
     pub const CONTROL_PLANE: &str = "cluster.core.oam.dev/control-plane";
-    /// Annotation: a name for people.
+    /// Annotation: a human-readable name.
     pub const ALIAS: &str = "cluster.core.oam.dev/cluster-alias";
-    /// Annotation: what `/version` answered, as JSON.
+    /// Annotation: the response of `/version`, as JSON.
     pub const VERSION: &str = "cluster.core.oam.dev/cluster-version";
     /// Annotation of ours: the names that the cluster had before, with commas between. They still mean it.
     pub const FORMER_NAMES: &str = "cluster.stanchion.dev/former-names";
@@ -26,7 +26,7 @@ pub mod names {
     pub const PREFIX: &str = "cluster.core.oam.dev/";
     /// The namespace of cluster Secrets, unless another is given.
     pub const NAMESPACE: &str = "vela-system";
-    /// The name of the cluster in which the applications are.
+    /// The name of the local cluster, which has the Applications.
     pub const LOCAL: &str = "local";
 }
 
@@ -49,7 +49,7 @@ pub enum Credential {
 pub struct Access {
     /// The server's URL.
     pub endpoint: String,
-    /// The authority that signs the server's certificate, in PEM form; empty for one that is not looked at.
+    /// The CA certificate of the server in PEM format. If it is empty, the server's certificate is not verified.
     pub authority: Vec<u8>,
     /// Who we are there.
     pub credential: Credential,
@@ -60,7 +60,7 @@ impl Access {
     ///
     /// # Errors
     ///
-    /// What it lacks, in words for whoever wrote it.
+    /// If the Secret is incomplete. The message names the missing part.
     pub fn read(secret: &Value) -> Result<Self, String> {
         let kind = secret.label(names::CREDENTIAL_TYPE).unwrap_or_default();
         let credential = match kind {

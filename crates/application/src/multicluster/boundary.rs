@@ -102,26 +102,50 @@ impl Fleet {
     }
 
     /// Checks that an actor may use a cluster.
-    pub(crate) fn admit(&self, cluster: &str, actor: Option<&Actor>) -> Result<(), String> {
+    pub(crate) fn admit(&self, cluster: &str, actor: Option<&Actor>) -> Result<(), Refusal> {
         let Some(actor) = actor.filter(|actor| actor.is_confined()) else { return Ok(()) };
         let Some(Tenant { name, clusters, .. }) = actor.tenant() else {
-            return Err("the Application is confined to a tenant, but the manager knows no tenant of its namespace; \
-                it keeps its objects and deploys nothing until an administrator lifts the confinement"
-                .to_owned());
+            return Err(Refusal::NoTenant);
         };
         let cluster = self.name_now(cluster);
         // A namespace of the same name in another cluster may be anyone's.
         if !cluster.is_empty() && actor.is_account() {
-            return Err(format!(
-                "cluster {cluster} is not allowed for a ServiceAccount of tenant {name}; remove the annotation {SERVICE_ACCOUNT}"
-            ));
+            return Err(Refusal::ServiceAccount { cluster: cluster.into(), tenant: name.clone() });
         }
         let mut allowed = clusters.split(',').map(str::trim);
         if cluster.is_empty() || allowed.any(|allowed| allowed == "*" || self.name_now(allowed) == cluster) {
             return Ok(());
         }
-        Err(format!(
-            "cluster {cluster} is not allowed for tenant {name}; an administrator can list it in the Tenant's annotation {ALLOWED_CLUSTERS}"
-        ))
+        Err(Refusal::Cluster { cluster: cluster.into(), tenant: name.clone() })
+    }
+}
+
+/// The reason why a confined Application may not use a cluster.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error(
+        "the Application is confined to a tenant, but the manager knows no tenant of its namespace; \
+         it keeps its objects and deploys nothing until an administrator lifts the confinement"
+    )]
+    NoTenant,
+    #[error(
+        "cluster {cluster} is not allowed for a ServiceAccount of tenant {tenant}; remove the annotation {SERVICE_ACCOUNT}"
+    )]
+    ServiceAccount { cluster: String, tenant: String },
+    #[error(
+        "cluster {cluster} is not allowed for tenant {tenant}; an administrator can list it in the Tenant's annotation {ALLOWED_CLUSTERS}"
+    )]
+    Cluster { cluster: String, tenant: String },
+}
+
+impl From<Refusal> for String {
+    fn from(error: Refusal) -> Self {
+        error.to_string()
+    }
+}
+
+impl From<Refusal> for crate::api::error::Error {
+    fn from(error: Refusal) -> Self {
+        Self::permanent(error)
     }
 }

@@ -1,28 +1,28 @@
-//! When a cluster is asked, and when it is left alone.
+//! The circuit breaker of a managed cluster.
 
 use std::time::Duration;
 
-/// The first wait before an unreachable cluster is asked again; each further one is twice as long.
+/// The delay before the first probe of an unreachable cluster. Each further delay is twice as long.
 const FIRST: Duration = Duration::from_millis(100);
 /// The longest wait.
 const LONGEST: Duration = Duration::from_secs(15);
 
-/// Whether a cluster is asked. Closed, every request goes; open, none does but a probe now and then, so that work that
-/// concerns several clusters does not wait for the one that is gone.
+/// A circuit breaker. While it is closed, every request is sent. While it is open, only probes are, so work in several
+/// clusters does not wait for an unreachable one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Circuit {
-    /// Why it is open; what was said first, so that what is told of it stays the same.
+    /// The first error since it opened. Later ones are ignored, so that the reported message is stable.
     why: Option<String>,
     probes: u32,
 }
 
 impl Circuit {
-    /// Why no request goes; nothing while they do.
+    /// Returns the reason why the circuit is open, if it is.
     pub fn why(&self) -> Option<&str> {
         self.why.as_deref()
     }
 
-    /// A request was not answered. Whether that opened the circuit.
+    /// Records a request without a response. Returns whether that opened the circuit.
     pub fn failed(&mut self, why: &str) -> bool {
         if self.why.is_some() {
             self.probes = self.probes.saturating_add(1);
@@ -32,13 +32,13 @@ impl Circuit {
         true
     }
 
-    /// A request was answered, whatever the answer. Whether that closed the circuit.
+    /// Records a response of any status. Returns whether that closed the circuit.
     pub fn answered(&mut self) -> bool {
         std::mem::take(self).why.is_some()
     }
 
-    /// How long to wait before the next probe. `spread`, from 0 to 1, is how much of half of it is left out, so that
-    /// not all clusters behind one broken line are asked at once.
+    /// Returns the delay before the next probe. `spread`, from 0 to 1, shortens it by up to half, so that the clusters
+    /// behind one broken link are not probed at the same time.
     pub fn wait(&self, spread: f64) -> Duration {
         let whole = FIRST.saturating_mul(1 << self.probes.min(16)).min(LONGEST);
         whole - whole.mul_f64(spread.clamp(0.0, 1.0) / 2.0)

@@ -20,17 +20,18 @@ use super::actor::Actor;
 use super::journal::Journal;
 use super::observed::{Listener, Observed};
 use super::remote::Remote;
+use crate::api::metadata::Object;
 use crate::api::names::MANAGER;
 use crate::policy::placement::Directory;
 use crate::tracker::Entry;
 
 /// Makes connections to clusters.
 pub trait Connector: Send + Sync {
-    /// What carries requests to a cluster. Nothing is sent yet.
+    /// Returns a transport for a cluster. No request is sent yet.
     ///
     /// # Errors
     ///
-    /// If what is said of the cluster cannot be used, for example a certificate that is none.
+    /// If the access data is unusable, for example because of an invalid certificate.
     fn connect(&self, access: &Access) -> Result<Arc<dyn Transport>, String>;
 
     /// Connects with a proxy or a TLS server name. The default implementation rejects both.
@@ -47,13 +48,13 @@ pub trait Connector: Send + Sync {
 pub struct Site {
     /// The cluster.
     pub cluster: Arc<dyn Cluster>,
-    /// Watches what is managed there.
+    /// Watches the managed objects in the cluster.
     pub keeper: Keeper,
-    /// The circuit; the cluster in which the applications are has none.
+    /// The circuit breaker. The local cluster has none.
     remote: Option<Arc<Remote>>,
 }
 
-/// What a fleet has to tell.
+/// An event of a fleet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClusterEvent {
     /// There is work for these applications: their objects are not as they were left, or a cluster in which they have
@@ -63,7 +64,7 @@ pub enum ClusterEvent {
     Membership,
 }
 
-/// What the Secrets say of one cluster.
+/// The registration of one cluster.
 #[derive(Clone, Debug, PartialEq)]
 struct Declared {
     /// As selectors see them.
@@ -87,7 +88,7 @@ struct State {
     generation: u64,
 }
 
-/// All clusters: the one in which the applications are, and those of Secrets.
+/// All clusters: the local one, and those that Secrets register.
 pub struct Fleet {
     client: Client,
     local: Site,
@@ -101,9 +102,9 @@ pub struct Fleet {
     pub(crate) listener: OnceLock<Listener>,
     /// Fires when a watch of managed objects has been opened, which follows the list of its kind.
     pub(crate) watch_opened: Arc<Notify>,
-    /// What limits the Applications.
+    /// The limits for all Applications.
     pub(crate) limits: OnceLock<super::boundary::Limits>,
-    /// What the running reconciliations have observed in the clusters.
+    /// The observations of the running reconciliations.
     pub(crate) journal: Journal,
     /// The Helm operations that are running.
     pub(crate) releases: crate::helm::Memory,
@@ -111,7 +112,7 @@ pub struct Fleet {
     pub(super) server_versions: Mutex<BTreeMap<CompactString, (tokio::time::Instant, Value)>>,
 }
 
-/// What is to be followed from now on, and what no longer.
+/// The clusters to start and to stop watching.
 #[derive(Default)]
 struct Changes {
     begun: Vec<(String, Site)>,
@@ -143,7 +144,7 @@ impl Fleet {
         Arc::new(fleet)
     }
 
-    /// The clusters as they are now, for somebody who does not follow them.
+    /// Returns a snapshot of the clusters, which is not kept up to date.
     ///
     /// # Errors
     ///
@@ -161,7 +162,7 @@ impl Fleet {
         Arc::new(Fleet::without_secrets(client, keeper::Options::default(), None, names::NAMESPACE))
     }
 
-    /// The live object of an entry, whoever owns it.
+    /// Returns the live object of an entry, regardless of its owner.
     ///
     /// # Errors
     ///
@@ -200,11 +201,11 @@ impl Fleet {
         }
     }
 
-    /// The cluster of a name; the empty name and `local` are the one in which the applications are.
+    /// Returns a cluster by name. The empty name and `local` stand for the local cluster.
     ///
     /// # Errors
     ///
-    /// Why it cannot be worked with, as far as that is known without asking it. What is in it is neither there nor gone.
+    /// If the cluster is known to be unusable. Its objects then count as neither present nor deleted.
     pub fn site(&self, name: &str) -> Result<Site, String> {
         if is_local(name) {
             return Ok(self.local.clone());
@@ -256,7 +257,7 @@ impl Fleet {
         is_local(name) || state.members.contains_key(state.name_now(name))
     }
 
-    /// How a cluster is called that may have been renamed; the empty name for the one in which the applications are.
+    /// Returns the current name of a cluster that may have been renamed. That of the local cluster is empty.
     pub fn name_now(&self, name: &str) -> CompactString {
         if is_local(name) { CompactString::default() } else { self.state.lock().name_now(name).into() }
     }
@@ -271,7 +272,7 @@ impl Fleet {
         local.into_iter().chain(members.map(|(name, _)| name.clone())).collect()
     }
 
-    /// Makes the watches of all clusters follow what an application has: its objects, by cluster.
+    /// Makes the watches of all clusters follow the objects of an Application.
     pub fn claim<'a>(&self, owner: &str, objects: impl IntoIterator<Item = (&'a str, &'a Identity)>) {
         let mut by_cluster: BTreeMap<CompactString, Vec<&Identity>> = BTreeMap::new();
         {
@@ -302,13 +303,14 @@ impl Fleet {
         self.state.lock().placed.insert(owner.to_owned(), members);
     }
 
-    /// Counts the changes of what clusters there are.
+    /// Returns the number of changes to the set of clusters.
     pub fn generation(&self) -> u64 {
         self.state.lock().generation
     }
 
-    /// A digest of the versions of all that an application has, and of what clusters there are: while it stays the same,
-    /// nobody changed anything. `None` unless watches of clusters that answer cover everything and all of it is settled.
+    /// Returns a digest of the versions of an Application's objects and of the set of clusters. While it stays the
+    /// same, nothing has changed. Returns `None` unless working watches cover all objects and none has a pending
+    /// change.
     pub fn versions(&self, owner: &str) -> Option<u64> {
         let mut hasher = DefaultHasher::new();
         let clusters: Vec<CompactString> = {
@@ -327,7 +329,7 @@ impl Fleet {
         Some(hasher.finish())
     }
 
-    /// Forgets an application that is gone.
+    /// Forgets an Application that has been deleted.
     pub fn forget(&self, owner: &str) {
         let clusters = self.state.lock().placed.remove(owner).unwrap_or_default();
         self.releases.forget(owner);
@@ -337,7 +339,7 @@ impl Fleet {
         }
     }
 
-    /// The applications that a cluster concerns.
+    /// Returns the Applications that use a cluster.
     fn placed_at(&self, cluster: &str) -> Vec<String> {
         let state = self.state.lock();
         let concerned = state.placed.iter().filter(|(_, clusters)| clusters.contains(cluster));
@@ -353,7 +355,7 @@ impl Fleet {
         }
     }
 
-    /// Follows all clusters and tells of what happens. Never ends; dropping it ends all.
+    /// Watches all clusters, and reports their events. It runs until it is dropped.
     pub async fn run(self: Arc<Self>, tell: Arc<dyn Fn(ClusterEvent) + Send + Sync>) {
         let mut tasks = JoinSet::new();
         tasks.spawn(follow(self.clone(), String::new(), self.local.clone(), tell.clone()));
@@ -395,7 +397,7 @@ impl Fleet {
         self.secrets.as_ref().map(|secrets| self.take(&secrets.list())).unwrap_or_default()
     }
 
-    /// Makes the members what the Secrets say.
+    /// Updates the member clusters from their Secrets.
     fn take(&self, secrets: &[Arc<Value>]) -> Changes {
         let (declared, renamed) = declared(secrets);
         let mut state = self.state.lock();
@@ -459,7 +461,7 @@ fn is_local(name: &str) -> bool {
     name.is_empty() || name == names::LOCAL
 }
 
-/// Follows one cluster: tells of what drifts there, of its going and of its coming back.
+/// Watches one cluster, and reports its drift, its outages and its recoveries.
 async fn follow(fleet: Arc<Fleet>, name: String, site: Site, tell: Arc<dyn Fn(ClusterEvent) + Send + Sync>) {
     let drifts = async {
         loop {
@@ -491,12 +493,12 @@ async fn follow(fleet: Arc<Fleet>, name: String, site: Site, tell: Arc<dyn Fn(Cl
     join(drifts, watches).await;
 }
 
-/// The clusters that Secrets declare, and the names of now by former ones. A Secret whose name is a former one of
-/// another's is what a renaming left behind, and no cluster.
+/// Returns the clusters that Secrets register, and their current names by former name. A Secret whose name is the
+/// former name of another cluster is left over from a renaming, and is ignored.
 fn declared(secrets: &[Arc<Value>]) -> (BTreeMap<String, Declared>, BTreeMap<String, String>) {
     let age = |secret: &Value| {
-        let version: u64 = secret.meta_str("resourceVersion").parse().unwrap_or_default();
-        (secret.meta_str("creationTimestamp").to_owned(), version)
+        let version: u64 = secret.resource_version().parse().unwrap_or_default();
+        (secret.creation_timestamp().to_owned(), version)
     };
     // Of two that name each other the later one counts.
     let mut sorted: Vec<&Arc<Value>> = secrets.iter().collect();

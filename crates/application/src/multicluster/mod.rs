@@ -1,10 +1,10 @@
 //! The clusters into which applications deploy: which there are, how they are reached, and whether they are.
 //!
-//! * [`Access`]: what a Secret says of a cluster, in the form that KubeVela's cluster-gateway gives it;
-//! * [`Circuit`]: when a cluster is asked, and when it is left alone;
-//! * [`Remote`]: a cluster that is asked through a circuit, so that an unreachable one delays only itself;
+//! * [`Access`]: the Secret of a cluster, in the format of KubeVela's cluster-gateway;
+//! * [`Circuit`]: the circuit breaker of a cluster;
+//! * [`Remote`]: a cluster behind a circuit breaker, so that an unreachable one delays only itself;
 //! * [`Fleet`]: all of them, kept up to date;
-//! * [`records`]: what trackers say of a cluster.
+//! * [`records`]: the tracker entries of a cluster.
 
 mod access;
 pub mod actor;

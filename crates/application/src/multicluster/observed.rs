@@ -12,6 +12,7 @@ use object::Value;
 use tokio::sync::Notify;
 
 use super::Site;
+use crate::api::metadata::Object;
 
 /// Receives the key of an Application after one of its objects changed.
 pub(crate) type Listener = Arc<dyn Fn(&str) + Send + Sync>;
@@ -43,7 +44,7 @@ impl Cluster for Observed {
             // Any of them may have changed while no watch was open. The verification at the start covers expected ones.
             for object in &list.items {
                 let (id, keeper) = (identity(kind, object), &self.site.keeper);
-                if !keeper.is_expected(&id) && !keeper.is_verified_at(&id, object.meta_str("resourceVersion")) {
+                if !keeper.is_expected(&id) && !keeper.is_verified_at(&id, object.resource_version()) {
                     self.notify(&id);
                 }
             }

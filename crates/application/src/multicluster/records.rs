@@ -1,4 +1,4 @@
-//! What trackers say of a cluster, for those who rename or detach it.
+//! Reads and rewrites the tracker entries of a cluster that is renamed or detached.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -21,8 +21,7 @@ pub async fn held(client: &Client, cluster: &str) -> Result<BTreeMap<String, Vec
     Ok(all_held(client).await?.remove(cluster).unwrap_or_default())
 }
 
-/// How many objects applications have in each cluster; those without any are left out. The empty name is the cluster in
-/// which the applications are.
+/// Returns the number of managed objects in each cluster that has any. The local cluster has the empty name.
 ///
 /// # Errors
 ///
@@ -51,12 +50,12 @@ async fn all_held(client: &Client) -> Result<BTreeMap<String, BTreeMap<String, V
     Ok(all)
 }
 
-/// Takes what trackers have in a cluster out of them, or, given a name, says that it is in the cluster of that name. How
-/// many trackers that changed.
+/// Removes the entries of a cluster from all trackers, or moves them to the cluster with a new name. Returns the number
+/// of trackers that changed.
 ///
 /// # Errors
 ///
-/// If trackers cannot be read or written; what was changed so far stays so, and doing it again does the rest.
+/// If trackers cannot be read or written. Earlier changes remain, and another call completes the rest.
 pub async fn rewrite(client: &Client, cluster: &str, to: Option<&str>) -> Result<usize, Error> {
     let api = &client.api(&TRACKERS);
     let mut changed = 0;

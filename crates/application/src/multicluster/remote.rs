@@ -1,4 +1,4 @@
-//! A cluster that is asked through a circuit.
+//! A managed cluster behind a circuit breaker.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,15 +13,15 @@ use tokio::sync::watch;
 use super::circuit::Circuit;
 use super::stall::StallGuard;
 
-/// How long requests may take, by what they do; upstream's.
+/// The timeouts of requests by verb, as in upstream.
 const READ: Duration = Duration::from_secs(10);
 const WRITE: Duration = Duration::from_secs(15);
 const LIST: Duration = Duration::from_secs(30);
 /// How long a probe may take.
 const PROBE: Duration = Duration::from_secs(5);
 
-/// A cluster. The first request that gets no answer opens its circuit: from then on requests fail at once, until
-/// [`Remote::recovered`] has found that it answers again.
+/// A managed cluster. The first request without a response opens its circuit. Requests then fail immediately, until
+/// [`Remote::recovered`] finds that it responds again.
 pub struct Remote {
     name: String,
     client: Client,
@@ -40,14 +40,14 @@ impl fmt::Debug for Remote {
 }
 
 impl Remote {
-    /// The cluster of a client, not asked yet. `name` is for texts.
+    /// Wraps the client of a cluster. `name` appears in messages.
     pub fn new(name: &str, client: Client) -> Self {
         let open = Arc::new(watch::Sender::new(false));
         let client = client.wrap_transport(|inner| Arc::new(StallGuard::new(inner, name)));
         Remote { name: name.to_owned(), client, circuit: Arc::default(), open }
     }
 
-    /// The same cluster, asked through the same circuit as somebody else.
+    /// Returns the same cluster with the same circuit, impersonating a user.
     #[must_use]
     pub fn acting_as(&self, user: &str, groups: &[&str]) -> Self {
         Remote {
@@ -63,7 +63,7 @@ impl Remote {
         &self.client
     }
 
-    /// Why the cluster cannot be asked now; nothing if it can, as far as is known.
+    /// Returns the reason why the cluster is unreachable, if it is known to be.
     pub fn trouble(&self) -> Option<String> {
         self.circuit.lock().why().map(|why| unreachable_text(&self.name, why))
     }
@@ -74,7 +74,7 @@ impl Remote {
         _ = self.open.subscribe().wait_for(|open| *open).await;
     }
 
-    /// Probes the cluster until it answers.
+    /// Probes the cluster until it responds.
     pub async fn recovered(&self) {
         loop {
             let mut random = [0_u8];
@@ -90,7 +90,7 @@ impl Remote {
         }
     }
 
-    /// Notes what became of a request; whether there was an answer.
+    /// Records the outcome of a request. Returns whether there was a response.
     fn note<T>(&self, outcome: &Result<T, Error>) -> bool {
         if let Err(Error::Transport(why)) = outcome {
             self.failed(why);

@@ -62,7 +62,7 @@ pub(super) fn change(entry: &Entry, charts: &Charts, recorded: Option<&Value>, l
         (Some(_), Some(recorded)) => (unnumbered(recorded.clone()), wanted),
         (Some(live), None) => match three_way::merge(&as_applied(&live, charts.replaced(entry)), &wanted) {
             Ok((_, merged)) => (unnumbered(normalize::stored(live)), unnumbered(normalize::stored(merged))),
-            Err(why) => return Some(Change::unknown(entry, why.into())),
+            Err(why) => return Some(Change::unknown(entry, why.to_string().into())),
         },
     };
     Change::new(entry, Action::Update, Some(before), Some(after))

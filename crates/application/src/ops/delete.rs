@@ -8,6 +8,7 @@ use runtime::status::is_deleted;
 
 use super::{Error, forecast, resources, update};
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::dispatch::write::Writer;
@@ -31,11 +32,11 @@ pub async fn delete(client: &Client, namespace: &str, name: &str, orphan: bool) 
 async fn request(client: &Client, namespace: &str, name: &str, uid: Option<&str>, orphan: bool) -> Result<(), Error> {
     let target = std::sync::OnceLock::new();
     update(client, namespace, name, async |application| {
-        let found = application.meta_str("uid");
+        let found = application.uid();
         if target.get_or_init(|| uid.unwrap_or(found).to_owned()) != found {
             return Ok(());
         }
-        let finalizers = application.meta_list("finalizers");
+        let finalizers = application.finalizers();
         if orphan && !finalizers.contains(&names::ORPHAN_FINALIZER) {
             if is_deleted(&application) {
                 let why = format!(
@@ -45,7 +46,7 @@ async fn request(client: &Client, namespace: &str, name: &str, uid: Option<&str>
             }
             set_finalizers(client, &application, [finalizers, vec![names::ORPHAN_FINALIZER]].concat()).await?;
         }
-        let params = DeleteParams { uid: application.meta_str("uid").to_owned(), ..DeleteParams::default() };
+        let params = DeleteParams { uid: application.uid().to_owned(), ..DeleteParams::default() };
         client.api(&APPLICATIONS).delete(namespace, name, &params).await?;
         Ok(())
     })
@@ -60,7 +61,7 @@ async fn request(client: &Client, namespace: &str, name: &str, uid: Option<&str>
 ///
 /// If the trackers or the garbage collection policies cannot be read, or a request to the control plane fails.
 pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: bool) -> Result<Vec<String>, Error> {
-    let (namespace, name, uid) = (application.namespace(), application.name(), application.meta_str("uid"));
+    let (namespace, name, uid) = (application.namespace(), application.name(), application.uid());
     let orphans = orphan || leaves_objects(application, &Revision::list(client, application).await?);
     let unreadable = |why| Error::Rejected(format!("{why}; correct the policy or add --orphan"));
     let policies =
@@ -80,7 +81,7 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
     let guard = forecast::guard(&trackers, application);
     let garbage = Garbage::find(writer, &trackers, Occasion::Deleting, &guard.rules).await;
     // If the manager has finished and the Application was created again, the trackers and objects may be the new one's.
-    if client.api(&APPLICATIONS).find(namespace, name).await?.is_some_and(|current| current.meta_str("uid") != uid) {
+    if client.api(&APPLICATIONS).find(namespace, name).await?.is_some_and(|current| current.uid() != uid) {
         return Ok(Vec::new());
     }
     let mut dispatcher = Dispatcher { writer, client, trackers, is_complete: true };
@@ -103,10 +104,10 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
         parts::delete(&api, parts::listed(&tracker.metadata).collect()).await?;
     }
     let released = update(client, namespace, name, async |current| {
-        if current.meta_str("uid") != uid {
+        if current.uid() != uid {
             return Ok(());
         }
-        let mut finalizers = current.meta_list("finalizers");
+        let mut finalizers = current.finalizers();
         finalizers.retain(|finalizer| ![names::FINALIZER, names::ORPHAN_FINALIZER].contains(finalizer));
         ignore_not_found(set_finalizers(client, &current, finalizers).await)
     });
@@ -117,7 +118,7 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
 }
 
 async fn set_finalizers(client: &Client, application: &Value, finalizers: Vec<&str>) -> client::Result<Value> {
-    let metadata = map! { "finalizers" => finalizers, "resourceVersion" => application.meta_str("resourceVersion") };
+    let metadata = map! { "finalizers" => finalizers, "resourceVersion" => application.resource_version() };
     let patch = Patch::Merge(map! { "metadata" => metadata }.into());
     client.api(&APPLICATIONS).patch(application.namespace(), application.name(), &patch, &PatchParams::default()).await
 }

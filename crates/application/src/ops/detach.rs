@@ -1,5 +1,6 @@
 //! Detaching a managed cluster.
 
+use crate::api::metadata::Object;
 use crate::dispatch::write::Writer;
 use crate::multicluster::{Connector, Fleet, names, records};
 use crate::policy::Policies;
@@ -110,7 +111,7 @@ impl<'a> Plan<'a> {
         }
         records::rewrite(self.client, self.name, None).await.or_else(ignore_not_found)?;
         if let Some(secret) = &self.secret {
-            let params = DeleteParams::default().with_uid(secret.meta_str("uid"));
+            let params = DeleteParams::default().with_uid(secret.uid());
             self.client.api(&SECRETS).delete(secret.namespace(), self.name, &params).await.or_else(ignore_not_found)?;
         }
         Ok(left)

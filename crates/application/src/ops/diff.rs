@@ -17,6 +17,7 @@ use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::Component;
+use crate::api::view::StatusView;
 use crate::dispatch::write::{MANAGER, Writer};
 use crate::dispatch::{located, named};
 use crate::helm::{Installation, Previewer, ValuesMask};
@@ -85,7 +86,7 @@ pub(super) fn healed<'a>(
     application: &Value,
     trackers: &'a Trackers,
 ) -> BTreeMap<ResourceKey, (&'a Tracker, &'a Entry)> {
-    trackers.kept(application.str_at(&["status", "workflow", "status"]) == Some("succeeded"))
+    trackers.kept(StatusView::of(application).run.has_succeeded())
 }
 
 /// Returns the change that would correct the drift of a `live` object, or the reason why its policies are invalid.
@@ -97,7 +98,7 @@ pub(super) async fn healing(
     live: Option<Value>,
 ) -> Result<Option<Change>, Error> {
     let policies =
-        &tracker.policies().transpose().unwrap_or_else(|| Policies::read(application)).map_err(Error::Rejected)?;
+        &tracker.policies().transpose().unwrap_or_else(|| Policies::parse(application).map_err(Into::into))?;
     if policies.apply_once || tracker.has_finished(entry) {
         return Ok(None);
     }
@@ -180,7 +181,7 @@ pub(super) async fn forecast(
     if let Some(live) = &live
         && history::current(live) == revision
         && history::latest(live, &revisions) == revision
-        && live.str_at(&["status", "workflow", "status"]) == Some("succeeded")
+        && StatusView::of(live).run.has_succeeded()
         && charts::with_changed_values(client, application, &trackers, files).await.is_empty()
     {
         // The manager does not render a deployed version again.
@@ -195,7 +196,7 @@ pub(super) async fn forecast(
         .map_err(|error| Error::Rejected(error.into()))?;
     warnings.extend(unseal_referred(client, application, &mut version).await?);
     let assumed = clusters.directory(live.as_ref().unwrap_or(application));
-    version.validate().map_err(Error::Rejected)?;
+    version.validate()?;
     let directory: &(dyn Directory + Sync) = if clusters.denial.is_some() { &assumed } else { fleet };
     let owner = &client::cache::key(application);
     let succeeded: Vec<&Value> = revisions.iter().filter(|it| it.succeeded).map(Revision::application).collect();

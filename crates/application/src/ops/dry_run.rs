@@ -48,15 +48,14 @@ pub(super) async fn resolve(catalogue: &Catalogue, application: &Value) -> Resul
     version
         .load_definitions(catalogue, true)
         .await
-        .map_err(String::from)
         .and_then(|()| version.validate())
-        .map_err(Error::Rejected)?;
+        .map_err(|error| Error::Rejected(error.to_string()))?;
     Ok(version)
 }
 
 /// Renders a version as the first one of its Application.
 pub(super) fn preview(version: &Version) -> Result<Preview, Error> {
-    Ok(presented(version, version.preview(&first_context(version), &AnyCluster).map_err(Error::Rejected)?))
+    Ok(presented(version, version.preview(&first_context(version), &AnyCluster)?))
 }
 
 pub(super) fn first_context(version: &Version) -> Context {

@@ -8,6 +8,7 @@ use super::clusters::key;
 use super::seen::{Aspect, Seen};
 use super::{Error, OperationError, messages, namespaced, resources, update};
 use crate::api::kinds::APPLICATIONS;
+use crate::api::metadata::Object;
 use crate::api::{spec, status};
 use crate::tracker::held::Hold;
 use crate::tracker::{Entry, Trackers};
@@ -129,8 +130,7 @@ pub async fn decide(
 
 /// Returns the merge patch that adds decisions to the annotations of an Application.
 fn recording(application: &Value, decided: &[Vec<String>; 2]) -> Value {
-    let mut patch =
-        Value::from(map! { "metadata" => map! { "resourceVersion" => application.meta_str("resourceVersion") } });
+    let mut patch = Value::from(map! { "metadata" => map! { "resourceVersion" => application.resource_version() } });
     for (key, own) in [APPROVE, RELEASE].into_iter().zip(decided) {
         let earlier = prune::uids(application, key).filter(|uid| decided.iter().flatten().all(|new| new != uid));
         let all = earlier.chain(own.iter().map(String::as_str)).collect::<Vec<_>>().join(",");

@@ -4,10 +4,12 @@ use object::{Value, json, map};
 
 use super::seen::Seen;
 use crate::api::hold::Hold;
+use crate::api::metadata::Object;
 pub(super) use crate::api::names::ROLLBACKS;
 use crate::api::revision::Revision;
 use crate::api::spec::{list, text};
 use crate::api::suggestion::did_you_mean;
+use crate::api::view::{SpecView, StatusView};
 use crate::api::{names, rollouts, status};
 use crate::version::{has_spec_of, publish_version};
 
@@ -50,7 +52,7 @@ impl Record {
 
 /// Returns the name of the revision that the status of an Application reports.
 pub(super) fn current(application: &Value) -> &str {
-    application.str_at(&["status", "latestRevision", "name"]).unwrap_or_default()
+    StatusView::of(application).revision
 }
 
 /// Returns the revision that holds what an Application declares, if the manager has created one.
@@ -62,16 +64,16 @@ pub(super) fn declared<'a>(application: &Value, revisions: &'a [Revision]) -> Op
     }
     let version = publish_version(application);
     // An edit of a Policy or Workflow that the manager has rejected leaves the spec as it was.
-    let is_rejected =
-        application.str_at(&["status", "status"]) == Some("rendering") && status::failure(application).is_some();
+    let reported = StatusView::of(application);
+    let is_rejected = reported.is_in(status::AppPhase::Rendering) && status::failure(application).is_some();
     let holds = |it: &&Revision| {
         it.publish_version == version && (!version.is_empty() || has_spec_of(application, it) && !is_rejected)
     };
     // Several revisions have the same spec if definitions, Policies or the Workflow have changed.
-    let is_running = application.at(&["status", "workflow", "finished"]) != Some(&Value::Bool(true));
+    let is_running = !reported.run.is_finished;
     revisions.iter().filter(holds).max_by_key(|it| {
         let (is_pinned, is_reported) =
-            (application.annotation(names::ROLLBACK_TO) == Some(&it.name), it.name == current(application));
+            (application.annotation(names::ROLLBACK_TO) == Some(&it.name), it.name == reported.revision);
         (is_pinned, is_reported && is_running, it.completed_at(), is_reported)
     })
 }
@@ -104,8 +106,8 @@ pub(super) fn find<'a>(application: &Value, revisions: &'a [Revision], wanted: &
 /// Returns the history as a result. `revisions` are ordered oldest first.
 pub(super) fn describe(application: &Value, revisions: &[Revision]) -> Value {
     let row = |revision: &Revision| {
-        let components = list(revision.application(), &["spec", "components"]).iter();
-        let components = components.map(|it| map! { "name" => text(it, "name"), "type" => text(it, "type") });
+        let components = SpecView::of(revision.application()).components.iter();
+        let components = components.map(|it| map! { "name" => it.name, "type" => it.kind });
         let is_current = revision.name == current(application);
         // A revision records its workflow only at the end.
         let run = if is_current { application } else { &revision.object };
@@ -114,10 +116,10 @@ pub(super) fn describe(application: &Value, revisions: &[Revision]) -> Value {
             "number" => revision.number,
             "publishVersion" => revision.publish_version.as_str(),
             "hash" => revision.hash.as_str(),
-            "created" => revision.object.meta_str("creationTimestamp"),
+            "created" => revision.object.creation_timestamp(),
             "completed" => revision.completed_at().map(|time| format!("{time:.0}")).unwrap_or_default(),
             "succeeded" => revision.succeeded,
-            "workflow" => run.str_at(&["status", "workflow", "status"]).unwrap_or_default(),
+            "workflow" => StatusView::of(run).run.phase_name,
             "current" => is_current,
             "components" => components.collect::<Vec<_>>(),
             "error" => Revision::decode(revision.object.clone()).err().map(|it| it.to_string()).unwrap_or_default(),

@@ -7,7 +7,9 @@ use object::{Value, map};
 
 use super::Error;
 use crate::api::kinds::APPLICATIONS;
+use crate::api::metadata::Object;
 use crate::api::revision::Revision;
+use crate::api::view::StatusView;
 use crate::api::{names, status};
 use crate::definition::catalog::Known;
 use crate::helm::{ValuesReference, declared_values};
@@ -21,9 +23,9 @@ pub(super) async fn outdated_reference(
     revision: &str,
     applied: &[Value],
 ) -> Result<Option<String>, Error> {
-    let is_versioned = |object: &&Value| match object.str_at(&["kind"]) {
-        Some("Policy" | "Workflow") => true,
-        Some("ComponentDefinition" | "TraitDefinition") => auto_updates(application),
+    let is_versioned = |object: &&Value| match object.kind() {
+        "Policy" | "Workflow" => true,
+        "ComponentDefinition" | "TraitDefinition" => auto_updates(application),
         _ => false,
     };
     let mut candidates = applied.iter().filter(is_versioned).peekable();
@@ -33,7 +35,7 @@ pub(super) async fn outdated_reference(
     let Some(revision) = Revision::fetch(client, application.namespace(), revision).await? else { return Ok(None) };
     let known = Known::read(&revision.object);
     let changed = candidates.find(|object| known.is_outdated_by(object));
-    Ok(changed.map(|object| format!("{} {}", object.str_at(&["kind"]).unwrap_or_default(), object.name())))
+    Ok(changed.map(|object| format!("{} {}", object.kind(), object.name())))
 }
 
 /// A run of a workflow whose Helm values are about to change.
@@ -64,9 +66,7 @@ impl OutdatedRun {
         let mut declared = application.clone();
         declared.set_at(&["metadata", "namespace"], home(application).into());
         for ValuesReference { resource, namespace, name, key, .. } in declared_values(&declared) {
-            let is_source = |it: &&Value| {
-                (it.str_at(&["kind"]), it.name()) == (Some(&*resource.kind), &name) && home(it) == namespace
-            };
+            let is_source = |it: &&Value| (it.kind(), it.name()) == (&*resource.kind, &name) && home(it) == namespace;
             let Some(next) = objects.iter().find(is_source) else { continue };
             let live = client.api(&resource).find(&namespace, &name).await?.unwrap_or_default();
             if values(&live, &key) == values(next, &key) {
@@ -102,13 +102,13 @@ impl OutdatedRun {
 }
 
 fn workflow(application: &Value) -> Option<&Value> {
-    application.at(&["status", "workflow"])
+    StatusView::of(application).run.source
 }
 
 /// Returns the parsed values in a key of a ConfigMap or Secret.
 fn values(source: &Value, key: &str) -> Option<Value> {
     let text = match (source.str_at(&["stringData", key]), source.str_at(&["data", key])) {
-        (None, Some(encoded)) if source.str_at(&["kind"]) == Some("Secret") => STANDARD.decode(encoded).ok()?,
+        (None, Some(encoded)) if source.kind() == "Secret" => STANDARD.decode(encoded).ok()?,
         (plain, data) => plain.or(data)?.into(),
     };
     object::yaml::parse(&text).ok()

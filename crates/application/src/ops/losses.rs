@@ -41,7 +41,7 @@ impl Applications {
             return Ok(diff::forecast(&self.client, connected.clusters(), &next, &[]).await?.losses);
         }
         let (owner, guard) = (client::cache::key(&application), forecast::guard(&trackers, &application));
-        let policies = Policies::for_deletion(&application).map_err(Error::Rejected)?;
+        let policies = Policies::for_deletion(&application).map_err(|error| Error::Rejected(error.to_string()))?;
         let fleet = connected.clusters().fleet;
         let writer = Writer { fleet, owner: &owner, policies: &policies, orphans: false, actor: None };
         let garbage = Garbage::find(writer, &trackers, Occasion::Deleting, &guard.rules).await;

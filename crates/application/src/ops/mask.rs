@@ -10,6 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use object::{Map, Value, json};
 
 use super::sensitive::Meaning;
+use crate::api::metadata::Object;
 use crate::api::spec::bare;
 
 /// The annotation in which `kubectl apply` stores a manifest.
@@ -110,7 +111,7 @@ impl SecretValues {
     /// Collects the values of the Secrets among `objects`.
     pub fn of<'a>(objects: impl IntoIterator<Item = &'a Value>) -> Self {
         let mut values = BTreeSet::new();
-        for secret in objects.into_iter().filter(|object| object.str_at(&["kind"]) == Some("Secret")) {
+        for secret in objects.into_iter().filter(|object| object.kind() == "Secret") {
             let data = ["data", "stringData"].into_iter().filter_map(|field| secret.get(field)?.as_object());
             for text in data.flat_map(Map::values).filter_map(Value::as_str) {
                 values.extend(STANDARD.decode(text).ok().and_then(|bytes| String::from_utf8(bytes).ok()));

@@ -7,7 +7,8 @@ use keeper::{Identity, Kind};
 use object::Value;
 
 use super::held::Held;
-use crate::api::status;
+use crate::api::view::StatusView;
+
 use crate::tracker::Entry;
 use crate::tracker::held::Hold;
 
@@ -24,7 +25,7 @@ pub(super) struct Correction {
 
 /// Returns the held objects that the condition of an Application lists.
 pub(super) fn held(application: &Value) -> Held {
-    let message = status::condition(application, DELETION_HELD).and_then(|it| it.str_at(&["message"]));
+    let message = StatusView::of(application).message(DELETION_HELD);
     let mut held = Held::default();
     let Some(message) = message else { return held };
     for part in message.rsplit_once(". Run ").map_or(message, |(listed, _)| listed).split("; ") {

@@ -38,6 +38,7 @@ use object::Value;
 use runtime::internal::controller::{WriteError, retry_on_conflict};
 
 use crate::api::kinds::APPLICATIONS;
+use crate::api::metadata::Object;
 use error::OperationError;
 
 /// The field manager with which users' Applications are written.
@@ -90,8 +91,7 @@ pub async fn get(client: &Client, namespace: &str, name: &str) -> Result<Value, 
 
 /// Returns whether an object is an Application.
 pub fn is_application(object: &Value) -> bool {
-    object.str_at(&["kind"]) == Some("Application")
-        && object.str_at(&["apiVersion"]) == Some(&APPLICATIONS.api_version())
+    object.kind() == "Application" && object.str_at(&["apiVersion"]) == Some(&APPLICATIONS.api_version())
 }
 
 /// Runs an update on the latest state of an Application, again if it conflicts with another write.

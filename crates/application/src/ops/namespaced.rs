@@ -15,7 +15,8 @@ use super::{Error, history, rollback};
 use crate::api::kinds::{POLICIES, POLICY_DEFINITIONS, WORKFLOWS};
 use crate::api::names;
 use crate::api::revision::Revision;
-use crate::api::spec::{list, text};
+use crate::api::spec::text;
+use crate::api::view::StatusView;
 use crate::definition::catalog::{Catalogue, SYSTEM_NAMESPACE};
 use crate::definition::kind::DefinitionKind;
 use crate::dispatch::{named, side_by_side};
@@ -34,7 +35,7 @@ pub(super) async fn trackers(client: &Client, application: &Value) -> Result<Tra
         Some(revision) => (tracker_of(revision), render(client, application, revision).await),
         None => Default::default(),
     };
-    let applied = list(application, &["status", "appliedResources"]).iter().map(applied_entry).collect();
+    let applied = StatusView::of(application).applied_resources.iter().map(applied_entry).collect();
     for (mut entry, live) in with_live(client, applied).await {
         // An error is reported when the operation reads the object itself.
         let live = live.flatten();
@@ -46,7 +47,7 @@ pub(super) async fn trackers(client: &Client, application: &Value) -> Result<Tra
         }
         current.entries.push(entry);
     }
-    let has_succeeded = application.str_at(&["status", "workflow", "status"]) == Some("succeeded");
+    let has_succeeded = StatusView::of(application).run.has_succeeded();
     let history =
         if has_succeeded || revision.is_none() { Vec::new() } else { earlier(client, application, &current).await? };
     Ok(Trackers { current: Some(current), history, ..Trackers::default() })

@@ -8,6 +8,7 @@ use futures_util::future::{join, join_all};
 use object::{Value, json, map};
 
 use super::clusters::{Unreadable, in_time, part};
+use crate::api::metadata::Object;
 use crate::api::spec::text;
 use crate::health::pods::{container_failure, containers};
 use crate::health::rejection::last_seen;
@@ -40,7 +41,7 @@ fn has_restarted(container: &Value) -> bool {
 
 /// Returns the latest Events, newest first.
 async fn events(client: &Client, pod: &Value) -> Result<Vec<Value>, Unreadable> {
-    let field_selector = format!("involvedObject.uid={}", pod.meta_str("uid"));
+    let field_selector = format!("involvedObject.uid={}", pod.uid());
     let params = ListParams { field_selector, ..ListParams::default() };
     let mut events = client.api(&EVENTS).list(pod.namespace(), &params).await?.items;
     events.sort_by(|a, b| last_seen(a).cmp(last_seen(b)));

@@ -7,6 +7,7 @@ use futures_util::FutureExt;
 use object::Value;
 
 use super::Error;
+use crate::api::metadata::Object;
 use crate::dispatch::side_by_side;
 use crate::multicluster::Fleet;
 use crate::tracker::{Entry, ResourceKey, Tracker, Trackers, load};
@@ -26,7 +27,7 @@ pub async fn trackers(client: &Client, application: &Value) -> Result<Trackers, 
         listed => listed?,
     };
     let mut all = load::decode(client, application.namespace(), &stored).await?;
-    let uid = application.meta_str("uid");
+    let uid = application.uid();
     // The manager adopts those of an earlier Application of the same name.
     all.sort_by_key(Tracker::position);
     all.iter_mut().zip(1..).filter(|(it, _)| it.is_foreign(uid)).for_each(|(it, sequence)| it.adopt(uid, sequence));

@@ -9,6 +9,7 @@ use super::seen::{Aspect, Intent, Seen};
 use super::{Error, FIELD_MANAGER, OperationError, update};
 use crate::api::hold::Hold;
 use crate::api::kinds::APPLICATIONS;
+use crate::api::metadata::Object;
 use crate::api::revision::Revision;
 use crate::api::spec::list;
 use crate::api::{names, rollouts, status};
@@ -127,7 +128,7 @@ pub(super) async fn request(
         };
         if holds {
             let mut patch = holding_patch(&application, &record, false);
-            patch.set_at(&["metadata", "resourceVersion"], application.meta_str("resourceVersion").into());
+            patch.set_at(&["metadata", "resourceVersion"], application.resource_version().into());
             let params = PatchParams { field_manager: HOLD_MANAGER.into(), ..PatchParams::default() };
             let held = client.api(&APPLICATIONS).patch(namespace, name, &Patch::Merge(patch), &params).await?;
             return Ok((held, record, None));
@@ -265,15 +266,14 @@ fn as_applied(application: &Value) -> Option<Value> {
     let mut own = entries.extract_if(.., |entry| is_own(entry)).reduce(patch::merge::apply)?;
     own.set_at(&["operation"], "Apply".into());
     entries.push(own);
-    let metadata = map! { "resourceVersion" => application.meta_str("resourceVersion"), "managedFields" => entries };
+    let metadata = map! { "resourceVersion" => application.resource_version(), "managedFields" => entries };
     Some(map! { "metadata" => metadata }.into())
 }
 
 async fn share_record(client: &Client, application: &Value) -> Result<Value, client::Error> {
     let annotations = map! { ROLLBACKS => application.annotation(ROLLBACKS) };
     // With the UID, this cannot create an Application that has been deleted in the meantime.
-    let metadata =
-        map! { "name" => application.name(), "uid" => application.meta_str("uid"), "annotations" => annotations };
+    let metadata = map! { "name" => application.name(), "uid" => application.uid(), "annotations" => annotations };
     let object = map! { "apiVersion" => APPLICATIONS.api_version(), "kind" => "Application", "metadata" => metadata };
     let apply = Patch::Apply { object: object.into(), manager: RECORD_MANAGER.to_owned(), force: false };
     client.api(&APPLICATIONS).patch(application.namespace(), application.name(), &apply, &PatchParams::default()).await

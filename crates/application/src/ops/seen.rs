@@ -8,8 +8,10 @@ use object::{Value, map};
 
 use super::OperationError;
 use super::workflow::suspended_steps;
+use crate::api::metadata::Object;
 use crate::api::spec::text;
-use crate::api::{digest, names, status};
+use crate::api::view::StatusView;
+use crate::api::{digest, names};
 
 /// The state of an Application that a user saw.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -60,7 +62,7 @@ impl Aspect {
                 [&metadata[..], &[annotations.into(), at(&["status", "latestRevision", "name"])]].concat()
             }
             Aspect::Inventory => {
-                let held = status::condition(application, DELETION_HELD).map(|it| text(it, "message"));
+                let held = StatusView::of(application).message(DELETION_HELD);
                 vec![at(&["status", "appliedResources"]), held.into()]
             }
             Aspect::Suspension => {
@@ -84,8 +86,8 @@ impl Seen {
     /// Returns the field `seen` of a result.
     pub(super) fn describe(application: &Value) -> Value {
         map! {
-            "uid" => application.meta_str("uid"),
-            "resourceVersion" => application.meta_str("resourceVersion"),
+            "uid" => application.uid(),
+            "resourceVersion" => application.resource_version(),
             "digest" => Aspect::ALL.map(|aspect| aspect.digest(application)).join("-"),
         }
         .into()
@@ -96,10 +98,10 @@ impl Seen {
         let conflict = |what: &str| {
             Err(OperationError::Conflict(format!("application {:?} {what}; review it again", application.name())))
         };
-        if self.uid != application.meta_str("uid") {
+        if self.uid != application.uid() {
             return conflict("has been replaced by another one of the same name");
         }
-        if self.resource_version == application.meta_str("resourceVersion") {
+        if self.resource_version == application.resource_version() {
             return Ok(());
         }
         let digests: Vec<&str> = self.digest.split('-').collect();
@@ -122,7 +124,7 @@ pub(super) struct Intent(std::sync::OnceLock<(String, Value)>);
 impl Intent {
     /// Fails if an earlier attempt concerned another Application of the same name, or made another decision.
     pub fn confirm(&self, application: &Value, decision: impl Into<Value>) -> Result<(), OperationError> {
-        let current = (application.meta_str("uid").to_owned(), decision.into());
+        let current = (application.uid().to_owned(), decision.into());
         if *self.0.get_or_init(|| current.clone()) == current {
             return Ok(());
         }

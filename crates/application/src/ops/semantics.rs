@@ -61,7 +61,7 @@ impl Comparison {
         application.set_at(&["metadata", "annotations", ANNOTATION], Semantics::V0_3.name().into());
         let version = dry_run::resolve(catalogue, &application).await?;
         self.differences = version.meaning_differences();
-        let preview = version.preview(&dry_run::first_context(&version), &AnyCluster).map_err(Error::Rejected)?;
+        let preview = version.preview(&dry_run::first_context(&version), &AnyCluster)?;
         self.unchecked = preview.omissions.into_iter().map(|omission| omission.message).collect();
         Ok(())
     }

@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use object::{Value, map};
 use runtime::status::is_deleted;
 
-use super::{clusters, count, history, messages, workflow};
+use super::{clusters, count, messages, workflow};
+use crate::api::metadata::Object;
 use crate::api::spec::{list, text};
-use crate::api::status;
+use crate::api::status::{self, AppPhase};
+use crate::api::view::{SpecView, StatusView};
 use crate::health::diagnosis::{OBJECT_FAILED, State, reported_message};
 use crate::version::publish_version;
 
@@ -31,8 +33,9 @@ pub fn summary(application: &Value) -> Value {
 
 /// Returns the health in the summary of an Application, and the message that explains it.
 pub(crate) fn health(application: &Value) -> (State, String) {
-    let phase = application.str_at(&["status", "status"]).unwrap_or_default();
-    let (state, message) = reported(application, phase, components(application, phase).into_values().max().flatten());
+    let status = StatusView::of(application);
+    let (state, message) =
+        reported(application, &status, components(application, &status).into_values().max().flatten());
     (state, shortened(&message))
 }
 
@@ -43,21 +46,25 @@ pub fn service_health<'a>(application: &Value, service: &'a Value) -> (&'static 
 
 /// Returns the summary of an Application whose objects have been read.
 pub(super) fn with_findings(application: &Value, findings: &[Finding]) -> Value {
-    let phase = application.str_at(&["status", "status"]).unwrap_or_default();
-    let phase = if is_deleted(application) { "deleting" } else { phase };
-    let mut components = components(application, phase);
-    let (mut state, mut message) = reported(application, phase, components.values().copied().max().flatten());
+    let mut status = StatusView::of(application);
+    if is_deleted(application) {
+        status.phase = Some(AppPhase::Deleting);
+        status.phase_name = AppPhase::Deleting.name();
+    }
+    let mut components = components(application, &status);
+    let (mut state, mut message) = reported(application, &status, components.values().copied().max().flatten());
     for finding in findings {
         if let Some(known) = components.get_mut(finding.component.as_str()) {
             *known = known.map(|known| known.max(finding.state));
         }
     }
     // The message of a deletion or of a failed workflow is more useful than its effects on objects.
-    let is_explained = phase == "deleting" || state == State::Unhealthy && status::failure(application).is_some();
+    let is_explained =
+        status.is_in(AppPhase::Deleting) || state == State::Unhealthy && status::failure(application).is_some();
     let worst = findings.iter().rev().max_by_key(|finding| finding.state).filter(|_| !is_explained);
     if let Some(worst) = worst.filter(|worst| worst.state > state || worst.state == State::Unhealthy) {
         state = worst.state;
-        if is_unprocessed(application) {
+        if is_unprocessed(application, &status) {
             message = format!("{UNPROCESSED}; {}", worst.message).trim_end_matches([';', ' ']).to_owned();
         } else if !worst.message.is_empty() {
             message.clone_from(&worst.message);
@@ -67,19 +74,19 @@ pub(super) fn with_findings(application: &Value, findings: &[Finding]) -> Value 
     map! {
         "namespace" => application.namespace(),
         "name" => application.name(),
-        "uid" => application.meta_str("uid"),
-        "resourceVersion" => application.meta_str("resourceVersion"),
-        "phase" => phase,
+        "uid" => application.uid(),
+        "resourceVersion" => application.resource_version(),
+        "phase" => status.phase_name,
         "health" => state,
         "healthyComponents" => count(components.values().filter(|it| **it == Some(State::Healthy)).count()),
         "components" => count(components.len()),
         "clusters" => Vec::from_iter(clusters::reported(application)),
-        "revision" => history::current(application),
+        "revision" => status.revision,
         "publishVersion" => publish_version(application),
         "message" => shortened(&message),
         "suspended" => workflow::can_resume(application),
         "held" => count(held.objects.len().saturating_add(held.omitted)),
-        "created" => application.meta_str("creationTimestamp"),
+        "created" => application.creation_timestamp(),
     }
     .into()
 }
@@ -87,83 +94,80 @@ pub(super) fn with_findings(application: &Value, findings: &[Finding]) -> Value 
 /// Returns whether the spec has changed since the manager wrote the status.
 ///
 /// The manager writes only to the status subresource, and such a write never changes the generation.
-fn is_unprocessed(application: &Value) -> bool {
-    let observed = application.at(&["status", "observedGeneration"]).and_then(Value::as_int);
-    observed.is_some_and(|observed| observed < runtime::status::generation(application))
+fn is_unprocessed(application: &Value, status: &StatusView<'_>) -> bool {
+    status.is_behind(runtime::status::generation(application))
 }
 
 /// Returns the components, each with the worst state that the manager has reported.
-fn components<'a>(application: &'a Value, phase: &str) -> BTreeMap<&'a str, Option<State>> {
-    let declared = list(application, &["spec", "components"]).iter();
-    let mut components: BTreeMap<&str, Option<State>> =
-        declared.filter_map(|it| Some((it.str_at(&["name"])?, None))).collect();
-    for service in list(application, &["status", "services"]) {
+fn components<'a>(application: &'a Value, status: &StatusView<'a>) -> BTreeMap<&'a str, Option<State>> {
+    let declared = SpecView::of(application).components.iter().filter(|component| !component.name.is_empty());
+    let mut components: BTreeMap<&str, Option<State>> = declared.map(|component| (component.name, None)).collect();
+    for service in status.services {
         let state = components.entry(service.str_at(&["name"]).unwrap_or_default()).or_default();
-        *state = (*state).max(Some(if phase == "deleting" {
-            State::Progressing
-        } else {
-            State::reported(application, service)
-        }));
+        let is_deleting = status.is_in(AppPhase::Deleting);
+        *state =
+            (*state).max(Some(if is_deleting { State::Progressing } else { State::reported(application, service) }));
     }
     // A finished workflow may have left out a component.
-    let is_finished = matches!(phase, "running" | "unhealthy") && !is_unprocessed(application);
+    let is_finished =
+        matches!(status.phase, Some(AppPhase::Running | AppPhase::Unhealthy)) && !is_unprocessed(application, status);
     components.retain(|_, state| state.is_some() || !is_finished);
     components
 }
 
 /// Returns the health and the message that follow from the status. `worst` is the state of the worst component.
-fn reported(application: &Value, phase: &str, worst: Option<State>) -> (State, String) {
+fn reported(application: &Value, status: &StatusView<'_>, worst: Option<State>) -> (State, String) {
     match status::pause(application) {
-        Some(pause) if is_unprocessed(application) => {
+        Some(pause) if is_unprocessed(application, status) => {
             return (State::Progressing, format!("{UNPROCESSED}; it is {pause}"));
         }
         Some(pause) => return (State::Unknown, pause),
         None => {}
     }
-    let state = match phase {
-        "deleting" => State::Progressing,
-        _ if is_unprocessed(application) => return (State::Progressing, UNPROCESSED.to_owned()),
-        "" => State::Unknown,
-        _ if status::condition(application, OBJECT_FAILED).is_some() => State::Unhealthy,
-        "running" if status::uncorrected_drift(application).is_some() => {
+    let state = match status.phase {
+        Some(AppPhase::Deleting) => State::Progressing,
+        _ if is_unprocessed(application, status) => return (State::Progressing, UNPROCESSED.to_owned()),
+        _ if status.phase_name.is_empty() => State::Unknown,
+        _ if status.condition(OBJECT_FAILED).is_some() => State::Unhealthy,
+        Some(AppPhase::Running) if status::uncorrected_drift(application).is_some() => {
             worst.unwrap_or(State::Healthy).max(State::Progressing)
         }
-        "running" => worst.unwrap_or(State::Healthy),
-        "unhealthy" => worst.filter(|worst| *worst != State::Healthy).unwrap_or(State::Unhealthy),
+        Some(AppPhase::Running) => worst.unwrap_or(State::Healthy),
+        Some(AppPhase::Unhealthy) => worst.filter(|worst| *worst != State::Healthy).unwrap_or(State::Unhealthy),
         _ if status::failure(application).is_some() => State::Unhealthy,
         _ => worst.map_or(State::Progressing, |worst| worst.max(State::Progressing)),
     };
-    (state, message(application, phase).unwrap_or_default())
+    (state, message(application, status).unwrap_or_default())
 }
 
 /// Returns the most important reason why an Application is not running.
-fn message(application: &Value, phase: &str) -> Option<String> {
-    let ready = status::condition(application, "Ready").filter(|it| it.str_at(&["status"]) == Some("False"));
-    let ready = || ready.map(|it| text(it, "message"));
-    if phase == "deleting" {
+fn message(application: &Value, status: &StatusView<'_>) -> Option<String> {
+    let ready = status.condition("Ready").filter(|ready| ready.is_true == Some(false));
+    let ready = || ready.map(|ready| ready.message.to_owned());
+    if status.is_in(AppPhase::Deleting) {
         return ready();
     }
-    let run = application.at(&["status", "workflow"]).unwrap_or(&Value::Null);
+    let run = status.run.source.unwrap_or(&Value::Null);
     let suspension = || {
         let steps = workflow::suspended_steps(run).join(", ");
         let place = if steps.is_empty() { steps } else { format!(" at {steps}") };
         workflow::can_resume(application).then(|| format!("suspended{place}"))
     };
     let named = |part: &Value| Some(format!("{}: {}", part.str_at(&["name"])?, part.str_at(&["message"])?));
-    let object = || status::condition(application, OBJECT_FAILED).map(|it| text(it, "message"));
+    let object = || status.message(OBJECT_FAILED).map(str::to_owned);
     let service = |state: State| {
-        let mut services = list(application, &["status", "services"]).iter();
+        let mut services = status.services.iter();
         let found =
             services.find(|it| State::reported(application, it) == state && !reported_message(it).is_empty())?;
         Some(format!("{}: {}", text(found, "name"), reported_message(found)))
     };
     let step = || {
-        let steps = list(run, &["steps"]).iter().filter(|_| phase != "running");
+        let steps = list(run, &["steps"]).iter().filter(|_| !status.is_in(AppPhase::Running));
         steps.filter(|it| it.str_at(&["phase"]) != Some("succeeded")).find_map(named)
     };
     let failure = status::failure(application).or_else(object).or_else(|| service(State::Unhealthy));
     let wait = || service(State::Unknown).or_else(suspension).or_else(|| service(State::Progressing));
-    let pin = || status::condition(application, status::EDIT_PINNED).map(|it| text(it, "message"));
+    let pin = || status.message(status::EDIT_PINNED).map(str::to_owned);
     failure.or_else(wait).or_else(step).or_else(ready).or_else(|| status::uncorrected_drift(application)).or_else(pin)
 }
 

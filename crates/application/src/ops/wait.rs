@@ -8,8 +8,11 @@ use runtime::status::generation;
 use super::inputs::{OutdatedRun, outdated_reference};
 use super::{Error, history, rollback, summary};
 use crate::api::hold::Hold;
+use crate::api::metadata::Object;
+use crate::api::names;
 use crate::api::spec::{list, text};
-use crate::api::{names, status};
+use crate::api::status::{self, AppPhase};
+use crate::api::view::{SpecView, StatusView};
 use crate::health::diagnosis::{FAILURE, JOB_FAILED, OBJECT_FAILED, State};
 use crate::version::publish_version;
 
@@ -120,23 +123,22 @@ impl Awaited {
         if let Some(reason) = self.abandonment(application) {
             return Ok(Verdict::Abandoned(reason));
         }
-        let observed = application.at(&["status", "observedGeneration"]).and_then(Value::as_int).unwrap_or_default();
-        if observed < generation(&self.applied) {
+        let reported = StatusView::of(application);
+        if reported.observed_generation.unwrap_or_default() < generation(&self.applied) {
             return Ok(Verdict::Pending);
         }
-        let phase = application.str_at(&["status", "status"]).unwrap_or_default();
         let failure = status::failure(application).or_else(|| failed_attempt(application).filter(|_| self.is_suspect));
-        if let ("starting" | "rendering", Some(why)) = (phase, &failure) {
+        if let (Some(AppPhase::Starting | AppPhase::Rendering), Some(why)) = (reported.phase, &failure) {
             return Ok(Verdict::Invalid(why.clone()));
         }
         if !self.is_reported(application) || !self.has_inputs(client, application).await? {
             return Ok(Verdict::Pending);
         }
-        Ok(match (phase, failure.or_else(|| self.failed_job(application))) {
-            ("running", failure) => match (self.unready(application), failure) {
+        Ok(match (reported.phase, failure.or_else(|| self.failed_job(application))) {
+            (Some(AppPhase::Running), failure) => match (self.unready(application), failure) {
                 (Some(_), Some(why)) => Verdict::Failed(why),
                 (Some(unready), None) => unready,
-                (None, _) => match (&self.target, history::current(application)) {
+                (None, _) => match (&self.target, reported.revision) {
                     (Some(target), running) if target != running => {
                         Verdict::Abandoned(format!("runs {running}, which has superseded the rollback"))
                     }
@@ -144,7 +146,7 @@ impl Awaited {
                 },
             },
             (_, Some(why)) => Verdict::Failed(why),
-            ("workflowSuspending", None) => Verdict::Suspended,
+            (Some(AppPhase::Suspending), None) => Verdict::Suspended,
             (_, None) => Verdict::InProgress,
         })
     }
@@ -165,7 +167,7 @@ impl Awaited {
     fn is_reported(&self, application: &Value) -> bool {
         let is_published = !publish_version(&self.applied).is_empty();
         let has_values = is_published || self.outdated.as_ref().is_none_or(|run| run.is_replaced(application));
-        let was_held = status::condition(application, "Ready").is_some_and(|it| text(it, "reason") == "RolledBack");
+        let was_held = StatusView::of(application).condition("Ready").is_some_and(|it| it.reason == "RolledBack");
         has_values
             && match Hold::of(application) {
                 Some(hold) => self.hold.is_some() && history::current(application) == hold.revision,
@@ -192,7 +194,7 @@ impl Awaited {
     /// Returns whether the health of all objects is awaited. Before 0.5, that applies only to an Application with a Helm release.
     fn awaits_health(&self, application: &Value) -> bool {
         self.semantics >= Semantics::V0_5
-            || list(application, &["spec", "components"]).iter().any(|it| text(it, "type") == "helmchart")
+            || SpecView::of(application).components.iter().any(|component| component.kind == "helmchart")
     }
 
     /// Returns the verdict for a running Application that is not healthy yet.
@@ -206,13 +208,12 @@ impl Awaited {
 
     /// Returns the cause of a Job's final failure, if the version cannot succeed without that Job.
     fn failed_job(&self, application: &Value) -> Option<String> {
-        let condition = status::condition(application, OBJECT_FAILED).filter(|it| text(it, "reason") == JOB_FAILED)?;
-        let cause = text(condition, "message");
+        let reported = StatusView::of(application);
+        let cause = reported.condition(OBJECT_FAILED).filter(|condition| condition.reason == JOB_FAILED)?.message;
         let blocks = |service: &Value| {
-            service.get("healthy") != Some(&Value::Bool(true)) && service.str_at(&["details", FAILURE]) == Some(&cause)
+            service.get("healthy") != Some(&Value::Bool(true)) && service.str_at(&["details", FAILURE]) == Some(cause)
         };
-        (self.semantics >= Semantics::V0_5 || list(application, &["status", "services"]).iter().any(blocks))
-            .then_some(cause)
+        (self.semantics >= Semantics::V0_5 || reported.services.iter().any(blocks)).then(|| cause.to_owned())
     }
 }
 
@@ -223,7 +224,7 @@ fn pin(application: &Value) -> Option<&str> {
 }
 
 fn run_key(application: &Value) -> Option<&str> {
-    application.str_at(&["status", "workflow", "appRevision"])
+    Some(StatusView::of(application).run.key).filter(|key| !key.is_empty())
 }
 
 /// Returns whether an Application no longer declares the version that was `applied`.
@@ -234,7 +235,7 @@ fn is_superseded(applied: &Value, application: &Value) -> bool {
     let is_edited = applied.get("spec") != application.get("spec");
     // The manager removes the publish version of a rollback when it sees an edit, which may be the applied one.
     let is_unpinned = applied.annotation(names::ROLLBACK_TO).is_some() && version(application).is_none();
-    applied.meta_str("uid") != application.meta_str("uid")
+    applied.uid() != application.uid()
         || version(applied) != version(application) && !is_unpinned
         || version(application).is_none() && is_edited
 }

@@ -6,9 +6,11 @@ use object::{Value, map};
 use super::seen::{Aspect, Intent, Seen};
 use super::{Error, OperationError, update};
 use crate::api::kinds::APPLICATIONS;
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::spec::{list, text};
 use crate::api::suggestion::did_you_mean;
+use crate::api::view::StatusView;
 use crate::version::active_publish_version;
 
 /// A change to a workflow that has not finished.
@@ -48,7 +50,7 @@ pub(super) async fn control_seen(
         // Suspending a later run does no harm.
         let run = if matches!(control, Control::Suspend) { &[] } else { &run[..] };
         intent.confirm(&application, [run, &resumed].concat())?;
-        let metadata = map! { "resourceVersion" => application.meta_str("resourceVersion") };
+        let metadata = map! { "resourceVersion" => application.resource_version() };
         let patch = Patch::Merge(map! { "metadata" => metadata, "status" => map! { "workflow" => workflow } }.into());
         client.api(&APPLICATIONS).patch(namespace, name, &patch, &PatchParams::status()).await?;
         Ok::<_, OperationError>(resumed)
@@ -57,44 +59,63 @@ pub(super) async fn control_seen(
 }
 
 /// Returns the changed `status.workflow` with the names of the resumed steps, or the reason why it cannot change.
-fn controlled(application: &Value, control: Control<'_>) -> Result<(Value, Vec<String>), String> {
-    let mut workflow = application.at(&["status", "workflow"]).cloned().ok_or("has not started")?;
+fn controlled(application: &Value, control: Control<'_>) -> Result<(Value, Vec<String>), Obstacle> {
+    let status = StatusView::of(application);
+    let mut workflow = status.run.source.cloned().ok_or(Obstacle::NotStarted)?;
     let (is_suspended, mut resumed) = (can_resume(application), Vec::new());
-    let observed = application.at(&["status", "observedGeneration"]).and_then(Value::as_int);
-    let is_edited = observed.is_some_and(|observed| observed < runtime::status::generation(application));
+    let is_edited = status.is_behind(runtime::status::generation(application));
     // An annotation does not change the generation.
-    let is_republished = !["", &text(&workflow, "appRevision")].contains(&active_publish_version(application));
+    let is_republished = !["", status.run.key].contains(&active_publish_version(application));
     match control {
-        _ if workflow.get("finished") == Some(&Value::Bool(true)) => {
-            return Err(format!("has already finished: {}", text(&workflow, "status")));
+        _ if status.run.is_finished => {
+            return Err(Obstacle::Finished { phase: status.run.phase_name.to_owned() });
         }
         _ if application.annotation(names::RESTART_WORKFLOW) == Some("true") => {
-            return Err("is about to restart; review it again once the manager has started the new run".to_owned());
+            return Err(Obstacle::Restarting);
         }
-        Control::Suspend if is_suspended => return Err("is already suspended".to_owned()),
+        Control::Suspend if is_suspended => return Err(Obstacle::Suspended),
         Control::Resume(_) if !is_suspended && suspended_steps(&workflow).is_empty() => {
-            return Err("is not suspended".to_owned());
+            return Err(Obstacle::NotSuspended);
         }
         _ if is_edited || is_republished && matches!(control, Control::Resume(_)) => {
-            return Err("belongs to an earlier version; review it again once the manager has seen the edit".to_owned());
+            return Err(Obstacle::Outdated);
         }
-        Control::Resume(_) if workflow.get("terminated") == Some(&Value::Bool(true)) => {
-            return Err("is being terminated".to_owned());
+        Control::Resume(_) if status.run.is_terminated => {
+            return Err(Obstacle::Terminating);
         }
         Control::Suspend => workflow.set_at(&["suspend"], true.into()),
         Control::Terminate => workflow.set_at(&["terminated"], true.into()),
         Control::Resume(step) => {
             resume_steps(workflow.get_mut("steps"), step, &mut resumed);
             if let Some(step) = step.filter(|_| resumed.is_empty()) {
-                return Err(format!(
-                    "has no suspended step {step:?}{}",
-                    did_you_mean(step, suspended_steps(&workflow))
-                ));
+                let suggestion = did_you_mean(step, suspended_steps(&workflow));
+                return Err(Obstacle::UnknownStep { step: step.to_owned(), suggestion });
             }
             workflow.set_at(&["suspend"], false.into());
         }
     }
     Ok((workflow, resumed))
+}
+
+/// The reason why a workflow cannot be controlled. The message follows the name of the workflow.
+#[derive(Debug, thiserror::Error)]
+enum Obstacle {
+    #[error("has not started")]
+    NotStarted,
+    #[error("has already finished: {phase}")]
+    Finished { phase: String },
+    #[error("is about to restart; review it again once the manager has started the new run")]
+    Restarting,
+    #[error("is already suspended")]
+    Suspended,
+    #[error("is not suspended")]
+    NotSuspended,
+    #[error("belongs to an earlier version; review it again once the manager has seen the edit")]
+    Outdated,
+    #[error("is being terminated")]
+    Terminating,
+    #[error("has no suspended step {step:?}{suggestion}")]
+    UnknownStep { step: String, suggestion: String },
 }
 
 /// Marks suspended steps as running, as `vela workflow resume` does, and adds their names to `resumed`.
@@ -111,8 +132,8 @@ fn resume_steps(steps: Option<&mut Value>, only: Option<&str>, resumed: &mut Vec
 
 /// Returns whether the workflow of an Application is suspended and has not finished.
 pub(super) fn can_resume(application: &Value) -> bool {
-    let is_set = |key| application.at(&["status", "workflow", key]) == Some(&Value::Bool(true));
-    is_set("suspend") && !is_set("finished")
+    let run = StatusView::of(application).run;
+    run.is_suspended && !run.is_finished
 }
 
 /// Returns the names of the suspended steps in the status of a workflow or a step group.
@@ -151,8 +172,8 @@ mod tests {
         restarted.set_at(&["metadata", "annotations", names::RESTART_WORKFLOW], "true".into());
         for control in [Control::Suspend, Control::Terminate] {
             assert!(controlled(&running, control).is_ok());
-            assert!(controlled(&edited, control).unwrap_err().starts_with("belongs to an earlier version"));
-            assert!(controlled(&restarted, control).unwrap_err().starts_with("is about to restart"));
+            assert!(controlled(&edited, control).unwrap_err().to_string().starts_with("belongs to an earlier version"));
+            assert!(controlled(&restarted, control).unwrap_err().to_string().starts_with("is about to restart"));
         }
     }
 
@@ -162,7 +183,7 @@ mod tests {
         application.set_at(&["metadata", "annotations", names::PUBLISH_VERSION], "one".into());
         assert!(controlled(&application, Control::Resume(None)).is_ok());
         application.set_at(&["metadata", "annotations", names::PUBLISH_VERSION], "two".into());
-        let error = controlled(&application, Control::Resume(None)).unwrap_err();
+        let error = controlled(&application, Control::Resume(None)).unwrap_err().to_string();
         assert!(error.starts_with("belongs to an earlier version"), "{error}");
     }
 
@@ -177,7 +198,7 @@ mod tests {
         ] {
             let mut application = suspended.clone();
             application.set_at(&path, value);
-            assert!(controlled(&application, Control::Resume(None)).unwrap_err().starts_with(reason));
+            assert!(controlled(&application, Control::Resume(None)).unwrap_err().to_string().starts_with(reason));
         }
     }
 }

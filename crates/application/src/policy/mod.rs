@@ -1,5 +1,6 @@
-//! The policies of an Application that say what becomes of its objects.
+//! Resource policies, which control how the objects of an Application are applied and deleted.
 
+mod error;
 pub mod placement;
 pub(crate) mod schema;
 
@@ -8,10 +9,12 @@ use std::borrow::Cow;
 use object::{Value, json, map};
 
 use crate::api::spec::{bare, list, text};
+use crate::api::view::{Item, SpecView};
 use crate::api::{field, names};
 use crate::merge::three_way::{Rights, Strategy};
+pub(crate) use error::Error;
 
-/// Which objects a rule is about: those that match every list that is given.
+/// The selector of a rule. An object must match every list that is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Selector {
     lists: Vec<(Field, Vec<String>)>,
@@ -41,13 +44,13 @@ impl Selector {
     /// # Errors
     ///
     /// If it selects nothing: a rule that never applies is a mistake.
-    fn read(selector: Option<&Value>, path: &str) -> Result<Self, String> {
+    fn read(selector: Option<&Value>, path: &str) -> Result<Self, Error> {
         let mut lists = Vec::new();
         for (name, field) in FIELDS {
             let given = selector.and_then(|selector| selector.get(name)).and_then(Value::as_array).unwrap_or_default();
             let mut values: Vec<String> = given.iter().filter_map(Value::as_str).map(str::to_owned).collect();
             if name == "oamTypes" {
-                // What the documentation says, and what the label says.
+                // KubeVela's documentation calls the role COMPONENT, but its label has WORKLOAD.
                 values.iter_mut().filter(|value| *value == "COMPONENT").for_each(|value| "WORKLOAD".clone_into(value));
             }
             if !values.is_empty() {
@@ -55,12 +58,12 @@ impl Selector {
             }
         }
         if lists.is_empty() {
-            return Err(format!("{path}.selector: an empty selector matches nothing; set at least one field"));
+            return Err(Error::EmptySelector { rule: path.to_owned() });
         }
         Ok(Selector { lists })
     }
 
-    /// Whether an object is meant.
+    /// Returns whether an object matches.
     pub fn matches(&self, object: &Value) -> bool {
         self.lists.iter().all(|(field, values)| {
             let is_listed =
@@ -95,47 +98,47 @@ pub(crate) const BUILT_IN: [&str; 12] = [
 const RESOURCE_POLICIES: [&str; 6] =
     ["apply-once", "garbage-collect", "read-only", "resource-update", "shared-resource", "take-over"];
 
-/// When an object is collected.
+/// The occasion on which an object is garbage-collected.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Collect {
     /// When a version no longer has it.
     #[default]
     OnUpdate,
-    /// When the application is deleted.
+    /// When the Application is deleted.
     OnDelete,
     /// Never.
     Never,
 }
 
-/// What of its dependents a collected object takes along.
+/// The deletion propagation of a garbage-collected object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Propagation {
     /// The object itself stays, without its labels.
     Orphan,
-    /// Its dependents go too.
+    /// Its dependents are deleted too.
     Cascading,
 }
 
 /// `garbage-collect`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GarbageCollect {
-    /// How many revisions are kept; `None` leaves it to the flag.
+    /// The number of revisions to retain. With `None`, the flag decides.
     pub revision_limit: Option<usize>,
     /// Objects of earlier versions stay until their tracker is deleted by hand.
     pub keep_legacy: bool,
     /// Earlier versions are collected even if the workflow failed.
     pub continue_on_failure: bool,
-    /// What depends on others goes before them.
+    /// Whether dependents are deleted before their dependencies.
     pub by_dependency: bool,
     pub(crate) rules: Vec<(Selector, Collect, Option<Propagation>)>,
 }
 
-/// When a rule of `apply-once` counts.
+/// The stage in which a rule of `apply-once` takes effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
     /// A new version is applied.
     Update,
-    /// What was applied is kept.
+    /// Drift is corrected.
     Keep,
 }
 
@@ -147,12 +150,12 @@ struct ApplyOnceRule {
     affects: Option<Stage>,
 }
 
-/// All policies about objects.
+/// All resource policies of an Application.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Policies {
     /// `garbage-collect`.
     pub collect: GarbageCollect,
-    /// `apply-once` without rules: nothing is kept, only recorded.
+    /// `apply-once` without rules: objects are recorded, but their drift is not corrected.
     pub apply_once: bool,
     apply_once_rules: Vec<ApplyOnceRule>,
     read_only: Vec<Selector>,
@@ -164,28 +167,31 @@ pub struct Policies {
 }
 
 impl Policies {
-    /// Reads `spec.policies` of an application; policies of one type add up. Those of other types are not looked at.
+    /// Reads `spec.policies` of an Application. Policies of one type are combined, and those of other types are ignored.
     ///
     /// # Errors
     ///
-    /// If a rule has a selector that matches nothing, or a value that is none.
+    /// If a rule has a selector that matches nothing, or an unknown value.
     pub fn read(application: &Value) -> Result<Self, String> {
+        Ok(Policies::parse(application)?)
+    }
+
+    /// Like [`Policies::read`], with the cause of an error.
+    pub(crate) fn parse(application: &Value) -> Result<Self, Error> {
+        let unknown =
+            |rule, field, noun, value: &str| Error::UnknownValue { rule, field, noun, value: value.to_owned() };
         let mut all = Policies { source: json::to_string(&Policies::list_of(application)), ..Policies::default() };
         let mut has_apply_once = false;
         let (mut once_enabled, mut has_once_rules) = (false, false);
-        let policies = application.at(&["spec", "policies"]).and_then(Value::as_array).unwrap_or_default();
-        for (index, policy) in policies.iter().enumerate() {
-            let name = policy.str_at(&["name"]).filter(|name| !name.is_empty());
-            let path = name.map_or_else(|| format!("spec.policies[{index}]"), |name| format!("policy {name}"));
-            let empty = Value::Null;
-            let properties = policy.get("properties").unwrap_or(&empty);
+        for (index, Item { name, kind, properties, .. }) in SpecView::of(application).policies.iter().enumerate() {
+            let path = if name.is_empty() { format!("spec.policies[{index}]") } else { format!("policy {name}") };
             let flag = |key| properties.get(key).and_then(Value::as_bool).unwrap_or_default();
             let rules = properties.get("rules").and_then(Value::as_array);
             let rules = rules.unwrap_or_default().iter().enumerate().map(|(index, rule)| {
                 let path = format!("{path}: rules[{index}]");
                 Selector::read(rule.get("selector"), &path).map(|selector| (selector, rule, path))
             });
-            match bare(policy.str_at(&["type"]).unwrap_or_default()) {
+            match bare(kind) {
                 "garbage-collect" => {
                     let collect = &mut all.collect;
                     let limit = properties.get("applicationRevisionLimit").and_then(Value::as_int);
@@ -200,13 +206,13 @@ impl Policies {
                             "" | "onAppUpdate" => Collect::OnUpdate,
                             "onAppDelete" => Collect::OnDelete,
                             "never" => Collect::Never,
-                            other => return Err(format!("{path}.strategy: unknown strategy {other:?}")),
+                            other => return Err(unknown(path, "strategy", "strategy", other)),
                         };
                         let propagation = match rule.str_at(&["propagation"]) {
                             None | Some("") => None,
                             Some("orphan") => Some(Propagation::Orphan),
                             Some("cascading") => Some(Propagation::Cascading),
-                            Some(other) => return Err(format!("{path}.propagation: unknown propagation {other:?}")),
+                            Some(other) => return Err(unknown(path, "propagation", "propagation", other)),
                         };
                         collect.rules.push((selector, strategy, propagation));
                     }
@@ -222,7 +228,7 @@ impl Policies {
                             None | Some("" | "always") => None,
                             Some("onUpdate") => Some(Stage::Update),
                             Some("onStateKeep") => Some(Stage::Keep),
-                            Some(other) => return Err(format!("{path}.strategy.affect: unknown value {other:?}")),
+                            Some(other) => return Err(unknown(path, "strategy.affect", "value", other)),
                         };
                         all.apply_once_rules.push(ApplyOnceRule {
                             selector,
@@ -249,7 +255,7 @@ impl Policies {
                         let replace = match rule.str_at(&["strategy", "op"]) {
                             None | Some("" | "patch") => false,
                             Some("replace") => true,
-                            Some(other) => return Err(format!("{path}.strategy.op: unknown operation {other:?}")),
+                            Some(other) => return Err(unknown(path, "strategy.op", "operation", other)),
                         };
                         let strategy = Strategy { replace, recreate_fields: fields.map(str::to_owned).collect() };
                         all.updates.push((selector, strategy));
@@ -279,13 +285,13 @@ impl Policies {
 
     /// Reads the result of [`Policies::list_of`] for a version that has been accepted. KubeVela accepts rules with an
     /// empty selector, which match nothing.
-    pub(crate) fn from_list(mut policies: Value) -> Result<Self, String> {
+    pub(crate) fn from_list(mut policies: Value) -> Result<Self, Error> {
         for policy in policies.as_array_mut().into_iter().flatten() {
             if let Some(rules) = policy.get_mut("properties").and_then(|it| it.get_mut("rules")?.as_array_mut()) {
                 rules.retain(|rule| Selector::read(rule.get("selector"), "").is_ok());
             }
         }
-        Policies::read(&map! { "spec" => map! { "policies" => policies } }.into())
+        Policies::parse(&map! { "spec" => map! { "policies" => policies } }.into())
     }
 
     /// Returns the list from which the policies were read.
@@ -294,12 +300,12 @@ impl Policies {
     }
 
     /// Reads only the `garbage-collect` policies of an Application, strictly. No other policy affects its deletion.
-    pub(crate) fn for_deletion(application: &Value) -> Result<Self, String> {
+    pub(crate) fn for_deletion(application: &Value) -> Result<Self, Error> {
         let mut all = list(application, &["spec", "policies"]).to_vec();
         all.retain(|policy| bare(&text(policy, "type")) == "garbage-collect");
         let application = map! { "spec" => map! { "policies" => all } }.into();
         schema::validate(&application)?;
-        Policies::read(&application)
+        Policies::parse(&application)
     }
 
     /// Returns whether any rule records objects in the root tracker.
@@ -316,12 +322,12 @@ impl Policies {
             || self.propagation(object) == Some(Propagation::Orphan)
     }
 
-    /// When an object is collected.
+    /// Returns when an object is garbage-collected.
     pub fn collects(&self, object: &Value) -> Collect {
         self.rule(object).map(|rule| rule.1).unwrap_or_default()
     }
 
-    /// What of its dependents an object takes along; `None` leaves it to the server.
+    /// Returns the deletion propagation of an object. With `None`, the server decides.
     pub fn propagation(&self, object: &Value) -> Option<Propagation> {
         self.collect.rules.iter().filter(|rule| rule.0.matches(object)).find_map(|rule| rule.2)
     }
@@ -330,7 +336,7 @@ impl Policies {
         self.collect.rules.iter().find(|rule| rule.0.matches(object))
     }
 
-    /// What may be done with a live object.
+    /// Returns the permissions for a live object.
     pub fn rights(&self, object: &Value) -> Rights {
         let matches = |selectors: &[Selector]| selectors.iter().any(|selector| selector.matches(object));
         Rights {
@@ -340,13 +346,13 @@ impl Policies {
         }
     }
 
-    /// How an object is changed.
+    /// Returns the update strategy of an object.
     pub fn strategy(&self, object: &Value) -> Strategy {
         self.updates.iter().find(|(selector, _)| selector.matches(object)).map(|(_, s)| s.clone()).unwrap_or_default()
     }
 
-    /// What is applied of a rendered object at a stage: itself, with the live values that `apply-once` says; `None` if
-    /// it was deleted by others, and is not to come back.
+    /// Returns the manifest to apply at a stage, with the live values of the fields that `apply-once` names. Returns `None` if the
+    /// object was deleted and must not be recreated.
     ///
     /// # Errors
     ///

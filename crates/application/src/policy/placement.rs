@@ -4,22 +4,24 @@ pub(crate) mod overrides;
 
 use object::{Map, Value, map};
 
+use super::Error;
 use crate::api::spec::{Component, bare, list, text, texts};
 use crate::api::suggestion::did_you_mean;
+use crate::api::view::{Items, SpecView};
 
 pub use overrides::overridden;
 pub(crate) use overrides::overridden_under;
 
-/// Where a component goes.
+/// The destination of a component.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Placement {
-    /// The cluster; empty for the one in which the application is.
+    /// The cluster, or an empty string for the local one.
     pub cluster: String,
-    /// The namespace; empty for that of the application.
+    /// The namespace, or an empty string for that of the Application.
     pub namespace: String,
 }
 
-/// A policy that says where, or in which form.
+/// A topology, override or replication policy.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Policy {
     /// Its name.
@@ -31,7 +33,7 @@ pub struct Policy {
 }
 
 impl Policy {
-    /// Reads a policy of an application, or of a step, the `index`th there.
+    /// Reads the policy at `index` in the list of an Application or a step.
     pub fn read(policy: &Value, index: usize) -> Self {
         let (name, kind) = (text(policy, "name"), bare(&text(policy, "type")).to_owned());
         let name = if name.is_empty() { format!("inline-{kind}-policy-{index}") } else { name };
@@ -63,22 +65,21 @@ impl Policy {
     }
 }
 
-/// Which clusters there are.
+/// The registry of clusters.
 pub trait Directory {
-    /// How a cluster is called that may have been renamed; empty for the one in which the applications are.
+    /// Returns the current name of a cluster that may have been renamed. That of the local cluster is empty.
     fn name_now(&self, name: &str) -> String;
-    /// Whether there is a cluster of this name.
+    /// Returns whether a cluster is registered.
     fn has(&self, name: &str) -> bool;
-    /// The clusters with all these labels, by name.
+    /// Returns the names of the clusters that have all these labels.
     fn select(&self, labels: &[(String, String)]) -> Vec<String>;
 }
 
-/// The clusters and namespaces that topologies name, each once; without topologies the cluster and the namespace of the
-/// application.
+/// Returns the distinct placements of the topology policies, or that of the Application if there are none.
 ///
 /// # Errors
 ///
-/// If a cluster is not there, or a selector finds none (unless that is allowed).
+/// If a cluster is not found, or a selector without `allowEmpty` matches none.
 pub fn placements(policies: &[Policy], directory: &dyn Directory) -> Result<Vec<Placement>, String> {
     let mut all: Vec<Placement> = Vec::new();
     let mut is_any = false;
@@ -98,17 +99,17 @@ pub fn placements(policies: &[Policy], directory: &dyn Directory) -> Result<Vec<
     Ok(all)
 }
 
-/// The clusters of one topology.
-fn clusters(policy: &Policy, directory: &dyn Directory) -> Result<Vec<String>, String> {
+/// Returns the clusters of one topology policy.
+fn clusters(policy: &Policy, directory: &dyn Directory) -> Result<Vec<String>, Error> {
     let Policy { name, properties, .. } = policy;
     if properties.is_null() {
-        return Err(format!("topology policy {name} must not have empty properties"));
+        return Err(Error::NoProperties { kind: "topology", policy: name.clone() });
     }
     match (policy.names_clusters(), policy.selector()) {
         (true, _) => {
             let named = texts(properties, "clusters");
             match named.iter().find(|cluster| !directory.has(cluster)) {
-                Some(missing) => Err(format!("failed to get cluster {missing}: no such cluster")),
+                Some(missing) => Err(Error::UnknownCluster(missing.clone())),
                 None => Ok(named),
             }
         }
@@ -116,7 +117,7 @@ fn clusters(policy: &Policy, directory: &dyn Directory) -> Result<Vec<String>, S
             let found = directory.select(&labels(name, selector)?);
             let may_be_empty = properties.get("allowEmpty").and_then(Value::as_bool) == Some(true);
             if found.is_empty() && !may_be_empty {
-                return Err(format!("topology policy {name}: failed to find any cluster matches given labels"));
+                return Err(Error::NoCluster { policy: name.clone() });
             }
             Ok(found)
         }
@@ -124,31 +125,32 @@ fn clusters(policy: &Policy, directory: &dyn Directory) -> Result<Vec<String>, S
     }
 }
 
-fn labels(name: &str, selector: &Value) -> Result<Vec<(String, String)>, String> {
-    let wanted = selector.as_object();
-    let wanted = wanted.ok_or_else(|| format!("topology policy {name}: clusterLabelSelector: must be an object"))?;
+fn labels(name: &str, selector: &Value) -> Result<Vec<(String, String)>, Error> {
+    let wrong_type = |key: &str, expected| Error::WrongType {
+        path: format!("topology policy {name}: clusterLabelSelector{key}"),
+        expected,
+    };
+    let wanted = selector.as_object().ok_or_else(|| wrong_type("", "an object"))?;
     let pair = |(key, value): (&str, &Value)| match value.as_str() {
         Some(value) => Ok((key.to_owned(), value.to_owned())),
-        None => Err(format!("topology policy {name}: clusterLabelSelector[{key}]: must be a string")),
+        None => Err(wrong_type(&format!("[{key}]"), "a string")),
     };
     wanted.iter().map(pair).collect()
 }
 
-/// All policies that an application writes down: its own, and those of its steps.
+/// Returns the policies in the spec of an Application, including the inline policies of its steps.
 fn written(application: &Value) -> Vec<Policy> {
-    let list = |value: &Value, path: &[&str]| -> Vec<Value> {
-        value.at(path).and_then(Value::as_array).unwrap_or_default().to_vec()
-    };
-    let mut all = list(application, &["spec", "policies"]);
-    let mut steps = list(application, &["spec", "workflow", "steps"]);
+    let spec = SpecView::of(application);
+    let mut all = Vec::from_iter(spec.policies.iter());
+    let mut steps = Vec::from_iter(spec.steps.iter());
     while let Some(step) = steps.pop() {
-        all.extend(list(&step, &["properties", "inlinePolicies"]));
-        steps.extend(list(&step, &["subSteps"]));
+        all.extend(Items::at(step.properties, &["inlinePolicies"]).iter());
+        steps.extend(step.sub_steps().iter());
     }
-    all.iter().enumerate().map(|(index, policy)| Policy::read(policy, index)).collect()
+    all.iter().enumerate().map(|(index, policy)| Policy::read(policy.source, index)).collect()
 }
 
-/// What overrides bring into components, as components: types that no component may have itself, and traits.
+/// Returns the patches of the override policies as components. They can use types and traits that no component has.
 pub fn overriding(application: &Value) -> Vec<Component> {
     let overrides = written(application).into_iter().filter(|policy| policy.kind == "override");
     let patches = overrides.flat_map(|policy| {
@@ -158,8 +160,8 @@ pub fn overriding(application: &Value) -> Vec<Component> {
     patches.collect()
 }
 
-/// Puts policies from outside into an application, as far as they say where something goes, or in which form. Those about
-/// objects only count where an application has them itself.
+/// Adds external topology, override and replication policies to an Application. Resource policies take effect only if they are
+/// in its own spec.
 pub fn inline(application: &mut Value, policies: &Map) {
     let placing = |policy: &Value| ["topology", "override", "replication"].contains(&bare(&text(policy, "type")));
     let new = policies.iter().filter(|(_, policy)| placing(policy)).map(|(name, policy)| {
@@ -176,35 +178,34 @@ pub fn inline(application: &mut Value, policies: &Map) {
     spec.insert("policies", all);
 }
 
-/// Whether an application goes to clusters that have certain labels, whichever these are.
+/// Returns whether an Application selects clusters by label.
 pub fn selects(application: &Value) -> bool {
     written(application).iter().any(|policy| policy.is_topology() && policy.selector().is_some())
 }
 
-/// The clusters that the selectors of an application find now, each once, by name; nothing if it has no selectors.
+/// Returns the sorted names of the clusters that the label selectors match, or `None` if an Application has no selectors.
 pub fn selection(application: &Value, directory: &dyn Directory) -> Option<Vec<String>> {
     let written = written(application);
     let mut selecting = written.iter().filter(|policy| policy.is_topology() && policy.selector().is_some()).peekable();
     selecting.peek()?;
-    // What cannot be read finds nothing; the step that needs it says why.
+    // An invalid selector matches nothing. The step that uses it reports the error.
     let mut all: Vec<String> = selecting.flat_map(|policy| clusters(policy, directory).unwrap_or_default()).collect();
     all.sort();
     all.dedup();
     Some(all)
 }
 
-/// The clusters into which the topologies and steps of an application may bring something, by the names of now.
+/// Returns the current names of the clusters to which the policies and steps of an Application may deploy.
 pub fn reach(application: &Value, directory: &dyn Directory) -> Vec<String> {
     let topologies = written(application).into_iter().filter(Policy::is_topology);
     // One missing cluster must not make the others of its topology look deselected.
     let reached =
         |policy: Policy| clusters(&policy, directory).unwrap_or_else(|_| texts(&policy.properties, "clusters"));
     let mut all: Vec<String> = topologies.flat_map(reached).collect();
-    let mut steps: Vec<Value> =
-        application.at(&["spec", "workflow", "steps"]).and_then(Value::as_array).unwrap_or_default().to_vec();
+    let mut steps = Vec::from_iter(SpecView::of(application).steps.iter());
     while let Some(step) = steps.pop() {
-        all.extend(step.str_at(&["properties", "cluster"]).map(str::to_owned));
-        steps.extend(step.get("subSteps").and_then(Value::as_array).unwrap_or_default().iter().cloned());
+        all.extend(step.properties.str_at(&["cluster"]).map(str::to_owned));
+        steps.extend(step.sub_steps().iter());
     }
     all.push(String::new());
     all.iter().map(|cluster| directory.name_now(cluster)).collect()
@@ -215,7 +216,7 @@ pub fn reach(application: &Value, directory: &dyn Directory) -> Vec<String> {
 /// # Errors
 ///
 /// If a named policy is not found.
-pub(crate) fn of_step(application: &Value, properties: &Value) -> Result<Vec<Policy>, String> {
+pub(crate) fn of_step(application: &Value, properties: &Value) -> Result<Vec<Policy>, Error> {
     let read = |items: &[Value]| -> Vec<Policy> {
         items.iter().enumerate().map(|(index, policy)| Policy::read(policy, index)).collect()
     };
@@ -223,7 +224,7 @@ pub(crate) fn of_step(application: &Value, properties: &Value) -> Result<Vec<Pol
     let find = |name: String| {
         let policy = all.iter().find(|policy| policy.name == name).cloned();
         let nearest = || did_you_mean(&name, all.iter().map(|policy| policy.name.as_str()));
-        policy.ok_or_else(|| format!("policy {name} not found{}", nearest()))
+        policy.ok_or_else(|| Error::NotFound { name: name.clone(), suggestion: nearest() })
     };
     let mut named = texts(properties, "policies").into_iter().map(find).collect::<Result<Vec<_>, _>>()?;
     named.extend(read(list(properties, &["inlinePolicies"])));

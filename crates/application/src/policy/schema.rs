@@ -2,7 +2,9 @@
 
 use object::Value;
 
-use crate::api::spec::{bare, list, text};
+use super::Error;
+use crate::api::spec::bare;
+use crate::api::view::SpecView;
 use Shape::{Any, Boolean, Count, Fields, List, OneOf, Text};
 
 enum Shape {
@@ -69,15 +71,16 @@ fn shape(kind: &str) -> &'static Shape {
 /// # Errors
 ///
 /// The first unknown field or value of a wrong type.
-pub(crate) fn validate(application: &Value) -> Result<(), String> {
-    for policy in list(application, &["spec", "policies"]) {
-        let path = format!("policy {}: properties", text(policy, "name"));
-        check(policy.get("properties").unwrap_or(&Value::Null), shape(bare(&text(policy, "type"))), &path)?;
+pub(crate) fn validate(application: &Value) -> Result<(), Error> {
+    for policy in SpecView::of(application).policies.iter() {
+        let path = format!("policy {}: properties", policy.name);
+        check(policy.properties, shape(bare(policy.kind)), &path)?;
     }
     Ok(())
 }
 
-fn check(value: &Value, shape: &Shape, path: &str) -> Result<(), String> {
+fn check(value: &Value, shape: &Shape, path: &str) -> Result<(), Error> {
+    let wrong_type = |expected| Err(Error::WrongType { path: path.to_owned(), expected });
     match (shape, value) {
         (Any, _) | (_, Value::Null) | (Boolean, Value::Bool(_)) | (Count, Value::Int(_)) | (Text, Value::String(_)) => {
             Ok(())
@@ -88,16 +91,16 @@ fn check(value: &Value, shape: &Shape, path: &str) -> Result<(), String> {
         }
         (Fields(known), Value::Object(fields)) => fields.iter().try_for_each(|(key, value)| {
             let Some((_, shape)) = known.iter().find(|(name, _)| *name == key) else {
-                let names: Vec<&str> = known.iter().map(|(name, _)| *name).collect();
-                return Err(format!("{path}: unknown field {key:?}; supported fields: {}", names.join(", ")));
+                let supported = known.iter().map(|(name, _)| *name).collect();
+                return Err(Error::UnknownField { path: path.to_owned(), key: key.to_owned(), supported });
             };
             check(value, shape, &format!("{path}.{key}"))
         }),
-        (Boolean, _) => Err(format!("{path}: must be a boolean")),
-        (Count, _) => Err(format!("{path}: must be an integer")),
-        (Text, _) => Err(format!("{path}: must be a string")),
-        (OneOf(allowed), _) => Err(format!("{path}: must be one of {allowed:?}")),
-        (List(_), _) => Err(format!("{path}: must be a list")),
-        (Fields(_), _) => Err(format!("{path}: must be an object")),
+        (Boolean, _) => wrong_type("a boolean"),
+        (Count, _) => wrong_type("an integer"),
+        (Text, _) => wrong_type("a string"),
+        (OneOf(allowed), _) => Err(Error::NotAllowed { path: path.to_owned(), allowed }),
+        (List(_), _) => wrong_type("a list"),
+        (Fields(_), _) => wrong_type("an object"),
     }
 }

@@ -9,7 +9,7 @@ use super::Live;
 use super::environment::{Environment, Interruption};
 use super::metadata::{self, Origin, Precedence};
 use super::schematic::Schematic;
-use super::{AUXILIARY, Context, hashes, pod_patch};
+use super::{AUXILIARY, Context, Error, hashes, pod_patch};
 use crate::api::spec::{Attached, Component, bare, type_label};
 use crate::api::{digest, field};
 use crate::cue_template::Template;
@@ -74,18 +74,18 @@ impl<'a, 'c> Assembly<'a, 'c> {
 
     /// Starts from the `output` and `outputs` of a definition.
     pub fn start_with_definition(&mut self, definition: &Value) -> Result<(), Interruption> {
-        let schematic = Schematic::of(definition)?;
+        let schematic = Schematic::read(definition)?;
         let properties = &self.component.properties;
         let others = if let Some(template) = schematic.cue() {
             let root = self.environment.evaluate(self.cue, template, properties, &self.context);
             let root = root.map_err(|error| error.within("definition", definition.name()))?;
             self.workload = root.get("output").map(Node::Cue);
             if let Some(error) = root.error().filter(|_| self.workload.is_none()) {
-                return Err(format!("definition {}: {error}", definition.name()).into());
+                return Err(Error::from(error).within(format!("definition {}", definition.name())).into());
             }
             cue_outputs(root)
         } else {
-            let output = schematic.render(properties, &self.context)?;
+            let output = schematic.output(properties, &self.context)?;
             self.workload = output.main.map(Node::Json);
             output.others.into_iter().map(|(name, object)| (name, Node::Json(object))).collect()
         };
@@ -100,7 +100,7 @@ impl<'a, 'c> Assembly<'a, 'c> {
         attached: &'a Attached,
         live: Option<&Live>,
     ) -> Result<(), Interruption> {
-        let schematic = Schematic::of(definition)?;
+        let schematic = Schematic::read(definition)?;
         match live {
             Some(live) => live.put_into(&mut self.context),
             None => self.expose(schematic.cue().map(AsRef::as_ref))?,
@@ -115,7 +115,7 @@ impl<'a, 'c> Assembly<'a, 'c> {
     }
 
     /// Applies the `patch` argument of `#ApplyComponent`.
-    pub fn patch_for_step(&mut self, source: &str) -> Result<(), String> {
+    pub fn patch_for_step(&mut self, source: &str) -> Result<(), Error> {
         let patch = from_source(self.cue, source)?;
         if let (Some(workload), Some(patch)) = (&mut self.workload, patch.get("workload")) {
             *workload = take(workload).merge(patch)?;
@@ -124,7 +124,7 @@ impl<'a, 'c> Assembly<'a, 'c> {
     }
 
     /// Returns the objects with their names, namespaces and labels, the workload first.
-    pub fn finish(self, context: &Context, precedence: Precedence<'_>) -> Result<Vec<Value>, String> {
+    pub fn finish(self, context: &Context, precedence: Precedence<'_>) -> Result<Vec<Value>, Error> {
         let component = self.component;
         let workload = self.workload.map(Node::into_json).transpose()?.map(|workload| named(workload, &component.name));
         let reference = workload.as_ref().map(|workload| {
@@ -170,7 +170,7 @@ impl<'a, 'c> Assembly<'a, 'c> {
     }
 
     /// Sets `context.output` and `context.outputs` to the objects rendered so far.
-    fn expose(&mut self, cue: Option<&Template>) -> Result<(), String> {
+    fn expose(&mut self, cue: Option<&Template>) -> Result<(), Error> {
         let reads = |field| cue.is_none_or(|template| template.reads(field));
         if reads("output") {
             let workload = self.workload.as_ref().map(Node::export).transpose()?;
@@ -181,7 +181,7 @@ impl<'a, 'c> Assembly<'a, 'c> {
         }
         if reads("outputs") {
             let all = self.outputs.iter().map(|output| Ok((output.name.as_str(), output.object.export()?)));
-            self.context.set_at(&["outputs"], all.collect::<Result<Map, String>>()?.into());
+            self.context.set_at(&["outputs"], all.collect::<Result<Map, Error>>()?.into());
         }
         Ok(())
     }
@@ -201,7 +201,7 @@ impl<'a, 'c> Assembly<'a, 'c> {
         Ok(self.patch_outputs(root.get("patchOutputs"))?)
     }
 
-    fn patch_outputs(&mut self, patches: Option<cue::Value<'c>>) -> Result<(), String> {
+    fn patch_outputs(&mut self, patches: Option<cue::Value<'c>>) -> Result<(), Error> {
         for output in &mut self.outputs {
             if let Some(patch) = patches.and_then(|patches| patches.get(&output.name)) {
                 output.object = take(&mut output.object).merge(patch)?;
@@ -215,10 +215,10 @@ impl<'a, 'c> Assembly<'a, 'c> {
         schematic: &Schematic<'_>,
         definition: &'a Value,
         attached: &'a Attached,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let kind = bare(&attached.kind);
-        let output = schematic.render(&attached.properties, &self.context)?;
-        let failed = |part: &str, error: String| format!("definition {kind}: {part}: {error}");
+        let output = schematic.output(&attached.properties, &self.context)?;
+        let failed = |part: &str, error: Error| error.within(format!("definition {kind}: {part}"));
         let has_patch = output.patch.is_some() || output.merge_patch.is_some() || output.json_patch.is_some();
         if let Some(workload) = self.workload.as_mut().filter(|_| has_patch) {
             let mut object = named(take(workload).into_json()?, &self.component.name);
@@ -232,14 +232,15 @@ impl<'a, 'c> Assembly<'a, 'c> {
                 object = patch::merge::apply(object, patch);
             }
             if let Some(operations) = output.json_patch {
-                let operations = JsonPatch::read(operations).map_err(|error| failed("jsonPatch", error))?;
-                object = operations.apply(object).map_err(|error| failed("jsonPatch", error.to_string()))?;
+                let operations =
+                    JsonPatch::read(operations).map_err(|error| failed("jsonPatch", Error::Invalid(error)))?;
+                object = operations.apply(object).map_err(|error| failed("jsonPatch", error.into()))?;
             }
             *workload = Node::Json(object);
         }
         for (name, patch) in output.patch_outputs {
             let target = self.outputs.iter_mut().find(|output| output.name == name);
-            let target = target.ok_or_else(|| failed("patchOutputs", format!("output {name} not found")))?;
+            let target = target.ok_or_else(|| failed("patchOutputs", Error::OutputNotFound(name.clone())))?;
             let patched = pod_patch::apply(take(&mut target.object).into_json()?, patch);
             target.object = Node::Json(patched.map_err(|error| failed("patchOutputs", error))?);
         }

@@ -46,7 +46,7 @@ fn outcome(name: &str, case: &Value, template: &Value) -> Result<Value, String> 
     // The hashes were recorded for a component as the API server returns it.
     let (definitions, environment) =
         (Known::read(&map! { "spec" => definitions }.into()), Environment::default().deployed(true));
-    let objects = render_in(&component, &definitions, &context, None, &environment)?;
+    let objects = render_in(&component, &definitions, &context, None, &environment).map_err(super::Error::from)?;
     if name == "status" {
         let live = map! { "output" => objects[0].clone(), "outputs" => map! { "extra" => objects[1].clone() } };
         let verdict = Schematic::of(&main)?.health(&component.properties, live.into()).unwrap();

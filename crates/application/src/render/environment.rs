@@ -1,15 +1,13 @@
-//! What CUE templates can request beyond the [`Context`](super::Context): provider results and the cluster's version.
+//! The inputs that CUE templates can request beyond the [`Context`](super::Context): provider results and the cluster's version.
 
 use object::{Value, json, map};
 
 use super::HashInput;
+use super::error::{DEFERRED, Error};
 use crate::cue_template::calls::{Progress, Results};
 use crate::cue_template::registry::Io;
 use crate::cue_template::{self, Call, Template};
 use crate::policy::placement::Placement;
-
-/// The end of the error for a template that cannot be rendered without executing a provider call.
-const DEFERRED: &str = "the template calls a provider, which happens only while the workflow runs";
 
 /// Returns whether a rendering error only means that provider calls were not executed. The input may still be valid.
 pub fn is_deferred(error: &str) -> bool {
@@ -35,27 +33,39 @@ pub(crate) struct Environment<'a> {
     answers: Option<Vec<(Call, Value)>>,
 }
 
-type Check<'a> = &'a (dyn Fn(&Call) -> Result<(), String> + Sync);
+type Check<'a> = &'a (dyn Fn(&Call) -> Result<(), Error> + Sync);
 
-/// Why a rendering did not complete.
+/// The reason why a rendering did not complete.
 pub(crate) enum Interruption {
     /// The definition or the properties are invalid.
-    Failed(String),
+    Failed(Error),
     /// The caller has to execute this call, pass the result to [`Environment::answer`], and render again.
     Call(Box<Call>),
 }
 
-impl From<String> for Interruption {
-    fn from(message: String) -> Self {
-        Interruption::Failed(message)
+impl From<Error> for Interruption {
+    fn from(error: Error) -> Self {
+        Interruption::Failed(error)
     }
 }
 
-impl From<Interruption> for String {
+impl From<cue_template::Error> for Interruption {
+    fn from(error: cue_template::Error) -> Self {
+        Interruption::Failed(error.into())
+    }
+}
+
+impl From<cue::Error> for Interruption {
+    fn from(error: cue::Error) -> Self {
+        Interruption::Failed(error.into())
+    }
+}
+
+impl From<Interruption> for Error {
     fn from(interruption: Interruption) -> Self {
         match interruption {
-            Interruption::Failed(message) => message,
-            Interruption::Call(_) => DEFERRED.to_owned(),
+            Interruption::Failed(error) => error,
+            Interruption::Call(_) => Error::Deferred,
         }
     }
 }
@@ -64,7 +74,7 @@ impl Interruption {
     /// Prefixes a failure with the thing that failed.
     pub fn within(self, kind: &str, name: &str) -> Self {
         match self {
-            Interruption::Failed(message) => Interruption::Failed(format!("{kind} {name}: {message}")),
+            Interruption::Failed(error) => Interruption::Failed(error.within(format!("{kind} {name}"))),
             call => call,
         }
     }
@@ -141,14 +151,13 @@ impl<'a> Environment<'a> {
     fn process<'c>(&self, root: cue::Value<'c>) -> Result<cue::Value<'c>, Interruption> {
         let Some(request) = root.at(&["processing", "http"]) else { return Ok(root) };
         let response = self.result(&Call::new(Io::Http, cue_template::export(request)?))?;
-        let body = json::parse(response.str_at(&["body"]).unwrap_or_default().as_bytes())
-            .map_err(|error| format!("processing.http: the response is not JSON: {error}"))?;
+        let body = json::parse(response.str_at(&["body"]).unwrap_or_default().as_bytes()).map_err(Error::Response)?;
         Ok(root.fill_json("processing", &map! { "output" => body }.into()))
     }
 
     fn result(&self, call: &Call) -> Result<Value, Interruption> {
         self.check.map_or(Ok(()), |check| check(call))?;
-        let answers = self.answers.as_ref().ok_or_else(|| DEFERRED.to_owned())?;
+        let answers = self.answers.as_ref().ok_or(Error::Deferred)?;
         let known = answers.iter().find(|(known, _)| known == call).map(|(_, result)| result.clone());
         known.ok_or_else(|| Interruption::Call(Box::new(call.clone())))
     }

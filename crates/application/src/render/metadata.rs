@@ -3,7 +3,7 @@
 use keeper::internal::is_pruning_key;
 use object::{Map, Value};
 
-use super::Context;
+use super::{Context, Error};
 use crate::api::semantics::Semantics;
 use crate::api::spec::{Component, bare, type_label};
 use crate::api::{digest, names};
@@ -45,7 +45,7 @@ pub(super) enum Origin<'a> {
     },
 }
 
-/// What takes precedence over the metadata in a manifest.
+/// The source that takes precedence over the metadata in a manifest.
 #[derive(Clone, Copy)]
 pub(super) enum Precedence<'a> {
     /// Nothing: the manifest is the output of a workflow step or a policy.
@@ -61,7 +61,7 @@ pub(super) fn complete(
     precedence: Precedence<'_>,
     component: &Component,
     context: &Context,
-) -> Result<Value, String> {
+) -> Result<Value, Error> {
     let (role, kind, output, is_local) = match origin {
         Origin::Workload => ("WORKLOAD", "", "", false),
         Origin::Trait { kind, output, is_local } => ("TRAIT", kind, output, is_local),
@@ -125,7 +125,7 @@ pub(super) fn complete(
     }
     let hash = digest::hex(&object);
     object.set_at(&["metadata", "labels", names::RENDER_HASH], hash.into());
-    keeper::Identity::of(&object).ok_or("a rendered object has no apiVersion, kind or name")?;
+    keeper::Identity::of(&object).ok_or(Error::Anonymous)?;
     Ok(object)
 }
 

@@ -4,6 +4,7 @@ mod assembly;
 #[cfg(test)]
 mod cases;
 mod environment;
+mod error;
 mod hashes;
 mod live;
 mod metadata;
@@ -22,6 +23,7 @@ use schematic::Schematic;
 
 pub use environment::is_deferred;
 pub(crate) use environment::{Environment, Interruption, cluster_version};
+pub(crate) use error::Error;
 pub(crate) use hashes::{HashInput, component_revision};
 pub use live::Live;
 pub(crate) use metadata::propagates;
@@ -29,23 +31,23 @@ pub(crate) use metadata::propagates;
 /// The Application and the placement for which a component is rendered.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Context {
-    /// The application's name.
+    /// The name of the Application.
     pub app: String,
-    /// The namespace into which objects go that name none.
+    /// The default namespace of the objects.
     pub namespace: String,
-    /// The namespace of the application.
+    /// The namespace of the Application.
     pub app_namespace: String,
-    /// The revision of the application.
+    /// The revision of the Application.
     pub revision: String,
-    /// The version that the user gave; empty if none.
+    /// The publish version, or an empty string.
     pub publish_version: String,
-    /// The cluster; empty for the one in which the application is.
+    /// The cluster, or an empty string for the local one.
     pub cluster: String,
-    /// The application's labels.
+    /// The Application's labels.
     pub labels: Map,
-    /// The application's annotations.
+    /// The Application's annotations.
     pub annotations: Map,
-    /// What policies of the application put there, for templates.
+    /// The values that policies have set for templates.
     pub custom: Map,
 }
 
@@ -84,13 +86,13 @@ impl Context {
 
 /// Looks up definitions by type name.
 pub trait Definitions: Sync {
-    /// The ComponentDefinition of a name.
+    /// Returns a ComponentDefinition.
     fn component(&self, name: &str) -> Option<&Value>;
-    /// The TraitDefinition of a name.
+    /// Returns a TraitDefinition.
     fn of_trait(&self, name: &str) -> Option<&Value>;
-    /// The WorkflowStepDefinition of a name.
+    /// Returns a WorkflowStepDefinition.
     fn step(&self, name: &str) -> Option<&Value>;
-    /// The objects to which a `ref-objects` component of this name refers.
+    /// Returns the objects to which a `ref-objects` component refers.
     fn referred(&self, component: &str) -> &[Value];
 }
 
@@ -119,7 +121,7 @@ pub fn render(
     context: &Context,
     live: Option<&Live>,
 ) -> Result<Vec<Value>, String> {
-    Ok(render_in(component, definitions, context, live, &Environment::default())?)
+    Ok(render_in(component, definitions, context, live, &Environment::default()).map_err(Error::from)?)
 }
 
 /// [`render`] with the inputs that only the workflow engine has.
@@ -136,22 +138,23 @@ pub(crate) fn render_in(
         match bare(kind) {
             "k8s-objects" => {
                 let objects = component.properties.get("objects").and_then(Value::as_array);
-                assembly.start_with_objects(objects.ok_or_else(|| "properties.objects: Required value".to_owned())?);
+                assembly.start_with_objects(objects.ok_or(Error::Required("properties.objects"))?);
             }
             "ref-objects" => assembly.start_with_objects(definitions.referred(&component.name)),
             _ => {
                 let definition = definitions.component(kind);
                 assembly.start_with_definition(
-                    definition.ok_or_else(|| format!("component definition {kind} not found"))?,
+                    definition.ok_or_else(|| Error::DefinitionNotFound { kind: "component", name: kind.to_owned() })?,
                 )?;
                 if !assembly.has_workload() {
-                    return Err(Interruption::Failed(format!("definition {kind} renders no output")));
+                    return Err(Interruption::Failed(Error::NoOutput(kind.to_owned())));
                 }
             }
         }
         for attached in &component.traits {
             let definition = definitions.of_trait(&attached.kind);
-            let definition = definition.ok_or_else(|| format!("trait definition {} not found", attached.kind))?;
+            let definition =
+                definition.ok_or_else(|| Error::DefinitionNotFound { kind: "trait", name: attached.kind.clone() })?;
             if live.is_some() || !is_later(definition) || environment.is_preview && !needs_live(definition) {
                 assembly.attach(definition, attached, live.filter(|_| is_later(definition)))?;
             }
@@ -161,7 +164,7 @@ pub(crate) fn render_in(
         }
         Ok(assembly.finish(context, Precedence::Application { namespace: environment.namespace })?)
     };
-    cue_template::meter::check().map_err(Interruption::Failed)?;
+    cue_template::meter::check()?;
     let has_template = !matches!(bare(kind), "k8s-objects" | "ref-objects")
         || !component.traits.is_empty()
         || environment.patch.is_some();
@@ -192,9 +195,9 @@ pub(crate) fn render_policy(
     definitions: &dyn Definitions,
     application: &Value,
     context: &Context,
-) -> Result<Vec<Value>, String> {
+) -> Result<Vec<Value>, Error> {
     let environment = Environment::offline(application);
-    let reads_artifacts = Schematic::of(definition)?.cue().is_some_and(|template| template.reads("artifacts"));
+    let reads_artifacts = Schematic::read(definition)?.cue().is_some_and(|template| template.reads("artifacts"));
     let artifacts =
         reads_artifacts.then(|| budget::scope(|| artifacts(application, definitions, context))).transpose()?;
     let rendered = cue_template::evaluate(|cue| {
@@ -203,12 +206,12 @@ pub(crate) fn render_policy(
         assembly.start_with_definition(definition)?;
         assembly.finish(context, Precedence::Manifest)
     });
-    rendered.map_err(|error| format!("policy {}: {error}", policy.name))
+    rendered.map_err(|error| error.within(format!("policy {}", policy.name)))
 }
 
-fn artifacts(application: &Value, definitions: &dyn Definitions, context: &Context) -> Result<Value, String> {
+fn artifacts(application: &Value, definitions: &dyn Definitions, context: &Context) -> Result<Value, Error> {
     let mut artifacts = Value::from(Map::new());
-    for component in crate::api::spec::components(application)? {
+    for component in crate::api::spec::components(application).map_err(Error::Invalid)? {
         // A component that needs inputs or provider calls has no artifacts yet. An exhausted budget is an error.
         let objects = render_in(&component, definitions, context, None, &Environment::offline(application));
         budget::charge_bytes(0)?;

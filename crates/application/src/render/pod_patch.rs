@@ -2,24 +2,26 @@
 
 use object::{Map, Value, json};
 
+use super::Error;
 use crate::merge::three_way;
 
 const DIRECTIVE: &str = "$patch";
 
 /// Applies a patch: a strategic merge patch for built-in kinds, otherwise a merge patch that knows pod specs.
-pub(super) fn apply(mut object: Value, patch: Value) -> Result<Value, String> {
+pub(super) fn apply(mut object: Value, patch: Value) -> Result<Value, Error> {
     let [api_version, kind] = ["apiVersion", "kind"].map(|key| object.str_at(&[key]).unwrap_or_default());
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     if kinds::find_kind(group, version, kind).is_some() {
-        return three_way::patched(object, patch);
+        return Ok(three_way::patched(object, patch)?);
     }
     merge(&mut object, patch, None, false);
     Ok(object)
 }
 
 /// Fails if a patch would change a value that the object already has.
-pub(super) fn check(object: &Value, patch: &Value) -> Result<(), String> {
-    conflict(object, patch, None).map_or(Ok(()), |message| Err(message.trim_start_matches('.').to_owned()))
+pub(super) fn check(object: &Value, patch: &Value) -> Result<(), Error> {
+    conflict(object, patch, None)
+        .map_or(Ok(()), |message| Err(Error::Conflict(message.trim_start_matches('.').to_owned())))
 }
 
 /// Returns the field that identifies the items of a list in a pod spec.

@@ -1,4 +1,4 @@
-//! Components of type `ref-objects`: objects that live already, which the application takes over elsewhere.
+//! Components of type `ref-objects`, which copy existing objects to the placements of an Application.
 
 use client::{Client, ListParams, Resource};
 use object::Value;
@@ -10,7 +10,7 @@ use crate::merge::normalize::{is_core, without_bookkeeping};
 use crate::multicluster::Fleet;
 use crate::multicluster::actor::Actor;
 
-/// The objects that a `ref-objects` component names, without what is particular to where they are.
+/// Returns the objects that a `ref-objects` component names, without the fields that are specific to their cluster.
 ///
 /// # Errors
 ///
@@ -122,7 +122,7 @@ pub(crate) async fn resource_of(client: &Client, one: &Value) -> Result<Resource
     }
 }
 
-/// The versions in which resources are looked for: those that the server prefers, of one group or of all.
+/// Returns the preferred API versions of one group, or of all groups.
 async fn versions(client: &Client, group: &str) -> Result<Vec<String>, Error> {
     let groups = client.get_path("/apis").await?;
     let groups = groups.get("groups").and_then(Value::as_array).unwrap_or_default();
@@ -132,7 +132,7 @@ async fn versions(client: &Client, group: &str) -> Result<Vec<String>, Error> {
     Ok(core.into_iter().chain(preferred).collect())
 }
 
-/// The kind of a resource that somebody calls by its plural, its singular or a short name.
+/// Returns the kind of a resource, given its plural, its singular or a short name.
 async fn kind_of(client: &Client, version: &str, name: &str) -> Result<Option<String>, Error> {
     let path = if version == "v1" { "/api/v1".to_owned() } else { format!("/apis/{version}") };
     let served = client.get_path(&path).await?;

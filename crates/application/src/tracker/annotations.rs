@@ -4,6 +4,7 @@ use keeper::internal::prune::Rules;
 use object::{Value, json};
 
 use super::{Tracker, TrackerKind, Trackers};
+use crate::api::error::Error;
 use crate::api::names;
 use crate::policy::Policies;
 
@@ -72,15 +73,17 @@ impl Tracker {
     /// # Errors
     ///
     /// If the record is invalid.
-    pub(crate) fn policies(&self) -> Result<Option<Policies>, String> {
+    pub(crate) fn policies(&self) -> Result<Option<Policies>, Error> {
         let policies = match self.json_annotation(names::POLICIES) {
-            Some(list @ Value::Array(_)) => Policies::from_list(list),
-            _ if self.has_policies() => Err(format!("annotation {} must be a JSON list", names::POLICIES)),
+            Some(list @ Value::Array(_)) => Policies::from_list(list).map_err(Error::from),
+            _ if self.has_policies() => {
+                Err(Error::Invalid(format!("annotation {} must be a JSON list", names::POLICIES)))
+            }
             _ => return Ok(None),
         };
-        policies
-            .map(Some)
-            .map_err(|why| format!("failed to read the policies of resourcetracker {}: {why}", self.name()))
+        policies.map(Some).map_err(|why| {
+            Error::within(format!("failed to read the policies of resourcetracker {}", self.name()), why)
+        })
     }
 }
 

@@ -1,4 +1,4 @@
-//! ResourceTrackers: the record of what an application has in the clusters.
+//! ResourceTrackers, which record the objects of an Application in all clusters.
 
 mod annotations;
 pub(crate) mod held;
@@ -17,12 +17,12 @@ use object::{Value, map};
 use crate::api::names;
 use compression::Compression;
 
-/// Which part of an application's life a tracker records.
+/// The lifetime of the objects that a tracker records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TrackerKind {
-    /// What stays from version to version, until the application is deleted.
+    /// Objects that outlive versions, until the Application is deleted.
     Root,
-    /// What belongs to one version.
+    /// The objects of one version.
     #[default]
     Versioned,
     /// The revisions of components.
@@ -48,12 +48,12 @@ impl TrackerKind {
     }
 }
 
-/// One object that an application has, or had: an entry of `spec.managedResources`.
+/// An object that an Application manages or has managed: an entry of `spec.managedResources`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Entry {
     /// The object.
     pub identity: Identity,
-    /// The cluster; empty for the one in which the application is.
+    /// The cluster, or an empty string for the local one.
     pub cluster: CompactString,
     /// The component that it comes from.
     pub component: CompactString,
@@ -63,16 +63,17 @@ pub struct Entry {
     pub raw: Option<Value>,
     /// The object is to be gone.
     pub deleted: bool,
-    /// The object stays when the tracker goes.
+    /// Whether the object is exempt from garbage collection.
     pub skip_gc: bool,
 }
 
-/// What tells objects apart over all clusters: group, kind, cluster, namespace, name. The version does not count.
+/// The identity of an object across clusters: its group, kind, cluster, namespace and name. The API version is not part
+/// of it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ResourceKey {
     /// The object.
     pub object: keeper::ObjectKey,
-    /// The cluster; empty for the one in which the application is.
+    /// The cluster, or an empty string for the local one.
     pub cluster: CompactString,
 }
 
@@ -90,7 +91,7 @@ impl Entry {
         })
     }
 
-    /// The object as it was rendered; where only the metadata is recorded, what it is and where it comes from.
+    /// Returns the rendered manifest, or only the identity and the origin of the object if no manifest is recorded.
     pub fn to_object(&self) -> Value {
         if let Some(raw) = &self.raw {
             return raw.clone();
@@ -102,7 +103,7 @@ impl Entry {
         map! { "apiVersion" => kind.api_version(), "kind" => kind.kind.clone(), "metadata" => metadata }.into()
     }
 
-    /// What tells the object apart from others.
+    /// Returns the identity of the object.
     pub fn key(&self) -> ResourceKey {
         ResourceKey { object: self.identity.object(), cluster: self.cluster.clone() }
     }
@@ -152,7 +153,7 @@ impl Entry {
     }
 }
 
-/// `local` is the name of the cluster in which the application is; entries leave it empty.
+/// Returns an empty name for the cluster `local`, as entries store it.
 fn local(cluster: CompactString) -> CompactString {
     if cluster == "local" { CompactString::default() } else { cluster }
 }
@@ -160,11 +161,11 @@ fn local(cluster: CompactString) -> CompactString {
 /// A ResourceTracker.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Tracker {
-    /// Which part of the application's life it records.
+    /// The lifetime of its objects.
     pub kind: TrackerKind,
-    /// The application's generation when it was made; 0 for the root.
+    /// The generation of the Application when the tracker was created, or 0 for the root tracker.
     pub generation: i64,
-    /// What it records, in the order of first record.
+    /// Its entries, in the order in which they were first recorded.
     pub entries: Vec<Entry>,
     /// How the entries are stored.
     pub compression: Compression,
@@ -172,7 +173,7 @@ pub struct Tracker {
     pub metadata: Value,
 }
 
-/// The application that a tracker is of.
+/// The Application that a tracker belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Owner<'a> {
     /// Its namespace.
@@ -190,8 +191,8 @@ impl Tracker {
         Tracker::new(TrackerKind::Root, &name, 0, owner, compression)
     }
 
-    /// An empty tracker of a version: of a `generation` of the application, which the revision `revision` holds, or of a
-    /// `publish_version` that the user gave.
+    /// Returns an empty tracker for a version. That is either a `generation` of the Application, which `revision`
+    /// records, or a `publish_version`.
     pub fn versioned(
         owner: Owner<'_>,
         generation: i64,
@@ -212,8 +213,8 @@ impl Tracker {
         tracker
     }
 
-    /// The tracker under a name of its own, for the `number`th revision: where what is outside of an application made
-    /// another revision of it, the generation is that of the one before.
+    /// Returns the tracker with a name that is based on a revision number. A change of an external Policy or Workflow
+    /// creates a revision without a new generation, so the usual name can be taken.
     #[must_use]
     pub fn renamed(mut self, owner: Owner<'_>, number: i64) -> Self {
         let name = format!("{}-v{}.{number}-{}", owner.name, self.generation, owner.namespace);
@@ -235,7 +236,8 @@ impl Tracker {
     ///
     /// # Errors
     ///
-    /// If compressed entries cannot be unpacked: then it is unknown what the application has, and nothing may go on.
+    /// If compressed entries cannot be decompressed. The objects of the Application are then unknown, so it must not be
+    /// reconciled.
     pub fn read(object: &Value) -> Result<Self, String> {
         let spec = |key| object.at(&["spec", key]);
         let compression = Compression::read(object.str_at(&["spec", "compression", "type"]).unwrap_or_default())?;
@@ -299,7 +301,7 @@ impl Tracker {
         !self.text(&["resourceVersion"]).is_empty()
     }
 
-    /// Whether it was told to go.
+    /// Returns whether the tracker is terminating.
     pub fn is_deleting(&self) -> bool {
         self.metadata.get("deletionTimestamp").is_some()
     }
@@ -313,7 +315,7 @@ impl Tracker {
         self.metadata.str_at(path).unwrap_or_default()
     }
 
-    /// Records objects that are about to be applied, in place of what was recorded for them. Whether anything changed.
+    /// Records objects that are about to be applied, replacing their earlier entries. Returns whether anything changed.
     pub fn record(&mut self, entries: impl IntoIterator<Item = Entry>) -> bool {
         let mut places: HashMap<ResourceKey, usize> =
             self.entries.iter().enumerate().map(|(place, known)| (known.key(), place)).collect();
@@ -335,19 +337,19 @@ impl Tracker {
         is_changed
     }
 
-    /// Records that an object is about to be deleted: what was rendered is forgotten. Whether anything changed.
+    /// Records that an object is about to be deleted, and drops its manifest. Returns whether anything changed.
     pub fn record_deletion(&mut self, of: &Entry) -> bool {
         let gone = Entry { deleted: true, skip_gc: of.skip_gc, ..Entry::default() };
         self.record([Entry { identity: of.identity.clone(), cluster: of.cluster.clone(), ..gone }])
     }
 }
 
-/// The trackers of one application, by what they are for.
+/// The trackers of one Application, by purpose.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Trackers {
-    /// What stays until the application is deleted.
+    /// The tracker of the objects that remain until the Application is deleted.
     pub root: Option<Tracker>,
-    /// What belongs to the version that is declared now.
+    /// The tracker of the declared version.
     pub current: Option<Tracker>,
     /// Earlier versions, oldest first.
     pub history: Vec<Tracker>,
@@ -356,7 +358,7 @@ pub struct Trackers {
 }
 
 impl Trackers {
-    /// Sorts the trackers of an application. `revision` and `publish_version` are those that are declared now.
+    /// Classifies the trackers of an Application. `revision` and `publish_version` identify the declared version.
     ///
     /// Revision and tracker have one identity: the current tracker is that of the revision, whatever the generation, so
     /// that edits there and back again find the tracker of before (its objects never were anybody else's).

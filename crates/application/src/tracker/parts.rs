@@ -12,6 +12,7 @@ use object::{Value, json, map};
 
 use super::Tracker;
 use super::compression::{self, Compression};
+use crate::api::metadata::Object;
 use crate::api::{digest, names};
 
 /// Annotation of a tracker: the names of its parts in order, separated by commas.
@@ -53,8 +54,7 @@ pub(crate) fn reduce_annotations(object: &mut Value) {
 /// trackers, and it must not be creating one.
 pub(crate) fn unused<'a>(parts: &[&'a Value], trackers: &[&Value]) -> Vec<&'a str> {
     let used: HashSet<&str> = trackers.iter().filter_map(|it| it.get("metadata")).flat_map(listed).collect();
-    let is_pending =
-        |part: &Value| trackers.iter().any(|it| part.annotation(BASE) == Some(it.meta_str("resourceVersion")));
+    let is_pending = |part: &Value| trackers.iter().any(|it| part.annotation(BASE) == Some(it.resource_version()));
     parts.iter().filter(|part| !used.contains(part.name()) && !is_pending(part)).map(|part| part.name()).collect()
 }
 
@@ -91,7 +91,7 @@ pub(crate) async fn read(api: &Api, stored: &Value) -> Result<Tracker, Error> {
             Err(why) => why,
         };
         let again = api.get("", object.name()).await?;
-        if again.meta_str("resourceVersion") == object.meta_str("resourceVersion") {
+        if again.resource_version() == object.resource_version() {
             return Err(damaged(why));
         }
         newer = Some(again);

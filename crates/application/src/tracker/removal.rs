@@ -6,6 +6,7 @@ use object::{Map, Value, map};
 
 use super::Tracker;
 use crate::api::error::is_overtaken;
+use crate::api::metadata::Object;
 
 impl Tracker {
     /// Deletes the tracker.
@@ -31,7 +32,7 @@ impl Tracker {
         match outcome {
             Err(error) if error.is_not_found() => Ok(None),
             Err(error) if is_overtaken(&error) || error.is_invalid() => match api.find("", self.name()).await? {
-                Some(live) if live.meta_str("uid") == self.text(&["uid"]) => Err(error),
+                Some(live) if live.uid() == self.text(&["uid"]) => Err(error),
                 _ => Ok(None),
             },
             outcome => outcome.map(Some),

@@ -1,4 +1,4 @@
-//! What the `deploy` steps of a version make of its components.
+//! The components and placements that result from the `deploy` steps of a version.
 
 use super::Version;
 use crate::api::semantics::Semantics;
@@ -52,7 +52,7 @@ impl Version {
     }
 
     /// Returns the components after the policies of a `deploy` step.
-    pub(super) fn overridden(&self, policies: &[Policy]) -> Result<Vec<Component>, String> {
+    pub(super) fn overridden(&self, policies: &[Policy]) -> Result<Vec<Component>, crate::policy::Error> {
         placement::overridden_under(Semantics::of(&self.application), self.components.clone(), policies)
     }
 

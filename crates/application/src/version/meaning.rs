@@ -6,6 +6,7 @@ use object::Value;
 
 use super::Version;
 use super::preview::AnyCluster;
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::semantics::{ANNOTATION, Semantics};
 use crate::api::spec::{Component, bare};
@@ -180,7 +181,7 @@ fn inherited(context: &Context) -> impl Iterator<Item = (&'static str, &str, &Va
 }
 
 fn named(object: &Value) -> String {
-    format!("{} {}", object.str_at(&["kind"]).unwrap_or_default(), object.name())
+    format!("{} {}", object.kind(), object.name())
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 //! The controller, admission and the previews all resolve and validate a spec here, so they agree on what is valid.
 
 mod deploy_steps;
+mod error;
 mod meaning;
 pub(crate) mod preview;
 pub(crate) mod removal;
@@ -18,7 +19,8 @@ use crate::api::kinds::WORKFLOWS;
 use crate::api::names;
 use crate::api::revision::{self, Revision};
 use crate::api::semantics::{self, Semantics};
-use crate::api::spec::{self, Component, components, list, text};
+use crate::api::spec::{self, Component, components};
+use crate::api::view::SpecView;
 use crate::definition::catalog::{BUILT_IN_STEPS, Catalogue, Known};
 use crate::definition::kind::DefinitionKind;
 use crate::definition::suggestion::nearest_type;
@@ -97,8 +99,7 @@ impl Version {
             definitions = Known::read(&revision.object);
         }
         let mut workflow = definitions.workflow().cloned();
-        if let (None, Some(name)) = (&workflow, source.str_at(&["spec", "workflow", "ref"]).filter(|it| !it.is_empty()))
-        {
+        if let (None, Some(name)) = (&workflow, SpecView::of(&source).workflow_ref) {
             workflow = catalogue
                 .outside(&WORKFLOWS, source.namespace(), name)
                 .await
@@ -174,7 +175,8 @@ impl Version {
         let mut defined = self.plan.all().filter(|step| !BUILT_IN_STEPS.contains(&spec::bare(&step.kind)));
         defined.try_for_each(|step| {
             builtin::check(step, self.definitions.step(&step.kind)).map_err(|why| {
-                (why + &nearest_type(catalogue, DefinitionKind::WorkflowStep, namespace, &step.kind)).into()
+                let nearest = nearest_type(catalogue, DefinitionKind::WorkflowStep, namespace, &step.kind);
+                Error::Invalid(format!("step {}: {why}{nearest}", step.name))
             })
         })
     }
@@ -197,12 +199,12 @@ impl Version {
     }
 
     /// Renders the objects that policies output.
-    pub fn policy_outputs(&self, context: &Context) -> Result<Vec<Value>, String> {
+    pub fn policy_outputs(&self, context: &Context) -> Result<Vec<Value>, Error> {
         let mut objects = Vec::new();
-        for policy in list(&self.application, &["spec", "policies"]) {
-            if let Some(definition) = self.definitions.output_policy(&text(policy, "type")) {
+        for policy in SpecView::of(&self.application).policies.iter() {
+            if let Some(definition) = self.definitions.output_policy(policy.kind) {
                 objects.extend(render_policy(
-                    &Component::read(policy),
+                    &Component::read(policy.source),
                     definition,
                     &self.definitions,
                     &self.application,

@@ -11,7 +11,7 @@ use crate::cue_template::registry::{Function, Io};
 use crate::cue_template::{Call, meter};
 use crate::helm::{self, Charts, Previewer};
 use crate::policy::placement::{self, Directory, Placement};
-use crate::render::{Context, Definitions, Environment, Interruption, needs_live, object_of_step, render_in};
+use crate::render::{self, Context, Definitions, Environment, Interruption, needs_live, object_of_step, render_in};
 use crate::tracker::Entry;
 use crate::workflow::Step;
 use crate::workflow::builtin::{self, StepAction};
@@ -65,7 +65,7 @@ impl Preview {
 
 impl Version {
     /// Renders every step, regardless of its `if`.
-    pub fn preview(&self, context: &Context, directory: &dyn Directory) -> Result<Preview, String> {
+    pub fn preview(&self, context: &Context, directory: &dyn Directory) -> Result<Preview, Error> {
         meter::scope(|| self.preview_steps(context, directory, &mut Charts::default()))
     }
 
@@ -92,7 +92,7 @@ impl Version {
         context: &Context,
         directory: &dyn Directory,
         charts: &mut Charts,
-    ) -> Result<Preview, String> {
+    ) -> Result<Preview, Error> {
         let mut preview = Preview { objects: self.policy_outputs(context)?, omissions: Vec::new() };
         for step in self.plan.all() {
             let Step { name, properties, .. } = step;
@@ -128,7 +128,7 @@ impl Version {
                         }
                     }
                 }
-                kind => match builtin::deed(kind, properties) {
+                kind => match builtin::action(kind, properties) {
                     Ok(Some(StepAction::Apply(object))) if !builtin::replaces(self.definitions.step(&step.kind)) => {
                         let component = Component { name: name.clone(), kind: kind.to_owned(), ..Component::default() };
                         let context = Context { cluster: target.cluster, ..context.clone() };
@@ -149,7 +149,7 @@ impl Version {
         context: &Context,
         charts: &mut Charts,
         preview: &mut Preview,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let name = component.name.as_str();
         if has_parameters(&component.inputs) {
             preview.omit(Some(name), format!("component {name} takes inputs from other steps"));
@@ -170,10 +170,10 @@ impl Version {
         let last = Mutex::new(None);
         let check = |call: &Call| {
             if matches!(call.function, Function::Io(Io::Helm)) {
-                helm::check(&call.arguments, name, &context)?;
+                helm::check(&call.arguments, name, &context).map_err(|error| render::Error::Call(Box::new(error)))?;
             }
             *last.lock() = Some(call.clone());
-            Ok::<_, String>(())
+            Ok::<_, render::Error>(())
         };
         let mut environment = Environment::offline(&self.application).at(target).deployed(is_deploy).checking(&check);
         let mut has_chart = false;
@@ -188,9 +188,9 @@ impl Version {
                     break format!("component {name} will fail: {message}");
                 }
                 Err(interruption) => {
-                    let message = String::from(interruption);
-                    let Some(call) = last.lock().take() else { return Err(message) };
-                    (call, message)
+                    let error = render::Error::from(interruption);
+                    let Some(call) = last.lock().take() else { return Err(error.into()) };
+                    (call, error.to_string())
                 }
             };
             let result = match call.function {

@@ -12,7 +12,8 @@ use crate::api::error::Error;
 use crate::api::hold::Hold;
 use crate::api::names;
 use crate::api::revision::Revision;
-use crate::api::spec::{list, text};
+use crate::api::spec::list;
+use crate::api::view::SpecView;
 use crate::definition::catalog::Catalogue;
 use crate::gc::garbage::{Garbage, Item};
 use crate::helm;
@@ -185,5 +186,5 @@ fn unless_invalid<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
 }
 
 fn components(application: &Value) -> BTreeSet<String> {
-    list(application, &["spec", "components"]).iter().map(|component| text(component, "name")).collect()
+    SpecView::of(application).components.iter().map(|component| component.name.to_owned()).collect()
 }

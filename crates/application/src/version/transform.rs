@@ -1,26 +1,29 @@
-//! Policies that change an application before it is carried out: PolicyDefinitions of `scope: Application`.
+//! Policies that transform an Application before it is deployed: PolicyDefinitions of `scope: Application`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use object::{Map, Value, map};
 
+use super::error::Fault;
+use crate::api::error::Error;
 use crate::api::names;
+use crate::api::view::{Item, SpecView};
 use crate::definition::catalog::{Catalogue, SYSTEM_NAMESPACE};
 use crate::definition::kind::LATEST_REVISION;
 use crate::render::schematic::Schematic;
 
-/// The definitions of policies that an application names, by that name.
+/// The definitions of the policies that an Application lists, by type.
 pub(crate) type Pinned = BTreeMap<String, Arc<Value>>;
 
-/// An application as its policies make it.
+/// An Application after its policies have transformed it.
 #[derive(Default)]
 pub(crate) struct Shaped {
-    /// The application.
+    /// The Application.
     pub application: Value,
-    /// What templates see as `context.custom`.
+    /// The value of `context.custom` in templates.
     pub custom: Map,
-    /// For the status: which policies had a part in it.
+    /// The entries of `status.appliedApplicationPolicies`.
     pub applied: Vec<Map>,
     /// The errors of the global policies that were skipped.
     pub warnings: Vec<String>,
@@ -33,17 +36,17 @@ struct Shaping {
     definition: Arc<Value>,
     name: String,
     properties: Value,
-    /// Whether the application names it.
+    /// Whether the Application lists it.
     is_explicit: bool,
 }
 
-/// An application as its policies make it, those of everybody and its own; each sees what those before it made. They
-/// come by priority, the lowest first; of one priority those of everybody come first.
+/// Transforms an Application with the global policies and its own. Each sees the result of the earlier ones. They run in ascending
+/// order of priority, and the global ones first within one priority.
 ///
 /// # Errors
 ///
-/// If a policy that the application names cannot be applied. One of everybody is left out, and told of.
-pub(crate) fn shaped(catalogue: &Catalogue, application: Value, pinned: &Pinned) -> Result<Shaped, String> {
+/// If a policy that the Application lists cannot be applied. A global one is skipped with a warning.
+pub(crate) fn shaped(catalogue: &Catalogue, application: Value, pinned: &Pinned) -> Result<Shaped, Error> {
     let mut shaped = Shaped { application, ..Shaped::default() };
     let definitions = catalogue.shaping();
     if definitions.is_empty() && pinned.is_empty() {
@@ -54,20 +57,20 @@ pub(crate) fn shaped(catalogue: &Catalogue, application: Value, pinned: &Pinned)
         shaped.sources.push(shaping.definition.clone());
         match apply(&mut shaped, &shaping) {
             Ok(is_applied) => {
-                let mut told = map! { "name" => shaping.name.as_str(), "type" => kind, "applied" => is_applied };
-                told.insert("namespace", shaping.definition.namespace());
-                told.insert("source", if shaping.is_explicit { "explicit" } else { "global" });
-                shaped.applied.push(told);
+                let mut entry = map! { "name" => shaping.name.as_str(), "type" => kind, "applied" => is_applied };
+                entry.insert("namespace", shaping.definition.namespace());
+                entry.insert("source", if shaping.is_explicit { "explicit" } else { "global" });
+                shaped.applied.push(entry);
             }
-            Err(why) if shaping.is_explicit => return Err(format!("policy {}: {why}", shaping.name)),
+            Err(why) if shaping.is_explicit => return Err(Error::within(format!("policy {}", shaping.name), why)),
             Err(why) => shaped.warnings.push(format!("policy {kind}: {why}")),
         }
     }
     Ok(shaped)
 }
 
-/// The policies that shape an application, in their order.
-fn all(application: &Value, definitions: &[Arc<Value>], pinned: &Pinned) -> Result<Vec<Shaping>, String> {
+/// Returns the policies that transform an Application, in order.
+fn all(application: &Value, definitions: &[Arc<Value>], pinned: &Pinned) -> Result<Vec<Shaping>, Error> {
     let is_global = |definition: &Value| definition.at(&["spec", "global"]).and_then(Value::as_bool) == Some(true);
     let namespaces = [application.namespace(), SYSTEM_NAMESPACE];
     let mut all = Vec::new();
@@ -82,18 +85,16 @@ fn all(application: &Value, definitions: &[Arc<Value>], pinned: &Pinned) -> Resu
             is_explicit: false,
         }));
     }
-    let declared = application.at(&["spec", "policies"]).and_then(Value::as_array).unwrap_or_default();
-    for policy in declared {
-        let kind = policy.str_at(&["type"]).unwrap_or_default();
+    for Item { name, kind, properties, .. } in SpecView::of(application).policies.iter() {
         let of = |namespace: &&str| definitions.iter().find(|d| d.name() == kind && d.namespace() == *namespace);
         let Some(definition) = pinned.get(kind).or_else(|| namespaces.iter().find_map(of)) else { continue };
         if is_global(definition) {
-            return Err(format!("policy {kind} is global and cannot be listed in spec.policies"));
+            return Err(Fault::GlobalPolicy(kind.to_owned()).into());
         }
         all.push(Shaping {
             definition: definition.clone(),
-            name: policy.str_at(&["name"]).filter(|name| !name.is_empty()).unwrap_or(kind).to_owned(),
-            properties: policy.get("properties").cloned().unwrap_or_default(),
+            name: if name.is_empty() { kind } else { name }.to_owned(),
+            properties: properties.clone(),
             is_explicit: true,
         });
     }
@@ -103,8 +104,8 @@ fn all(application: &Value, definitions: &[Arc<Value>], pinned: &Pinned) -> Resu
     Ok(all)
 }
 
-/// Applies a policy; whether it had anything to say.
-fn apply(shaped: &mut Shaped, shaping: &Shaping) -> Result<bool, String> {
+/// Applies a policy. Returns whether it had an output.
+fn apply(shaped: &mut Shaped, shaping: &Shaping) -> Result<bool, Error> {
     let application = &shaped.application;
     let part = |path: &[&str]| application.at(path).cloned().unwrap_or_default();
     let revision = shaping.definition.at(&LATEST_REVISION).unwrap_or(&Value::Null);
@@ -124,25 +125,23 @@ fn apply(shaped: &mut Shaped, shaping: &Shaping) -> Result<bool, String> {
         "policyRevisionName" => revision.str_at(&["name"]).unwrap_or_default(),
         "policyRevisionHash" => revision.str_at(&["revisionHash"]).unwrap_or_default(),
     };
-    let output = Schematic::of(&shaping.definition)?.render(&shaping.properties, &context.into())?;
+    let output = Schematic::read(&shaping.definition)?.output(&shaping.properties, &context.into())?;
     let Some(output) = output.main else { return Ok(false) };
-    let members = output.as_object().ok_or("output must be an object")?;
+    let members = output.as_object().ok_or(Fault::Output)?;
     for (key, value) in members.iter() {
         match key {
             "components" | "policies" | "workflow" => shaped.application.set_at(&["spec", key], value.clone()),
             "labels" | "annotations" => {
-                let added = value.as_object().ok_or_else(|| format!("{key}: must be an object"))?;
+                let added = value.as_object().ok_or_else(|| Fault::OutputField(key.to_owned()))?;
                 let known = shaped.application.object_entry("metadata").object_entry(key);
                 added.iter().for_each(|(name, value)| drop(known.insert(name, value.clone())));
             }
             "ctx" => {
-                let added = value.as_object().ok_or("ctx: must be an object")?;
+                let added = value.as_object().ok_or_else(|| Fault::OutputField(key.to_owned()))?;
                 added.iter().for_each(|(name, value)| drop(shaped.custom.insert(name, value.clone())));
             }
             other => {
-                return Err(format!(
-                    "output.{other}: unknown field; supported fields: components, policies, workflow, labels, annotations and ctx"
-                ));
+                return Err(Fault::UnknownOutput(other.to_owned()).into());
             }
         }
     }
@@ -179,7 +178,7 @@ mod tests {
         assert_eq!(order(&application), "p all");
         let mut shaped = Shaped { application: application.clone(), ..Shaped::default() };
         for shaping in all(&application, &definitions, &Pinned::new()).unwrap_or_default() {
-            assert_eq!(apply(&mut shaped, &shaping), Ok(true), "{}", shaping.name);
+            assert!(apply(&mut shaped, &shaping).unwrap(), "{}", shaping.name);
         }
         assert_eq!(shaped.application.label("last"), Some("b-red"));
         assert_eq!(json::to_string(&Value::from(shaped.custom.clone())), r#"{"team":"red"}"#);
@@ -192,7 +191,7 @@ mod tests {
         let shaping = all(&late, &definitions, &Pinned::new()).unwrap_or_default();
         let failed = apply(&mut shaped, &shaping[1]);
         assert!(failed.is_err_and(|why| {
-            why.contains("schematic.cel.output.labels.seen: 1:9: undeclared reference to 'appNames'")
+            why.to_string().contains("schematic.cel.output.labels.seen: 1:9: undeclared reference to 'appNames'")
         }));
     }
 }

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::Version;
+use super::error::Fault;
 use super::preview::AnyCluster;
+use crate::api::error::Error;
 use crate::api::spec::bare;
 use crate::api::suggestion::did_you_mean;
 use crate::cue_template::meter;
@@ -18,12 +20,12 @@ impl Version {
     /// # Errors
     ///
     /// The first fault. Retrying does not help until the spec or a definition changes.
-    pub fn validate(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), Error> {
         if self.application.at(&["spec", "components"]).and_then(object::Value::as_array).is_none() {
-            return Err("spec.components: Required value".to_owned());
+            return Err(Fault::NoComponents.into());
         }
         schema::validate(&self.application)?;
-        Policies::read(&self.application)?;
+        Policies::parse(&self.application)?;
         let added = placement::overriding(&self.application);
         let components = self.components.iter().chain(&added);
         check_dependencies("component", components.map(|it| (it.name.as_str(), &it.depends_on[..])).collect())?;
@@ -33,7 +35,7 @@ impl Version {
     }
 
     /// Checks that each required parameter of a component is set by its properties, an input or an override.
-    pub fn check_required_parameters(&self) -> Result<(), String> {
+    pub fn check_required_parameters(&self) -> Result<(), Error> {
         let overrides = placement::overriding(&self.application);
         for component in &self.components {
             meter::check()?;
@@ -48,7 +50,7 @@ impl Version {
                     && overrides.iter().all(|it| it.properties.at(&path).is_none())
             });
             if !missing.is_empty() {
-                return Err(format!("component {:?}: missing parameters: {}", component.name, missing.join(",")));
+                return Err(Fault::MissingParameters { component: component.name.clone(), paths: missing }.into());
             }
         }
         Ok(())
@@ -56,31 +58,36 @@ impl Version {
 }
 
 /// Rejects a `dependsOn` that would wait forever: on an unknown name, or in a cycle.
-fn check_dependencies(what: &str, mut pending: Vec<(&str, &[String])>) -> Result<(), String> {
+fn check_dependencies(kind: &'static str, mut pending: Vec<(&str, &[String])>) -> Result<(), Fault> {
     let names = |nodes: &[(&str, &[String])]| nodes.iter().map(|node| node.0.to_owned()).collect::<BTreeSet<_>>();
     let known = names(&pending);
     for (name, needs) in &pending {
         if let Some(unknown) = needs.iter().find(|need| !known.contains(*need)) {
-            let nearest = did_you_mean(unknown, known.iter().map(String::as_str).filter(|other| other != name));
-            return Err(format!("{what} {name}: dependsOn: {what} {unknown} not found{nearest}"));
+            let suggestion = did_you_mean(unknown, known.iter().map(String::as_str).filter(|other| other != name));
+            return Err(Fault::UnknownDependency {
+                kind,
+                name: (*name).to_owned(),
+                dependency: unknown.clone(),
+                suggestion,
+            });
         }
     }
     while !pending.is_empty() {
         let (waiting, count) = (names(&pending), pending.len());
         pending.retain(|(_, needs)| needs.iter().any(|need| waiting.contains(need)));
         if pending.len() == count {
-            return Err(format!("dependsOn has a cycle among the {what}s {}", Vec::from_iter(waiting).join(", ")));
+            return Err(Fault::Cycle { kind, names: Vec::from_iter(waiting) });
         }
     }
     Ok(())
 }
 
-fn check_durations(step: &Step) -> Result<(), String> {
+fn check_durations(step: &Step) -> Result<(), Fault> {
     let duration = step.properties.get("duration").filter(|it| !it.is_null() && bare(&step.kind) == "suspend");
     let duration = duration.map(|it| it.as_str().map_or_else(|| object::json::to_string(it), str::to_owned));
     for (field, text) in [("timeout", step.timeout.as_str()), ("duration", duration.as_deref().unwrap_or_default())] {
         if !text.is_empty() && object::duration::go(text).is_err() {
-            return Err(format!("step {}: invalid {field} {text:?}; use a duration such as 30s, 5m or 1h", step.name));
+            return Err(Fault::Duration { step: step.name.clone(), field, text: text.to_owned() });
         }
     }
     Ok(())

@@ -4,22 +4,35 @@ use object::{Map, Value, map};
 
 use super::Step;
 use crate::api::spec::{bare, text};
-use crate::render::schematic::Schematic;
+use crate::render::{self, schematic::Schematic};
 
-/// What a built-in step does.
+/// The action of a built-in step.
 #[derive(Clone, Debug, PartialEq)]
 pub enum StepAction {
-    /// An object is brought and kept.
+    /// An object is applied and managed.
     Apply(Value),
-    /// An object is read, which others may then use.
+    /// An object is read, so that other steps can use it.
     Read(Value),
     /// An Application is waited for.
     DependOn {
-        /// Its namespace; empty for that of the own application.
+        /// Its namespace, or an empty string for that of the waiting Application.
         namespace: String,
         /// Its name.
         name: String,
     },
+}
+
+/// The reason why a step cannot be executed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error(transparent)]
+    Definition(#[from] render::Error),
+    #[error("the step {kind} of KubeVela is not built in: {reason}")]
+    Unsupported { kind: String, reason: &'static str },
+    #[error("step definition {0} not found, and no built-in step has that name")]
+    NotFound(String),
+    #[error("properties.{0}: Required value")]
+    Required(&'static str),
 }
 
 /// The steps of KubeVela's chart that are not built in, each group with the reason.
@@ -53,25 +66,24 @@ pub fn replaces(definition: Option<&Value>) -> bool {
 /// # Errors
 ///
 /// The reason why the step cannot be executed.
-pub fn check(step: &Step, definition: Option<&Value>) -> Result<(), String> {
+pub fn check(step: &Step, definition: Option<&Value>) -> Result<(), Error> {
     let kind = bare(&step.kind);
-    let verdict = match (definition, MISSING.iter().find(|(_, kinds)| kinds.contains(&kind))) {
-        (Some(definition), _) => Schematic::of(definition).map(drop),
+    match (definition, MISSING.iter().find(|(_, kinds)| kinds.contains(&kind))) {
+        (Some(definition), _) => Ok(Schematic::read(definition).map(drop)?),
         _ if KNOWN.contains(&kind) => Ok(()),
-        (_, Some((reason, _))) => Err(format!("the step {kind} of KubeVela is not built in: {reason}")),
-        _ => Err(format!("step definition {} not found, and no built-in step has that name", step.kind)),
-    };
-    verdict.map_err(|reason| format!("step {}: {reason}", step.name))
+        (_, Some((reason, _))) => Err(Error::Unsupported { kind: kind.to_owned(), reason }),
+        _ => Err(Error::NotFound(step.kind.clone())),
+    }
 }
 
-/// What a built-in step does; `None` if it is none.
+/// Returns the action of a built-in step, or `None` for another type.
 ///
 /// # Errors
 ///
-/// If something is missing in its properties.
-pub fn deed(kind: &str, properties: &Value) -> Result<Option<StepAction>, String> {
-    let required = |key: &str| match text(properties, key) {
-        empty if empty.is_empty() => Err(format!("properties.{key}: Required value")),
+/// If a required property is missing.
+pub fn action(kind: &str, properties: &Value) -> Result<Option<StepAction>, Error> {
+    let required = |key: &'static str| match text(properties, key) {
+        empty if empty.is_empty() => Err(Error::Required(key)),
         text => Ok(text),
     };
     let text_or = |key: &str, default: &str| match text(properties, key) {
@@ -81,9 +93,9 @@ pub fn deed(kind: &str, properties: &Value) -> Result<Option<StepAction>, String
     Ok(Some(match bare(kind) {
         "apply-object" => {
             let value = properties.get("value").filter(|value| value.as_object().is_some());
-            StepAction::Apply(value.cloned().ok_or("properties.value: Required value")?)
+            StepAction::Apply(value.cloned().ok_or(Error::Required("value"))?)
         }
-        // An Application, if nothing else is said.
+        // The default kind is Application.
         "read-object" => StepAction::Read(
             map! {
                 "apiVersion" => text_or("apiVersion", "core.oam.dev/v1beta1"),
@@ -114,7 +126,7 @@ pub fn deed(kind: &str, properties: &Value) -> Result<Option<StepAction>, String
     }))
 }
 
-/// A ConfigMap or Secret with the `data` of a step.
+/// Returns a ConfigMap or Secret with the `data` of a step.
 fn data_object(kind: &str, name: &str, properties: &Value, form: impl Fn(&Value) -> Value) -> Value {
     let data = properties.get("data").and_then(Value::as_object);
     let data: Map = data.into_iter().flat_map(Map::iter).map(|(key, value)| (key, form(value))).collect();
@@ -172,29 +184,29 @@ mod tests {
             ("read-object", r#"{"kind":"ConfigMap"}"#, Err("properties.name: Required value")),
             ("depends-on-app", "{}", Err("properties.name: Required value")),
         ] {
-            let done = deed(kind, &parse(properties)).map(|deed| match deed {
+            let done = action(kind, &parse(properties)).map_err(|error| error.to_string()).map(|action| match action {
                 Some(StepAction::Apply(object)) => json::to_string(&object),
                 other => format!("{other:?}"),
             });
             assert_eq!(done.as_deref(), expected.map_err(str::to_owned).as_ref().copied(), "{kind} {properties}");
         }
-        assert_eq!(deed("other", &Value::Null), Ok(None));
+        assert_eq!(action("other", &Value::Null).unwrap(), None);
     }
 
     #[test]
-    fn what_is_refused_says_what_to_do_instead() {
+    fn an_unsupported_step_is_rejected_with_a_remedy() {
         let step = |kind: &str| Step { name: "s".into(), kind: kind.into(), ..Step::default() };
         let own = parse(r#"{"metadata":{"name":"notification"},"spec":{"schematic":{"template":{}}}}"#);
         let cue = parse(r#"{"metadata":{"name":"apply-object"},"spec":{"schematic":{"cue":{"template":""}}}}"#);
-        assert_eq!(check(&step("notification"), Some(&own)), Ok(()));
-        assert_eq!(check(&step("apply-object"), Some(&cue)), Ok(()));
+        check(&step("notification"), Some(&own)).unwrap();
+        check(&step("apply-object"), Some(&cue)).unwrap();
         assert!(replaces(Some(&own)) && replaces(Some(&cue)) && !replaces(None));
         for (kind, why) in [
-            ("deploy2runtime", "step s: the step deploy2runtime of KubeVela is not built in: it is deprecated"),
-            ("share-cloud-resource", "step s: the step share-cloud-resource of KubeVela is not built in: Terraform"),
-            ("mine", "step s: step definition mine not found, and no built-in step has that name"),
+            ("deploy2runtime", "the step deploy2runtime of KubeVela is not built in: it is deprecated"),
+            ("share-cloud-resource", "the step share-cloud-resource of KubeVela is not built in: Terraform"),
+            ("mine", "step definition mine not found, and no built-in step has that name"),
         ] {
-            assert!(check(&step(kind), None).is_err_and(|error| error.starts_with(why)), "{kind}");
+            assert!(check(&step(kind), None).is_err_and(|error| error.to_string().starts_with(why)), "{kind}");
         }
     }
 }

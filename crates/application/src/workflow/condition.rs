@@ -1,4 +1,4 @@
-//! When a step of a workflow runs: `if`.
+//! The `if` condition of a workflow step.
 
 use std::sync::LazyLock;
 
@@ -8,10 +8,10 @@ use object::{Map, Value, map};
 use super::{Phase, Plan, Reason, Run};
 use crate::api::expression::{Expression, environment};
 
-/// What an expression may look at: `status.STEP.succeeded` and so on, what steps gave, and what templates see.
+/// The variables of a condition: the status of the steps, their outputs, and the context of templates.
 static NAMES: LazyLock<Env> = LazyLock::new(|| environment(&["status", "inputs", "context"]));
 
-/// What is said of the steps of a plan, those that were not begun too.
+/// Returns the status of all steps of a plan, including those that have not started.
 fn steps(plan: &Plan, run: &Run) -> Value {
     let mut all = Map::new();
     for step in plan.all() {
@@ -36,7 +36,7 @@ fn steps(plan: &Plan, run: &Run) -> Value {
 ///
 /// # Errors
 ///
-/// If it cannot be read, or gives no boolean.
+/// If it is invalid, or its result is not a boolean.
 pub(crate) fn holds(expression: &str, plan: &Plan, run: &Run, context: &Value) -> Result<bool, String> {
     let (status, inputs) = (steps(plan, run), Value::from(run.outputs.clone()));
     let variables = [("status", &status), ("inputs", &inputs), ("context", context)];
@@ -47,7 +47,7 @@ pub(crate) fn holds(expression: &str, plan: &Plan, run: &Run, context: &Value) -
         crate::cue_template::expression(expression, &scope.into())
             .ok()
             .and_then(|verdict| verdict.as_bool())
-            .ok_or(error)
+            .ok_or_else(|| error.to_string())
     })
 }
 

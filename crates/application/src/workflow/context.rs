@@ -5,13 +5,14 @@ use client::{Client, Error, Patch, PatchParams};
 use object::{Map, Value, json, map};
 
 use crate::api::kinds::APPLICATIONS;
+use crate::api::metadata::Object;
 use crate::api::spec::{list, text};
 
 /// The key that holds the outputs, as CUE. JSON is valid CUE.
 const VARS: &str = "vars";
 
 fn is_owned_by(store: &Value, application: &Value) -> bool {
-    list(store, &["metadata", "ownerReferences"]).iter().any(|owner| text(owner, "uid") == application.meta_str("uid"))
+    list(store, &["metadata", "ownerReferences"]).iter().any(|owner| text(owner, "uid") == application.uid())
 }
 
 /// Reads the outputs from the ConfigMap that `status.workflow.contextBackend` refers to.
@@ -23,13 +24,15 @@ pub(crate) async fn load(client: &Client, application: &Value, backend: &Value) 
     let store = store.filter(|store| is_owned_by(store, application)).ok_or_else(|| unreadable("not found"))?;
     match store.str_at(&["data", VARS]).unwrap_or_default().trim() {
         "" => Ok(Map::new()),
-        vars => {
-            parse(vars).map_err(|why| unreadable(&why))?.as_object().cloned().ok_or_else(|| unreadable("not a struct"))
-        }
+        vars => parse(vars)
+            .map_err(|why| unreadable(&why.to_string()))?
+            .as_object()
+            .cloned()
+            .ok_or_else(|| unreadable("not a struct")),
     }
 }
 
-fn parse(vars: &str) -> Result<Value, String> {
+fn parse(vars: &str) -> Result<Value, crate::cue_template::Error> {
     json::parse(vars.as_bytes())
         .or_else(|_| crate::cue_template::expression(&format!("{{\n{vars}\n}}"), &Map::new().into()))
 }
@@ -44,7 +47,7 @@ pub(crate) async fn save(
     let (api, namespace) = (client.api(&CONFIG_MAPS), application.namespace());
     let data = map! { VARS => json::to_string(&outputs.clone().into()) };
     let usual = format!("workflow-{}-context", application.name());
-    let unique = format!("{usual}-{}", application.meta_str("uid"));
+    let unique = format!("{usual}-{}", application.uid());
     for name in [backend.map_or(usual, |backend| text(backend, "name")), unique.clone()] {
         let stored = match api.find(namespace, &name).await? {
             Some(store) if !is_owned_by(&store, application) => continue,
@@ -55,13 +58,13 @@ pub(crate) async fn save(
             None => {
                 let owner = map! {
                     "apiVersion" => APPLICATIONS.api_version(), "kind" => "Application", "controller" => true,
-                    "name" => application.name(), "uid" => application.meta_str("uid"),
+                    "name" => application.name(), "uid" => application.uid(),
                 };
                 let metadata = map! { "name" => name.as_str(), "ownerReferences" => vec![owner] };
                 api.create(namespace, &map! { "metadata" => metadata, "data" => data }.into()).await?
             }
         };
-        let uid = stored.meta_str("uid");
+        let uid = stored.uid();
         return Ok(map! { "apiVersion" => "v1", "kind" => "ConfigMap", "namespace" => namespace, "name" => name, "uid" => uid }.into());
     }
     Err(Error::Content(format!("failed to store the workflow context: ConfigMap {unique} has another owner")))

@@ -45,7 +45,7 @@ struct Attempt<'a> {
     taint: &'a mut Taint,
     /// Whether the template has received confidential data. Everything that it does afterwards can derive from that.
     is_exposed: bool,
-    /// What the calls remember between attempts, by the path of their field.
+    /// The state that the calls retain between attempts, by the path of their field.
     state: Map,
     message: String,
     /// Whether an applied component is not healthy yet. Later calls are executed regardless.
@@ -147,7 +147,7 @@ impl Attempt<'_> {
                 // The rest of the template may need the status of the component.
                 _ if self.is_waiting => return Ok(End::Wait),
                 Ok(None) => break End::Complete,
-                Err(message) => return Err(message.into()),
+                Err(error) => return Err(error.into()),
             };
             let was_exposed = self.is_exposed;
             // Any call can pass the data on, except that a variable stays in the run and keeps its taint.
@@ -191,7 +191,7 @@ impl Attempt<'_> {
             let public = cue_template::evaluate(|cue| {
                 let root = public_results.fill(template.instantiate(cue, &properties, &context));
                 let outputs = step.outputs.iter().map(|(name, source)| (name.as_str(), output(root, source).ok()));
-                Ok::<Map, String>(outputs.collect())
+                Ok::<Map, cue_template::Error>(outputs.collect())
             });
             let actual = step.outputs.iter().map(|(name, _)| (name.as_str(), self.variables.get(name).cloned()));
             self.taint.compare(&actual.collect(), &public.unwrap_or_default());
@@ -199,7 +199,7 @@ impl Attempt<'_> {
         Ok(end)
     }
 
-    fn complete(&mut self, root: cue::Value<'_>) -> Result<(), String> {
+    fn complete(&mut self, root: cue::Value<'_>) -> Result<(), cue_template::Error> {
         cue_template::check(root)?;
         self.set_outputs(root);
         if let Some(error) = root.error().filter(|_| self.message.is_empty()) {
@@ -336,7 +336,7 @@ impl Attempt<'_> {
 }
 
 /// Evaluates the `valueFrom` of an output in a template.
-fn output(root: cue::Value<'_>, source: &str) -> Result<Value, String> {
+fn output(root: cue::Value<'_>, source: &str) -> Result<Value, cue_template::Error> {
     let evaluate = |source: &str| cue_template::expression_in(root, source);
     // `output.value` also finds `output.$returns.value`.
     evaluate(source).or_else(|error| evaluate(&source.replace("output.", "output.$returns.")).map_err(|_| error))

@@ -1,4 +1,4 @@
-//! Carrying out the steps of a workflow.
+//! Executes the steps of a workflow.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -20,6 +20,7 @@ use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
 use crate::api::semantics::Semantics;
 use crate::api::spec::{self, Attached, Component, bare, components, filled, text};
+use crate::api::view::StatusView;
 use crate::cue_template::Template;
 use crate::definition::catalog::BUILT_IN_STEPS;
 use crate::dispatch::write::Writer;
@@ -29,27 +30,29 @@ use crate::health::observe::{Live, Look, Service};
 use crate::multicluster::Fleet;
 use crate::policy::placement::{Placement, of_step, overridden_under, placements};
 use crate::render::schematic::Schematic;
-use crate::render::{Context, Definitions, Environment, is_later, object_of_step, render_in, render_step};
+use crate::render::{
+    Context, Definitions, Environment, Interruption, is_later, object_of_step, render_in, render_step,
+};
 use crate::tracker::Entry;
 
-/// How many components are brought to one place at a time (upstream's default for `parallelism`).
+/// The number of components that are applied to one placement at a time (upstream's default for `parallelism`).
 const PARALLELISM: usize = 5;
 
-/// What the steps of one application share.
+/// The state that the steps of one Application share.
 pub struct Executor<'a> {
-    /// The application, as it is rendered.
+    /// The Application, after its policies have transformed it.
     pub application: &'a Value,
     /// Its definitions.
     pub definitions: &'a dyn Definitions,
     /// The clusters.
     pub fleet: &'a Fleet,
-    /// What templates see.
+    /// The context of templates.
     pub context: Context,
-    /// What is known of the components' health; collected on the way.
+    /// The health of the components that the steps have assessed so far.
     pub services: Vec<Service>,
 }
 
-/// What a step needs when it applies a component.
+/// The options with which a step applies a component.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Request<'a> {
     /// Whether the live objects are needed, whatever their health.
@@ -130,7 +133,7 @@ impl Executor<'_> {
         // KubeVela's definition neither waits for a missing dependency nor reports a failed one.
         let properties = run.filled(step, step.properties.clone());
         if matches!(run.state(&step.name).reason, Reason::Wait | Reason::Execute)
-            && let Ok(Some(action @ StepAction::DependOn { .. })) = builtin::deed(&step.kind, &properties)
+            && let Ok(Some(action @ StepAction::DependOn { .. })) = builtin::action(&step.kind, &properties)
             && let Ok(waiting @ StepOutcome::Waiting(_)) = self.do_builtin(step, action, &properties, dispatcher).await
         {
             run.steps.insert(step.name.clone(), before);
@@ -147,7 +150,7 @@ impl Executor<'_> {
         context
     }
 
-    /// Carries out one step.
+    /// Executes one step.
     pub async fn execute(&mut self, step: &Step, run: &Run, dispatcher: &mut Dispatcher<'_>) -> StepOutcome {
         let outcome = match bare(&step.kind) {
             "suspend" => {
@@ -166,7 +169,7 @@ impl Executor<'_> {
                 self.deploy(&properties, &run.outputs, dispatcher).await
             }
             _ => match self.builtin(step, run) {
-                Ok(Some((deed, properties))) => self.do_builtin(step, deed, &properties, dispatcher).await,
+                Ok(Some((action, properties))) => self.do_builtin(step, action, &properties, dispatcher).await,
                 Ok(None) => self.apply_defined(step, run, dispatcher).await,
                 Err(why) => Err(why.into()),
             },
@@ -176,7 +179,7 @@ impl Executor<'_> {
             false => StepOutcome::Failed(error.to_string()),
         };
         match outcome.unwrap_or_else(interrupted) {
-            // What a step gives may be what templates see.
+            // The outputs of a step can refer to the context of templates.
             StepOutcome::Succeeded(mut output) if !step.outputs.is_empty() => {
                 let application = Component { name: self.context.app.clone(), ..Component::default() };
                 output.set_at(&["context"], self.context.to_value(&application));
@@ -186,8 +189,8 @@ impl Executor<'_> {
         }
     }
 
-    /// Dispatches the components of several steps as one, which saves a record for each. What goes wrong is left to the
-    /// steps themselves, which find the rest done.
+    /// Dispatches the components of several steps as one, which saves a record for each. Errors are ignored here,
+    /// because each step then applies its component again and reports them.
     pub async fn bring_at_once(&self, steps: &[&Step], run: &Run, dispatcher: &mut Dispatcher<'_>) {
         let Ok(all) = components(self.application) else { return };
         let simple = |step: &&&Step| step.kind == "apply-component" && step.inputs.is_empty();
@@ -213,7 +216,7 @@ impl Executor<'_> {
             }
             Ok(objects)
         });
-        if let Ok(objects) = budget::scope(|| rendered.collect::<Result<Vec<Vec<Value>>, String>>()) {
+        if let Ok(objects) = budget::scope(|| rendered.collect::<Result<Vec<Vec<Value>>, Interruption>>()) {
             let writer = dispatcher.writer;
             _ = try_dispatch(writer, &Mutex::new(dispatcher), objects.concat()).await;
         }
@@ -229,7 +232,7 @@ impl Executor<'_> {
         let name = properties.str_at(&["component"]).unwrap_or(&step.name);
         let component = components(self.application)?.into_iter().find(|component| component.name == name);
         let mut component = component.ok_or_else(|| format!("component {name} not found"))?;
-        // What is taken from others are properties of the component.
+        // The inputs of the step set properties of the component.
         component.properties = run.filled(step, component.properties);
         let placement = Placement { cluster: self.cluster_of(properties)?, namespace: text(properties, "namespace") };
         let writer = dispatcher.writer;
@@ -238,7 +241,7 @@ impl Executor<'_> {
         Ok(self.note(brought)?)
     }
 
-    /// Carries out a step by its definition: its objects are brought, and it is through when they are well.
+    /// Applies the objects that the definition of a step renders. The step succeeds when they are healthy.
     async fn apply_defined(
         &mut self,
         step: &Step,
@@ -266,20 +269,20 @@ impl Executor<'_> {
         Ok(outcome(&service, &live))
     }
 
-    /// What a step does that is built in, and its properties; `None` if it has a definition.
-    fn builtin(&self, step: &Step, run: &Run) -> Result<Option<(StepAction, Value)>, String> {
+    /// Returns the action and the properties of a built-in step, or `None` if it has a definition.
+    fn builtin(&self, step: &Step, run: &Run) -> Result<Option<(StepAction, Value)>, builtin::Error> {
         if builtin::replaces(self.definitions.step(&step.kind)) {
             return Ok(None);
         }
         let properties = run.filled(step, step.properties.clone());
-        Ok(builtin::deed(&step.kind, &properties)?.map(|deed| (deed, properties)))
+        Ok(builtin::action(&step.kind, &properties)?.map(|action| (action, properties)))
     }
 
-    /// Carries out a built-in step.
+    /// Executes a built-in step.
     async fn do_builtin(
         &self,
         step: &Step,
-        deed: StepAction,
+        action: StepAction,
         properties: &Value,
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<StepOutcome, Error> {
@@ -289,7 +292,7 @@ impl Executor<'_> {
         let component =
             Component { name: step.name.clone(), kind: bare(&step.kind).to_owned(), ..Component::default() };
         let writer = dispatcher.writer;
-        match deed {
+        match action {
             StepAction::Apply(object) => {
                 let object = object_of_step(&component, object, &context)?;
                 let look = Look {
@@ -332,7 +335,7 @@ impl Executor<'_> {
                 let client = writer.fleet.client_as("", writer.actor.filter(|actor| actor.is_confined()))?;
                 let found = client.api(&APPLICATIONS).find(namespace, &name).await;
                 let found = found.map_err(dispatch::Error::from)?;
-                let phase = found.as_ref().and_then(|app| app.str_at(&["status", "status"]));
+                let phase = found.as_ref().map(|app| StatusView::of(app).phase_name).filter(|phase| !phase.is_empty());
                 Ok(match (&found, phase) {
                     (_, Some("running")) => StepOutcome::Succeeded(Value::Null),
                     (None, _) => StepOutcome::Waiting(format!("Application {namespace}/{name} does not exist yet")),
@@ -345,11 +348,11 @@ impl Executor<'_> {
         }
     }
 
-    /// The cluster that properties name, by its name of now; empty for the one in which the application is.
-    pub(super) fn cluster_of(&self, properties: &Value) -> Result<String, String> {
+    /// Returns the current name of the cluster in the properties of a step. That of the local cluster is empty.
+    pub(super) fn cluster_of(&self, properties: &Value) -> Result<String, crate::policy::Error> {
         let cluster = text(properties, "cluster");
         if !cluster.is_empty() && !self.fleet.has(&cluster) {
-            return Err(format!("failed to get cluster {cluster}: no such cluster"));
+            return Err(crate::policy::Error::UnknownCluster(cluster));
         }
         Ok(self.fleet.name_now(&cluster).into())
     }
@@ -390,7 +393,7 @@ impl Executor<'_> {
             if !has_later || service.blocker().is_some() {
                 return Ok((service, live));
             }
-            // What waited for the component.
+            // The `PostDispatch` traits have waited for the component to become healthy.
             let objects = session.render(component, self.definitions, Some(&live), &mut environment).await?;
             try_dispatch(writer, dispatcher, objects.clone()).await?;
             let (service, live) = look.at_known(&objects, &[], writer).await?;
@@ -421,8 +424,7 @@ impl Executor<'_> {
         outcome
     }
 
-    /// Deploys the components to where the topologies say, as the overrides change them, everywhere at once; what depends
-    /// on others after those are healthy.
+    /// Deploys the overridden components to all placements in parallel. A component waits until its dependencies are healthy.
     pub(super) async fn deploy(
         &mut self,
         properties: &Value,
@@ -471,8 +473,8 @@ impl Executor<'_> {
         })
     }
 
-    /// Brings components to one place, each after those that it needs; what became of each, and which have to wait for
-    /// others. `width` of them at a time; they may take what steps have `given`.
+    /// Deploys components to one placement in the order of their dependencies, `width` at a time. `by_steps` has the outputs of
+    /// earlier steps. Returns the results, and the names of the components that are still waiting.
     async fn deploy_to(
         &self,
         placement: &Placement,
@@ -485,7 +487,7 @@ impl Executor<'_> {
         let mut healthy: Vec<(&str, &str)> = Vec::new();
         let mut left: Vec<&Component> = components.iter().collect();
         let mut given = by_steps.clone();
-        // Each round brings those whose needs are met; a round that brings nothing ends it.
+        // Each round applies the components whose dependencies are healthy, until there are none.
         loop {
             let is_met = |component: &Component, need: &str| {
                 healthy.contains(&(need, "")) || healthy.contains(&(need, &component.replica_key))
@@ -534,8 +536,8 @@ impl Executor<'_> {
         }
     }
 
-    /// Looks at the health of every component as it was rendered last, without applying anything, everywhere at once.
-    /// What cannot be known is told as unknown.
+    /// Assesses the health of every component as it was last rendered, in all placements in parallel. Nothing is applied, and the
+    /// health of a component that cannot be read is unknown.
     pub async fn look(&mut self, placements: &[(Component, Placement)], dispatcher: &Dispatcher<'_>) {
         let kept = dispatcher.kept();
         let (fleet, definitions) = (self.fleet, self.definitions);
@@ -555,7 +557,7 @@ impl Executor<'_> {
             let entries = kept.values().copied().filter(|entry| entry.component == component.name);
             let entries: Vec<&Entry> =
                 entries.filter(|entry| is_here(entry) || is_fixed(entry, component, definitions)).collect();
-            // What has nothing in another cluster any more is not there.
+            // A component that has no objects left in a managed cluster is not reported there.
             let is_there = !entries.is_empty() || placement.cluster.is_empty();
             let work = async move {
                 if !is_there {
@@ -599,7 +601,7 @@ fn is_fixed(entry: &Entry, component: &Component, definitions: &dyn Definitions)
         || entry.raw.as_ref().is_some_and(|raw| raw.annotation(names::OWN_CLUSTER).is_some())
 }
 
-/// The objects of entries as they were declared; where only what they are is recorded, as they live, and which these are.
+/// Returns the manifests of entries, or the live objects of those without one. The second list marks the live objects.
 async fn as_declared(entries: &[&Entry], writer: Writer<'_>) -> Result<(Vec<Value>, Vec<bool>), dispatch::Error> {
     let mut objects = Vec::with_capacity(entries.len());
     let mut are_live = Vec::with_capacity(entries.len());

@@ -1,4 +1,4 @@
-//! The workflow of an Application: which steps there are, which may run, and what a run has come to.
+//! The workflow of an Application: its steps, their execution, and the state of a run.
 
 pub(crate) mod builtin;
 pub(crate) mod condition;

@@ -13,6 +13,7 @@ use runtime::internal::sealing;
 use super::cue_step::STATE_PREFIX;
 use super::taint::Taint;
 use super::{Reason, Run, StepState};
+use crate::api::metadata::Object;
 
 /// The outputs of a run at the start of a reconciliation.
 pub(crate) struct Outputs {
@@ -29,7 +30,7 @@ pub(crate) struct Outputs {
 impl Outputs {
     /// Unseals the stored outputs of a run.
     pub async fn open(client: &Client, application: &Value, run: &Run) -> Result<Self, Error> {
-        let (uid, version) = (application.meta_str("uid").to_owned(), run.key.clone());
+        let (uid, version) = (application.uid().to_owned(), run.key.clone());
         let mut outputs =
             Outputs { stored: run.outputs.clone(), plain: run.outputs.clone(), secrets: None, uid, version };
         if !run.outputs.values().any(is_sealed) {

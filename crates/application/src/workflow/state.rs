@@ -1,4 +1,4 @@
-//! What a run has come to, and what may run next.
+//! The state of a run, and the selection of its next steps.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use super::steps::{Mode, Plan, Step};
 use crate::api::digest;
 use crate::api::spec::{filled, given};
 
-/// What a step has come to.
+/// The phase of a step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Phase {
     /// It was not begun.
@@ -18,9 +18,9 @@ pub enum Phase {
     Pending,
     /// It is under way, or waits.
     Running,
-    /// It waits for somebody to resume it.
+    /// It waits until a user resumes it.
     Suspending,
-    /// It is through.
+    /// It has succeeded.
     Succeeded,
     /// It failed; for good, unless the reason is [`Reason::Execute`].
     Failed,
@@ -81,14 +81,14 @@ fn name_of<T: Copy + PartialEq>(table: &[(&'static str, T)], value: T) -> &'stat
     table.iter().find(|(_, known)| *known == value).map_or("", |(name, _)| name)
 }
 
-/// What a step has come to, with everything that is recorded of it.
+/// The recorded state of a step.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StepState {
-    /// What it has come to.
+    /// Its phase.
     pub phase: Phase,
     /// Why.
     pub reason: Reason,
-    /// For people.
+    /// A human-readable message.
     pub message: String,
     /// When it was begun.
     pub begun: Option<Timestamp>,
@@ -99,14 +99,14 @@ pub struct StepState {
 }
 
 impl Phase {
-    /// As statuses have it.
+    /// Returns the name in the status.
     pub fn name(self) -> &'static str {
         name_of(&PHASES, self)
     }
 }
 
 impl Reason {
-    /// As statuses have it; empty for none.
+    /// Returns the name in the status, which is empty for [`Reason::None`].
     pub fn name(self) -> &'static str {
         name_of(&REASONS, self)
     }
@@ -162,26 +162,26 @@ fn seconds(time: Timestamp) -> String {
     Timestamp::from_second(time.as_second()).unwrap_or(time).to_string()
 }
 
-/// What carrying out a step came to.
+/// The result of executing a step.
 #[derive(Clone, Debug, PartialEq)]
 pub enum StepOutcome {
-    /// It is through; with what it gives.
+    /// It has succeeded with this result.
     Succeeded(Value),
     /// It waits, for example for something to become healthy. That is no failure.
     Waiting(String),
     /// It failed, and may be tried again.
     Failed(String),
-    /// It waits for somebody to resume it, or until this time has passed.
+    /// It waits until a user resumes it, or until this time has passed.
     Suspended(Option<Duration>),
 }
 
-/// What a run has come to.
+/// The phase of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RunPhase {
     /// There is more to do.
     #[default]
     Executing,
-    /// It waits for somebody.
+    /// It waits until a user resumes it.
     Suspending,
     /// It was ended.
     Terminated,
@@ -202,20 +202,20 @@ const RUN_PHASES: [(&str, RunPhase); 5] = [
 /// How often a failing step is tried.
 const TRIES: u32 = 10;
 
-/// A run of a workflow: `status.workflow` of an application.
+/// A run of a workflow: `status.workflow` of an Application.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Run {
-    /// What it runs for: a publishVersion, or the name of a revision.
+    /// The publish version or the name of the revision that it runs for.
     pub key: String,
-    /// What it has come to.
+    /// Its phase.
     pub phase: RunPhase,
-    /// Whether it is suspended; taken back by whoever resumes it.
+    /// Whether it is suspended. The client that resumes it clears this.
     pub suspended: bool,
     /// Whether it was ended.
     pub terminated: bool,
     /// The steps by name, those of groups too.
     pub steps: BTreeMap<String, StepState>,
-    /// What steps gave, for others to take.
+    /// The outputs of the steps.
     pub outputs: Map,
     /// When it began.
     pub begun: Option<Timestamp>,
@@ -296,13 +296,13 @@ impl Run {
         matches!(self.phase, RunPhase::Terminated | RunPhase::Failed | RunPhase::Succeeded)
     }
 
-    /// What a step has come to.
+    /// Returns the state of a step.
     pub fn state(&self, name: &str) -> StepState {
         self.steps.get(name).cloned().unwrap_or_default()
     }
 
-    /// The steps that may be carried out now, in order; steps that are to be left out are marked so on the way. `when`
-    /// says what an expression of `if` comes to.
+    /// Returns the steps that can be executed now, in order, and marks those that are skipped. `when` evaluates an `if`
+    /// condition.
     pub fn next<'a>(
         &mut self,
         plan: &'a Plan,
@@ -379,7 +379,7 @@ impl Run {
         }
     }
 
-    /// Whether a step is to run at all; what is not wanted is marked.
+    /// Returns whether a step runs at all, and marks it if it does not.
     fn is_wanted(&mut self, step: &Step, steps: &[Step], when: &dyn Fn(&str, &Run) -> Result<bool, String>) -> bool {
         let has_failed = self.steps.values().any(|state| state.phase == Phase::Failed && state.is_over());
         let skips_with = step
@@ -413,7 +413,7 @@ impl Run {
         message.clone_into(&mut state.message);
     }
 
-    /// A group is what its steps are.
+    /// Derives the state of a group from that of its steps.
     fn close_group(&mut self, group: &Step) {
         let states: Vec<StepState> = group.sub_steps.iter().map(|step| self.state(&step.name)).collect();
         if states.iter().all(StepState::is_over) {
@@ -429,7 +429,7 @@ impl Run {
         }
     }
 
-    /// Notes what carrying out a step came to.
+    /// Records the result of executing a step.
     pub fn note(&mut self, step: &Step, outcome: StepOutcome, now: Timestamp) {
         let state = self.steps.entry(step.name.clone()).or_default();
         state.begun = state.begun.or(Some(now));
@@ -465,12 +465,12 @@ impl Run {
         }
     }
 
-    /// `properties`, with what a step takes from others put in.
+    /// Returns `properties` with the values of a step's inputs.
     pub fn filled(&self, step: &Step, properties: Value) -> Value {
         filled(&step.inputs, &self.outputs, properties)
     }
 
-    /// Somebody resumed a suspended run: the steps that only wait for that are through, others are carried out.
+    /// Resumes a suspended run. The steps that only waited for that succeed, and the others are executed.
     pub fn resume(&mut self, plan: &Plan) {
         self.suspended = false;
         for step in plan.all() {
@@ -481,7 +481,7 @@ impl Run {
         }
     }
 
-    /// Settles what the run has come to.
+    /// Derives the phase of the run from its steps.
     pub fn settle(&mut self, plan: &Plan, now: Timestamp) {
         if self.terminated {
             for state in self.steps.values_mut().filter(|state| !state.is_over()) {
@@ -504,8 +504,8 @@ impl Run {
     }
 }
 
-/// How long to wait before what waits is looked at again, or what failed is tried again: `0.05 · 2^n` seconds, at least
-/// one, at most `longest`.
+/// Returns the delay before a waiting or failed step is tried again: `0.05 · 2^n` seconds, at least one and at most
+/// `longest`.
 pub fn backoff(tries: u32, longest: u64) -> Duration {
     // From the thirtieth on it is the longest anyway.
     let seconds = (0.05 * f64::from(1_u32 << tries.min(30))).clamp(1.0, 1e9);

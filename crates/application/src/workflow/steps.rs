@@ -9,7 +9,7 @@ use crate::api::spec::{bare, inputs, list, outputs, text, texts};
 pub enum Mode {
     /// Each waits for the one before.
     StepByStep,
-    /// Each waits for what it names.
+    /// Each step waits for those in its `dependsOn`.
     #[default]
     Dag,
 }
@@ -23,7 +23,7 @@ impl Mode {
         }
     }
 
-    /// As statuses have it.
+    /// Returns the name in the status.
     pub fn name(self) -> &'static str {
         match self {
             Mode::StepByStep => "StepByStep",
@@ -37,17 +37,17 @@ impl Mode {
 pub struct Step {
     /// Its name; no other step has it.
     pub name: String,
-    /// What it does.
+    /// Its type.
     pub kind: String,
-    /// When it runs: `always`, or what an expression says; empty for as long as nothing failed.
+    /// Its condition: `always` or an expression. Without one, it runs unless a step has failed.
     pub when: String,
     /// How long it may take, as Go writes durations; empty for as long as it takes.
     pub timeout: String,
     /// The steps it waits for.
     pub depends_on: Vec<String>,
-    /// What it takes from the outputs of others: name and place in the properties.
+    /// Its inputs, each with the name of an output and the path in the properties that receives it.
     pub inputs: Vec<(String, String)>,
-    /// What it gives: name and path of the value in its output.
+    /// Its outputs, each with a name and the path of the value in its result.
     pub outputs: Vec<(String, String)>,
     /// The parameters.
     pub properties: Value,
@@ -101,10 +101,10 @@ impl Plan {
     }
 }
 
-/// The steps of an application. `workflow` is the Workflow that `spec.workflow.ref` names.
+/// Returns the steps of an Application. `workflow` is the Workflow that `spec.workflow.ref` names.
 ///
-/// Without steps, an application with topologies deploys to each, one with overrides deploys once, and any other applies
-/// its components, each after those it depends on.
+/// Without steps, an Application with topology policies deploys to each, and one with only override policies deploys
+/// once. Any other applies its components in the order of their dependencies.
 ///
 /// # Errors
 ///
@@ -141,7 +141,7 @@ pub fn plan(application: &Value, workflow: Option<&Value>) -> Result<Plan, Strin
     Ok(Plan { mode: Mode::read(mode("steps"), default), sub_mode: Mode::read(mode("subSteps"), Mode::Dag), steps })
 }
 
-/// Gives each `apply-component` step the inputs, outputs and dependencies of its component.
+/// Adds the inputs, outputs and dependencies of its component to each `apply-component` step.
 fn inherit_from_components(steps: &mut [Step], application: &Value) {
     let applied = |step: &Step| (step.kind == "apply-component").then(|| text(&step.properties, "component"));
     let siblings: Vec<(Option<String>, String)> = steps.iter().map(|step| (applied(step), step.name.clone())).collect();

@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 
 use super::Step;
 use crate::api::spec::{filled, given, list};
+use crate::api::view::SpecView;
 
 /// The key among the outputs of a run that may have passed confidential data on. It is stored with them.
 pub(crate) const EXPOSED: &str = "$exposed";
@@ -142,9 +143,9 @@ pub(super) fn outputs_secret_data(outputs: &[(String, String)], live: &Value) ->
 
 /// Returns the sources of the inputs of the component with a name.
 fn component_inputs<'a>(application: &'a Value, name: &'a str) -> impl Iterator<Item = &'a str> {
-    let components = list(application, &["spec", "components"]).iter();
-    let named = components.filter(move |component| component.str_at(&["name"]) == Some(name));
-    named.flat_map(|component| list(component, &["inputs"])).filter_map(|input| input.str_at(&["from"]))
+    let components = SpecView::of(application).components.iter();
+    let named = components.filter(move |component| component.name == name);
+    named.flat_map(|component| list(component.source, &["inputs"])).filter_map(|input| input.str_at(&["from"]))
 }
 
 /// Adds the strings of a tainted value. The type and the metadata of an object say nothing about its content.

@@ -70,7 +70,8 @@ struct Download<'a> {
 impl Download<'_> {
     /// Inspects an archive and adds it to the cache.
     fn store(&self, archive: Vec<u8>) -> Result<Arc<Chart>> {
-        let chart = runtime::runner::compute(|| Chart::read(archive)).map_err(Error::Permanent)?;
+        let chart = runtime::runner::compute(|| Chart::read(archive))
+            .map_err(|cause| Error::Permanent(format!("the download is not a valid chart archive: {cause}")))?;
         Ok(self.scope.store(chart))
     }
 }

@@ -4,6 +4,7 @@ use client::resources::EVENTS;
 use client::{Client, ListParams};
 use object::{Value, map};
 
+use crate::api::metadata::Object;
 use crate::api::spec::{list, text};
 use crate::api::status::{DRIFT_CORRECTED, condition};
 use crate::dispatch::drift::{Field, differences};
@@ -37,7 +38,7 @@ pub(super) fn fields(change: &Change, live: Option<&Value>) -> Vec<Value> {
 /// Returns the latest corrections, newest first. Without Events, only the last one is known.
 pub(super) async fn corrections(client: &Client, application: &Value, trackers: &Trackers) -> Vec<Value> {
     let Some(last) = condition(application, DRIFT_CORRECTED) else { return Vec::new() };
-    let field_selector = format!("involvedObject.uid={},reason={DRIFT_CORRECTED}", application.meta_str("uid"));
+    let field_selector = format!("involvedObject.uid={},reason={DRIFT_CORRECTED}", application.uid());
     let params = ListParams { field_selector, limit: 500, ..ListParams::default() };
     let events =
         client.api(&EVENTS).list(application.namespace(), &params).await.map(|it| it.items).unwrap_or_default();

@@ -14,6 +14,7 @@ use super::clusters::Clusters;
 use super::held::Held;
 use super::seen::Seen;
 use super::{count, history, namespaced, summary};
+use crate::api::metadata::Object;
 use crate::api::revision::Revision;
 use crate::tracker::Trackers;
 
@@ -41,8 +42,8 @@ pub(super) async fn read(client: &Client, clusters: Clusters<'_>, application: &
     let held = Held::of(application, trackers);
     let (tree, findings) = tree::describe(clusters, application, deployed, &objects);
     map! {
-        "uid" => application.meta_str("uid"),
-        "resourceVersion" => application.meta_str("resourceVersion"),
+        "uid" => application.uid(),
+        "resourceVersion" => application.resource_version(),
         "seen" => Seen::describe(application),
         "summary" => summary::with_findings(application, &findings),
         "workflow" => steps::describe(application, &plan),

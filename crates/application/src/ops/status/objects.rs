@@ -8,6 +8,7 @@ use runtime::status::is_deleted;
 
 use super::drift;
 use super::pods::{self, Pods};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::dispatch::{located, side_by_side};
 use crate::health::diagnosis::{Diagnosis, State, TERMINATING, diagnose};
@@ -105,7 +106,7 @@ async fn read<'a>(
             if object.component.is_empty() {
                 object.component = live.label(names::COMPONENT).unwrap_or_default().to_owned();
             }
-            Inspected { uid: live.meta_str("uid").to_owned(), pods: pods.unwrap_or_default(), ..object }
+            Inspected { uid: live.uid().to_owned(), pods: pods.unwrap_or_default(), ..object }
         }
     };
     let Some(application) = healing else { return object };

@@ -3,6 +3,7 @@
 use client::resources::PODS;
 use object::{Value, map};
 
+use crate::api::metadata::Object;
 use crate::api::spec::list;
 use crate::health::diagnosis::Diagnosis;
 use crate::health::pods::{MAX_READ, belongs_to, diagnose, selection};
@@ -60,7 +61,7 @@ fn describe(workload: &Entry, pod: &Value, diagnosis: &Diagnosis) -> Value {
     let restarts = containers.iter().chain(list(pod, &["status", "initContainerStatuses"]));
     map! {
         "key" => key(&Entry { identity, cluster: workload.cluster.clone(), ..Entry::default() }),
-        "uid" => pod.meta_str("uid"),
+        "uid" => pod.uid(),
         "health" => diagnosis.state,
         "phase" => pod.str_at(&["status", "phase"]).unwrap_or_default(),
         "reason" => diagnosis.reason.as_str(),
@@ -68,7 +69,7 @@ fn describe(workload: &Entry, pod: &Value, diagnosis: &Diagnosis) -> Value {
         "ready" => format!("{ready}/{}", list(pod, &["spec", "containers"]).len()),
         "restarts" => restarts.filter_map(|it| it.get("restartCount")?.as_int()).fold(0, i64::saturating_add),
         "node" => pod.str_at(&["spec", "nodeName"]).unwrap_or_default(),
-        "created" => pod.meta_str("creationTimestamp"),
+        "created" => pod.creation_timestamp(),
     }
     .into()
 }

@@ -4,12 +4,13 @@ use object::{Value, map};
 
 use crate::api::spec::{list, text};
 use crate::api::status;
+use crate::api::view::StatusView;
 use crate::ops::workflow::{can_resume, suspended_steps};
 use crate::workflow::{Plan, Step};
 
 /// Returns the workflow of an Application, or `None` if it has not started.
 pub(super) fn describe(application: &Value, plan: &Plan) -> Option<Value> {
-    let run = application.at(&["status", "workflow"]).filter(|run| !run.is_null())?;
+    let run = StatusView::of(application).run.source.filter(|run| !run.is_null())?;
     let is_set = |key| run.get(key) == Some(&Value::Bool(true));
     let failure = status::failure(application).filter(|_| is_set("finished") && text(run, "status") != "succeeded");
     let described = map! {

@@ -7,6 +7,7 @@ use runtime::status::is_deleted;
 
 use super::objects::Inspected;
 use crate::api::spec::{list, text};
+use crate::api::view::StatusView;
 use crate::health::diagnosis::{State, reported_message};
 use crate::ops::clusters::{Clusters, LOCAL, cluster_name, cluster_of};
 use crate::ops::summary::Finding;
@@ -31,7 +32,7 @@ pub(super) fn describe(
     let mut tree: BTreeMap<&str, BTreeMap<&str, Component<'_>>> = BTreeMap::new();
     let empty = || Component { application, services: Vec::new(), objects: Vec::new() };
     // The manager no longer checks the components of an Application that it is deleting.
-    for service in list(application, &["status", "services"]).iter().filter(|_| !is_deleted(application)) {
+    for service in StatusView::of(application).services.iter().filter(|_| !is_deleted(application)) {
         let name = service.str_at(&["name"]).unwrap_or_default();
         tree.entry(cluster_of(service)).or_default().entry(name).or_insert_with(empty).services.push(service);
     }

@@ -3,7 +3,7 @@
 use object::{Map, Value};
 use regexp::Regexp;
 
-use super::Policy;
+use super::{Error, Policy};
 use crate::api::semantics::Semantics;
 use crate::api::spec::{Attached, Component, list, text, texts};
 
@@ -13,7 +13,7 @@ use crate::api::spec::{Attached, Component, list, text, texts};
 ///
 /// If an override has no properties, an unknown field, or a name that is not a regular expression.
 pub fn overridden(all: Vec<Component>, policies: &[Policy]) -> Result<Vec<Component>, String> {
-    overridden_under(Semantics::V0_3, all, policies)
+    Ok(overridden_under(Semantics::V0_3, all, policies)?)
 }
 
 /// Like [`overridden`], with the meaning of a release.
@@ -21,7 +21,7 @@ pub(crate) fn overridden_under(
     semantics: Semantics,
     all: Vec<Component>,
     policies: &[Policy],
-) -> Result<Vec<Component>, String> {
+) -> Result<Vec<Component>, Error> {
     apply(all, policies, semantics, &mut Vec::new())
 }
 
@@ -31,16 +31,17 @@ pub(crate) fn apply(
     policies: &[Policy],
     semantics: Semantics,
     warnings: &mut Vec<String>,
-) -> Result<Vec<Component>, String> {
+) -> Result<Vec<Component>, Error> {
     for Policy { name, properties, .. } in policies.iter().filter(|policy| policy.kind == "override") {
         let fields = properties.as_object();
-        let fields = fields.ok_or_else(|| format!("override policy {name} must not have empty properties"))?;
+        let fields = fields.ok_or_else(|| Error::NoProperties { kind: "override", policy: name.clone() })?;
         if let Some(unknown) = fields.keys().find(|key| !["components", "selector"].contains(key)) {
-            return Err(format!("override policy {name}: unknown field {unknown:?}"));
+            return Err(Error::UnknownOverride { policy: name.clone(), key: unknown.to_owned() });
         }
         let within = |message| format!("override policy {name}: {message}");
         for patch in list(properties, &["components"]) {
-            warnings.extend(patch_components(&mut all, patch, semantics).map_err(within)?.map(within));
+            let invalid = |source| Error::Pattern { policy: name.clone(), pattern: text(patch, "name"), source };
+            warnings.extend(patch_components(&mut all, patch, semantics).map_err(invalid)?.map(within));
         }
         let selector = properties.get("selector").and_then(Value::as_array);
         if selector.is_some_and(|names| !names.is_empty() || semantics == Semantics::V0_3) {
@@ -89,7 +90,11 @@ fn unknown_names<'a>(selector: &'a [String], all: &'a [Component]) -> impl Itera
 }
 
 /// Applies one entry of an override's `components`. Returns a warning if it matches more or less than it seems to.
-fn patch_components(all: &mut Vec<Component>, patch: &Value, semantics: Semantics) -> Result<Option<String>, String> {
+fn patch_components(
+    all: &mut Vec<Component>,
+    patch: &Value,
+    semantics: Semantics,
+) -> Result<Option<String>, regexp::Error> {
     let (name, kind) = (text(patch, "name"), text(patch, "type"));
     if name.is_empty() {
         all.iter_mut().filter(|it| kind.is_empty() || it.kind == kind).for_each(|it| merge_component(it, patch));
@@ -104,7 +109,7 @@ fn patch_components(all: &mut Vec<Component>, patch: &Value, semantics: Semantic
         // As in KubeVela, the expression is not anchored.
         false => name.clone(),
     };
-    let pattern = Regexp::new(&expression.replace('*', ".*")).map_err(|error| format!("name {name:?}: {error}"))?;
+    let pattern = Regexp::new(&expression.replace('*', ".*"))?;
     let mut matched = Vec::new();
     for component in all.iter_mut().filter(|component| pattern.is_match(&component.name)) {
         if kind.is_empty() || component.kind == kind {

@@ -5,26 +5,22 @@ use std::sync::LazyLock;
 use cel::env::Env;
 use object::{Map, Value, json};
 
-use super::{Renderer, SPREAD};
+use super::{Error, SPREAD};
 use crate::api::expression::{Expression, environment};
 
 static NAMES: LazyLock<Env> = LazyLock::new(|| environment(&["parameter", "context"]));
 
-/// How deep a template may nest.
+/// The maximum depth of a template.
 const DEEPEST: usize = 200;
 
-/// `schematic.cel`: its strings have CEL in `${}`; `$${` stands for `${` itself.
-pub(super) struct Expressions;
-
-impl Renderer for Expressions {
-    fn fill(&self, place: &str, tree: &Value, parameter: &Value, context: &Value) -> Result<Value, String> {
-        filled(place, tree, &[("parameter", parameter), ("context", context)], 0)
-    }
+/// Renders a tree of `schematic.cel`. Its strings have CEL in `${}`, and `$${` stands for `${` itself.
+pub(super) fn fill(place: &str, tree: &Value, parameter: &Value, context: &Value) -> Result<Value, Error> {
+    filled(place, tree, &[("parameter", parameter), ("context", context)], 0)
 }
 
-fn filled(place: &str, tree: &Value, variables: &[(&str, &Value)], depth: usize) -> Result<Value, String> {
+fn filled(place: &str, tree: &Value, variables: &[(&str, &Value)], depth: usize) -> Result<Value, Error> {
     if depth > DEEPEST {
-        return Err(format!("{place}: nests too deeply"));
+        return Err(Error::TooDeep.within(place));
     }
     Ok(match tree {
         Value::String(text) => value(place, text, variables)?,
@@ -51,7 +47,7 @@ fn filled(place: &str, tree: &Value, variables: &[(&str, &Value)], depth: usize)
                 }
                 match value(&place, key, variables)? {
                     Value::String(key) => _ = all.insert(key.as_str(), new),
-                    other => return Err(format!("{place}: a key must be a string, not a {}", other.type_name())),
+                    other => return Err(Error::Key(other.type_name()).within(&place)),
                 }
             }
             all.into()
@@ -60,12 +56,12 @@ fn filled(place: &str, tree: &Value, variables: &[(&str, &Value)], depth: usize)
     })
 }
 
-/// The members that an object takes from another.
-fn spread(place: &str, tree: &Value, variables: &[(&str, &Value)], depth: usize) -> Result<Map, String> {
+/// Returns the fields that an object copies from another.
+fn spread(place: &str, tree: &Value, variables: &[(&str, &Value)], depth: usize) -> Result<Map, Error> {
     match filled(place, tree, variables, depth)? {
         Value::Object(members) => Ok(members),
         Value::Null => Ok(Map::new()),
-        other => Err(format!("{place}: must be an object, not a {}", other.type_name())),
+        other => Err(Error::not_an_object(&other).within(place)),
     }
 }
 
@@ -76,25 +72,25 @@ enum Part<'a> {
     Expression(&'a str),
 }
 
-/// What a string comes to: the value of an expression that is all of it, or the text with the values put in.
-fn value(place: &str, text: &str, variables: &[(&str, &Value)]) -> Result<Value, String> {
+/// Evaluates a string. One that consists of a single expression has the type of that expression.
+fn value(place: &str, text: &str, variables: &[(&str, &Value)]) -> Result<Value, Error> {
     if !text.contains("${") {
         return Ok(text.into());
     }
-    let told = |error: String| format!("{place}: {error}");
-    let evaluated = |expression: &str| Expression::new(expression, &NAMES)?.value(variables);
-    let parts = parts(text).map_err(told)?;
+    let located = |error: Error| error.within(place);
+    let evaluated = |expression: &str| Ok::<_, Error>(Expression::new(expression, &NAMES)?.value(variables)?);
+    let parts = parts(text).map_err(located)?;
     if let [Part::Expression(expression)] = parts.as_slice() {
-        return evaluated(expression).map_err(told);
+        return evaluated(expression).map_err(located);
     }
     let mut out = String::with_capacity(text.len());
     for part in parts {
         match part {
             Part::Text(text) => out += text,
-            Part::Expression(expression) => match evaluated(expression).map_err(told)? {
+            Part::Expression(expression) => match evaluated(expression).map_err(located)? {
                 Value::String(text) => out += text.as_str(),
                 scalar @ (Value::Bool(_) | Value::Int(_) | Value::Float(_)) => out += &json::to_string(&scalar),
-                other => return Err(told(format!("a {} cannot be part of a string", other.type_name()))),
+                other => return Err(located(Error::Interpolation(other.type_name()))),
             },
         }
     }
@@ -102,7 +98,7 @@ fn value(place: &str, text: &str, variables: &[(&str, &Value)]) -> Result<Value,
 }
 
 /// Splits a string at its expressions, which may have braces and strings in them.
-fn parts(text: &str) -> Result<Vec<Part<'_>>, String> {
+fn parts(text: &str) -> Result<Vec<Part<'_>>, Error> {
     let mut parts = Vec::new();
     let mut rest = text;
     while let Some(at) = rest.find("${") {
@@ -116,7 +112,7 @@ fn parts(text: &str) -> Result<Vec<Part<'_>>, String> {
             parts.push(Part::Text(before));
         }
         let begin = text.len() - from.len() + 1;
-        let end = end(&from[2..]).ok_or_else(|| format!("unterminated expression at offset {begin}"))?;
+        let end = end(&from[2..]).ok_or(Error::Unterminated(begin))?;
         parts.push(Part::Expression(&from[2..2 + end]));
         rest = &from[2 + end + 1..];
     }
@@ -126,7 +122,7 @@ fn parts(text: &str) -> Result<Vec<Part<'_>>, String> {
     Ok(parts)
 }
 
-/// Where the brace is that ends an expression.
+/// Returns the offset of the brace that ends an expression.
 fn end(text: &str) -> Option<usize> {
     let (mut depth, mut quote, mut is_escaped) = (0_usize, None, false);
     for (at, c) in text.char_indices() {
@@ -159,7 +155,7 @@ mod tests {
             ("a$${b}", vec![Text("a"), Text("${"), Text("b}")]),
             (r#"${"\"}"}"#, vec![Expression(r#""\"}""#)]),
         ] {
-            assert_eq!(parts(text), Ok(expected), "{text}");
+            assert_eq!(parts(text).unwrap(), expected, "{text}");
         }
         assert!(parts("${'}").is_err());
     }

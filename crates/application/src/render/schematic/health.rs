@@ -1,40 +1,42 @@
-//! Health as a definition sees it.
+//! The health rules of CEL and Go-template definitions.
 
 use std::sync::LazyLock;
 
 use cel::env::Env;
 use object::{Map, Value, json, map};
 
-use crate::api::expression::{Expression, environment};
+use super::Error;
+use crate::api::expression::{self, Expression, environment};
 
 static NAMES: LazyLock<Env> = LazyLock::new(|| environment(&["parameter", "context"]));
 
-/// What a definition says of live objects.
+/// The health of live objects according to their definition.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Verdict {
-    /// Whether they do what they are there for.
+    /// Whether they are healthy.
     pub healthy: bool,
-    /// For people.
+    /// A human-readable message.
     pub message: String,
-    /// More of it: texts by name.
+    /// Further details, as strings by name.
     pub details: Map,
 }
 
-/// Judges live objects: the details first, then health, then the message; each sees what came before as
+/// Evaluates the details, the health and the message of live objects, in that order. Each sees the earlier results as
 /// `context.status`.
 ///
 /// # Errors
 ///
-/// If an expression cannot be read. One that fails on the objects makes them unhealthy.
-pub(super) fn judge(health: &Value, parameter: &Value, mut context: Value) -> Result<Verdict, String> {
-    let located = |place: &str, error: String| format!("schematic.health.{place}: {error}");
-    let compiled = |place: &str, text: &str| Expression::new(text, &NAMES).map_err(|error| located(place, error));
+/// If an expression does not compile. One that fails on the objects makes them unhealthy.
+pub(super) fn assess(health: &Value, parameter: &Value, mut context: Value) -> Result<Verdict, Error> {
+    let located = |place: &str, error: Error| error.within(format!("schematic.health.{place}"));
+    let compiled =
+        |place: &str, text: &str| Expression::new(text, &NAMES).map_err(|error| located(place, error.into()));
     let value =
         |expression: Expression, context: &Value| expression.value(&[("parameter", parameter), ("context", context)]);
     let mut details = Map::new();
     for (name, text) in health.get("details").and_then(Value::as_object).into_iter().flat_map(Map::iter) {
-        let text = text.as_str().ok_or_else(|| format!("schematic.health.details.{name}: must be a string"))?;
-        // What cannot be told yet is left out.
+        let text = text.as_str().ok_or_else(|| located(&format!("details.{name}"), Error::Expected("a string")))?;
+        // A detail that cannot be evaluated yet is omitted.
         if let Ok(value) = value(compiled(&format!("details.{name}"), text)?, &context) {
             let value = value.as_str().map_or_else(|| json::to_string(&value), str::to_owned);
             details.insert(name, value);
@@ -46,19 +48,16 @@ pub(super) fn judge(health: &Value, parameter: &Value, mut context: Value) -> Re
         match value(compiled("isHealthy", text)?, &context) {
             Ok(Value::Bool(is_healthy)) => healthy = is_healthy,
             Ok(other) => {
-                return Err(format!(
-                    "schematic.health.isHealthy: must evaluate to a boolean, not {}",
-                    other.type_name()
-                ));
+                return Err(located("isHealthy", expression::Error::NotBoolean(other.type_name()).into()));
             }
-            Err(error) => (healthy, message) = (false, located("isHealthy", error)),
+            Err(error) => (healthy, message) = (false, located("isHealthy", error.into()).to_string()),
         }
     }
     context.set_at(&["status", "healthy"], healthy.into());
     if let Some(text) = health.str_at(&["message"])
-        && let Ok(Value::String(told)) = value(compiled("message", text)?, &context)
+        && let Ok(Value::String(result)) = value(compiled("message", text)?, &context)
     {
-        message = told.to_string();
+        message = result.to_string();
     }
     Ok(Verdict { healthy, message, details })
 }
@@ -81,11 +80,11 @@ mod tests {
             (r#"{"output":{"status":{"ready":1}}}"#, false, "waiting"),
             (r#"{"output":{}}"#, false, "waiting"),
         ] {
-            let verdict = judge(&health, &parse(r#"{"n":2}"#), parse(live)).unwrap_or_default();
+            let verdict = assess(&health, &parse(r#"{"n":2}"#), parse(live)).unwrap_or_default();
             assert_eq!((verdict.healthy, verdict.message.as_str()), (healthy, message), "{live}");
             assert_eq!(json::to_string(&Value::from(verdict.details)), r#"{"n":"2"}"#);
         }
-        let broken = judge(&parse(r#"{"isHealthy":"context."}"#), &Value::Null, Value::Null);
-        assert!(broken.is_err_and(|error| error.starts_with("schematic.health.isHealthy: 1:9: ")));
+        let broken = assess(&parse(r#"{"isHealthy":"context."}"#), &Value::Null, Value::Null);
+        assert!(broken.is_err_and(|error| error.to_string().starts_with("schematic.health.isHealthy: 1:9: ")));
     }
 }

@@ -14,7 +14,8 @@ use std::sync::Arc;
 
 use object::{Value, map};
 
-use super::Environment;
+use super::{Environment, Error};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::cue_template::{self, Template};
 use structured::Structured;
@@ -24,7 +25,7 @@ pub use health::Verdict;
 /// The name of a member that stands for all members of its value.
 const SPREAD: &str = "...";
 
-/// What a definition renders.
+/// The result of rendering a definition.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Output {
     /// The workload; a trait has none.
@@ -41,10 +42,10 @@ pub struct Output {
     pub json_patch: Option<Value>,
 }
 
-/// Renders one kind of template.
+/// Renders one kind of template. The built-in languages no longer implement it, so that their errors keep their causes.
 pub trait Renderer: Send + Sync {
-    /// Fills in `tree`, a part of a definition's template that stands at `place`, from `parameter` (the properties) and
-    /// `context`. Null where nothing is left.
+    /// Renders `tree`, the part of a definition's template at `place`, with `parameter` (the properties) and `context`. Returns
+    /// null if the result is empty.
     ///
     /// # Errors
     ///
@@ -70,20 +71,20 @@ impl<'a> Schematic<'a> {
     ///
     /// If it has none in a supported language, or its CUE does not compile.
     pub fn of(definition: &'a Value) -> Result<Self, String> {
+        Ok(Schematic::read(definition)?)
+    }
+
+    /// Like [`Schematic::of`], with the cause of an error.
+    pub(crate) fn read(definition: &'a Value) -> Result<Self, Error> {
         let language = match Structured::of(definition) {
             Some(structured) => Ok(Language::Structured(structured)),
             None => match Template::of(definition) {
-                Some(template) => template.map(Language::Cue),
-                None if definition.at(&["spec", "schematic", "terraform"]).is_some() => {
-                    Err("Terraform is not supported".to_owned())
-                }
-                None => Err("spec.schematic must have one of cue, cel and template".to_owned()),
+                Some(template) => template.map(Language::Cue).map_err(Error::from),
+                None if definition.at(&["spec", "schematic", "terraform"]).is_some() => Err(Error::Terraform),
+                None => Err(Error::NoSchematic),
             },
         };
-        Ok(Schematic {
-            definition,
-            language: language.map_err(|error| format!("definition {}: {error}", definition.name()))?,
-        })
+        Ok(Schematic { definition, language: language.map_err(|error| within(definition, error))? })
     }
 
     /// Returns the properties with their defaults.
@@ -96,10 +97,10 @@ impl<'a> Schematic<'a> {
             Language::Structured(structured) => structured.parameters(properties),
             Language::Cue(template) => cue_template::evaluate(|cue| {
                 let parameter = template.instantiate(cue, properties, &Value::Null).get("parameter");
-                parameter.map_or(Ok(Value::Null), cue_template::export)
+                Ok(parameter.map(cue_template::export).transpose()?.unwrap_or_default())
             }),
         };
-        completed.map_err(|error| self.failed(&error))
+        Ok(completed.map_err(|error| within(self.definition, error))?)
     }
 
     /// Returns the OpenAPI v3 schema of the parameters.
@@ -109,7 +110,9 @@ impl<'a> Schematic<'a> {
     /// If the parameters of a CUE template conflict with each other.
     pub fn parameter_schema(&self) -> Result<Value, String> {
         match &self.language {
-            Language::Cue(template) => cue_template::schema::of(template).map_err(|error| self.failed(&error)),
+            Language::Cue(template) => {
+                Ok(cue_template::schema::of(template).map_err(|error| within(self.definition, error))?)
+            }
             Language::Structured(structured) => Ok(structured
                 .schematic
                 .get("parameterSchema")
@@ -125,6 +128,11 @@ impl<'a> Schematic<'a> {
     ///
     /// If the template or the properties are invalid. The message names the definition and the field.
     pub fn render(&self, properties: &Value, context: &Value) -> Result<Output, String> {
+        Ok(self.output(properties, context)?)
+    }
+
+    /// Like [`Schematic::render`], with the cause of an error.
+    pub(crate) fn output(&self, properties: &Value, context: &Value) -> Result<Output, Error> {
         let rendered = match &self.language {
             Language::Structured(structured) => structured.render(properties, context),
             Language::Cue(template) => cue_template::evaluate(|cue| {
@@ -136,10 +144,10 @@ impl<'a> Schematic<'a> {
                 let others = root.get("outputs").map(cue::Value::fields).unwrap_or_default().into_iter();
                 let others = others.map(|(name, object)| Ok((name.to_owned(), cue_template::export(object)?)));
                 let main = root.get("output").map(cue_template::export).transpose()?;
-                Ok(Output { main, others: others.collect::<Result<_, String>>()?, ..Output::default() })
+                Ok(Output { main, others: others.collect::<Result<_, Error>>()?, ..Output::default() })
             }),
         };
-        rendered.map_err(|error| self.failed(&error))
+        rendered.map_err(|error| within(self.definition, error))
     }
 
     /// Returns the health of the live objects in `context.output` and `context.outputs`, or `None` if the definition
@@ -150,10 +158,13 @@ impl<'a> Schematic<'a> {
             Language::Cue(_) => self.cue_health(properties, context),
             Language::Structured(structured) => {
                 let health = structured.schematic.get("health").filter(|health| health.as_object().is_some())?;
-                structured.parameters(properties).and_then(|parameter| health::judge(health, &parameter, context))
+                structured.parameters(properties).and_then(|parameter| health::assess(health, &parameter, context))
             }
         };
-        Some(verdict.unwrap_or_else(|error| Verdict { message: self.failed(&error), ..Verdict::default() }))
+        Some(verdict.unwrap_or_else(|error| Verdict {
+            message: within(self.definition, error).to_string(),
+            ..Verdict::default()
+        }))
     }
 
     /// Returns whether the definition determines health. A CUE definition always does.
@@ -192,8 +203,8 @@ impl<'a> Schematic<'a> {
         if let Language::Structured(structured) = &self.language { structured.schematic.get(name) } else { None }
     }
 
-    fn cue_health(&self, properties: &Value, mut context: Value) -> Result<Verdict, String> {
-        let is_trait = self.definition.str_at(&["kind"]) == Some("TraitDefinition");
+    fn cue_health(&self, properties: &Value, mut context: Value) -> Result<Verdict, Error> {
+        let is_trait = self.definition.kind() == "TraitDefinition";
         if !is_trait && context.get("output").is_none_or(Value::is_null) {
             // A trait manages the workload.
             return Ok(Verdict { healthy: true, ..Verdict::default() });
@@ -212,13 +223,14 @@ impl<'a> Schematic<'a> {
         let (healthy, message, details) = cue_template::status::assess(self.definition, properties, context)?;
         Ok(Verdict { healthy, message, details })
     }
-
-    fn failed(&self, error: &str) -> String {
-        format!("definition {}: {error}", self.definition.name())
-    }
 }
 
-/// What templates see: `parameter` and `context`.
+/// Prefixes an error with the name of its definition.
+fn within(definition: &Value, error: impl Into<Error>) -> Error {
+    error.into().within(format!("definition {}", definition.name()))
+}
+
+/// Returns the data of a template: `parameter` and `context`.
 fn data(parameter: &Value, context: &Value) -> Value {
     map! { "parameter" => parameter.clone(), "context" => context.clone() }.into()
 }

@@ -1,23 +1,25 @@
-//! Properties against the schema of a definition.
+//! Defaults and validates properties with the schema of a definition.
 
 use object::{Map, Value};
 
 use runtime::json_schema::{check_schema_at, validate_at};
 
-/// How deep defaults are looked for.
+use super::Error;
+
+/// The maximum depth at which defaults are applied.
 const DEEPEST: usize = 64;
 
-/// Properties with the defaults of a schema filled in, and checked.
+/// Returns validated properties with the defaults of a schema.
 ///
 /// # Errors
 ///
-/// What is wrong with the properties, or with the schema.
-pub(super) fn complete(schema: Option<&Value>, properties: &Value) -> Result<Value, String> {
+/// If the properties or the schema are invalid.
+pub(super) fn complete(schema: Option<&Value>, properties: &Value) -> Result<Value, Error> {
     let mut properties = if properties.is_null() { Map::new().into() } else { properties.clone() };
     let Some(schema) = schema else { return Ok(properties) };
-    check_schema_at(schema, "schematic.parameterSchema")?;
+    check_schema_at(schema, "schematic.parameterSchema").map_err(Error::Invalid)?;
     fill(schema, &mut properties, 0)?;
-    validate_at(Some(schema), &properties, "properties")?;
+    validate_at(Some(schema), &properties, "properties").map_err(Error::Invalid)?;
     Ok(properties)
 }
 

@@ -4,16 +4,19 @@ use std::collections::BTreeMap;
 
 use object::Value;
 
-use super::super::pod_patch;
-use super::{Output, Renderer, SPREAD, expressions, parameters, template};
+use super::super::{Error, pod_patch};
+use super::{Output, SPREAD, expressions, parameters, template};
 
-const FORMS: [(&str, &dyn Renderer); 2] = [("template", &template::Structured), ("cel", &expressions::Expressions)];
+/// Renders the tree at a place, given the parameters and the context.
+type Fill = fn(&str, &Value, &Value, &Value) -> Result<Value, Error>;
+
+const FORMS: [(&str, Fill); 2] = [("template", template::fill), ("cel", expressions::fill)];
 
 /// A structured template.
 pub(super) struct Structured<'a> {
     pub schematic: &'a Value,
     template: &'a Value,
-    renderer: &'static dyn Renderer,
+    renderer: Fill,
     form: &'static str,
 }
 
@@ -27,7 +30,7 @@ impl<'a> Structured<'a> {
         })
     }
 
-    pub fn parameters(&self, properties: &Value) -> Result<Value, String> {
+    pub fn parameters(&self, properties: &Value) -> Result<Value, Error> {
         parameters::complete(self.schematic.get("parameterSchema"), properties)
     }
 
@@ -38,21 +41,21 @@ impl<'a> Structured<'a> {
         fields.any(|field| field.is_none_or(|field| field.trim_start_matches('?').starts_with("output")))
     }
 
-    pub fn render(&self, properties: &Value, context: &Value) -> Result<Output, String> {
+    pub fn render(&self, properties: &Value, context: &Value) -> Result<Output, Error> {
         budget::scope(|| {
             let parameter = self.parameters(properties)?;
-            self.assemble(&|place, tree| self.renderer.fill(place, tree, &parameter, context))
+            self.assemble(&|place, tree| (self.renderer)(place, tree, &parameter, context))
         })
     }
 
-    fn assemble(&self, fill: &dyn Fn(&str, &Value) -> Result<Value, String>) -> Result<Output, String> {
+    fn assemble(&self, fill: &dyn Fn(&str, &Value) -> Result<Value, Error>) -> Result<Output, Error> {
         let root = format!("schematic.{}", self.form);
-        let members = self.template.as_object().ok_or_else(|| format!("{root} must be an object"))?;
+        let members = self.template.as_object().ok_or_else(|| Error::NotObject(root.clone()))?;
         if let Some(tree) = members.get("errs") {
             let errors = fill(&format!("{root}.errs"), tree)?;
             let errors: Vec<&str> = errors.as_array().unwrap_or_default().iter().filter_map(Value::as_str).collect();
             if !errors.is_empty() {
-                return Err(errors.join("; "));
+                return Err(Error::Reported(errors.into_iter().map(str::to_owned).collect()));
             }
         }
         let mut output = Output::default();
@@ -69,9 +72,7 @@ impl<'a> Structured<'a> {
                 }
                 "jsonPatch" => output.json_patch = Some(fill(&place, tree)?).filter(|patch| !patch.is_null()),
                 _ => {
-                    return Err(format!(
-                        "{place}: unknown field; expected output, outputs, patch, patchOutputs, mergePatch, jsonPatch or errs"
-                    ));
+                    return Err(Error::UnknownField.within(place));
                 }
             }
         }
@@ -83,19 +84,20 @@ impl<'a> Structured<'a> {
 fn included(
     place: &str,
     tree: &Value,
-    fill: &dyn Fn(&str, &Value) -> Result<Value, String>,
-) -> Result<Option<Value>, String> {
+    fill: &dyn Fn(&str, &Value) -> Result<Value, Error>,
+) -> Result<Option<Value>, Error> {
     let Some(when) = tree.get("includeWhen") else { return Ok(Some(fill(place, tree)?).filter(|v| !v.is_null())) };
     let place_of_when = format!("{place}.includeWhen");
+    let mismatch = |found| Error::Mismatch { expected: "true or false", found }.within(&place_of_when);
     let is_included = match fill(&place_of_when, when)? {
         Value::Bool(is_included) => is_included,
         Value::Null => false,
         Value::String(text) => match text.as_str() {
             "true" => true,
             "" | "false" | "<no value>" => false,
-            other => return Err(format!("{place_of_when}: must be true or false, not {other:?}")),
+            other => return Err(mismatch(format!("{other:?}"))),
         },
-        other => return Err(format!("{place_of_when}: must be true or false, not {}", other.type_name())),
+        other => return Err(mismatch(other.type_name().to_owned())),
     };
     if !is_included {
         return Ok(None);
@@ -108,9 +110,9 @@ fn included(
 fn named(
     place: &str,
     tree: &Value,
-    fill: &dyn Fn(&str, &Value) -> Result<Value, String>,
-) -> Result<Vec<(String, Value)>, String> {
-    let members = tree.as_object().ok_or_else(|| format!("{place} must be an object"))?;
+    fill: &dyn Fn(&str, &Value) -> Result<Value, Error>,
+) -> Result<Vec<(String, Value)>, Error> {
+    let members = tree.as_object().ok_or_else(|| Error::NotObject(place.to_owned()))?;
     let mut all = Vec::with_capacity(members.len());
     for (name, tree) in members.iter() {
         if name == SPREAD {
@@ -119,9 +121,9 @@ fn named(
                 Value::Object(members) => {
                     all.extend(members.into_iter().map(|(name, object)| (name.to_string(), object)))
                 }
-                Value::Array(maps) => all.extend(unified(maps).map_err(|error| format!("{place}: {error}"))?),
+                Value::Array(maps) => all.extend(unified(maps).map_err(|error| error.within(&place))?),
                 Value::Null => {}
-                other => return Err(format!("{place}: must be an object, not a {}", other.type_name())),
+                other => return Err(Error::not_an_object(&other).within(place)),
             }
             continue;
         }
@@ -131,13 +133,13 @@ fn named(
 }
 
 /// Combines a list of maps from names to objects. Objects with the same name must not conflict.
-fn unified(maps: Vec<Value>) -> Result<BTreeMap<String, Value>, String> {
+fn unified(maps: Vec<Value>) -> Result<BTreeMap<String, Value>, Error> {
     let mut all: BTreeMap<String, Value> = BTreeMap::new();
     for map in maps {
-        let Value::Object(objects) = map else { return Err("must be a list of objects".to_owned()) };
+        let Value::Object(objects) = map else { return Err(Error::Expected("a list of objects")) };
         for (name, mut object) in objects {
             if let Some(known) = all.remove(name.as_str()) {
-                pod_patch::check(&known, &object).map_err(|error| format!("{name}: {error}"))?;
+                pod_patch::check(&known, &object).map_err(|error| error.within(&name))?;
                 object = patch::merge::apply(known, object);
             }
             all.insert(name.to_string(), object);

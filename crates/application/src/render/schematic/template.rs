@@ -3,33 +3,29 @@
 use object::{Value, map};
 use template::{Data, Functions, Settings, Tree};
 
-use super::{Renderer, data};
+use super::{Error, data};
 
-/// `schematic.template`: its strings are Go templates over `.parameter` and `.context`.
-pub(super) struct Structured;
-
-impl Renderer for Structured {
-    fn fill(&self, place: &str, tree: &Value, parameter: &Value, context: &Value) -> Result<Value, String> {
-        let data = data(parameter, context);
-        // A tree that is nothing but a reference is lifted like any member.
-        let mut tree: Value = map! { "tree" => tree.clone() }.into();
-        let mut values = Vec::new();
-        lift(&mut tree, &data, &mut values, 0);
-        let Some(tree) = tree.remove_at(&["tree"]) else { return Ok(Value::Null) };
-        let tree = Tree::parse(place, &tree, Functions::Sprig).map_err(|error| error.to_string())?;
-        let mut filled = tree.render(&Data::from(&data), &Settings::default()).map_err(|error| error.to_string())?;
-        lower(&mut filled, &values)?;
-        Ok(filled)
-    }
+/// Renders a tree of `schematic.template`. Its strings are Go templates over `.parameter` and `.context`.
+pub(super) fn fill(place: &str, tree: &Value, parameter: &Value, context: &Value) -> Result<Value, Error> {
+    let data = data(parameter, context);
+    // A tree that is nothing but a reference is lifted like any member.
+    let mut tree: Value = map! { "tree" => tree.clone() }.into();
+    let mut values = Vec::new();
+    lift(&mut tree, &data, &mut values, 0);
+    let Some(tree) = tree.remove_at(&["tree"]) else { return Ok(Value::Null) };
+    let tree = Tree::parse(place, &tree, Functions::Sprig)?;
+    let mut filled = tree.render(&Data::from(&data), &Settings::default())?;
+    lower(&mut filled, &values)?;
+    Ok(filled)
 }
 
 /// The mark of a string that stands for a value; no text of a definition can hold it.
 const MARK: char = '\u{0}';
 
-/// Puts marks in place of strings that are nothing but a reference, and their values into `values`. Fields without a
-/// value are taken out.
+/// Replaces each string that consists of a single reference with a mark, and adds its value to `values`. Fields without a value
+/// are removed.
 fn lift<'a>(tree: &mut Value, data: &'a Value, values: &mut Vec<&'a Value>, depth: usize) {
-    // Objects are never nested so deep; what is, is left to the template.
+    // No real object is this deep. The template renders the rest as strings.
     if depth > 200 {
         return;
     }
@@ -77,7 +73,7 @@ fn lower(tree: &mut Value, values: &[&Value]) -> Result<(), budget::Exceeded> {
     Ok(())
 }
 
-/// The path of a string such as `{{ .parameter.image }}`, if it is nothing else.
+/// Returns the path of a string that consists of a single reference, such as `{{ .parameter.image }}`.
 fn reference(text: &str) -> Option<Vec<&str>> {
     let path = text.trim().strip_prefix("{{")?.strip_suffix("}}")?.trim().strip_prefix('.')?;
     let is_name = |step: &&str| !step.is_empty() && step.chars().all(|c| c.is_alphanumeric() || c == '_');

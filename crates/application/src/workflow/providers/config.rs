@@ -112,21 +112,21 @@ fn properties(secret: &Value) -> Result {
 /// Renders the template in a ConfigMap into the config's Secret and its other objects.
 fn render(stored: &Value, arguments: &Value) -> Result<(Value, Vec<Value>)> {
     let template = Template::compile(stored.name(), string(stored, &["data", "template"]), Role::Resource)?;
-    let (output, objects) = cue_template::evaluate(|cue| {
+    let (output, objects) = cue_template::evaluate(|cue| -> Result<_> {
         let path = [Selector::Field("template"), Selector::Field("parameter")];
         let root = template.load(cue).fill_json("context", field(&secret_of(arguments), "metadata"));
         let root = root.fill(&path, cue.json(field(arguments, "config")));
         let Progress::Done(root) = Results::default().advance(&template, root)? else {
-            return Err("config templates that call providers are not supported".to_owned());
+            return Err("config templates that call providers are not supported".into());
         };
         if root.at(&["template", "nacos"]).is_some() {
-            return Err("config templates that write to Nacos are not supported".to_owned());
+            return Err("config templates that write to Nacos are not supported".into());
         }
         let part = |name| root.at(&["template", name]).map_or(Ok(Map::new().into()), cue_template::export);
         part("parameter")?;
         match string(&part("validation")?, &["$returns", "message"]) {
             "" => Ok((part("output")?, part("outputs")?)),
-            message => Err(message.to_owned()),
+            message => Err(message.into()),
         }
     })?;
     let mut secret = secret_of(arguments);

@@ -7,6 +7,7 @@ use object::{Map, Value, map};
 
 use super::{Result, Session, field, string};
 use crate::api::error::is_overtaken;
+use crate::api::metadata::Object;
 use crate::api::names::MANAGER;
 use crate::api::{digest, names};
 use crate::cue_template::{Call, patch};
@@ -128,7 +129,7 @@ impl Session<'_, '_, '_> {
         let api = self.writable_api(cluster, object).await?;
         let namespace = namespace(&api, object)?;
         // An object that the step has read names its UID, which protects a later object of the same name.
-        let params = DeleteParams::background().with_uid(object.meta_str("uid"));
+        let params = DeleteParams::background().with_uid(object.uid());
         match limited(api.delete(namespace, name(object)?, &params)).await {
             Err(super::Error::Cluster(error)) if error.is_not_found() => {}
             Err(super::Error::Cluster(error)) if is_overtaken(&error) => return Ok(()),
@@ -158,7 +159,7 @@ pub(super) fn matching(labels: Option<&Value>) -> Result<ListParams> {
 
 /// Templates often apply an object that they have read. Its version and status are not desired state.
 fn strip_server_fields(object: &mut Value) {
-    if object.meta_str("uid").is_empty() {
+    if object.uid().is_empty() {
         return;
     }
     object.remove_at(&["status"]);

@@ -41,6 +41,12 @@ pub(crate) enum Error {
     Dispatch(#[from] crate::dispatch::Error),
     #[error(transparent)]
     Helm(#[from] helm::Error),
+    #[error(transparent)]
+    Render(#[from] crate::render::Error),
+    #[error(transparent)]
+    Policy(#[from] crate::policy::Error),
+    #[error(transparent)]
+    Step(#[from] super::builtin::Error),
     #[error("component {name}: {source}")]
     Component { name: String, source: Box<Error> },
     #[error("too many calls to external endpoints are in progress")]
@@ -78,6 +84,18 @@ impl Error {
             Error::Component { source, .. } => source.cause(),
             error => error,
         }
+    }
+}
+
+impl From<crate::cue_template::Error> for Error {
+    fn from(error: crate::cue_template::Error) -> Self {
+        Error::Render(error.into())
+    }
+}
+
+impl From<cue::Error> for Error {
+    fn from(error: cue::Error) -> Self {
+        Error::Render(error.into())
     }
 }
 
@@ -128,7 +146,7 @@ impl Session<'_, '_, '_> {
                     }
                     return Ok(objects);
                 }
-                Err(Interruption::Failed(message)) => return Err(message.into()),
+                Err(Interruption::Failed(error)) => return Err(error.into()),
                 Err(Interruption::Call(call)) => {
                     let result = match call.function {
                         Function::Io(Io::Helm) => Box::pin(self.install_chart(&call, component)).await,

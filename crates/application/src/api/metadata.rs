@@ -1,0 +1,39 @@
+//! The fields that every Kubernetes object has.
+
+use object::Value;
+
+/// Accessors for the type and the metadata of an object. A missing field is empty.
+pub(crate) trait Object {
+    fn api_version(&self) -> &str;
+    fn kind(&self) -> &str;
+    fn uid(&self) -> &str;
+    fn resource_version(&self) -> &str;
+    fn creation_timestamp(&self) -> &str;
+    fn finalizers(&self) -> Vec<&str>;
+}
+
+impl Object for Value {
+    fn api_version(&self) -> &str {
+        self.str_at(&["apiVersion"]).unwrap_or_default()
+    }
+
+    fn kind(&self) -> &str {
+        self.str_at(&["kind"]).unwrap_or_default()
+    }
+
+    fn uid(&self) -> &str {
+        self.meta_str("uid")
+    }
+
+    fn resource_version(&self) -> &str {
+        self.meta_str("resourceVersion")
+    }
+
+    fn creation_timestamp(&self) -> &str {
+        self.meta_str("creationTimestamp")
+    }
+
+    fn finalizers(&self) -> Vec<&str> {
+        self.meta_list("finalizers")
+    }
+}
