@@ -38,12 +38,10 @@ impl Controller {
         placement::selection(application, self.fleet.as_ref())
     }
 
-    /// Returns the objects that a rollback must not create again: those of a collected version in clusters that its
-    /// selectors no longer match.
+    /// Returns the objects that do not return with an earlier version: those in clusters that its selectors no longer match.
     pub(super) fn retired(&self, application: &Value, trackers: &Trackers) -> HashSet<ResourceKey> {
-        let collected =
-            trackers.current.as_ref().filter(|it| it.is_archived() && self.selection(application).is_some());
-        let Some(tracker) = collected else { return HashSet::new() };
+        let is_return = trackers.is_superseded() && self.selection(application).is_some();
+        let Some(tracker) = trackers.current.as_ref().filter(|_| is_return) else { return HashSet::new() };
         let reach = placement::reach(application, self.fleet.as_ref());
         let is_placed = |entry: &Entry| {
             entry.cluster.is_empty()
@@ -65,6 +63,24 @@ impl Controller {
             }
         }
     }
+}
+
+/// Removes the `retired` objects from the current version. If no later version has succeeded, they still exist. They then move to
+/// the tracker of the version that is being replaced, and are pruned with it.
+pub(super) async fn retire(retired: &HashSet<ResourceKey>, dispatcher: &mut Dispatcher<'_>) -> Result<(), Error> {
+    let api = dispatcher.api();
+    let Trackers { current, history, .. } = &mut dispatcher.trackers;
+    if let Some(current) = current.as_ref().filter(|current| !current.is_archived() && !retired.is_empty()) {
+        let active = history.iter_mut().filter(|tracker| !tracker.is_archived() && !tracker.is_deleting());
+        let Some(replaced) = active.max_by_key(|tracker| tracker.position()) else { return Ok(()) };
+        let known: HashSet<ResourceKey> = replaced.entries.iter().map(Entry::key).collect();
+        let moved =
+            current.entries.iter().filter(|entry| retired.contains(&entry.key()) && !known.contains(&entry.key()));
+        // A return to the replaced version must not apply the manifests of this one.
+        let moved: Vec<Entry> = moved.map(|entry| Entry { raw: None, ..entry.clone() }).collect();
+        crate::dispatch::record::update(&api, replaced, |tracker| tracker.record(moved)).await?;
+    }
+    dispatcher.forget(Slot::Current, retired).await
 }
 
 /// Reads a stored selection.

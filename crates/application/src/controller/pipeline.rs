@@ -8,7 +8,7 @@ use object::{Value, map};
 use runtime::internal::resync_after;
 use tokio::sync::Mutex;
 
-use super::clusters::record_selection;
+use super::clusters::{record_selection, retire};
 use super::decision::{Decision, Observed, Rollout, decide};
 use super::pass::Pass;
 use super::releases::Pods;
@@ -23,7 +23,7 @@ use crate::api::rollouts::Cause;
 use crate::api::semantics::{self, Semantics};
 use crate::api::status::{AppPhase, EDIT_PINNED, RUN_ID, Status, VALUES_CHANGED};
 use crate::api::{digest, names};
-use crate::dispatch::record::Slot;
+
 use crate::dispatch::{Dispatcher, try_dispatch};
 use crate::gc::Occasion;
 use crate::gc::sweep::SOON;
@@ -82,6 +82,7 @@ impl Controller {
             has_retired: !retired.is_empty(),
             needs_approval: Hold::of(pass.application).is_some_and(|hold| hold.is_automatic)
                 && declared.version.plan.all().any(|step| step.kind == "suspend"),
+            was_terminated: self.was_terminated(pass, &declared.revision),
             reported: &pass.reported,
             revision: &declared.revision,
             trackers: &dispatcher.trackers,
@@ -113,7 +114,7 @@ impl Controller {
         if matches!(decision.rollout, Rollout::Start | Rollout::Continue) && !declared.is_runnable {
             self.make_runnable(pass.application, &mut declared.version, false).await.map_err(Stopped::at("Parsed"))?;
         }
-        dispatcher.forget(Slot::Current, &retired).await.map_err(Stopped::at("Workflow"))?;
+        Box::pin(retire(&retired, dispatcher)).await.map_err(Stopped::at("Workflow"))?;
         self.run_stages(pass, &declared, decision, (restart, now), dispatcher).await.map_err(Stopped::at("Workflow"))
     }
 
@@ -166,8 +167,8 @@ impl Controller {
             .await?;
         super::outputs::prepare(&declared.version.plan, rollout, dispatcher).await?;
         let revision = self.with_metadata(application, &declared.revision);
-        dispatcher.assume_restored_runs(&revision);
         let cause = rollout.is_new().then(|| rollouts::cause_of(pass, &revision, restart.is_due(now)));
+        dispatcher.assume_restored_runs(&revision, cause);
         let services = self.roll_out(pass, declared, rollout, &mut run, dispatcher).await?;
         pass.status.drop_conditions(&[VALUES_CHANGED]);
         let has_new_values = Box::pin(self.follow_values(pass, &run, dispatcher)).await?;

@@ -23,6 +23,9 @@ pub(crate) async fn track_held_values(
     application: &Value,
     hold: Option<&str>,
 ) -> Result<Option<String>, dispatch::Error> {
+    if hold.is_some() {
+        super::inventory::open_root(&mut dispatcher.trackers);
+    }
     let Some(root) = dispatcher.trackers.root.as_ref() else { return Ok(None) };
     let stored = root.json_annotation(HELD_VALUES);
     let Some(hold) = hold.filter(|_| !declared_sources(application).is_empty()).map(short_digest) else {

@@ -391,8 +391,8 @@ pub(super) fn is_active(tracker: &Tracker) -> bool {
     !tracker.is_archived() && !tracker.is_deleting()
 }
 
-/// Prepares a root tracker for an Application that is being deleted and has none.
-fn open_root(trackers: &mut Trackers) {
+/// Prepares a root tracker for an Application that has none, outside of its workflow.
+pub(super) fn open_root(trackers: &mut Trackers) {
     let other = trackers.iter().next().filter(|_| trackers.root.is_none());
     let root = other.map(|other| {
         let [namespace, name, uid] = [names::APP_NAMESPACE, names::APP_NAME, names::APP_UID].map(|it| other.label(it));

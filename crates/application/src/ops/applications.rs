@@ -138,7 +138,7 @@ impl Applications {
             let application = get(&self.client, namespace, name).await?;
             let revisions = rollback::history(&self.client, &application).await?;
             let target = rollback::target(&application, &revisions, to)?;
-            let (connected, next) = (self.connect(true).await?, rollback::pinned_to(application.clone(), &target));
+            let (connected, next) = (self.connect(true).await?, rollback::rolled_back(application.clone(), &target));
             let mut preview = diff::forecast(&self.client, connected.clusters(), &next, &[]).await?.to_value();
             let (directory, mut rendered) = (connected.clusters().directory(&application), Vec::new());
             let from = history::latest(&application, &revisions);

@@ -217,7 +217,16 @@ pub(super) async fn forecast(
     let versions: Vec<&Value> = revisions.iter().map(Revision::application).chain([application]).collect();
     let mut mask = ValuesMask::new(releases.redactor.clone(), &versions, &Vec::from_iter(trackers.iter()));
     let (deployed, mut rejections) = (trackers.kept(false), Vec::new());
+    let installs =
+        |entry: &Entry| entry.identity.kind.kind == "CustomResourceDefinition" || charts::is_written_by_helm(entry);
+    let may_add_kinds = !omissions.is_empty() || desired.values().any(installs);
     for (key, entry) in &desired {
+        if !may_add_kinds && is_unserved(fleet, entry).await {
+            let version = entry.identity.kind.api_version();
+            forecast
+                .warnings
+                .push(format!("{} cannot be applied while its cluster does not serve {version}", located(entry)));
+        }
         forecast.changes.extend(match clusters.read(entry).await {
             Ok(live) if charts::is_written_by_helm(entry) || live.as_ref().is_some_and(charts::is_orphaned_summary) => {
                 let recorded = deployed.get(key).and_then(|(_, known)| known.raw.as_ref());
@@ -249,6 +258,13 @@ pub(super) async fn forecast(
     }
     forecast.warnings.extend(rejections.iter().map(|warning| mask.redact(warning)));
     Ok(forecast)
+}
+
+/// Returns whether the cluster of an entry is known not to serve its kind in the version of its manifest.
+async fn is_unserved(fleet: &Fleet, entry: &Entry) -> bool {
+    let (Ok(client), kind) = (fleet.client_as(&entry.cluster, None), &entry.identity.kind) else { return false };
+    let found = super::clusters::in_time(async { Ok(client.resource_of(&kind.api_version(), &kind.kind).await?) });
+    matches!(found.await, Ok(None))
 }
 
 /// Returns the entries that the manager would record for rendered objects.

@@ -17,7 +17,7 @@ use crate::version::{has_spec_of, publish_version};
 const RECORDED: usize = 10;
 
 /// The record of one rollback. The client writes it, so it is no proof of identity.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Record {
     pub time: String,
     pub user: String,

@@ -37,7 +37,7 @@ impl Applications {
             let revisions = rollback::history(&self.client, &application).await?;
             // The rollback itself reports that it has no target.
             let Ok(target) = rollback::target(&application, &revisions, to) else { return Ok(Vec::new()) };
-            let next = rollback::pinned_to(application.clone(), &target);
+            let next = rollback::rolled_back(application.clone(), &target);
             return Ok(diff::forecast(&self.client, connected.clusters(), &next, &[]).await?.losses);
         }
         let (owner, guard) = (client::cache::key(&application), forecast::guard(&trackers, &application));

@@ -208,8 +208,15 @@ pub(crate) fn last_good<'a>(revisions: impl IntoIterator<Item = &'a Revision>) -
     good.max_by_key(|revision| (revision.completed_at(), revision.number))
 }
 
+/// Returns an Application as a rollback would leave it. The deletion guard recognizes a rollback by its record.
+pub(super) fn rolled_back(application: Value, target: &Revision) -> Value {
+    let mut next = pinned_to(application, target);
+    Record { to: target.name.clone(), ..Record::default() }.add_to(&mut next);
+    next
+}
+
 /// Returns an Application with the spec of a revision, and the annotation that pins it to that revision.
-pub(super) fn pinned_to(mut application: Value, target: &Revision) -> Value {
+fn pinned_to(mut application: Value, target: &Revision) -> Value {
     const PINS: [&str; 3] = [names::PUBLISH_VERSION, names::ROLLBACK_TO, names::HOLD];
     // The next edit ends a pin that the user has not set, because nothing in their files would.
     let is_unpublished =

@@ -27,5 +27,6 @@ mod safety;
 mod scenarios;
 mod schematics;
 mod script;
+mod sequences;
 mod steady;
 mod steps;

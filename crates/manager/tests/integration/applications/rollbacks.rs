@@ -50,6 +50,20 @@ async fn a_rollback_goes_to_the_clusters_that_are_selected_today() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_rollback_from_a_failed_version_leaves_a_cluster_that_is_no_longer_selected() {
+    let hub = Hub::new(&["eu", "us"], Rules::default()).await;
+    hub.deploy("{}", &with(&[settings(1)], &format!("policies: [{PROD}]"))).await;
+    hub.label("us", "test").await;
+    hub.f.quiet().await;
+    let unready = "{name: web, type: webservice, properties: {image: web}}".to_owned();
+    hub.f.apply("app", "{}", &with(&[settings(2), unready], &format!("policies: [{PROD}]"))).await;
+    hub.f.phase("app", "runningWorkflow").await;
+    assert_eq!(value_in(&hub, "us").await.as_deref(), Some("1"));
+    roll_back(&hub.f).await;
+    assert_eq!((value_in(&hub, "eu").await.as_deref(), value_in(&hub, "us").await), (Some("1"), None));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rollback_keeps_the_size_of_a_claim() {
     for pin in [|_| "{}".to_owned(), published] {
         let f = Fixture::new().await;
