@@ -45,6 +45,18 @@ fn async_string_errors(text: &str) -> usize {
     results.filter(|result| result.starts_with("Result<") && result.ends_with(", String>")).count()
 }
 
+fn string_errors(text: &str) -> usize {
+    let has_string_error = |(start, _): &(usize, &str)| {
+        let (rest, mut depth) = (&text[*start..], 0);
+        let end = rest.find(|c| {
+            depth += i32::from(c == '<') - i32::from(c == '>');
+            c == '>' && depth == 0
+        });
+        end.is_some_and(|end| rest[..end].ends_with(", String"))
+    };
+    text.match_indices("Result<").filter(has_string_error).count()
+}
+
 #[test]
 fn the_counts_only_fall() {
     let controllers = ["application", "controllers", "keeper", "manager", "tenancy"];
@@ -52,6 +64,13 @@ fn the_counts_only_fall() {
         ("tests of is_conflict; use Handle", count(&controllers, "", conflict_tests), 8),
         ("sleeps; none may stand in for a cache", count(&controllers, "", sleeps), 21),
         ("accesses by string key in tenancy; use api's types", count(&["tenancy"], "api", accesses_by_key), 295),
+        (
+            "accesses by string key in application; use api's types",
+            count(&["application"], "api", accesses_by_key),
+            556,
+        ),
+        // Most of these are released.
+        ("results in application whose error is a String", count(&["application"], "", string_errors), 84),
         // These are all released, and keep their signatures.
         ("async functions whose error is a String", count(&["application", "tenancy"], "", async_string_errors), 22),
     ];
