@@ -94,7 +94,7 @@ async fn check(
         }
         version.validate().map(|()| version.meaning_warnings())
     });
-    Ok(validated.await.map_err(|error| format!("failed to validate the Application: {error}"))??)
+    validated.await.map_err(|error| format!("failed to validate the Application: {error}"))?
 }
 
 fn is_same_version(old: &Value, new: &Value) -> bool {
