@@ -24,7 +24,15 @@ pub(crate) fn is_selected(spec: &Value, node: &Value) -> bool {
     if !spec.members("nodeSelector").iter().all(|(key, value)| labels.get(key) == Some(value)) {
         return false;
     }
-    let required = spec.sub("affinity").sub("nodeAffinity").sub("requiredDuringSchedulingIgnoredDuringExecution");
+    satisfies(spec.sub("affinity").sub("nodeAffinity").sub("requiredDuringSchedulingIgnoredDuringExecution"), node)
+}
+
+/// Returns whether a node matches the affinity of a PersistentVolume.
+pub(crate) fn reaches(node: &Value, volume: &Value) -> bool {
+    satisfies(volume.sub("spec").sub("nodeAffinity").sub("required"), node)
+}
+
+fn satisfies(required: &Value, node: &Value) -> bool {
     required.is_null() || required.list("nodeSelectorTerms").iter().any(|term| matches(term, node))
 }
 

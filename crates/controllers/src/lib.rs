@@ -50,6 +50,7 @@ mod service_cidrs;
 mod services;
 mod simulated;
 mod storage_migration;
+mod stored;
 mod tokens;
 mod ttl;
 mod volumes;

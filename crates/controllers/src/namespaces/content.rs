@@ -1,6 +1,7 @@
 //! Removes the objects of one kind from a namespace.
 
 use crate::context::{Context, paged};
+use crate::stored::{decode, read_failure};
 use apiserver::catalogue;
 use client::resources::NAMESPACES;
 use client::{Api, DeleteParams, Resource, Result};
@@ -9,7 +10,7 @@ use object::Value;
 use runtime::internal::controller::Handle;
 use runtime::internal::for_each_listed;
 use std::collections::{BTreeMap, BTreeSet};
-use store::Range;
+use store::{ListOptions, Range};
 
 /// How many objects are deleted side by side.
 const AT_ONCE: usize = 64;
@@ -19,6 +20,9 @@ const FINALIZERS: u64 = 15;
 /// A kind whose objects live in namespaces.
 pub(super) struct Kind {
     resource: Resource,
+    /// The served versions of a custom resource that has several. Its objects are then read as they are stored, and each is
+    /// deleted in its own version, which needs no conversion webhook.
+    versions: Vec<Resource>,
     /// The key prefix of its objects.
     prefix: String,
 }
@@ -38,17 +42,43 @@ pub(super) struct Remaining {
 
 impl Kind {
     /// All kinds that the server serves now and whose objects can be deleted, each in its preferred version.
-    /// Since semantics 0.5, a custom resource is in its storage version if that is served, which needs no conversion webhook.
     pub(super) fn all(context: &Context) -> Vec<Kind> {
         let catalogue = context.server().catalogue();
         let mut seen = BTreeSet::new();
         let wanted = |r: &&std::sync::Arc<catalogue::Resource>| r.namespaced && r.verbs.contains(&"delete");
-        let mut resources: Vec<_> = catalogue.resources().filter(wanted).collect();
-        if context.constraint_mode().is_some() {
-            resources.sort_by_key(|r| r.is_custom() && r.version != r.storage.version);
+        let mut versions: BTreeMap<&str, Vec<Resource>> = BTreeMap::new();
+        // Release 0.4 calls the webhook, as upstream does.
+        for served in catalogue.resources().filter(|it| it.is_custom() && context.constraint_mode().is_some()) {
+            versions.entry(&served.storage.prefix).or_default().push(crate::context::resource(served));
         }
-        let first = resources.into_iter().filter(|r| seen.insert(r.storage.prefix.clone()));
-        first.map(|r| Kind { resource: crate::context::resource(r), prefix: r.storage.prefix.clone() }).collect()
+        let first = catalogue.resources().filter(wanted).filter(|r| seen.insert(r.storage.prefix.clone()));
+        let kind = |r: &std::sync::Arc<catalogue::Resource>| {
+            let versions = versions.remove(r.storage.prefix.as_str()).filter(|all| all.len() > 1).unwrap_or_default();
+            Kind { resource: crate::context::resource(r), versions, prefix: r.storage.prefix.clone() }
+        };
+        first.map(kind).collect()
+    }
+
+    /// Calls a function with each object in a namespace, which may lack everything but its metadata unless `is_whole` is set.
+    async fn for_each(
+        &self,
+        context: &Context,
+        namespace: &str,
+        is_whole: bool,
+        mut visit: impl FnMut(Value) + Send,
+    ) -> Result<()> {
+        if self.versions.is_empty() {
+            return for_each_listed(&context.api(&self.resource), namespace, paged(!is_whole), visit).await.map(drop);
+        }
+        let range = Range::prefix(format!("{}{namespace}/", self.prefix));
+        let page = context.server().store().list(&range, ListOptions::default()).await.map_err(read_failure)?;
+        page.entries.iter().try_for_each(|entry| decode(entry).map(&mut visit))
+    }
+
+    /// Returns the resource through which an object is deleted.
+    fn resource_of(&self, object: &Value) -> &Resource {
+        let is_stored = |version: &&Resource| object.str_at(&["apiVersion"]) == Some(&version.api_version());
+        self.versions.iter().find(is_stored).unwrap_or(&self.resource)
     }
 
     pub(super) fn is_pods(&self) -> bool {
@@ -68,11 +98,11 @@ impl Kind {
 
     /// Deletes the objects of this kind in a namespace, and returns those that remain.
     pub(super) async fn remove(&self, context: &Context, namespace: &Value) -> Result<Remaining> {
-        let api = context.api(&self.resource);
         let name = namespace.name();
-        let identity = |object: &Value| (object.name().to_owned(), object.meta_str("uid").to_owned());
+        let identity =
+            |it: &Value| (context.api(self.resource_of(it)), it.name().to_owned(), it.meta_str("uid").to_owned());
         let (mut targets, mut grace) = (Vec::new(), 0);
-        for_each_listed(&api, name, paged(!self.is_pods()), |object| {
+        self.for_each(context, name, self.is_pods(), |object| {
             if self.is_pods() {
                 grace = grace.max(grace_period(&object));
             }
@@ -83,12 +113,12 @@ impl Kind {
         if !targets.is_empty() && reread(&context.api(&NAMESPACES), namespace).await?.is_none() {
             return Ok(Remaining::default());
         }
-        let deletions = stream::iter(targets).map(|(object, uid)| delete(api.clone(), name.to_owned(), object, uid));
+        let deletions = stream::iter(targets).map(|(api, object, uid)| delete(api, name.to_owned(), object, uid));
         // Stopping at the first error would take many passes, and each lengthens the backoff.
         let results: Vec<Result<()>> = deletions.buffer_unordered(AT_ONCE).collect().await;
         results.into_iter().collect::<Result<()>>()?;
         let mut left = Vec::new();
-        for_each_listed(&api, name, paged(true), |mut object| {
+        self.for_each(context, name, false, |mut object| {
             object.metadata_mut().retain(|key, _| key == "finalizers");
             left.push(object);
         })
@@ -161,7 +191,7 @@ mod tests {
 
     #[test]
     fn what_is_left_is_counted_by_finalizers() {
-        let kind = Kind { resource: CONFIG_MAPS, prefix: String::new() };
+        let kind = Kind { resource: CONFIG_MAPS, versions: Vec::new(), prefix: String::new() };
         let left = [
             object(r#"{"metadata":{"finalizers":["a","b"]}}"#),
             object(r#"{"metadata":{"finalizers":["a"]}}"#),

@@ -1,17 +1,17 @@
 //! The usage of a ResourceQuota, read from the store.
 
 use crate::context::{Context, paged};
+use crate::stored::{decode, read_failure};
 use apiserver::catalogue::Resource;
-use apiserver::registry::Stored;
-use client::{Error, Result};
+use client::Result;
 use jiff::Timestamp;
 use kinds::admission::quota::{is_about, usage, within_scopes};
 use kinds::quantity::Quantity;
 use kinds::read::Read;
-use object::{Status, Value};
+use object::Value;
 use runtime::internal::for_each_listed;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use store::{Entry, Key, ListOptions, Range, ReadError, Revision};
+use store::{Key, ListOptions, Range, Revision};
 
 /// The key prefixes of the resources whose usage an update can change.
 pub(super) const CHANGING: [&str; 3] = ["/registry/pods/", "/registry/services/", "/registry/persistentvolumeclaims/"];
@@ -93,13 +93,4 @@ fn add(sums: &mut [Quantity], amounts: &[Option<Quantity>]) {
 /// Adds two quantities. The sum has the format of the first that is not zero.
 fn plus(sum: Quantity, amount: Quantity) -> Quantity {
     if sum.sign().is_eq() { amount } else { sum.plus(amount) }
-}
-
-fn decode(entry: &Entry) -> Result<Value> {
-    let object = Stored::read(entry.value.clone()).map(|stored| stored.value(entry.mod_revision));
-    object.filter(|it| !it.name().is_empty()).ok_or_else(|| Error::Content(format!("failed to decode {}", entry.key)))
-}
-
-fn read_failure(error: ReadError) -> Error {
-    Status::internal(error.to_string()).into()
 }

@@ -16,7 +16,8 @@ fn amounts(list: &Map) -> Amounts {
     list.iter().filter_map(|(name, value)| Some((name.to_owned(), amount(value)?))).collect()
 }
 
-/// Returns a Pod's requests: the sum of its containers, or its largest init container if that is more.
+/// Returns a Pod's requests: the sum of its containers, or its largest init container if that is more. A request of the
+/// Pod itself takes precedence.
 pub fn of_pod(pod: &Value) -> Amounts {
     let spec = pod.sub("spec");
     let requests = |c: &Value| amounts(c.sub("resources").members("requests"));
@@ -33,6 +34,7 @@ pub fn of_pod(pod: &Value) -> Amounts {
             *held = amount.max(*held);
         }
     }
+    out.extend(requests(spec));
     add(&mut out, amounts(spec.members("overhead")));
     out
 }
@@ -147,5 +149,8 @@ mod tests {
         .unwrap();
         let asked = of_pod(&pod);
         assert_eq!((asked["cpu"], asked["memory"]), (1115, 2048 * 1000));
+        let mut whole = pod.clone();
+        whole.set_at(&["spec", "resources", "requests", "cpu"], "4".into());
+        assert_eq!((of_pod(&whole)["cpu"], of_pod(&whole)["memory"]), (4010, 2048 * 1000));
     }
 }

@@ -6,7 +6,7 @@ use super::matching::{
     mode_differs,
 };
 use super::plugins::{self, Deletion};
-use super::{BY_CLAIM, delete_volume, index_by_claim};
+use super::{BY_CLAIM, candidates, delete_volume, index_by_claim, index_volumes, referenced_claim};
 use crate::{Context, Controller, Wiring, pods};
 use client::events::{EventType, Recorder};
 use client::resources::{PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, STORAGE_CLASSES};
@@ -20,10 +20,6 @@ use std::time::Duration;
 const PERIOD: Duration = Duration::from_secs(15);
 /// Marks the keys of claims; other keys are volumes.
 const CLAIM: &str = "claim:";
-/// The index of volumes by the key of their claim.
-const BY_REFERENCE: &str = "claim-reference";
-/// The index of the volumes without a claim by their storage class.
-const UNRESERVED: &str = "unreserved";
 /// The index of unbound claims by their storage class.
 const UNBOUND: &str = "unbound";
 
@@ -52,11 +48,7 @@ impl Controller for Binder {
         let (claims, volumes) = (wiring.cache(&PERSISTENT_VOLUME_CLAIMS), wiring.cache(&PERSISTENT_VOLUMES));
         let (classes, pods) = (wiring.cache(&STORAGE_CLASSES), wiring.cache(&PODS));
         index_by_claim(&pods);
-        volumes.index(BY_REFERENCE, |volume| Vec::from_iter(referenced_claim(volume)));
-        volumes.index(UNRESERVED, |volume| match referenced_claim(volume) {
-            None => vec![class(volume).to_owned()],
-            Some(_) => Vec::new(),
-        });
+        index_volumes(&volumes);
         claims.index(UNBOUND, |claim| match claim.annotation(BIND_COMPLETED) {
             None => vec![class(claim).to_owned()],
             Some(_) => Vec::new(),
@@ -113,12 +105,6 @@ fn volume_change(change: &client::Change, queue: &Queue, claims: &Cache) {
     }
 }
 
-/// Returns the key of the claim that a volume is reserved for.
-fn referenced_claim(volume: &Value) -> Option<String> {
-    let reference = volume.sub("spec").sub("claimRef");
-    (!reference.is_null()).then(|| format!("{}/{}", reference.text("namespace"), reference.text("name")))
-}
-
 impl Binder {
     fn tell(&self, object: &Value, ty: EventType, reason: &str, message: &str) {
         self.recorder.event(object, ty, reason, message);
@@ -151,8 +137,7 @@ impl Binder {
                 return Err(Error::Content(format!("VolumeBindingMode not set for StorageClass {name}")));
             }
         };
-        let mut all = self.volumes.indexed(BY_REFERENCE, &client::cache::key(claim));
-        all.extend(self.volumes.indexed(UNRESERVED, class(claim)));
+        let all = candidates(&self.volumes, claim);
         let all: Vec<&Value> = all.iter().map(|v| &**v).collect();
         if let Some(volume) = find(claim, &all, delayed) {
             return self.bind(volume, claim).await;

@@ -57,7 +57,8 @@ fn compare(a: Option<Quantity>, b: Option<Quantity>) -> Ordering {
     }
 }
 
-fn mode(object: &Value) -> &str {
+/// Returns the `volumeMode` of a claim or a volume.
+pub fn mode(object: &Value) -> &str {
     match object.sub("spec").text("volumeMode") {
         "" => "Filesystem",
         mode => mode,

@@ -1,11 +1,15 @@
 //! Controllers of workloads with pretended nodes, inside a server: objects come to the states that a cluster brings them to.
 
 use apiserver::{Options, Server};
-use client::resources::{ENDPOINT_SLICES, JOBS, PERSISTENT_VOLUME_CLAIMS, PODS, SERVICES};
-use client::{Client, DeleteParams, ListParams, Resource};
+use client::resources::{
+    ENDPOINT_SLICES, JOBS, NAMESPACES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, SERVICES, STORAGE_CLASSES,
+};
+use client::{Client, DeleteParams, ListParams, Patch, Resource};
+use controllers::internal::KubeletMode;
 use controllers::{Context, Running, Settings, Simulated, start};
 use kinds::read::Read;
 use object::{Value, json};
+use runtime::internal::Semantics;
 use std::time::Duration;
 
 const NAMESPACE: &str = "default";
@@ -17,11 +21,15 @@ struct Cluster {
 
 impl Cluster {
     async fn start() -> Cluster {
+        Cluster::start_with(|context| context).await
+    }
+
+    async fn start_with(configure: fn(Context) -> Context) -> Cluster {
         let store = test_kit::store();
         let server = Server::new(store, Options::default()).await.unwrap();
         let moment = Duration::from_millis(50);
         let simulated = Simulated { nodes: 2, pod_start: moment, pod_run: moment };
-        let context = Context::new(server, Settings { simulated, ..Settings::default() });
+        let context = configure(Context::new(server, Settings { simulated, ..Settings::default() }));
         Cluster { client: context.client().clone(), _running: start(&context, |_| true) }
     }
 
@@ -68,6 +76,74 @@ async fn jobs_end_as_their_pods_are_told_to() {
     // The pods stay, counted and let go.
     let pods = cluster.list(&PODS).await;
     assert!(pods.iter().all(|pod| pod.meta_list("finalizers").is_empty()), "{pods:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pod_follows_a_local_volume_and_is_the_only_user_of_an_exclusive_claim() {
+    let cluster =
+        Cluster::start_with(|it| it.with_semantics(Semantics::V0_5).with_kubelet_mode(KubeletMode::Strict)).await;
+    let create = async |resource: &Resource, text: &str| {
+        let namespace = if resource.namespaced { NAMESPACE } else { "" };
+        cluster.client.api(resource).create(namespace, &object::yaml::parse(text.as_bytes()).unwrap()).await.unwrap();
+    };
+    let pod = |name: &str| {
+        let volume = "{name: d, persistentVolumeClaim: {claimName: data}}";
+        format!("{{metadata: {{name: {name}}}, spec: {{containers: [{{name: c, image: i}}], volumes: [{volume}]}}}}")
+    };
+    let is_rejected = |why: &'static str| move |pod: &Value| json::to_string(pod.sub("status")).contains(why);
+    let class =
+        "{metadata: {name: local}, provisioner: kubernetes.io/no-provisioner, volumeBindingMode: WaitForFirstConsumer}";
+    create(&STORAGE_CLASSES, class).await;
+    let claim = "{metadata: {name: data},
+        spec: {storageClassName: local, accessModes: [ReadWriteOncePod], resources: {requests: {storage: 1Gi}}}}";
+    create(&PERSISTENT_VOLUME_CLAIMS, claim).await;
+    create(&PODS, &pod("first")).await;
+    cluster.until(&PODS, "first", is_rejected("didn't find available persistent volumes to bind")).await;
+
+    let volume = "{metadata: {name: disk},
+        spec: {storageClassName: local, accessModes: [ReadWriteOncePod], capacity: {storage: 1Gi}, local: {path: /mnt},
+               nodeAffinity: {required: {nodeSelectorTerms: [
+                   {matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [node-2]}]}]}}}}";
+    create(&PERSISTENT_VOLUMES, volume).await;
+    let first = cluster.until(&PODS, "first", |pod| is(pod, "Ready")).await;
+    assert_eq!(first.sub("spec").text("nodeName"), "node-2");
+
+    create(&PODS, &pod("second")).await;
+    cluster.until(&PODS, "second", is_rejected("ReadWriteOncePod")).await;
+    cluster.client.api(&PODS).delete(NAMESPACE, "first", &DeleteParams::default()).await.unwrap();
+    cluster.until(&PODS, "second", |pod| is(pod, "Ready")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_namespace_is_deleted_without_a_conversion_whatever_versions_are_stored() {
+    const CRDS: Resource =
+        Resource::known("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", false);
+    let cluster = Cluster::start_with(|it| it.with_semantics(Semantics::V0_5)).await;
+    let apply = async |resource: &Resource, namespace: &str, fields: &str| {
+        let text = format!("{{apiVersion: {}, kind: {}, {fields}}}", resource.api_version(), resource.kind);
+        let object = object::yaml::parse(text.as_bytes()).unwrap();
+        let (name, patch) = (object.name().to_owned(), Patch::Apply { object, manager: "test".into(), force: true });
+        cluster.client.api(resource).patch(namespace, &name, &patch, &Default::default()).await.unwrap();
+    };
+    apply(&NAMESPACES, "", "metadata: {name: team}").await;
+    for stored in ["v1beta1", "v1"] {
+        let schema = "schema: {openAPIV3Schema: {type: object}}";
+        let version = |name: &str| format!("{{name: {name}, served: true, storage: {}, {schema}}}", name == stored);
+        let webhook = "{conversionReviewVersions: [v1], clientConfig: {service: {namespace: default, name: absent}}}";
+        let crd = format!(
+            "metadata: {{name: queues.example.com}},
+             spec: {{group: example.com, scope: Namespaced, names: {{plural: queues, kind: Queue}},
+                    conversion: {{strategy: Webhook, webhook: {webhook}}}, versions: [{}, {}]}}",
+            version("v1beta1"),
+            version("v1")
+        );
+        apply(&CRDS, "", &crd).await;
+        let queues = Resource::known("example.com", stored, "queues", "Queue", true);
+        apply(&queues, "team", &format!("metadata: {{name: {stored}}}")).await;
+    }
+    let namespaces = cluster.client.api(&NAMESPACES);
+    namespaces.delete("", "team", &DeleteParams::default()).await.unwrap();
+    test_kit::until("the namespace is gone", async || namespaces.find("", "team").await.unwrap().is_none()).await;
 }
 
 #[tokio::test(start_paused = true)]

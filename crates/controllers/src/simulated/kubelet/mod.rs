@@ -25,7 +25,7 @@ use ::runtime::internal::controller::{Handle, is_outdated};
 use addresses::Addresses;
 use client::cache::Selection;
 use client::events::{EventType, Recorder, reference};
-use client::resources::{CONFIG_MAPS, NODES, PERSISTENT_VOLUME_CLAIMS, PODS, SECRETS};
+use client::resources::{CONFIG_MAPS, NODES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, SECRETS};
 use client::{Api, Cache, Client, DeleteParams, Resource, Result};
 use container::Container;
 use input::Input;
@@ -51,7 +51,7 @@ pub struct Kubelet {
     nodes: Arc<Cache>,
     /// Keeps the watches of Secrets and ConfigMaps open.
     source_caches: Vec<Arc<Cache>>,
-    /// The claims and claim templates, by kind. There are none with the semantics of release 0.4.
+    /// The claims, their volumes and the claim templates, by kind. There are none with the semantics of release 0.4.
     claims: HashMap<&'static str, Arc<Cache>>,
     client: Client,
     api: Api,
@@ -114,8 +114,10 @@ impl Controller for Kubelet {
         let is_new = checks_all && pods::is_active(&pod) && !pod.sub("status").has("startTime");
         let rejection =
             is_new.then(|| admission::check(&pod, &node, || self.pods.indexed(BY_NODE, node_name))).flatten();
-        let find = |kind: &str, name: &str| self.claims.get(kind)?.get(pod.namespace(), name);
-        let claim_problems = if checks_all { claims::check(&pod, mode, find) } else { Vec::new() };
+        let find = |kind: &str, name: &str| {
+            self.claims.get(kind)?.get(if kind == claims::VOLUME { "" } else { pod.namespace() }, name)
+        };
+        let claim_problems = if checks_all { claims::check(&pod, &node, mode, find) } else { Vec::new() };
         let (node, now) = (Health::of(&node), self.context.now());
         let plan = decide::decide(&Input {
             pod: &pod,
@@ -182,8 +184,8 @@ impl Kubelet {
     /// Retries a pending Pod when one of its claims changes.
     fn watch_claims(&mut self, wiring: &mut Wiring) {
         self.pods.index(BY_AWAITED_CLAIM, |pod| {
-            let awaited = if pods::phase(pod) == "Pending" { claims::required(pod) } else { Vec::new() };
-            awaited.into_iter().map(|(_, name)| format!("{}/{name}", pod.namespace())).collect()
+            let awaited = (pods::phase(pod) == "Pending").then(|| claims::required(pod));
+            awaited.into_iter().flatten().map(|name| format!("{}/{name}", pod.namespace())).collect()
         });
         self.claims.insert(claims::VOLUME_CLAIM, wiring.cache(&PERSISTENT_VOLUME_CLAIMS));
         for (_, kind) in DEVICE_SOURCES {
@@ -195,6 +197,7 @@ impl Kubelet {
             let pods = self.pods.clone();
             wiring.on(cache, move |change, queue| enqueue_pods(&pods, BY_AWAITED_CLAIM, &change.key(), queue));
         }
+        self.claims.insert(claims::VOLUME, wiring.cache(&PERSISTENT_VOLUMES));
     }
 
     async fn read_sources<'p>(&self, pod: &'p Value) -> Result<Sources<'p>> {

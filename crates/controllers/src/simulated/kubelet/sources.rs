@@ -76,7 +76,7 @@ impl<'p> Sources<'p> {
 }
 
 /// Returns the volumes that a container mounts. The kubelet ignores the others.
-pub(super) fn mounted_volumes(pod: &Value) -> impl Iterator<Item = &Value> {
+fn mounted_volumes(pod: &Value) -> impl Iterator<Item = &Value> {
     let mounts = Container::specs(pod).flat_map(|container| container.list("volumeMounts"));
     let names: BTreeSet<&str> = mounts.map(|mount| mount.text("name")).collect();
     pod.sub("spec").list("volumes").iter().filter(move |volume| names.contains(volume.text("name")))

@@ -36,6 +36,9 @@ pub enum Obstacle {
     Affinity,
     AntiAffinity,
     OthersAntiAffinity,
+    ClaimTaken,
+    VolumeAffinity,
+    NoVolume,
 }
 
 /// The number of nodes that have each combination of obstacles.
@@ -55,6 +58,11 @@ impl fmt::Display for Obstacle {
             Obstacle::Affinity => f.write_str("node(s) didn't match pod affinity rules"),
             Obstacle::AntiAffinity => f.write_str("node(s) didn't match pod anti-affinity rules"),
             Obstacle::OthersAntiAffinity => f.write_str("node(s) didn't satisfy existing pods anti-affinity rules"),
+            Obstacle::ClaimTaken => f.write_str(
+                "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode",
+            ),
+            Obstacle::VolumeAffinity => f.write_str("node(s) didn't match PersistentVolume's node affinity"),
+            Obstacle::NoVolume => f.write_str("node(s) didn't find available persistent volumes to bind"),
         }
     }
 }
@@ -118,7 +126,9 @@ pub fn explain(rejections: &Rejections) -> String {
     for (obstacles, nodes) in rejections.iter().filter(|(_, nodes)| **nodes > 0) {
         obstacles.iter().for_each(|obstacle| *counts.entry(obstacle).or_default() += nodes);
         match obstacles.first() {
-            Some(Obstacle::TooManyPods | Obstacle::Insufficient(_) | Obstacle::PortTaken) => full += nodes,
+            Some(Obstacle::TooManyPods | Obstacle::Insufficient(_) | Obstacle::PortTaken | Obstacle::ClaimTaken) => {
+                full += nodes
+            }
             Some(Obstacle::Skew | Obstacle::AntiAffinity | Obstacle::OthersAntiAffinity) => full += nodes,
             _ => other += nodes,
         }

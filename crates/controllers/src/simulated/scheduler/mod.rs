@@ -2,14 +2,16 @@
 
 mod fit;
 mod placement;
+mod storage;
 mod topology;
 
 use super::{KubeletMode, enqueue_pods, would_fail};
-use crate::volumes::{BY_CLAIM, claims_of_pod, index_by_claim};
+use crate::volumes::binding::volume_bound;
+use crate::volumes::{BY_CLAIM, claims_of_pod, index_by_claim, index_volumes};
 use crate::{Context, Controller, Wiring, batch, pods};
 use client::cache::Selection;
 use client::events::{EventType, Recorder};
-use client::resources::{NAMESPACES, NODES, PERSISTENT_VOLUME_CLAIMS, PODS, STORAGE_CLASSES};
+use client::resources::{NAMESPACES, NODES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, STORAGE_CLASSES};
 use client::{Api, Cache, Change, Queue, Result};
 use fit::Demand;
 use kinds::read::Read;
@@ -20,6 +22,7 @@ use runtime::internal::controller::is_outdated;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
+use storage::{Caches, Storage};
 use topology::{Cluster, Topology};
 
 /// The index of the Pods that need a node. They are under the keys that queue them again.
@@ -42,6 +45,7 @@ pub struct Scheduler {
     /// Keeps the watch of the nodes open.
     _nodes: Arc<Cache>,
     claims: Arc<Cache>,
+    volumes: Arc<Cache>,
     classes: Arc<Cache>,
     namespaces: Arc<Cache>,
     /// The metadata of the kinds of [`DEVICE_SOURCES`] that are served.
@@ -119,6 +123,8 @@ impl Controller for Scheduler {
         let context = wiring.context().clone();
         let (pods, nodes) = (wiring.cache(&PODS), wiring.cache(&NODES));
         let (claims, classes) = (wiring.cache(&PERSISTENT_VOLUME_CLAIMS), wiring.cache(&STORAGE_CLASSES));
+        let volumes = wiring.cache(&PERSISTENT_VOLUMES);
+        index_volumes(&volumes);
         pods.index(WAITING, |pod| match waits(pod) {
             true if topology::depends_on_others(pod) => vec![RETRY.to_owned(), RETRY_DEPENDENT.to_owned()],
             true => vec![RETRY.to_owned()],
@@ -141,7 +147,8 @@ impl Controller for Scheduler {
             (&claims, |change, queue, pods, _| enqueue_pods(pods, BY_CLAIM, &change.key(), queue)),
             (&classes, |_, queue, pods, _| retry_waiting(queue, pods)),
         ];
-        let others = device_sources.values().chain(context.constraint_mode().map(|_| &namespaces));
+        let others =
+            device_sources.values().chain(context.constraint_mode().into_iter().flat_map(|_| [&namespaces, &volumes]));
         let retry_all: Handler = |_, queue, pods, _| retry_waiting(queue, pods);
         for (cache, handler) in handlers.into_iter().chain(others.map(|cache| (cache, retry_all))) {
             let (pods, placement) = (Arc::downgrade(&pods), placement.clone());
@@ -160,6 +167,7 @@ impl Controller for Scheduler {
             pods,
             _nodes: nodes,
             claims,
+            volumes,
             classes,
             namespaces,
             device_sources,
@@ -179,15 +187,13 @@ impl Controller for Scheduler {
         if let Claims::Missing(why) = claims {
             return self.refuse(&pod, &why).await;
         }
-        let (node, violation) = match self.choose(&pod) {
+        let storage = self.storage_of(&pod);
+        let (node, violation) = match self.choose(&pod, &storage) {
             Ok(choice) => choice,
             Err(why) => return self.refuse(&pod, &why).await,
         };
         if let Claims::Wait(claims) = claims {
-            for claim in claims {
-                self.select_node(&claim, &node).await?;
-            }
-            return Ok(None);
+            return self.request_volumes(&claims, &storage, &node).await.map(|()| None);
         }
         if let Some((reason, message)) = violation.as_deref().map(would_fail) {
             self.recorder.event(&pod, EventType::Warning, reason, &message);
@@ -198,11 +204,11 @@ impl Controller for Scheduler {
 
 impl Scheduler {
     /// Returns the node for a Pod, or why none fits. In lenient mode, the node can violate a rule, which is returned too.
-    fn choose(&self, pod: &Value) -> std::result::Result<(Name, Option<String>), String> {
+    fn choose(&self, pod: &Value, storage: &Storage) -> std::result::Result<(Name, Option<String>), String> {
         let (demand, placement) = (Demand::of(pod), &mut *self.placement.lock());
         let mut violation = None;
         if let Some(mode) = self.context.constraint_mode() {
-            match self.choose_strictly(pod, demand.clone(), placement) {
+            match self.choose_strictly(pod, demand.clone(), storage, placement) {
                 Ok(node) => return Ok((node, None)),
                 Err(why) if mode == KubeletMode::Strict => return Err(why),
                 Err(why) => violation = Some(why),
@@ -216,15 +222,38 @@ impl Scheduler {
         &self,
         pod: &Value,
         demand: Demand,
+        storage: &Storage,
         placement: &mut Placement,
     ) -> std::result::Result<Name, String> {
         if let Some(why) = self.missing_device_source(pod) {
             return Err(why);
         }
         let cluster = Cluster { pods: &self.pods, namespaces: &self.namespaces, placement };
+        let topology = Topology::of(pod, &cluster);
+        let obstacle = |node: &Value| storage.obstacle(node).or_else(|| topology.as_ref()?.obstacle(node));
         let related =
-            Topology::of(pod, &cluster).map(|rules| placement.choose_with(&demand, |node| rules.obstacle(node)));
+            (topology.is_some() || !storage.fits_anywhere()).then(|| placement.choose_with(&demand, obstacle));
         related.unwrap_or_else(|| placement.choose(demand)).map_err(|rejections| fit::explain(&rejections))
+    }
+
+    /// Returns the demands of a Pod's claims. There are none with the semantics of release 0.4.
+    fn storage_of(&self, pod: &Value) -> Storage {
+        let caches = Caches { pods: &self.pods, claims: &self.claims, volumes: &self.volumes, classes: &self.classes };
+        self.context.constraint_mode().map(|_| Storage::of(pod, &caches, &self.placement.lock())).unwrap_or_default()
+    }
+
+    /// Reserves an existing volume for each claim that has one on a node, and requests a new one for the others.
+    async fn request_volumes(&self, claims: &[Arc<Value>], storage: &Storage, node: &str) -> Result<()> {
+        let object = self.placement.lock().node(node).unwrap_or_default();
+        let matches = storage.matches(&object);
+        for claim in claims {
+            let volume = matches.iter().find(|(other, _)| other.name() == claim.name()).and_then(|(_, volume)| *volume);
+            match volume.and_then(|volume| volume_bound(volume, claim)) {
+                Some(reserved) => _ = self.context.api(&PERSISTENT_VOLUMES).update(&reserved).await?,
+                None => self.select_node(claim, node).await?,
+            }
+        }
+        Ok(())
     }
 
     /// Returns the error for the first ResourceClaim or template of a Pod that does not exist.

@@ -138,6 +138,11 @@ impl Placement {
         self.nodes.values().filter_map(|node| Some(&*node.offer.as_ref()?.node))
     }
 
+    /// Returns an existing node.
+    pub fn node(&self, name: &str) -> Option<Arc<Value>> {
+        Some(self.nodes.get(name)?.offer.as_ref()?.node.clone())
+    }
+
     /// Returns the node that a Pod occupies, if it exists.
     pub fn node_of(&self, pod: &Value) -> Option<&Value> {
         let (name, _) = self.pods.get(pod.meta_str("uid"))?;
