@@ -1,12 +1,9 @@
 //! As whom an Application is carried out: written down when somebody declares it.
 
 use crate::api::names::{GROUP, SERVICE_ACCOUNT, USERNAME};
-use client::{Client, Resource};
+use client::Client;
 use object::{Value, map};
 use runtime::admission::Request;
-
-const ACCESS_REVIEWS: Resource =
-    Resource::known("authorization.k8s.io", "v1", "subjectaccessreviews", "SubjectAccessReview", false);
 
 /// Notes who declares an Application in the annotations that the controller follows. Whoever leaves what is declared as it
 /// is changes nothing about that.
@@ -48,11 +45,7 @@ pub async fn keeps_author(client: &Client, request: &Request<'_>, object: &Value
     if request.old.is_some() || object.annotation(USERNAME).is_none_or(|author| ["", request.user].contains(&author)) {
         return Ok(false);
     }
-    let attributes = map! { "verb" => "impersonate", "resource" => "*" };
-    let spec = map! { "user" => request.user, "groups" => request.groups.to_vec(), "resourceAttributes" => attributes };
-    let review = map! { "apiVersion" => ACCESS_REVIEWS.api_version(), "kind" => &*ACCESS_REVIEWS.kind, "spec" => spec };
-    let review = client.api(&ACCESS_REVIEWS).create("", &review.into()).await?;
-    Ok(review.at(&["status", "allowed"]) == Some(&Value::Bool(true)))
+    request.is_allowed(client, map! { "verb" => "impersonate", "resource" => "*" }).await
 }
 
 #[cfg(test)]

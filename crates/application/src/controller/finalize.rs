@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use client::DeleteParams;
 use client::events::EventType;
+use keeper::internal::prune::Guard;
 use object::{Value, map};
 use runtime::internal::controller::{self, Handle, ignore_gone};
 
-use super::heirs::doomed;
 use super::pass::{Pass, State};
 use super::{Controller, is_edited};
 use crate::api::error::Error;
@@ -139,19 +139,28 @@ impl Controller {
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<Option<Waiting>, Error> {
         let guard = self.guard(application);
-        let mut garbage =
-            Garbage::find(dispatcher.writer, &dispatcher.trackers, Occasion::Deleting, &guard.rules).await?;
+        let mut garbage = Box::pin(self.find_remains(application, dispatcher, &guard)).await?;
         let verdicts = garbage.decide(&guard);
-        if let Some(waiting) = Box::pin(self.await_heirs(application, doomed(&garbage, &verdicts))).await? {
-            return Ok(Some(waiting));
-        }
         let has_run = Box::pin(helm::run_delete_hooks(application, &garbage, &verdicts, dispatcher)).await;
         self.report_releases(application, dispatcher);
         if has_run.map_err(|error| error.to_string())? {
             // The hooks have added objects.
-            garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, Occasion::Deleting, &guard.rules).await?;
+            garbage = Box::pin(self.find_remains(application, dispatcher, &guard)).await?;
         }
         dispatcher.sweep(&garbage, &garbage.decide(&guard), &depends(application)).await
+    }
+
+    /// Returns the objects of a deleted Application, with the facts about them.
+    async fn find_remains(
+        &self,
+        application: &Value,
+        dispatcher: &Dispatcher<'_>,
+        guard: &Guard,
+    ) -> Result<Garbage, Error> {
+        let mut garbage =
+            Garbage::find(dispatcher.writer, &dispatcher.trackers, Occasion::Deleting, &guard.rules).await?;
+        self.note_heirs(application, &mut garbage, guard).await?;
+        Ok(garbage)
     }
 
     /// Deletes a revision, but no later one of its name. Returns whether it is gone.

@@ -10,7 +10,6 @@ use keeper::internal::removal::{Cause, Verdict};
 use object::{Value, map};
 use runtime::metrics::Gauge;
 
-use super::heirs::doomed;
 use super::pass::Pass;
 use super::resolve::Declared;
 use super::{Controller, is_edited};
@@ -21,7 +20,7 @@ use crate::api::status::{self, HELD_DELETIONS, Status};
 use crate::dispatch::record::Slot;
 use crate::dispatch::{Dispatcher, located};
 use crate::gc::Occasion;
-use crate::gc::garbage::Garbage;
+use crate::gc::garbage::{Garbage, Item};
 use crate::gc::sweep::{SOON, Waiting};
 use crate::helm;
 use crate::tracker::Trackers;
@@ -107,14 +106,13 @@ impl Controller {
         let next = if version.is_recorded { revision.application() } else { application };
         let explained = Box::pin(renderer.explain(&mut garbage, &guard.rules, application, next, &revision.name)).await;
         explained.map_err(|error| Error::within("failed to read the previous revision", error))?;
+        Box::pin(self.note_heirs(application, &mut garbage, &guard)).await?;
         let verdicts = garbage.decide(&guard);
-        let doomed = doomed(&garbage, &verdicts);
+        let is_lost =
+            |(item, verdict): (&Item, &Verdict)| verdict.is_deletion() && item.is_candidate() && item.is_data();
         // The cache may lack an edit that declares the data again, or withdraws an approval.
-        if doomed.iter().any(|item| item.is_data()) && is_edited(application, &*object.confirm().await?) {
+        if garbage.items.iter().zip(&verdicts).any(is_lost) && is_edited(application, &*object.confirm().await?) {
             return Ok(Some(Waiting { message: "Waiting for the latest edit.".to_owned(), is_away: false }));
-        }
-        if let Some(waiting) = Box::pin(self.await_heirs(application, doomed)).await? {
-            return Ok(Some(waiting));
         }
         Box::pin(helm::run_delete_hooks(application, &garbage, &verdicts, dispatcher))
             .await

@@ -1,6 +1,6 @@
-//! Delays the deletion of a shared object while another Application that declares it has not joined yet.
+//! Finds the Applications that declare a shared object which is about to be deleted, and have not applied it yet.
 
-use keeper::internal::removal::Verdict;
+use keeper::internal::prune::Guard;
 use object::Value;
 use runtime::status::{is_deleted, is_observed};
 
@@ -10,58 +10,57 @@ use crate::api::error::Error;
 use crate::api::names;
 use crate::api::spec::list;
 use crate::api::status::AppPhase;
-use crate::dispatch::located;
 use crate::gc::garbage::{Garbage, Item};
-use crate::gc::sweep::Waiting;
 use crate::policy::Policies;
 use crate::tracker::Entry;
 use crate::version::{Version, active_publish_version};
 
-/// Returns the items that a sweep would delete.
-pub(super) fn doomed<'a>(garbage: &'a Garbage, verdicts: &[Verdict]) -> Vec<&'a Item> {
-    let decided = garbage.items.iter().zip(verdicts);
-    decided.filter(|(item, verdict)| verdict.is_deletion() && item.is_candidate()).map(|(item, _)| item).collect()
+/// The objects that an Application shares, as far as they can be rendered in advance.
+#[derive(Default)]
+struct Declared {
+    entries: Vec<Entry>,
+    is_complete: bool,
 }
 
 impl Controller {
-    /// Returns what a sweep has to wait for, if another Application is about to share one of the `doomed` objects.
+    /// Notes the heir of each shared object that would be deleted.
     ///
     /// The cache shows the edit that caused the sweep, and so every Application that was written before it.
-    pub(super) async fn await_heirs(
+    pub(super) async fn note_heirs(
         &self,
         application: &Value,
-        mut doomed: Vec<&Item>,
-    ) -> Result<Option<Waiting>, Error> {
-        doomed.retain(|item| item.object().annotation(names::SHARED_BY).is_some());
-        if doomed.is_empty() {
-            return Ok(None);
+        garbage: &mut Garbage,
+        guard: &Guard,
+    ) -> Result<(), Error> {
+        let is_shared = |item: &Item| item.is_candidate() && item.object().annotation(names::SHARED_BY).is_some();
+        if !garbage.items.iter().any(is_shared) {
+            return Ok(());
         }
-        for other in self.applications.list() {
-            let is_in = |phase: AppPhase| other.str_at(&["status", "status"]) == Some(phase.name());
-            let run = other.str_at(&["status", "workflow", "appRevision"]).unwrap_or_default();
-            let is_deploying = !is_observed(&other)
-                || is_in(AppPhase::RunningWorkflow)
-                || !["", run].contains(&active_publish_version(&other));
-            // Only data is worth waiting for an approval.
-            let is_awaited = |item: &Item| is_deploying || is_in(AppPhase::Suspending) && item.is_data();
-            let mut items = doomed.iter().filter(|item| is_awaited(item) && self.may_join(&other, &item.entry));
-            if other.meta_str("uid") == application.meta_str("uid")
-                || !may_share(&other)
-                || items.clone().next().is_none()
-            {
+        let verdicts = garbage.decide(guard);
+        let decided = garbage.items.iter_mut().zip(verdicts);
+        let mut doomed =
+            Vec::from_iter(decided.filter(|(item, it)| it.is_deletion() && is_shared(item)).map(|it| it.0));
+        let is_other = |other: &Value| other.meta_str("uid") != application.meta_str("uid");
+        for other in self.applications.list().into_iter().filter(|it| is_other(it) && may_share(it)) {
+            let is_awaited = |item: &Item| is_worth_awaiting(&other, item) && self.may_join(&other, &item.entry);
+            let awaited = Vec::from_iter(doomed.iter_mut().filter(|item| item.heir.is_none() && is_awaited(item)));
+            if awaited.is_empty() {
                 continue;
             }
             let declared = match self.shared_objects(&other).await {
                 Err(error) if error.is_transient() => return Err(error),
                 declared => declared.unwrap_or_default(),
             };
-            if let Some(item) = items.find(|item| declared.iter().any(|it| self.is_same(it, &item.entry))) {
-                let (heir, object) = (client::cache::key(&other), located(&item.entry));
-                let message = format!("Waiting for Application {heir} to take over {object}.");
-                return Ok(Some(Waiting { message, is_away: false }));
+            let may_declare = |item: &Item| {
+                let spec = other.get("spec").unwrap_or(&Value::Null);
+                declared.entries.iter().any(|it| self.is_same(it, &item.entry))
+                    || !declared.is_complete && item.is_data() && mentions(spec, &item.entry.identity.name)
+            };
+            for item in awaited.into_iter().filter(|item| may_declare(item)) {
+                item.heir = Some(client::cache::key(&other));
             }
         }
-        Ok(None)
+        Ok(())
     }
 
     /// Returns whether an Application can reach an object. A tenant's member must not delay deletions outside the tenant.
@@ -71,13 +70,13 @@ impl Controller {
             || tenant(application.namespace()).is_some_and(|own| Some(own) == tenant(&entry.identity.namespace))
     }
 
-    /// Returns the objects that the spec of an Application shares, as far as they can be rendered in advance.
-    async fn shared_objects(&self, application: &Value) -> Result<Vec<Entry>, Error> {
+    async fn shared_objects(&self, application: &Value) -> Result<Declared, Error> {
         let mut version = Version::resolve(&self.catalogue, application, None).await.map_err(|stopped| stopped.why)?;
         version.load_definitions(&self.catalogue, false).await?;
         let policies = Policies::read(&version.application)?;
         let preview = version.preview(&version.context(&format!("{}-v1", application.name())), &*self.fleet)?;
-        Ok(preview.objects.iter().filter(|object| policies.rights(object).shared).filter_map(Entry::of).collect())
+        let shared = preview.objects.iter().filter(|object| policies.rights(object).shared);
+        Ok(Declared { entries: shared.filter_map(Entry::of).collect(), is_complete: preview.omissions.is_empty() })
     }
 
     /// Returns whether a rendered entry names a recorded one. A rendered cluster-scoped object still has a namespace.
@@ -95,4 +94,23 @@ fn may_share(application: &Value) -> bool {
     policies.any(|it| it.str_at(&["type"]) == Some("shared-resource"))
         && !is_deleted(application)
         && !is_ignored(application)
+}
+
+/// Returns whether an Application may still apply an object that it declares. Only data waits for an approval or a repair.
+fn is_worth_awaiting(application: &Value, item: &Item) -> bool {
+    let is_in = |phase: AppPhase| application.str_at(&["status", "status"]) == Some(phase.name());
+    let run = application.str_at(&["status", "workflow", "appRevision"]).unwrap_or_default();
+    !is_observed(application)
+        || is_in(AppPhase::RunningWorkflow)
+        || !["", run].contains(&active_publish_version(application))
+        || item.is_data() && !is_in(AppPhase::Running) && !is_in(AppPhase::Unhealthy)
+}
+
+/// Returns whether a name is one of the strings in a value.
+fn mentions(value: &Value, name: &str) -> bool {
+    match value {
+        Value::Array(elements) => elements.iter().any(|it| mentions(it, name)),
+        Value::Object(fields) => fields.iter().any(|(_, it)| mentions(it, name)),
+        _ => value.as_str() == Some(name),
+    }
 }

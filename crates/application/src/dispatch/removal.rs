@@ -1,7 +1,7 @@
 //! Gathers the facts about an object that an Application no longer wants, and executes the verdict about it.
 
 use client::{DeleteParams, Patch};
-use keeper::internal::prune::{Guard, Rules};
+use keeper::internal::prune::{Guard, KEEP, Rules};
 use keeper::internal::removal::{self, Cause, Content, Cordon, Facts, Heir, Obstacle, Standing, Verdict};
 use keeper::{Deleted, Identity};
 use object::{Status, Value, map};
@@ -10,6 +10,7 @@ use runtime::status::is_deleted;
 use super::Error;
 use super::write::{Writer, exactly, patching};
 use crate::api::error::is_overtaken;
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::merge::three_way;
 use crate::policy::Propagation;
@@ -21,7 +22,7 @@ impl Writer<'_> {
         Facts {
             is_kept: entry.skip_gc || self.orphans || self.policies.protects(object),
             heir: if three_way::leave(object, self.owner).is_some() { Heir::Ready } else { Heir::None },
-            ..Facts::new(Content::of(rules, &entry.identity.object(), object), Cause::Requested)
+            ..Facts::of(rules, &entry.identity.object(), object, Cause::Requested)
         }
     }
 
@@ -29,10 +30,10 @@ impl Writer<'_> {
     pub(crate) async fn facts(&self, entry: &Entry, live: &Value, rules: &Rules) -> Result<Facts, Error> {
         let mut facts = self.known_facts(entry, live, rules);
         let is_at_home = entry.identity.namespace == self.home();
-        if is_at_home && !self.is_confined() && facts.content != Content::Data {
+        if is_at_home && !self.is_confined() && !facts.bears_data() {
             return Ok(facts);
         }
-        let location = self.locate(&entry.identity, facts.content == Content::Data && entry.cluster.is_empty()).await?;
+        let location = self.locate(&entry.identity, facts.bears_data() && entry.cluster.is_empty()).await?;
         if location.is_foreign && !is_at_home {
             facts.standing = Standing::Foreign;
         } else if location.has_left && entry.cluster.is_empty() && (self.is_confined() || !is_at_home) {
@@ -53,11 +54,17 @@ impl Writer<'_> {
     pub async fn remove(&self, entry: &Entry, live: &Value) -> Result<bool, String> {
         let guard = Guard::default();
         let facts = self.facts(entry, live, &guard.rules).await?;
-        Ok(self.execute(entry, live, removal::decide(&facts, &guard)).await?)
+        Ok(self.execute(entry, live, facts.content, removal::decide(&facts, &guard)).await?)
     }
 
     /// Executes a verdict. Returns whether the object is no longer the Application's.
-    pub(crate) async fn execute(&self, entry: &Entry, live: &Value, verdict: Verdict) -> Result<bool, Error> {
+    pub(crate) async fn execute(
+        &self,
+        entry: &Entry,
+        live: &Value,
+        content: Content,
+        verdict: Verdict,
+    ) -> Result<bool, Error> {
         // The object may have been found in another version than the recorded one.
         let kind = Identity::of(live).map_or_else(|| entry.identity.kind.clone(), |found| found.kind);
         let id = &Identity { kind, ..entry.identity.clone() };
@@ -76,12 +83,18 @@ impl Writer<'_> {
         let live = released.as_ref().unwrap_or(live);
         let outcome = match clearance {
             None => {
-                let patch = three_way::leave(live, self.owner).unwrap_or_else(|| without_owner(live));
+                let mut patch = three_way::leave(live, self.owner);
+                // The other Applications that share the data do not know the policy that keeps it.
+                let is_kept = verdict == Verdict::Orphan && matches!(content, Content::Data | Content::Parent);
+                if let Some(patch) = patch.as_mut().filter(|_| is_kept) {
+                    patch.set_at(&["metadata", "annotations", KEEP], "true".into());
+                }
+                let patch = patch.unwrap_or_else(|| without_owner(live));
                 cluster.patch(id, &Patch::Merge(patch), &patching(false)).await.map(|_| true)
             }
             Some(_) if is_deleted(live) => return Ok(false),
             Some(clearance) => {
-                let deleted = removal::delete(&*cluster, id, live.meta_str("uid"), clearance, self.deletion(live));
+                let deleted = removal::delete(&*cluster, id, live.uid(), clearance, self.deletion(live));
                 deleted.await.map(|deleted| deleted == Deleted::Gone)
             }
         };
@@ -105,7 +118,7 @@ fn without_owner(live: &Value) -> Value {
     let metadata = map! {
         "labels" => map! { names::APP_NAME => Value::Null, names::APP_NAMESPACE => Value::Null },
         "annotations" => map! { names::SHARED_BY => Value::Null },
-        "resourceVersion" => live.meta_str("resourceVersion"),
+        "resourceVersion" => live.resource_version(),
     };
     map! { "metadata" => metadata }.into()
 }

@@ -9,8 +9,8 @@ use keeper::ObjectKey;
 use keeper::internal::prune::{Guard, Rules};
 use keeper::internal::removal::links::Volumes;
 use keeper::internal::removal::{
-    Candidate, Cause, Content, Contents, Facts, Ownership, Part, Role, Verdict, decide, decide_all,
-    dependent_namespaces, is_container, read_contents,
+    Candidate, Cause, Content, Contents, Facts, Heir, Ownership, Part, Role, Verdict, decide, decide_all,
+    dependent_namespaces, has_contents, read_contents,
 };
 use object::Value;
 use runtime::internal::Semantics;
@@ -61,6 +61,8 @@ pub(crate) struct Item {
     pub(super) part: Part,
     /// The volumes that may need it and that the Application no longer has, if it is a Secret.
     pub(super) outside_volumes: Volumes,
+    /// The key of the Application that declares it too, and has yet to share it.
+    pub heir: Option<String>,
     /// The UID with which it was held.
     held_uid: String,
 }
@@ -87,9 +89,9 @@ impl Found {
 impl Item {
     pub(super) fn new(entry: &Entry, tracker: Option<usize>, cause: Cause) -> Self {
         let (recorded, entry) = (entry.to_object(), Entry { raw: None, ..entry.clone() });
-        let (component, part, outside_volumes, held_uid) = Default::default();
-        let facts = Facts::new(Content::of(&Rules::default(), &entry.identity.object(), &recorded), cause);
-        Item { entry, recorded, tracker, found: Found::Gone, facts, cause, component, part, outside_volumes, held_uid }
+        let (found, (component, part, outside_volumes, heir, held_uid)) = (Found::Gone, Default::default());
+        let facts = Facts::of(&Rules::default(), &entry.identity.object(), &recorded, cause);
+        Item { entry, recorded, tracker, found, facts, cause, component, part, outside_volumes, heir, held_uid }
     }
 
     /// Reads the live object and the facts about it. `recorded` has the policies under which it was dispatched.
@@ -104,7 +106,7 @@ impl Item {
         let read = async {
             let Some(live) = writer.owned(entry).await? else { return Ok(None) };
             let (mut facts, key) = (writer.facts(entry, &live, rules).await?, entry.identity.object());
-            if is_container(&key) && !facts.is_kept && !is_deleted(&live) {
+            if has_contents(&key, &live) && !facts.is_kept && !is_deleted(&live) {
                 let client = writer.fleet.client_as(&entry.cluster, None)?;
                 let is_own = |object: &ObjectKey| {
                     inventory.contains(&ResourceKey { cluster: entry.cluster.clone(), object: object.clone() })
@@ -130,6 +132,7 @@ impl Item {
             ownership: if matches!(self.found, Found::Gone) { Ownership::None } else { Ownership::Created },
             // Nothing can stop a deletion that has begun.
             cause: if is_deleted(self.object()) { Cause::Requested } else { self.cause },
+            heir: if self.heir.is_some() { Heir::Awaited } else { self.facts.heir },
             ..self.facts
         };
         let (cluster, key) = (self.entry.cluster.as_str(), self.entry.identity.object());
@@ -165,7 +168,7 @@ impl Item {
 
     /// Returns whether the object is data.
     pub fn is_data(&self) -> bool {
-        self.facts.content == Content::Data
+        self.facts.bears_data()
     }
 
     /// Returns whether removing the object would start its deletion.
@@ -270,8 +273,8 @@ impl Garbage {
     /// Adds a live object of a Helm release that no tracker lists yet, for a forecast.
     pub fn add(&mut self, entry: &Entry, mut live: Value, policies: &Policies, rules: &Rules) {
         live.set_at(&["metadata", "annotations", names::PRODUCER], names::HELM_PRODUCER.into());
-        let content = Content::of(rules, &entry.identity.object(), &live);
-        let facts = Facts { is_kept: policies.protects(&live), ..Facts::new(content, Cause::Unexplained) };
+        let facts = Facts::of(rules, &entry.identity.object(), &live, Cause::Unexplained);
+        let facts = Facts { is_kept: policies.protects(&live), ..facts };
         self.items.push(Item { found: Found::Present(live), facts, ..Item::new(entry, None, Cause::Unexplained) });
         self.inventory += 1;
         needs::relate(&mut self.items, &self.remainder, rules.semantics);
@@ -298,6 +301,9 @@ impl Garbage {
             }
             (Content::Data, Contents::Nothing) => Some("is deleted with its data"),
             (Content::Data, _) => Some("is deleted with data that the Application does not manage"),
+            (Content::Parent, _) if item.is_data() && !item.facts.is_marked => {
+                Some("is deleted with the data that its own policies do not keep")
+            }
             _ if item.part.is_beside_data && item.part.role == Role::Secret => Some(
                 "is deleted, although claims remain that may need it; with --semantics 0.5, the manager would leave it",
             ),

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use compact_str::CompactString;
 use keeper::internal::prune::has_claims;
-use keeper::internal::removal::{Cause, Role};
+use keeper::internal::removal::{Cause, Contents, Role};
 use object::Value;
 use runtime::internal::Semantics;
 
@@ -103,7 +103,7 @@ fn leaves_data(item: &Item) -> bool {
         Found::Gone if object.get("spec").is_none() => key.kind == "StatefulSet",
         Found::Gone => has_claims(&key, object),
         _ if item.is_protected() => is_volume(&item.entry) || has_claims(&key, object),
-        _ => has_claims(&key, object) && !item.is_data(),
+        _ => has_claims(&key, object) && (!item.is_data() || item.facts.contents != Contents::Nothing),
     }
 }
 

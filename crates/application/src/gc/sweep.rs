@@ -16,7 +16,7 @@ use super::garbage::{Found, Garbage, Item};
 use super::{GcDecision, Occasion};
 use crate::api::names;
 use crate::dispatch::record::{Slot, update};
-use crate::dispatch::{Dispatcher, Error, joined, side_by_side};
+use crate::dispatch::{Dispatcher, Error, joined, located, side_by_side};
 use crate::gc;
 use crate::tracker::held::Hold;
 use crate::tracker::{Entry, Owner, ResourceKey, Tracker};
@@ -150,6 +150,9 @@ impl Dispatcher<'_> {
     ) -> HashSet<ResourceKey> {
         let (mut gone, mut left) = (HashSet::new(), Vec::new());
         for (item, verdict) in items {
+            if let Some(heir) = &item.heir {
+                rest.handover = Some(format!("Waiting for Application {heir} to take over {}.", located(&item.entry)));
+            }
             match &item.found {
                 Found::Gone if matches!(verdict, Verdict::Wait(_)) => left.push(&item.entry),
                 Found::Gone => _ = gone.insert(item.entry.key()),
@@ -165,10 +168,10 @@ impl Dispatcher<'_> {
         let removals =
             items.iter().filter(|(item, _)| due.contains(&item.entry.key())).filter_map(|(item, verdict)| {
                 let (Found::Present(live), entry) = (&item.found, &item.entry) else { return None };
-                let (writer, verdict) = (self.writer, *verdict);
+                let (writer, content, verdict) = (self.writer, item.facts.content, *verdict);
                 Some((
                     entry.cluster.clone(),
-                    async move { (entry, writer.execute(entry, live, verdict).await) }.boxed(),
+                    async move { (entry, writer.execute(entry, live, content, verdict).await) }.boxed(),
                 ))
             });
         for (entry, outcome) in side_by_side(removals.collect()).await {
@@ -255,6 +258,8 @@ struct Rest {
     reachable: usize,
     /// The reasons why clusters are unreachable.
     unreachable: BTreeSet<String>,
+    /// The message about an object that waits for another Application.
+    handover: Option<String>,
     errors: Vec<String>,
 }
 
@@ -272,8 +277,9 @@ impl Rest {
         let errors: BTreeSet<String> = self.errors.into_iter().collect();
         Error::check(errors.into_iter().map(Error::Cluster).collect())?;
         let Some(first) = self.left.first() else { return Ok(None) };
-        let mut message =
-            format!("Waiting for {first} to delete. (At least {} resources are deleting.)", self.left.len());
+        let deleting =
+            || format!("Waiting for {first} to delete. (At least {} resources are deleting.)", self.left.len());
+        let mut message = self.handover.unwrap_or_else(deleting);
         for why in &self.unreachable {
             message += &format!(" {why};");
         }
@@ -300,6 +306,7 @@ mod tests {
         let rest = |left: &[&str], reachable, unreachable: &[&str], errors: &[&str]| Rest {
             left: left.iter().map(|text| (*text).to_owned()).collect(),
             reachable,
+            handover: None,
             unreachable: unreachable.iter().map(|text| (*text).to_owned()).collect(),
             errors: errors.iter().map(|text| (*text).to_owned()).collect(),
         };

@@ -1,5 +1,7 @@
 //! Names the data that a command is about to delete. Writes nothing.
 
+use keeper::internal::prune::is_parent;
+
 use super::applications::Applications;
 use super::{Error, diff, forecast, get, resources, rollback};
 use crate::dispatch::write::Writer;
@@ -53,8 +55,8 @@ impl Applications {
 fn may_have_data(trackers: &Trackers) -> bool {
     let rules = trackers.current.as_ref().map(Tracker::prune_rules).unwrap_or_default();
     let may_be_data = |entry: &Entry| {
-        ["StatefulSet", "Application"].contains(&entry.identity.kind.kind.as_str())
-            || rules.is_data(&entry.identity.object(), &entry.to_object())
+        let key = entry.identity.object();
+        key.kind == "StatefulSet" || is_parent(&key) || rules.is_data(&key, &entry.to_object())
     };
     resources::entries(trackers).any(may_be_data)
 }

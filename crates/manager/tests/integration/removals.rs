@@ -10,6 +10,7 @@ use crate::common::{Fixture, GTR, data, gtr};
 use crate::permits::{move_to, phase, request, template};
 use crate::replications::{CLAIM, block, claim_state};
 
+const APPLICATION: &str = "core.oam.dev/v1beta1/Application";
 const TENANT: &str = "capsule.clastix.io/v1beta2/Tenant";
 const NOTES: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}, data: {text: first}}";
 
@@ -55,6 +56,138 @@ async fn the_garbage_collector_cannot_reach_data_through_an_owner_reference() {
     {
         let object = f.find(kind, "solar-b", name).await.unwrap();
         assert_eq!(object.at(&["metadata", "ownerReferences"]).is_some(), expected, "{kind}");
+    }
+}
+
+/// Returns a block with an Application in every namespace, whose only object is a claim.
+fn application_with_claim() -> String {
+    let component = format!("{{name: db, type: k8s-objects, properties: {{objects: [{CLAIM}]}}}}");
+    let metadata = "apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {name: db}";
+    block("", &format!("{{{metadata}, spec: {{components: [{component}]}}}}"))
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_application_in_a_namespace_that_leaves_is_deleted_without_its_data() {
+    let f = Fixture::new().await;
+    let selector = "tenantSelector: {matchLabels: {kubernetes.io/metadata.name: solar}}";
+    f.merge(TENANT, "", "solar", "{metadata: {labels: {kubernetes.io/metadata.name: solar}}}").await;
+    replicate(&f, "g", &format!("{selector}\n{}", application_with_claim())).await;
+    f.until("PersistentVolumeClaim", "solar-b", "data", |it| it.is_some()).await;
+    let before = claim_state(&f).await;
+    let application = f.find(APPLICATION, "solar-b", "db").await.unwrap();
+    assert_eq!(application.at(&["metadata", "ownerReferences"]), None);
+
+    f.namespace("solar-b", "wind").await;
+    f.until(APPLICATION, "solar-b", "db", |it| it.is_none()).await;
+    assert_eq!(claim_state(&f).await, before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_label_that_deselects_an_application_with_data_holds_it() {
+    let f = Fixture::with_semantics(Semantics::V0_5).await;
+    let selector = "tenantSelector: {matchLabels: {energy: renewable}}";
+    replicate(&f, "g", &format!("{selector}\n{}", application_with_claim())).await;
+    f.until("PersistentVolumeClaim", "solar-b", "data", |it| it.is_some()).await;
+    f.merge(TENANT, "", "solar", "{metadata: {labels: {energy: other}}}").await;
+    let is_held = |parent: &Value| object::json::to_string(parent).contains("NotRemovedByEdit");
+    f.until(GTR, "", "g", |parent| parent.is_some_and(is_held)).await;
+    assert!(claim_state(&f).await.is_some());
+}
+
+/// Creates the Application `app` outside the tenants, with some objects in `solar-b`, and waits until it runs.
+async fn deploy(f: &Fixture, objects: &str, policies: &str) {
+    let component = format!("{{name: db, type: k8s-objects, properties: {{objects: [{objects}]}}}}");
+    let head = "apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {name: app, namespace: default}";
+    f.apply(&format!("{{{head}, spec: {{components: [{component}], policies: [{policies}]}}}}")).await;
+    f.until(APPLICATION, "default", "app", |it| it.is_some_and(runtime::status::is_ready)).await;
+}
+
+async fn delete_application(f: &Fixture) {
+    f.delete(APPLICATION, "default", "app").await;
+    f.until(APPLICATION, "default", "app", |it| it.is_none()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_application_leaves_a_claim_that_a_replication_has_adopted() {
+    let f = Fixture::new().await;
+    deploy(&f, &in_second_namespace(CLAIM), "").await;
+    replicate(&f, "g", &block("creation: Merge", CLAIM)).await;
+    let before = claim_state(&f).await;
+    delete_application(&f).await;
+    assert_eq!(claim_state(&f).await, before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replication_leaves_a_claim_that_an_application_has_taken_over() {
+    let f = Fixture::new().await;
+    replicate(&f, "g", &format!("scope: None\n{}", block("protect: false", &in_second_namespace(CLAIM)))).await;
+    let (uid, _) = claim_state(&f).await.unwrap();
+    let rules = "rules: [{selector: {resourceTypes: [PersistentVolumeClaim]}}]";
+    deploy(&f, &in_second_namespace(CLAIM), &format!("{{name: t, type: take-over, properties: {{{rules}}}}}")).await;
+    f.delete(GTR, "", "g").await;
+    f.until(GTR, "", "g", |it| it.is_none()).await;
+    assert_eq!(claim_state(&f).await, Some((uid, false)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_application_leaves_its_claim_in_a_namespace_that_has_moved_to_another_tenant() {
+    let f = Fixture::new().await;
+    deploy(&f, &format!("{}, {}", in_second_namespace(CLAIM), in_second_namespace(NOTES)), "").await;
+    let before = claim_state(&f).await;
+    let administrator = f.client.acting_as("admin", &["system:masters"]);
+    let moved =
+        "{apiVersion: v1, kind: Namespace, metadata: {name: solar-b, labels: {capsule.clastix.io/tenant: wind}}}";
+    let moved = f.apply_as(&administrator, moved).await.unwrap();
+    assert_eq!(moved.annotation("tenancy.stanchion.dev/moved"), Some("true"));
+    delete_application(&f).await;
+    assert_eq!(claim_state(&f).await, before);
+    assert_eq!(f.find("ConfigMap", "solar-b", "notes").await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_statefulset_stays_if_it_would_delete_a_marked_claim() {
+    let database = format!(
+        "{{apiVersion: apps/v1, kind: StatefulSet, metadata: {{name: db, namespace: solar-b}},
+          spec: {{selector: {{matchLabels: {{a: b}}}}, volumeClaimTemplates: [{CLAIM}],
+                 persistentVolumeClaimRetentionPolicy: {{whenDeleted: Delete}},
+                 template: {{metadata: {{labels: {{a: b}}}}, spec: {{containers: [{{name: db, image: db}}]}}}}}}}}"
+    );
+    for keep in ["true", "false"] {
+        let f = Fixture::new().await;
+        let metadata = format!("name: data-db-0, annotations: {{prune.stanchion.dev/keep: '{keep}'}}");
+        f.apply(&in_second_namespace(&CLAIM.replace("name: data", &metadata))).await;
+        replicate(&f, "g", &format!("scope: None\n{}", block("", &database.replace('\n', "")))).await;
+        f.delete(GTR, "", "g").await;
+        f.until(GTR, "", "g", |it| it.is_none()).await;
+        assert_eq!(f.find("apps/v1/StatefulSet", "solar-b", "db").await.is_some(), keep == "true");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_administrator_can_mark_a_protected_claim_but_not_edit_it() {
+    let f = Fixture::new().await;
+    replicate(&f, "g", &block("", CLAIM)).await;
+    let administrator = f.client.acting_as("admin", &["system:masters"]);
+    let marked = "{apiVersion: v1, kind: PersistentVolumeClaim,
+        metadata: {name: data, namespace: solar-b, annotations: {prune.stanchion.dev/keep: 'true'}}}";
+    let edited = marked.replace("annotations: {", "annotations: {note: a, ");
+    assert!(f.apply_as(&administrator, &edited).await.unwrap_err().is_forbidden());
+    f.apply_as(&administrator, marked).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_annotation_keeps_data_with_its_password_and_nothing_else() {
+    let marked = CLAIM.replace("name: data", "name: data, annotations: {prune.stanchion.dev/keep: 'true'}");
+    for (claim, on_parent) in [(marked.as_str(), "false"), (CLAIM, "true")] {
+        let f = Fixture::new().await;
+        replicate(&f, "g", &format!("resources: [{{rawItems: [{claim}, {NOTES}]}}, {}]", password(""))).await;
+        f.merge(GTR, "", "g", &format!("{{metadata: {{annotations: {{prune.stanchion.dev/keep: '{on_parent}'}}}}}}"))
+            .await;
+        f.delete(GTR, "", "g").await;
+        f.until(GTR, "", "g", |it| it.is_none()).await;
+        assert!(claim_state(&f).await.is_some_and(|(_, is_managed)| !is_managed), "{claim}");
+        assert!(f.find("Secret", "solar-b", "password").await.is_some(), "{claim}");
+        assert_eq!(f.find("ConfigMap", "solar-b", "notes").await, None);
     }
 }
 

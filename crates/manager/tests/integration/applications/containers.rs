@@ -1,13 +1,14 @@
 //! The objects that a deletion would cascade to, and the effect of a restore or a GitOps tool on that.
 
 use application::api::kinds;
+use client::Patch;
 use client::resources::{CONFIG_MAPS, NAMESPACES};
 use keeper::internal::prune::Rules;
 use object::Value;
 use runtime::internal::Semantics;
 
 use super::deletion::{CLAIMS, Hub, objects};
-use super::fixture::{Fixture, component, spec};
+use super::fixture::{Fixture, component, condition, spec, with};
 
 const NAMESPACE: &str = "{apiVersion: v1, kind: Namespace, metadata: {name: shared}}";
 const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: shared},
@@ -70,6 +71,57 @@ async fn a_deletion_leaves_a_namespace_with_the_claims_of_others() {
         hub.f.quiet().await;
         assert_eq!(is_active(&hub).await, stays, "{semantics} {owner}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deletion_leaves_a_namespace_with_a_marked_claim() {
+    let hub = with_foreign_claim(Semantics::V0_4, "user").await;
+    let mark = Patch::Merge(Fixture::parse("{metadata: {annotations: {prune.stanchion.dev/keep: 'true'}}}"));
+    hub.f.client.api(&CLAIMS).patch("shared", "data", &mark, &Default::default()).await.unwrap();
+    hub.f.delete(&kinds::APPLICATIONS, "app").await;
+    hub.f.gone(&kinds::APPLICATIONS, "app").await;
+    assert!(is_active(&hub).await);
+}
+
+/// Returns a spec that shares the claim `data`. `policies` and `components` continue its lists.
+fn sharing(policies: &str, components: &[String]) -> String {
+    let selector = "selector: {resourceTypes: [PersistentVolumeClaim]}";
+    let share = format!("{{name: share, type: shared-resource, properties: {{rules: [{{{selector}}}]}}}}");
+    let all = [&[objects("db", &CLAIM.replace("shared", "default"))], components].concat();
+    with(&all, &format!("policies: [{share}{}]", policies.replace("SELECTOR", selector)))
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shared_claim_stays_if_any_of_its_applications_keeps_it() {
+    let never = ", {name: keep, type: garbage-collect, properties: {rules: [{SELECTOR, strategy: never}]}}";
+    for order in [["app", "other"], ["other", "app"]] {
+        let hub = Hub::new(&[], Rules::default()).await;
+        hub.deploy("{}", &sharing(never, &[])).await;
+        hub.f.apply("other", "{}", &sharing("", &[])).await;
+        hub.f.ready("other").await;
+        for name in order {
+            hub.f.delete(&kinds::APPLICATIONS, name).await;
+            hub.f.gone(&kinds::APPLICATIONS, name).await;
+        }
+        assert_eq!(Vec::from_iter(hub.claims().await.into_keys()), ["/default/data"], "{order:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shared_claim_waits_for_an_application_that_cannot_be_rendered() {
+    let hub = Hub::new(&[], Rules::default()).await;
+    hub.deploy("{}", &sharing("", &[component("a", "a", "{}")])).await;
+    let uid = hub.claims().await["/default/data"].meta_str("uid").to_owned();
+    hub.f.apply("other", "{}", &sharing("", &["{name: broken, type: missing}".to_owned()])).await;
+    hub.f.quiet().await;
+    hub.f.delete(&kinds::APPLICATIONS, "app").await;
+    hub.f.gone(&CONFIG_MAPS, "a").await;
+    hub.f.quiet().await;
+    assert!(condition(&hub.app().await, "Ready").1.starts_with("Waiting for Application default/other to take over"));
+
+    hub.f.apply("other", "{}", &sharing("", &[])).await;
+    hub.f.gone(&kinds::APPLICATIONS, "app").await;
+    assert_eq!(hub.claims().await["/default/data"].meta_str("uid"), uid);
 }
 
 #[tokio::test(start_paused = true)]
