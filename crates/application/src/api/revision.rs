@@ -7,6 +7,7 @@ use object::{Map, Value, map};
 use super::compression::{self, Compression};
 use super::kinds::{APPLICATIONS, REVISIONS};
 use super::metadata::Object;
+use super::rollouts::{Cause, Entry, Record};
 use super::view::StatusView;
 use super::{digest, names};
 
@@ -42,11 +43,20 @@ impl Revision {
         })
     }
 
-    /// Returns whether the revision last succeeded under another UID, which shows that it was restored from a backup.
+    /// Returns whether the latest rollout took place under another UID, which shows that the revision was restored from a backup.
+    pub(crate) fn is_restored(&self) -> bool {
+        Record::of(&self.object).0.last().is_some_and(|entry| self.is_before_restore(entry))
+    }
+
+    /// Returns whether the revision last succeeded before a restore, and has only been repeated since.
     pub(crate) fn is_restored_success(&self) -> bool {
-        let record = super::rollouts::Record::of(&self.object);
-        let recorded = record.last_success().map_or("", |entry| &entry.revision_uid);
-        !recorded.is_empty() && recorded != self.object.uid()
+        let record = Record::of(&self.object);
+        let is_repeated = |entry: &Entry| self.is_before_restore(entry) || entry.cause == Cause::Repetition;
+        record.last_success().is_some_and(|entry| self.is_before_restore(entry)) && record.0.iter().all(is_repeated)
+    }
+
+    fn is_before_restore(&self, entry: &Entry) -> bool {
+        !["", self.object.uid()].contains(&entry.revision_uid.as_str())
     }
 
     /// Returns when a revision that another has replaced last succeeded. Its metadata is enough for that.

@@ -63,6 +63,8 @@ pub(crate) struct Entry {
     pub message: String,
     /// Whether the manager has rolled it back.
     pub is_reverted: bool,
+    /// Whether a user has terminated its workflow.
+    pub is_terminated: bool,
     /// The UID that the revision had. A restore from a backup changes it.
     pub revision_uid: String,
 }
@@ -78,6 +80,7 @@ impl Entry {
             end: None,
             message: String::new(),
             is_reverted: false,
+            is_terminated: false,
             revision_uid: String::new(),
         }
     }
@@ -98,6 +101,7 @@ impl Entry {
             "ended" => self.end.map(|(_, time)| time.to_string()).unwrap_or_default(),
             "message" => self.message.as_str(),
             "reverted" => self.is_reverted,
+            "terminated" => self.is_terminated,
             "revisionUID" => self.revision_uid.as_str(),
         }
         .into()
@@ -112,6 +116,7 @@ impl Entry {
             end: by_name(&OUTCOMES, &text(stored, "outcome")).zip(text(stored, "ended").parse().ok()),
             message: text(stored, "message"),
             is_reverted: stored.get("reverted") == Some(&Value::Bool(true)),
+            is_terminated: stored.get("terminated") == Some(&Value::Bool(true)),
             revision_uid: text(stored, "revisionUID"),
         })
     }

@@ -25,6 +25,8 @@ pub(super) struct Observed<'a> {
     pub has_retired: bool,
     /// Whether the workflow has an approval that no user has waived by requesting the rollback.
     pub needs_approval: bool,
+    /// Whether only the record of the rollouts shows that a user has terminated the workflow.
+    pub was_terminated: bool,
     pub now: Timestamp,
 }
 
@@ -94,7 +96,7 @@ pub(super) fn decide(observed: Observed<'_>) -> Decision {
 /// Returns how the version proceeds if neither a restart nor a new cluster intervenes. `is_in_place` specifies whether its
 /// tracker was made for the clusters that are selected today.
 fn resume(
-    &Observed { reported, revision, trackers, needs_approval, now, .. }: &Observed<'_>,
+    &Observed { reported, revision, trackers, needs_approval, was_terminated, now, .. }: &Observed<'_>,
     is_in_place: bool,
 ) -> (Rollout, Run) {
     let (key, Reported { run, has_applied, .. }) = (run_key(revision), reported);
@@ -103,6 +105,9 @@ fn resume(
         && (*has_applied || run.phase == RunPhase::Succeeded && !trackers.history.is_empty());
     if run.key == key && !is_lost && !trackers.is_superseded() {
         return (if run.is_over() { Rollout::Finished } else { Rollout::Continue }, run.clone());
+    }
+    if was_terminated {
+        return (Rollout::Start, Run { terminated: true, ..Run::new(key, now) });
     }
     // The root tracker holds only the latest manifests, and `apply-once` records none. Only Helm can roll a release back.
     let is_whole = |tracker: &Tracker| {
@@ -158,6 +163,7 @@ mod tests {
                 selected: Some(clusters(selected)),
                 has_retired: false,
                 needs_approval: false,
+                was_terminated: false,
                 now: Timestamp::UNIX_EPOCH,
             });
             let (recorded, deselected) = (decision.selected.unwrap().join(" "), decision.deselected.join(" "));

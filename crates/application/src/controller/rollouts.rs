@@ -40,6 +40,17 @@ impl Controller {
         self.revisions(application).into_iter().find(|it| it.name == revision.name).unwrap_or_else(|| revision.clone())
     }
 
+    /// Returns whether a user has terminated the latest rollout of a revision, and a restore has dropped the status that shows it.
+    pub(super) fn was_terminated(&self, Pass { application, reported, .. }: &Pass<'_>, revision: &Revision) -> bool {
+        if !reported.run.key.is_empty() {
+            return false;
+        }
+        let stored = self.with_metadata(application, revision);
+        // A restart also removes the run from the status, but leaves the revision there.
+        (reported.revision.is_none() || stored.is_restored())
+            && Record::of(&stored.object).0.last().is_some_and(|entry| entry.is_terminated)
+    }
+
     /// Ends the rollout of the revision that the declared one replaces.
     pub(super) async fn leave_rollout(&self, application: &Value, former: &Revision) -> Result<(), Error> {
         let stored = Record::of(&self.with_metadata(application, former).object);
@@ -87,6 +98,7 @@ impl Controller {
         }
         if let Some(entry) = record.open() {
             revision.object.uid().clone_into(&mut entry.revision_uid);
+            entry.is_terminated = run.phase == RunPhase::Terminated;
             note_clusters(entry, dispatcher);
             match (facts.outcome(entry), facts.time_left(entry)) {
                 (Some(Outcome::Succeeded), _) => record.close(Outcome::Succeeded, facts.now, ""),
@@ -179,7 +191,7 @@ impl Controller {
 /// Returns why a rollout of a revision begins in this reconciliation. `stored` has the revision's metadata.
 pub(super) fn cause_of(pass: &Pass<'_>, stored: &Revision, is_restart: bool) -> Cause {
     let has_new_values = pass.status.has_condition(VALUES_CHANGED);
-    let is_same = pass.reported.revision.as_ref().map_or(stored.is_restored_success(), |it| it.name == stored.name);
+    let is_same = pass.reported.revision.as_ref().map_or(stored.is_restored(), |it| it.name == stored.name);
     let was_requested = history::Record::all(pass.application).first().is_some_and(|latest| {
         let has_served = |entry: &Entry| {
             latest.time.parse().is_ok_and(|time: Timestamp| entry.cause == Cause::Rollback && entry.started >= time)

@@ -16,6 +16,7 @@ use super::{Dispatcher, Error};
 use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::Revision;
+use crate::api::rollouts::Cause;
 use crate::merge::normalize::is_core;
 use crate::tracker::{Entry, ResourceKey, Tracker};
 
@@ -205,11 +206,13 @@ impl Writer<'_> {
 }
 
 impl Dispatcher<'_> {
-    /// Keeps the workloads of a revision that was restored from running again, unless the user has restarted its workflow.
-    pub(crate) fn assume_restored_runs(&self, revision: &Revision) {
+    /// Keeps the workloads of a revision that was restored from running again, unless the user has restarted its workflow or
+    /// returned to it. `cause` is that of the rollout which begins now.
+    pub(crate) fn assume_restored_runs(&self, revision: &Revision, cause: Option<Cause>) {
         let is_restarted = self.trackers.current.as_ref().is_some_and(|it| it.json_annotation(RESTART).is_some());
-        if revision.is_restored_success() && !is_restarted {
-            self.writer.fleet.journal.note_restored_success(self.writer.owner, &revision.name);
+        let has_run = revision.is_restored_success() && cause.is_none_or(|it| it == Cause::Repetition) && !is_restarted;
+        self.writer.fleet.journal.note_restored_success(self.writer.owner, has_run.then_some(revision.name.as_str()));
+        if has_run {
             // Those that were restored as well must be found.
             self.writer.fleet.journal.set_first_deployment(self.writer.owner, false);
         }

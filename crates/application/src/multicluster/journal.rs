@@ -82,8 +82,8 @@ impl Journal {
     }
 
     /// Notes that all run-to-completion workloads of a revision have finished before it was restored.
-    pub fn note_restored_success(&self, owner: &str, revision: &str) {
-        self.0.lock().entry(owner.to_owned()).or_default().restored_success = Some(revision.to_owned());
+    pub fn note_restored_success(&self, owner: &str, revision: Option<&str>) {
+        self.0.lock().entry(owner.to_owned()).or_default().restored_success = revision.map(str::to_owned);
     }
 
     /// Returns whether [`Journal::note_restored_success`] has noted a revision.
