@@ -217,7 +217,7 @@ impl Controllers {
             &shared.metrics,
         );
 
-        crate::permit::strays::start(&mut tasks, &shared);
+        tasks.spawn(client::internal::in_current_term(crate::permit::strays::run(shared.clone())));
         crate::permit::derived::start(&mut tasks, &shared);
         permit_controller::follow_namespaces(&shared, &permits);
 

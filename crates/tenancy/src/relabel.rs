@@ -83,9 +83,9 @@ impl Relabeler {
         if namespace.annotation(RELABEL).is_some()
             || self.default_accounts(name).await?.iter().any(|account| account.label(SELECTED) != tenant)
         {
-            let mut resources = discovery::patchable(client).await?;
+            let mut resources = discovery::supporting(client, &["list", "patch"]).await?;
             // The core group serves the same Events.
-            resources.retain(|resource| resource.group != "events.k8s.io");
+            resources.retain(|resource| resource.namespaced && resource.group != "events.k8s.io");
             // Access ends before its limits do.
             resources.sort_by_key(|resource| (*resource != ROLE_BINDINGS, *resource == SERVICE_ACCOUNTS));
             for resource in &resources {

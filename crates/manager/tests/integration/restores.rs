@@ -1,10 +1,12 @@
 //! Objects that return from a backup, with new UIDs and without their status.
 
+use client::Patch;
+use client::resources::CONFIG_MAPS;
 use object::{Value, yaml};
 use runtime::internal::Semantics;
 
-use crate::common::Fixture;
-use crate::permits::phase;
+use crate::common::{Fixture, GTR};
+use crate::permits::{phase, template};
 use crate::removals::{activate, password, replicate, settle};
 
 const BINDING: &str = "rbac.authorization.k8s.io/v1/RoleBinding";
@@ -17,7 +19,8 @@ const BACKUP: &[u8] = include_bytes!("restores.fixture.yaml");
 async fn restore(f: &Fixture, saved: &Value) -> Value {
     let mut object = saved.clone();
     object.remove_at(&["status"]);
-    object.object_entry("metadata").retain(|key, _| ["name", "namespace", "labels", "annotations"].contains(&key));
+    let saved_fields = ["name", "namespace", "labels", "annotations", "finalizers"];
+    object.object_entry("metadata").retain(|key, _| saved_fields.contains(&key));
     let api = f.client.acting_as("velero", &["system:masters"]).api(&f.resource(&object).await);
     test_kit::once_allowed(async || api.create(object.namespace(), &object).await).await.unwrap()
 }
@@ -56,6 +59,34 @@ async fn a_replication_that_no_permit_lists_is_deleted() {
     let f = Fixture::new().await;
     restore(&f, &saved("TenantResource")).await;
     f.until(crate::common::TR, "solar-a", "helpers", |it| it.is_none()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_object_of_any_kind_that_a_template_names_ends_without_its_permit() {
+    let target = "{apiVersion: v1, kind: Service, metadata: {name: debug}, spec: {clusterIP: None}}";
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    activate(&old, "", target).await;
+    restore(&new, &old.find("Service", "solar-a", "debug").await.unwrap()).await;
+    template(&new, &format!("{{resources: [{{targets: [{target}]}}]}}")).await;
+    new.until("Service", "solar-a", "debug", |it| it.is_none()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cordoned_replication_deletes_its_objects_after_a_restore() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    replicate(&old, "g", "resources: [{rawItems: [{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}}]}]").await;
+    old.merge(GTR, "", "g", "{spec: {cordoned: true}}").await;
+    restore(&new, &old.find(GTR, "", "g").await.unwrap()).await;
+    let notes = old.there("solar-b", "notes").await;
+    restore(&new, &notes).await;
+    // Velero puts the field managers back in a second request.
+    let managers = object::json::to_string(notes.at(&["metadata", "managedFields"]).unwrap());
+    let patch = Patch::Merge(yaml::parse(format!("{{metadata: {{managedFields: {managers}}}}}").as_bytes()).unwrap());
+    let api = new.client.acting_as("velero", &["system:masters"]).api(&CONFIG_MAPS);
+    api.patch("solar-b", "notes", &patch, &Default::default()).await.unwrap();
+    new.delete(GTR, "", "g").await;
+    new.until(GTR, "", "g", |it| it.is_none()).await;
+    assert_eq!(new.find("ConfigMap", "solar-b", "notes").await, None);
 }
 
 #[tokio::test(start_paused = true)]

@@ -184,7 +184,10 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
         return Ok(());
     }
     // No rendering brings generated values back, so an administrator has to restore them, and may mark data to be kept.
-    let is_rescue = || is_generated(&target, old) || object.is_some_and(|new| changes_only_keep(old, new));
+    let is_rescue = || {
+        is_generated(&target, old)
+            || request.subresource.is_empty() && object.is_some_and(|new| changes_only_records(old, new))
+    };
     if request.operation == "UPDATE" && is_administrator(shared, request) && is_rescue() {
         return Ok(());
     }
@@ -328,8 +331,8 @@ fn is_harmless(request: &Request<'_>, object: Option<&Value>) -> bool {
     }
 }
 
-/// Returns whether an update changes the annotation [`KEEP`], and nothing else that a parent declares.
-fn changes_only_keep(old: &Value, new: &Value) -> bool {
+/// Returns whether an update changes nothing but the annotation [`KEEP`], or the field managers that a backup tool puts back.
+fn changes_only_records(old: &Value, new: &Value) -> bool {
     let rest = |object: &Value| {
         let (mut rest, mut annotations) = (object.clone(), Field::Annotations.of(object).clone());
         annotations.remove(KEEP);
@@ -337,7 +340,7 @@ fn changes_only_keep(old: &Value, new: &Value) -> bool {
         rest.remove_at(&["metadata", "managedFields"]);
         rest
     };
-    old.annotation(KEEP) != new.annotation(KEEP) && rest(old) == rest(new)
+    rest(old) == rest(new)
 }
 
 /// Rejects a request that adds or removes marks that only the manager may set.

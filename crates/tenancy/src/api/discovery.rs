@@ -29,9 +29,9 @@ pub async fn find(client: &Client, group: &str, name: &str) -> Result<Option<Res
     Ok(None)
 }
 
-/// Returns the namespaced resources that can be listed and patched, in their group's preferred version. A group whose
-/// server is unavailable is omitted.
-pub async fn patchable(client: &Client) -> Result<Vec<Resource>, Error> {
+/// Returns the resources that support some verbs, in their group's preferred version. A group whose server is unavailable
+/// is omitted.
+pub async fn supporting(client: &Client, verbs: &[&str]) -> Result<Vec<Resource>, Error> {
     let groups = client.get_path("/apis").await?;
     let named =
         groups.list("groups").iter().map(|group| (group.text("name"), group.sub("preferredVersion").text("version")));
@@ -43,10 +43,8 @@ pub async fn patchable(client: &Client) -> Result<Vec<Resource>, Error> {
             Err(error) if matches!(error.code(), 404 | 503) => continue,
             list => list?,
         };
-        let is_patchable = |entry: &&Value| {
-            entry.flag("namespaced") && ["list", "patch"].iter().all(|verb| entry.strings("verbs").contains(verb))
-        };
-        resources.extend(list.list("resources").iter().filter(is_patchable).map(|entry| read(group, version, entry)));
+        let is_supported = |entry: &&Value| verbs.iter().all(|verb| entry.strings("verbs").contains(verb));
+        resources.extend(list.list("resources").iter().filter(is_supported).map(|entry| read(group, version, entry)));
     }
     Ok(resources)
 }

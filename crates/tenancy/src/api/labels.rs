@@ -51,8 +51,8 @@ pub const HAS_TENANT: &str = "tenancy.stanchion.dev/has-tenant";
 pub const MOVED: &str = "tenancy.stanchion.dev/moved";
 /// The annotations of a namespace that only the manager and admission set.
 pub const BOOKKEEPING: [&str; 3] = [UNRECORDED, RELABEL, HAS_TENANT];
-/// The label of a replication or an Application that a permit deletes when it ends, and of the bindings that it applies. A
-/// backup has no other record of that.
+/// The label of an object that a permit deletes when it ends, which the objects of such a parent inherit. A backup has no
+/// other record of that.
 pub const ENDS_WITH_PERMIT: &str = "permit.stanchion.dev/deleted-at-expiry";
 /// The annotation of a permit with the manager's signature of its snapshot.
 pub const SIGNATURE: &str = "permit.stanchion.dev/signature";

@@ -4,11 +4,12 @@
 //! the removal of the permit's finalizer. The access would otherwise never end.
 
 use super::controller::stored_items;
+use super::granted_kinds::{GrantedKinds, USUAL};
+use crate::api::PERMITS;
 use crate::api::labels::ENDS_WITH_PERMIT;
 use crate::api::metadata::field_managers;
 use crate::api::permit::Permit;
 use crate::api::subject::RBAC;
-use crate::api::{GLOBAL_TENANT_RESOURCES, PERMITS};
 use crate::replication::surroundings::Neighbourhood;
 use crate::resources::principal::Principal;
 use crate::shared::Shared;
@@ -16,10 +17,11 @@ use crate::shared::watches::isolated;
 use client::cache::Selection;
 use client::{BoxFuture, Cache, ListParams, Queue, Resource};
 use jiff::{SignedDuration, Timestamp};
-use keeper::internal::prune::is_parent;
+use keeper::internal::prune::{Rules, holds_values, is_parent};
+use keeper::internal::removal::Content;
 use keeper::internal::{Slice, permit_uid};
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
-use keeper::{Deletion, Extent, Family, Identity, Item, Journal, Kind, Naming, Parent, Policy, Run, State};
+use keeper::{Deletion, Extent, Family, Identity, Item, Journal, Kind, Naming, ObjectKey, Parent, Policy, Run, State};
 use object::Value;
 use runtime::internal::controller::{self, Controller, Error, Handle, Live};
 use runtime::internal::{resync_after, typed};
@@ -28,17 +30,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-const KINDS: [Resource; 9] = [
-    Resource::known(RBAC, "v1", "rolebindings", "RoleBinding", true),
-    Resource::known(RBAC, "v1", "clusterrolebindings", "ClusterRoleBinding", false),
-    Resource::known(RBAC, "v1", "roles", "Role", true),
-    Resource::known(RBAC, "v1", "clusterroles", "ClusterRole", false),
-    Resource::known("", "v1", "resourcequotas", "ResourceQuota", true),
-    Resource::known("", "v1", "limitranges", "LimitRange", true),
-    Resource::known("", "v1", "secrets", "Secret", true),
-    Resource::known("", "v1", "serviceaccounts", "ServiceAccount", true),
-    Resource::known("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy", true),
-];
 /// The interval at which a listed object is checked again. That needs no request.
 pub(super) const RECHECK: Duration = Duration::from_secs(30);
 
@@ -53,22 +44,35 @@ struct Strays {
     objects: Arc<Cache>,
 }
 
-/// Starts the controllers. The keeper must have the inventories of all parents.
-pub(crate) fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
-    let is_watched = |resource: &&Resource| is_parent(&identity(resource, &Value::Null).object());
-    let parents = shared.trust.resources().filter(is_watched).cloned();
-    for resource in KINDS.into_iter().chain([GLOBAL_TENANT_RESOURCES]).chain(parents) {
-        let label_selector = format!("{MANAGED_BY}={}", Family::ResourcePermit.label());
-        let selection = Selection { label_selector, metadata_only: true, ..Selection::default() };
-        let objects = Cache::open(isolated(&shared.client).api(&resource), selection);
-        controller::start(
-            tasks,
-            Arc::new(Strays { shared: shared.clone(), objects }),
-            &Queue::default(),
-            1,
-            &shared.metrics,
-        );
+/// Runs a controller for each kind that permits may have written. The keeper must have the inventories of all parents.
+pub(crate) async fn run(shared: Arc<Shared>) {
+    let (sender, mut changes) = tokio::sync::watch::channel(());
+    for templates in [&shared.permit_templates, &shared.global_permit_templates] {
+        let sender = sender.clone();
+        templates.subscribe(move |_| sender.send_replace(()));
     }
+    let is_watched = |resource: &&Resource| is_parent(&identity(resource, &Value::Null).object());
+    let mut resources = Vec::from_iter(USUAL.into_iter().chain(shared.trust.resources().filter(is_watched).cloned()));
+    let (mut kinds, mut tasks) = (GrantedKinds::new(&resources), JoinSet::new());
+    loop {
+        resources.drain(..).for_each(|resource| start(&mut tasks, &shared, &resource));
+        match kinds.discover(&shared).await {
+            Ok(found) if found.is_empty() => _ = changes.changed().await,
+            Ok(found) => resources = found,
+            Err(error) => {
+                tracing::warn!(%error, "failed to discover the kinds that permits write; retrying");
+                _ = tokio::time::timeout(ADOPTION_POLL, changes.changed()).await;
+            }
+        }
+    }
+}
+
+fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, resource: &Resource) {
+    let label_selector = format!("{MANAGED_BY}={}", Family::ResourcePermit.label());
+    let selection = Selection { label_selector, metadata_only: true, ..Selection::default() };
+    let objects = Cache::open(isolated(&shared.client).api(resource), selection);
+    let strays = Arc::new(Strays { shared: shared.clone(), objects });
+    controller::start(tasks, strays, &Queue::default(), 1, &shared.metrics);
 }
 
 impl Controller for Strays {
@@ -120,10 +124,8 @@ impl Strays {
             service_account: None,
             prune_without_policy: true,
         };
-        // Only a parent has a record of its policy. Of the other kinds, only a role or a binding can be deleted without losing
-        // a value or lifting a limit.
-        let is_removed =
-            identity.kind.group == RBAC || is_parent(&identity.object()) && live.label(ENDS_WITH_PERMIT).is_some();
+        let guard = shared.keeper.guard(&Value::Null);
+        let is_removed = is_disposable(&guard.rules, &identity.object(), live);
         let created = live.label(CREATED_BY) == Some(Family::ResourcePermit.label());
         let deletion = if created && !is_removed { Deletion::Orphan } else { Deletion::Remove };
         let state = State {
@@ -134,7 +136,6 @@ impl Strays {
         };
         let inventory = vec![Item { identity, state, ..Item::default() }];
         let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
-        let guard = shared.keeper.guard(&Value::Null);
         let surroundings = Neighbourhood::new(shared, live, parent, None, &Principal::Manager);
         let slice = Slice::releasing(&guard, &surroundings, &shared.client);
         let released = shared.keeper.reconcile_slice(&shared.client, run, &NoJournal, &slice).await;
@@ -161,6 +162,14 @@ impl Strays {
         }
         Ok(outcome.retry_after)
     }
+}
+
+/// Returns whether an object that a permit has created may be deleted without it. The permit may have had time left, so values
+/// and data stay. So does an object that an operator has derived, with the labels of its owner. An object of an earlier release
+/// has no record of its policy, so it is deleted only if it is a role or a binding.
+fn is_disposable(rules: &Rules, key: &ObjectKey, live: &Value) -> bool {
+    let is_temporary = live.label(ENDS_WITH_PERMIT).is_some() && live.at(&["metadata", "ownerReferences"]).is_none();
+    key.group == RBAC || is_temporary && !holds_values(key) && Content::of(rules, key, live) != Content::Data
 }
 
 /// Returns the identity of an object of which only the metadata is known.

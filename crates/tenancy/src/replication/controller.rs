@@ -5,7 +5,7 @@ use super::inventory::{Inventory, Limits, key};
 use super::pass::{Inputs, Pass, Stop, Totals};
 use super::record::{PARENTS_AT_ONCE, Store, is_current, read_inventory, set_finalizer, write_status};
 use super::surroundings::Neighbourhood;
-use super::{Replication, Scope, dependencies, held};
+use super::{Replication, Scope, dependencies, held, recovery, targets};
 use crate::api::replication::Stored;
 use crate::api::resources::{Metadata, condition};
 use crate::api::subject::split_account;
@@ -191,6 +191,9 @@ impl Replications {
         if !stored.is_observed() && stored.spec.has_orphans() && Box::pin(self.record_orphans(job)).await? {
             return Ok(Some(Duration::ZERO));
         }
+        if recovery::is_needed(handle.seen(), stored) && Box::pin(self.recover(job)).await? {
+            return Ok(Some(Duration::ZERO));
+        }
         if is_deleted(handle.seen()) {
             return self.clean_up(job).await;
         }
@@ -261,6 +264,30 @@ impl Replications {
         }
         self.retain(object, stored, store.inventory.into_inner());
         Ok(is_changed)
+    }
+
+    /// Records the targets of a restored parent that runs no pass. Returns whether the inventory has changed.
+    async fn recover(&self, job: &Job<'_>) -> Result<bool, Error> {
+        let (Job { shared, handle, stored, .. }, object) = (job, job.handle.seen());
+        let Ok(declared) = Replication::compile(stored) else { return Ok(false) };
+        let account = shared.defaults().resolve(declared.account.as_ref(), object.namespace());
+        let targets = match targets::collect_stored(shared, object, declared, None).await {
+            Ok(collected) => collected.desired,
+            Err(why) => {
+                shared.warn(object, "InventoryMissing", &format!("failed to find the restored objects: {why}"));
+                return Ok(false);
+            }
+        };
+        let inventory = self.inventory(job, true).await?;
+        let missing = recovery::missing_items(&inventory, targets);
+        let store = Store::new(handle, stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
+        if !missing.is_empty() {
+            let (journal, principal) = (store.journal(&[]), principal_of(object, account, &shared.tenancy));
+            journal.replace(&missing, &journal.holds);
+            store.save(map! { "serviceAccount" => account_value(shared, &principal) }).await?;
+        }
+        self.retain(object, stored, store.inventory.into_inner());
+        Ok(!missing.is_empty())
     }
 
     /// Reconciles the objects of a parent, and writes its status. Returns when to retry before the next resync.

@@ -8,6 +8,7 @@ mod held;
 pub(crate) mod inventory;
 mod pass;
 pub(crate) mod record;
+mod recovery;
 pub(crate) mod successors;
 pub(crate) mod surroundings;
 pub mod targets;

@@ -8,8 +8,6 @@ use crate::api::metadata::Uid;
 use crate::api::replication::{Block, Stored};
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
 use crate::index::{TENANT_LABEL, resource_version};
-use crate::resources::principal::{client_of, principal_of};
-use crate::resources::render::Moment;
 use crate::shared::Shared;
 use client::{Error, ListParams};
 use keeper::internal::removal::{Facts, Heir};
@@ -157,18 +155,15 @@ impl<'a> Declarations<'a> {
 
     /// Renders a replication for one namespace, or for all if that is empty.
     async fn render(&self, object: &Value, stored: &Stored, namespace: &str) -> Rendering {
-        let shared = self.shared;
-        let mut declared = Replication::compile(stored).ok()?;
+        let declared = Replication::compile(stored).ok()?;
         let namespace = if declared.scope == Scope::Namespace { namespace } else { "" };
         let key = (stored.metadata.uid.clone(), namespace.to_owned(), self.versions(object, namespace));
         if let Some(known) = self.renderings.lock().get(&key).cloned() {
             return known;
         }
-        declared.account = shared.defaults().resolve(declared.account.as_ref(), object.namespace());
-        let client = client_of(&principal_of(object, declared.account.clone(), &shared.tenancy), &shared.client);
-        let (only, moment) = (BTreeSet::from([namespace.to_owned()]), Moment::at(shared.now()));
+        let only = BTreeSet::from([namespace.to_owned()]);
         let only = (!namespace.is_empty()).then_some(&only);
-        let collected = targets::collect(&declared, object, &shared.tenancy, client, &shared.clock, moment, only).await;
+        let collected = targets::collect_stored(self.shared, object, declared, only).await;
         let rendering: Rendering = collected.ok().map(|all| Arc::new(deletions(&all.desired)));
         self.renderings.lock().insert(key, rendering.clone());
         rendering

@@ -8,6 +8,7 @@ use crate::api::replication::Spec;
 use crate::index::{TENANT_LABEL, Tenancy, is_terminating};
 use crate::resources::block::{Block, Generator, Reference};
 use crate::resources::load::{Loader, redactor_of};
+use crate::resources::principal::{client_of, principal_of};
 use crate::resources::render::{self, Moment, Names, Rendered, sanitise};
 use crate::resources::{boundary, inventory};
 use crate::shared::Shared;
@@ -91,6 +92,18 @@ pub async fn collect(
     let selected = if parent.namespace.is_empty() { tenancy.select(&parent.tenants) } else { Vec::new() };
     let tenants = selected.iter().map(|tenant| tenant.name().to_owned()).collect();
     collector.failures.first().map_or(Ok(Collected { desired: collector.desired, tenants }), Err)
+}
+
+/// Renders a stored replication with its own permissions, without applying anything.
+pub(super) async fn collect_stored(
+    shared: &Shared,
+    object: &Value,
+    mut declared: Replication,
+    only: Option<&BTreeSet<String>>,
+) -> Result<Collected, String> {
+    declared.account = shared.defaults().resolve(declared.account.as_ref(), object.namespace());
+    let client = client_of(&principal_of(object, declared.account.clone(), &shared.tenancy), &shared.client);
+    collect(&declared, object, &shared.tenancy, client, &shared.clock, Moment::at(shared.now()), only).await
 }
 
 fn check_size(targets: usize, bytes: usize) -> Result<(), String> {

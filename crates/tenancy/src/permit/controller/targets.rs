@@ -176,7 +176,7 @@ pub(super) fn desired(
             if let Some(end) = end {
                 object.set_at(&["metadata", "annotations", ACTIVE_UNTIL], rfc3339(end).into());
             }
-            if policy.deletion == Deletion::Remove && keeper::internal::prune::is_parent(&id.object()) {
+            if policy.deletion == Deletion::Remove {
                 object.set_at(&["metadata", "labels", ENDS_WITH_PERMIT], "true".into());
             }
             all.push(Desired { object, tenant: "".into(), origin: "".into(), policy, condition, rendered_from: None });
