@@ -1,6 +1,7 @@
 //! The parts that replications, permits and permit templates have in common.
 
-use runtime::internal::typed::Raw;
+use object::Value;
+use runtime::internal::typed::{self, Raw};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -16,6 +17,14 @@ pub struct Metadata {
     pub creation_timestamp: String,
     pub labels: BTreeMap<String, String>,
     pub annotations: BTreeMap<String, String>,
+    pub finalizers: Vec<String>,
+}
+
+impl Metadata {
+    /// Parses the metadata of an object that the API server has validated.
+    pub fn of(object: &Value) -> Self {
+        object.get("metadata").and_then(|metadata| typed::read(metadata).ok()).unwrap_or_default()
+    }
 }
 
 /// A reference to a ServiceAccount. Either part can be empty.

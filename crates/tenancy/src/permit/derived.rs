@@ -5,6 +5,7 @@
 
 use super::strays::{RECHECK, identity};
 use crate::api::labels::ENDS_WITH_PERMIT;
+use crate::api::resources::Metadata;
 use crate::api::subject::RBAC;
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
@@ -71,8 +72,9 @@ impl Controller for DerivedBindings {
         let Verdict::Delete(clearance) = removal::decide(&facts, &Guard::default()) else {
             return Ok(Some(resync_after(RECHECK)));
         };
-        let params = DeleteParams { resource_version: live.meta_str("resourceVersion").into(), ..Default::default() };
-        let deleted = removal::delete(&shared.client, &id, live.meta_str("uid"), clearance, params).await;
+        let Metadata { uid, resource_version, .. } = Metadata::of(&live);
+        let params = DeleteParams { resource_version, ..DeleteParams::default() };
+        let deleted = removal::delete(&shared.client, &id, &uid, clearance, params).await;
         ignore_gone(deleted.map(drop).map_err(Error::from))?;
         shared.warn(&live, "PermitMissing", "the access has ended, because the parent that a permit created is gone");
         Ok(None)

@@ -1,11 +1,12 @@
 //! Finds the kinds of the objects that permits may have written, because a restore drops their inventories.
 
+use crate::api::permit::Template;
 use crate::api::subject::RBAC;
 use crate::api::{GLOBAL_TENANT_RESOURCES, discovery};
 use crate::shared::Shared;
 use client::{Error, Resource};
-use kinds::read::Read;
-use object::json;
+use keeper::Identity;
+use runtime::internal::typed;
 use std::collections::BTreeSet;
 
 /// The kinds that count even if no template names them any longer.
@@ -33,11 +34,14 @@ impl GrantedKinds {
 
     /// Returns the resources that a template names, and that no earlier call has returned.
     pub async fn discover(&mut self, shared: &Shared) -> Result<Vec<Resource>, Error> {
-        let mut new = BTreeSet::new();
+        let mut new = BTreeSet::<String>::new();
         for template in shared.permit_templates.list().iter().chain(&shared.global_permit_templates.list()) {
-            let text = json::to_string(template.sub("spec").sub("resources"));
-            new.extend(kinds_in(&text).filter(|kind| !self.0.contains(*kind)).map(str::to_owned));
+            for block in typed::read::<Template>(template).unwrap_or_default().spec.resources {
+                new.extend(block.targets.iter().filter_map(|target| Some(Identity::of(target)?.kind.kind.into())));
+                new.extend(kinds_in(&block.template).map(str::to_owned));
+            }
         }
+        new.retain(|kind| !self.0.contains(kind));
         if new.is_empty() {
             return Ok(Vec::new());
         }
@@ -48,10 +52,10 @@ impl GrantedKinds {
     }
 }
 
-/// Returns each word that follows the word `kind`, in JSON or in the text of a template.
+/// Returns each word that follows the word `kind`, in the text of a template.
 fn kinds_in(text: &str) -> impl Iterator<Item = &str> {
     text.split("kind").skip(1).filter_map(|rest| {
-        let value = rest.trim_start_matches(['\\', '"', '\'', ':', ' ']);
+        let value = rest.trim_start_matches(['"', '\'', ':', ' ']);
         let word = value.split(|it: char| !it.is_ascii_alphanumeric()).next()?;
         word.starts_with(|it: char| it.is_ascii_uppercase()).then_some(word)
     })
@@ -62,8 +66,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kinds_are_found_in_targets_and_in_the_text_of_templates() {
-        let text = r#"[{"targets":[{"kind":"Tenant"}]},{"template":"kind: TenantOwner\nnote: be kind\n---\n{\"kind\": \"Pod\"}"}]"#;
-        assert_eq!(Vec::from_iter(kinds_in(text)), ["Tenant", "TenantOwner", "Pod"]);
+    fn kinds_are_found_in_yaml_and_in_json() {
+        let text = "kind: TenantOwner\nnote: be kind\n---\n{\"kind\": \"Pod\"}";
+        assert_eq!(Vec::from_iter(kinds_in(text)), ["TenantOwner", "Pod"]);
     }
 }

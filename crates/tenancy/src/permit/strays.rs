@@ -8,6 +8,7 @@ use super::granted_kinds::{GrantedKinds, USUAL};
 use crate::api::PERMITS;
 use crate::api::labels::ENDS_WITH_PERMIT;
 use crate::api::metadata::field_managers;
+use crate::api::objects::OwnerReference;
 use crate::api::permit::Permit;
 use crate::api::subject::RBAC;
 use crate::replication::surroundings::Neighbourhood;
@@ -168,7 +169,7 @@ impl Strays {
 /// and data stay. So does an object that an operator has derived, with the labels of its owner. An object of an earlier release
 /// has no record of its policy, so it is deleted only if it is a role or a binding.
 fn is_disposable(rules: &Rules, key: &ObjectKey, live: &Value) -> bool {
-    let is_temporary = live.label(ENDS_WITH_PERMIT).is_some() && live.at(&["metadata", "ownerReferences"]).is_none();
+    let is_temporary = live.label(ENDS_WITH_PERMIT).is_some() && OwnerReference::of(live).next().is_none();
     key.group == RBAC || is_temporary && !holds_values(key) && Content::of(rules, key, live) != Content::Data
 }
 

@@ -4,6 +4,7 @@ use super::allocation::Outcome;
 use super::spec::{RELEASE, WAITING_UID, is_released};
 use crate::api::POOLS;
 use crate::api::amounts::{Amounts, get};
+use crate::api::metadata::Uid;
 use crate::api::pool::{ClaimSpec, ClaimStatus, PoolRef};
 use crate::quota::extend_status;
 use crate::shared::Shared;
@@ -75,7 +76,7 @@ fn metadata_patch(claim: &Value, report: &Report<'_>, has_grant: bool) -> Option
         annotations.insert(RELEASE, Value::Null);
     }
     if let Report::Assigned { outcome: Some(outcome), .. } = report {
-        let waiting_uid = (**outcome != Outcome::Granted && !has_grant).then(|| claim.meta_str("uid"));
+        let waiting_uid = (**outcome != Outcome::Granted && !has_grant).then(|| claim.uid());
         if claim.annotation(WAITING_UID) != waiting_uid {
             annotations.insert(WAITING_UID, waiting_uid.map_or(Value::Null, Value::from));
         }

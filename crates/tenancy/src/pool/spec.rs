@@ -1,8 +1,10 @@
 //! The specs of pools and claims, and their validation.
 
 use crate::api::amounts::{Amounts, Entries, quantity};
+use crate::api::metadata::Uid;
 use crate::api::pool::{ClaimSpec, PoolSpec};
 use crate::api::quota::QuotaSpec;
+use crate::api::resources::Metadata;
 use crate::index::is_terminating;
 use crate::quota::Budget;
 use crate::quota::native::check_quota;
@@ -153,14 +155,15 @@ pub fn is_released(claim: &Value) -> bool {
 }
 
 fn was_waiting(claim: &Value) -> bool {
-    claim.annotation(WAITING_UID).is_some_and(|uid| uid != claim.meta_str("uid"))
+    claim.annotation(WAITING_UID).is_some_and(|uid| uid != claim.uid())
 }
 
 /// Returns how long a restored claim still stays out of the queue. It would otherwise take the capacity of one that was granted
 /// and is restored after it.
 pub fn deferral(claim: &Value, now: Timestamp) -> Option<Duration> {
-    let age = now.duration_since(claim.meta_str("creationTimestamp").parse().ok()?);
-    (was_waiting(claim) && age.abs() < RESTORE).then(|| (RESTORE - age).unsigned_abs())
+    let created = was_waiting(claim).then(|| Metadata::of(claim).creation_timestamp)?;
+    let age = now.duration_since(created.parse().ok()?);
+    (age.abs() < RESTORE).then(|| (RESTORE - age).unsigned_abs())
 }
 
 /// Returns the name of the ResourceQuotas of a pool.

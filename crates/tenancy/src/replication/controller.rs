@@ -1,6 +1,7 @@
 //! The controller of TenantResource and GlobalTenantResource.
 
 use super::departures::{has_departed, has_moved, standing};
+use super::failures::Unrenderable;
 use super::inventory::{Inventory, Limits, key};
 use super::pass::{Inputs, Pass, Stop, Totals};
 use super::record::{PARENTS_AT_ONCE, Store, is_current, read_inventory, set_finalizer, write_status};
@@ -273,7 +274,7 @@ impl Replications {
         let account = shared.defaults().resolve(declared.account.as_ref(), object.namespace());
         let targets = match targets::collect_stored(shared, object, declared, None).await {
             Ok(collected) => collected.desired,
-            Err(why) => {
+            Err(Unrenderable(why)) => {
                 shared.warn(object, "InventoryMissing", &format!("failed to find the restored objects: {why}"));
                 return Ok(false);
             }

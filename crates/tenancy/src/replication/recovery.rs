@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 pub fn is_needed(object: &Value, stored: &Stored) -> bool {
     (stored.spec.cordoned || is_deleted(object))
         && stored.status.observed_generation == 0
-        && object.meta_list("finalizers").contains(&FINALIZER)
+        && stored.metadata.finalizers.iter().any(|it| it == FINALIZER)
 }
 
 /// Returns an item for each target that an inventory lacks. It is recorded as before a first write, so only the object itself

@@ -100,10 +100,10 @@ pub(super) async fn collect_stored(
     object: &Value,
     mut declared: Replication,
     only: Option<&BTreeSet<String>>,
-) -> Result<Collected, String> {
+) -> Result<Collected, Unrenderable> {
     declared.account = shared.defaults().resolve(declared.account.as_ref(), object.namespace());
     let client = client_of(&principal_of(object, declared.account.clone(), &shared.tenancy), &shared.client);
-    collect(&declared, object, &shared.tenancy, client, &shared.clock, Moment::at(shared.now()), only).await
+    Ok(collect(&declared, object, &shared.tenancy, client, &shared.clock, Moment::at(shared.now()), only).await?)
 }
 
 fn check_size(targets: usize, bytes: usize) -> Result<(), String> {
