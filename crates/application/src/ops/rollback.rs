@@ -165,11 +165,13 @@ pub(crate) fn holding_patch(application: &Value, record: &Record, is_automatic: 
 }
 
 /// Returns the managers of the spec among `managedFields`. The one that wrote last comes last.
-pub(crate) fn spec_managers(managed_fields: &Value) -> Vec<&str> {
+pub(crate) fn spec_managers<'a>(managed_fields: &'a Value) -> Vec<&'a str> {
     let entries = list(managed_fields, &[]).iter();
     let mut entries = Vec::from_iter(entries.filter(|entry| entry.at(&["fieldsV1", "f:spec"]).is_some()));
-    entries.sort_by_key(|entry| entry.str_at(&["time"]));
-    entries.into_iter().filter_map(|entry| entry.str_at(&["manager"])).collect()
+    let manager = |entry: &'a Value| entry.str_at(&["manager"]);
+    // Times have whole seconds, and a GitOps tool undoes a rollback within one.
+    entries.sort_by_key(|entry| (entry.str_at(&["time"]), manager(entry) != Some(FIELD_MANAGER)));
+    entries.into_iter().filter_map(manager).collect()
 }
 
 /// Returns a warning if a client that is not run by hand manages the spec, because it would undo a rollback.
