@@ -3,63 +3,160 @@
 use crate::field;
 use crate::finding::Finding;
 use crate::input::Manifest;
-use crate::input::origin::scalar_text;
+use crate::input::origin::{Origin, scalar_text};
 use crate::repository::data;
 use crate::repository::fields::entries;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use object::yaml;
-use std::cmp::Reverse;
 use std::collections::HashSet;
+use std::sync::OnceLock;
 
 pub(crate) const MASK: &str = "(masked)";
 /// A shorter value of a Secret, such as a port or `true`, would mask unrelated fields.
 const MIN_VALUE_LENGTH: usize = 6;
+/// The longest key that a Secret can have.
+const MAX_KEY_LENGTH: usize = 253;
 /// Shorter words are left in a quotation.
 const MIN_WORD_LENGTH: usize = 3;
 /// The keys with the values of a Secret, of a generator, and of a JSON patch.
 const SECTIONS: [&str; 4] = ["data", "stringData", "literals", "value"];
 
 /// The plain values of a repository's Secrets. Variables and Helm values can copy them to other objects.
-pub(crate) struct Secrets(HashSet<String>);
+pub(crate) struct Secrets {
+    values: HashSet<String>,
+    /// The keys that may be misplaced values.
+    keys: HashSet<String>,
+    /// The runs of all values.
+    runs: OnceLock<HashSet<Run>>,
+}
+
+/// Consecutive bytes of one line. Two texts overlap if they have a run in common.
+type Run = [u8; MIN_VALUE_LENGTH];
 
 impl Secrets {
     pub fn of<'a>(manifests: impl Iterator<Item = &'a Manifest>) -> Self {
         let mut values = HashSet::new();
-        for Manifest { value: secret, .. } in manifests.filter(|manifest| manifest.kind() == "Secret") {
+        let mut keys = HashSet::new();
+        for Manifest { value: secret, origin, .. } in manifests.filter(|manifest| manifest.kind() == "Secret") {
+            // kustomize turns any line of an env file into a key. It has no value, or only the padding of base64.
+            let is_generated = matches!(origin, Origin::Kustomize { base, .. } if base.is_null());
+            for (key, text) in data(secret) {
+                let is_blank = text.is_some_and(|text| text.trim_matches(['=', '"', '\'']).is_empty());
+                keys.extend((!is_valid_key(key) || is_generated && is_blank).then(|| key.to_owned()));
+            }
             // A value of the wrong type or encoding is secret too.
             let written = entries(secret, &["data"]).chain(entries(secret, &["stringData"]));
             values.extend(written.filter_map(|(_, value)| scalar_text(value)));
             for text in data(secret).filter_map(|(_, text)| text) {
                 let nested = yaml::parse(text.as_bytes()).unwrap_or_default();
                 values.extend(field::leaves("", &nested).into_iter().filter_map(|(_, leaf)| scalar_text(leaf)));
-                values.insert(text.replace('\n', ""));
+                values.insert(text.lines().map(str::trim).collect());
                 // A parser quotes the value `*name` as an unknown anchor.
                 values.extend(text.lines().map(|line| line.trim().trim_start_matches('*').to_owned()));
             }
         }
+        keys.remove("");
+        values.extend(keys.iter().cloned());
         values.retain(|value| value.len() >= MIN_VALUE_LENGTH && !crate::unknown::is_placeholder(value));
         let encoded = Vec::from_iter(values.iter().map(|value| STANDARD.encode(value)));
-        let escaped = Vec::from_iter(values.iter().map(|value| value.replace('\\', "\\\\").replace('"', "\\\"")));
+        let escaped = Vec::from_iter(values.iter().map(|value| escape(value)));
         values.extend(encoded.into_iter().chain(escaped));
-        Secrets(values)
+        Secrets { values, keys, runs: OnceLock::new() }
     }
 
     /// Masks the values in findings.
     pub fn redact(&self, findings: &mut [Finding]) {
-        for text in findings.iter_mut().flat_map(|finding| [&mut finding.message, &mut finding.excerpt]) {
-            let mut found = Vec::from_iter(self.0.iter().filter(|secret| text.contains(secret.as_str())));
-            found.sort_by_key(|secret| Reverse((secret.len(), *secret)));
-            for secret in found {
-                *text = text.replace(secret.as_str(), MASK);
+        for finding in findings {
+            if finding.kind == "Secret" {
+                finding.field = self.mask_keys(&finding.field);
+                finding.message = self.mask_keys(&finding.message);
             }
+            // Outside its quotations, a message has ordinary words that a Secret can contain too.
+            finding.message = self.mask(&finding.message, &quoted_bytes(&finding.message));
+            finding.excerpt = self.mask(&finding.excerpt, &vec![true; finding.excerpt.len()]);
         }
     }
 
-    /// Returns whether a text contains a Secret or one of the values, or is a part of a value.
-    pub fn are_revealed_by(&self, text: &str) -> bool {
-        declares_secret(text) || self.0.iter().any(|secret| overlaps(secret, text))
+    /// Masks the keys that may be values, in the path of a Secret's field or in a message about it.
+    pub fn mask_keys(&self, text: &str) -> String {
+        self.keys.iter().fold(text.to_owned(), |text, key| {
+            let text = text.replace(&format!("[{key}]"), &format!("[{MASK}]"));
+            let text = text.replace(&format!("\"{}\"", escape(key)), &format!("\"{MASK}\""));
+            match text.strip_suffix(key.as_str()) {
+                Some(section @ ("data." | "stringData.")) => format!("{section}{MASK}"),
+                _ => text,
+            }
+        })
     }
+
+    /// Returns whether a text contains a Secret, or overlaps one of the values.
+    pub fn are_revealed_by(&self, text: &str) -> bool {
+        declares_secret(text) || runs(text).any(|run| self.has_run(run))
+    }
+
+    fn has_run(&self, run: &[u8]) -> bool {
+        let all = || self.values.iter().flat_map(|value| runs(value)).filter_map(|run| Run::try_from(run).ok());
+        self.runs.get_or_init(|| all().collect()).contains(run)
+    }
+
+    /// Masks whole values anywhere in a text, and their runs in the bytes that are quoted.
+    fn mask(&self, text: &str, is_quoted: &[bool]) -> String {
+        let mut is_secret = vec![false; text.len()];
+        for (start, value) in self.values.iter().flat_map(|value| text.match_indices(value.as_str())) {
+            is_secret[start..start + value.len()].fill(true);
+        }
+        for (start, run) in text.as_bytes().windows(MIN_VALUE_LENGTH).enumerate() {
+            if !is_quoted[start..start + run.len()].contains(&false) && self.has_run(run) {
+                is_secret[start..start + run.len()].fill(true);
+            }
+        }
+        let mut masked = String::new();
+        for (at, character) in text.char_indices() {
+            match is_secret[at] {
+                true if masked.ends_with(MASK) => {}
+                true => masked += MASK,
+                false => masked.push(character),
+            }
+        }
+        masked
+    }
+}
+
+/// Returns the runs of a text. Indentation is left out, because unrelated texts have it in common.
+fn runs(text: &str) -> impl Iterator<Item = &[u8]> {
+    text.lines().flat_map(|line| line.trim().as_bytes().windows(MIN_VALUE_LENGTH))
+}
+
+/// Returns for each byte of a message whether it is between double quotation marks.
+fn quoted_bytes(message: &str) -> Vec<bool> {
+    let mut is_open = false;
+    let mut is_escaped = false;
+    let is_quoted = |byte: u8| {
+        let is_mark = byte == b'"' && !is_escaped;
+        is_escaped = byte == b'\\' && !is_escaped;
+        is_open ^= is_mark;
+        is_open && !is_mark
+    };
+    message.bytes().map(is_quoted).collect()
+}
+
+/// Returns a text as the server quotes it.
+fn escape(text: &str) -> String {
+    text.replace('\\', "\\\\").replace('"', "\\\"").replace('\t', "\\t")
+}
+
+fn is_valid_key(key: &str) -> bool {
+    key.len() <= MAX_KEY_LENGTH && key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
+}
+
+/// Returns the values in the env file of a generator as a document for [`mask_input`]. A malformed line is a value.
+pub(crate) fn env_document(file: &str) -> String {
+    let values = file.lines().map(|line| match line.split_once('=') {
+        Some((key, value)) if is_valid_key(key) && !value.trim_matches('=').is_empty() => value,
+        _ => line,
+    });
+    values.fold("kind: Secret\ndata:".to_owned(), |document, value| document + "\n  key: " + value)
 }
 
 /// Returns whether YAML, which may be malformed or a template, has a Secret, a patch of one, or a generator of one.
@@ -87,8 +184,7 @@ pub(crate) fn mask_quotations(error: &str, is_secret: impl Fn(&str) -> bool) -> 
 }
 
 fn overlaps(secret: &str, text: &str) -> bool {
-    let is_part = |part: &str, whole: &str| part.len() >= MIN_VALUE_LENGTH && whole.contains(part);
-    secret == text || is_part(secret, text) || is_part(text, secret)
+    secret == text || runs(text).any(|run| runs(secret).any(|other| other == run))
 }
 
 fn is_separator(character: char) -> bool {
@@ -125,6 +221,38 @@ fn after_section_key(line: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Severity;
+
+    fn secrets(data: &str) -> Secrets {
+        let text = format!("{{apiVersion: v1, kind: Secret, metadata: {{name: s}}, stringData: {{{data}}}}}");
+        Secrets::of(crate::input::file::output("s.yaml", text.as_bytes()).unwrap().iter())
+    }
+
+    #[test]
+    fn a_text_that_overlaps_a_value_reveals_it() {
+        for (data, text, expected) in [
+            ("url: 'pg://a:hunter2xyz@db'", "pw: hunter2xyz\n", true),
+            (r#"env: "PW=p@s:w!\nX=1""#, "pg://a:p@s:w!@db", true),
+            (r#"file: "a:\n        b: c""#, "d:\n        b: e", false),
+            ("url: 'pg://a:hunter2xyz@db'", "a hunt", false),
+        ] {
+            assert_eq!(secrets(data).are_revealed_by(text), expected, "{data} {text}");
+        }
+    }
+
+    #[test]
+    fn findings_mask_quoted_overlaps_and_invalid_keys() {
+        let finding = |message| Finding::in_file(Severity::Error, "s.yaml", 1, message);
+        let about_key = finding(r#"data[B: é]: Invalid value: "B: é""#);
+        let mut findings = [
+            finding(r#"Invalid value: "é:hunter2xyz@db""#),
+            Finding { kind: "Secret".to_owned(), field: "data[B: é]".to_owned(), ..about_key },
+        ];
+        secrets("env: PW=hunter2xyz, note: Invalidated, 'B: é': ''").redact(&mut findings);
+        assert_eq!(findings[0].message, r#"Invalid value: "é:(masked)@db""#);
+        assert_eq!(findings[1].message, r#"data[(masked)]: Invalid value: "(masked)""#);
+        assert_eq!(findings[1].field, "data[(masked)]");
+    }
 
     #[test]
     fn an_error_quotes_everything_but_the_values_of_secrets() {

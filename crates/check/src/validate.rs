@@ -99,11 +99,17 @@ impl<'a> Check<'a> {
     /// Validates the objects that exist on one Kubernetes version.
     pub fn run<E: Send>(&self, version: Version, runner: &Runner<E>) -> Result<Report, E> {
         let Check { current: Subject { input, deployers }, settings, .. } = *self;
-        let entries = inventory::entries(input, version);
-        let old_entries = self.previous.map(|previous| inventory::entries(previous.input, version)).unwrap_or_default();
+        let mut entries = inventory::entries(input, version);
+        let mut old_entries =
+            self.previous.map(|previous| inventory::entries(previous.input, version)).unwrap_or_default();
+        let old_deployers = self.previous.map_or(&[][..], |previous| previous.deployers);
+        inventory::phase::select(
+            [&mut old_entries, &mut entries],
+            [old_deployers, deployers],
+            &settings.options.namespace,
+        );
         let new = Revision { entries: &entries, deployers };
-        let old =
-            Revision { entries: &old_entries, deployers: self.previous.map_or(&[], |previous| previous.deployers) };
+        let old = Revision { entries: &old_entries, deployers: old_deployers };
         let pairing = Pairing::new(old, new, &settings.options.namespace);
         let mut responses = self.send(&entries, &old_entries, &pairing.previous, runner)?;
 

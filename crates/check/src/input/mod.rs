@@ -11,6 +11,7 @@ pub use glob::Pattern;
 
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::inventory::Deployer;
+use crate::inventory::phase::Phase;
 use crate::parallel;
 use crate::unknown::Unknowns;
 use object::Value;
@@ -43,6 +44,8 @@ pub struct Manifest {
     pub(crate) deployers: Vec<Arc<Deployer>>,
     /// The Kubernetes versions for which a chart renders it; empty if it does not depend on the version.
     pub(crate) versions: Vec<Version>,
+    /// The only phase in which its HelmRelease renders it. The phases are distinguished only for a review.
+    pub(crate) phase: Option<Phase>,
     /// Warnings about duplicate keys, each starting with its line.
     pub(crate) duplicates: Vec<String>,
     /// Whether it belongs to a Helm release that the repository declares.
@@ -133,6 +136,7 @@ impl Manifest {
             unknowns,
             deployers,
             versions,
+            phase: None,
             duplicates,
             is_of_release: false,
             is_chart_crd: false,

@@ -214,10 +214,35 @@ impl Deployer {
         if is_hook(new) && !is_hook(old) {
             return Some("it becomes a hook, so it is deleted and created again");
         }
+        if is_hook(new) && self.repeats_hook(new) && !self.repeats_hook(old) {
+            return Some("it becomes a hook that each update deletes and creates again");
+        }
         let is_replaced = self.request_for(new) == Request { method: Method::Create, update: Update::Force };
         let is_synced = old != new || !self.has_sync_option("ApplyOutOfSyncOnly=true");
         (is_replaced && is_synced)
             .then_some("Replace=true with Force=true deletes it and creates it again in each sync")
+    }
+
+    /// Returns whether an update runs a hook, with a policy that deletes the hook's object.
+    fn repeats_hook(&self, hook: &Value) -> bool {
+        let values = |key: &str| -> Vec<String> {
+            let values = hook.annotation(key).unwrap_or_default().split(',').map(str::trim);
+            values.filter(|value| !value.is_empty()).map(str::to_lowercase).collect()
+        };
+        let has_any = |values: &[String], wanted: &[&str]| values.iter().any(|value| wanted.contains(&value.as_str()));
+        let helm_events = values("helm.sh/hook");
+        let mut policies = values("helm.sh/hook-delete-policy");
+        let mut runs = has_any(&helm_events, &["pre-upgrade", "post-upgrade"]);
+        if self.tool == Tool::Argo {
+            // Argo CD's own events take precedence, and every sync is also an installation.
+            runs = match &values("argocd.argoproj.io/hook")[..] {
+                [] => runs || has_any(&helm_events, &["pre-install", "post-install"]),
+                events => has_any(events, &["presync", "sync", "postsync"]),
+            };
+            policies.extend(values("argocd.argoproj.io/hook-delete-policy"));
+        }
+        let deleting = ["before-hook-creation", "hook-succeeded", "beforehookcreation", "hooksucceeded"];
+        runs && (policies.is_empty() || has_any(&policies, &deleting))
     }
 
     /// Returns whether Flux uninstalls the release of a HelmRelease when that becomes `new`.

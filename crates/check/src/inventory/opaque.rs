@@ -21,6 +21,8 @@ pub(crate) enum Opaque {
     OtherTool,
     /// The objects are known, but these values can change them.
     Values,
+    /// The objects of an installation are known, but those of an upgrade are not.
+    Upgrade,
     /// The objects were built from the checkout, which stands for the source.
     Revision,
 }
@@ -36,7 +38,8 @@ impl Opaque {
             Opaque::Source => "a source that could not be followed",
             Opaque::Generator => "a generator that cannot be evaluated offline",
             Opaque::OtherTool => "the input of another tool",
-            Opaque::Values => "values that are encrypted or not in the repository",
+            Opaque::Values => "values that are secret, encrypted or not in the repository",
+            Opaque::Upgrade => "a Helm release that could not be rendered as an upgrade",
             Opaque::Revision => "the URL or the revision of its source",
         }
     }

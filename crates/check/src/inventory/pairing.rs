@@ -1,6 +1,7 @@
 //! Pairs the entries of two revisions of a repository.
 
 use super::{Deployer, Entry, Site, Tool, identity};
+use crate::repository::fields::given;
 use object::json;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -27,12 +28,14 @@ pub(crate) struct Pairing<'a> {
     pub previous: Vec<Option<usize>>,
     /// The current name of each previous site that has another one now.
     renamed: HashMap<&'a Site, &'a Site>,
+    /// The current site of each previous Application, by its site and name, whose destination has another spelling.
+    respelled: HashMap<(&'a Site, &'a str), &'a Site>,
 }
 
 impl<'a> Pairing<'a> {
     /// Pairs the objects of one identity in one site. Outside of clusters, an object may also have moved.
     pub fn new(old: Revision<'a>, new: Revision<'a>, namespace: &str) -> Self {
-        let mut pairing = Pairing { previous: vec![None; new.entries.len()], renamed: HashMap::new() };
+        let mut pairing = Pairing { previous: vec![None; new.entries.len()], ..Pairing::default() };
         if old.entries.is_empty() {
             return pairing;
         }
@@ -50,6 +53,7 @@ impl<'a> Pairing<'a> {
         let namesakes: Vec<&[usize]> =
             new.entries.iter().map(|entry| by_identity.get(&key(entry)).map_or(&[][..], Vec::as_slice)).collect();
         pairing.renamed = renamed_sites(old, new, &namesakes);
+        pairing.follow_destinations(old, new);
 
         for (position, entry) in new.entries.iter().enumerate() {
             let candidates = namesakes[position].iter().copied();
@@ -77,8 +81,39 @@ impl<'a> Pairing<'a> {
 
     /// Returns the current site of a previous deployer.
     pub fn site(&self, old: &'a Deployer) -> &'a Site {
-        self.renamed.get(&old.site).copied().unwrap_or(&old.site)
+        let lineage = std::iter::successors(Some(old), |deployer| deployer.parent.as_deref());
+        let mut in_site = lineage.take_while(|deployer| deployer.site == old.site);
+        let respelled = in_site.find_map(|deployer| self.respelled.get(&(&deployer.site, deployer.name.as_str())));
+        respelled.or(self.renamed.get(&old.site)).copied().unwrap_or(&old.site)
     }
+
+    /// Finds the Applications whose destination may be the same cluster under another spelling. Only Argo CD knows the
+    /// server of a name. Both are taken for one cluster, because that hides no deletion.
+    fn follow_destinations(&mut self, old: Revision<'a>, new: Revision<'a>) {
+        let mut current: HashMap<_, Vec<&'a Deployer>> = HashMap::new();
+        for after in new.deployers.iter().map(Arc::as_ref).filter(|deployer| is_remote(deployer)) {
+            current.entry((after.parent.as_deref().map(|parent| &parent.site), &after.name)).or_default().push(after);
+        }
+        let server = |deployer: &'a Deployer| {
+            given(&deployer.object, &["spec", "destination", "server"]).map(|url| url.trim_end_matches('/'))
+        };
+        for before in old.deployers.iter().map(Arc::as_ref).filter(|deployer| is_remote(deployer)) {
+            let key = (before.parent.as_deref().map(|parent| self.site(parent)), &before.name);
+            let Some([after]) = current.get(&key).map(Vec::as_slice) else { continue };
+            let may_be_same = match (server(before), server(after)) {
+                (Some(old_url), Some(new_url)) => old_url == new_url,
+                (old_url, new_url) => old_url.or(new_url).is_some(),
+            };
+            if may_be_same {
+                self.respelled.insert((&before.site, before.name.as_str()), &after.site);
+            }
+        }
+    }
+}
+
+/// Returns whether a deployer is an Application whose destination is another cluster than its own.
+fn is_remote(deployer: &Deployer) -> bool {
+    deployer.tool == Tool::Argo && deployer.parent.as_ref().is_some_and(|parent| parent.site != deployer.site)
 }
 
 /// Matches the sites that only one revision has, by the end of their names and then by their common objects. Sites are
@@ -86,10 +121,8 @@ impl<'a> Pairing<'a> {
 fn renamed_sites<'a>(old: Revision<'a>, new: Revision<'a>, namesakes: &[&[usize]]) -> HashMap<&'a Site, &'a Site> {
     let (old_sites, new_sites) = (old.sites(), new.sites());
     // The name of an Application's destination is no path, so another name is another cluster.
-    let is_remote =
-        |it: &&Arc<Deployer>| it.tool == Tool::Argo && it.parent.as_ref().is_some_and(|parent| parent.site != it.site);
     let fixed: HashSet<&Site> =
-        old.deployers.iter().chain(new.deployers).filter(is_remote).map(|it| &it.site).collect();
+        old.deployers.iter().chain(new.deployers).filter(|it| is_remote(it)).map(|it| &it.site).collect();
     let mut overlaps: HashMap<(&Site, &Site), usize> = HashMap::new();
     for (entry, candidates) in new.entries.iter().zip(namesakes) {
         let after = &entry.deployer.site;

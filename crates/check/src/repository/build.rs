@@ -115,7 +115,8 @@ impl Build {
         self.findings.retain(|finding| seen.insert(key(finding)));
         let mut positions = HashMap::new();
         for manifest in std::mem::take(&mut self.manifests) {
-            let key = (manifest.file().to_owned(), manifest.place.start(), object::json::to_string(&manifest.value));
+            let content = object::json::to_string(&manifest.value);
+            let key = (manifest.file().to_owned(), manifest.place.start(), content, manifest.phase);
             let position = *positions.entry(key).or_insert(self.manifests.len());
             match self.manifests.get_mut(position) {
                 Some(first) => {

@@ -25,6 +25,7 @@ mod standalone;
 mod variables;
 mod vela;
 mod wildcard;
+mod work_tree;
 
 pub use helm::RemoteChart;
 pub(crate) use other_tools::is_generator;
@@ -106,6 +107,7 @@ struct Context<'a> {
     names: paths::Names,
     variables: envsubst::Variables,
     cache: cache::Cache,
+    work_trees: work_tree::WorkTrees,
     kustomize: Option<PathBuf>,
     /// The API versions that the files define, and those that they use.
     custom_types: [BTreeSet<String>; 2],
@@ -147,6 +149,7 @@ pub fn read(sources: &Sources) -> Inventory {
         names: paths::Names::new(&sources.paths),
         variables: sources.variables.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect(),
         cache: cache::Cache::new(builds.clone(), sources.timeout),
+        work_trees: work_tree::WorkTrees::new(sources.timeout),
         kustomize: kustomize::program(),
         custom_types: Default::default(),
     };

@@ -60,7 +60,16 @@ impl Plan {
     /// Returns the text of the kustomizations and their files, as one stream of documents.
     pub fn text(&self) -> String {
         let files = self.files.iter().flat_map(std::fs::read_to_string);
-        self.kustomizations.values().map(yaml::to_string_unfolded).chain(files).collect::<Vec<_>>().join("\n---\n")
+        let mut documents: Vec<_> = self.kustomizations.values().map(yaml::to_string_unfolded).chain(files).collect();
+        for (directory, kustomization) in &self.kustomizations {
+            for generator in super::fields::list(kustomization, &["secretGenerator"]) {
+                let names = super::fields::list(generator, &["envs"]).iter().chain(generator.get("env"));
+                let paths = names.filter_map(Value::as_str).map(|name| directory.join(name));
+                let contents = paths.filter(|path| path.is_file()).flat_map(std::fs::read);
+                documents.extend(contents.map(|bytes| crate::secrets::env_document(&String::from_utf8_lossy(&bytes))));
+            }
+        }
+        documents.join("\n---\n")
     }
 }
 

@@ -92,8 +92,9 @@ pub(super) fn compare(old: &Manifest, new: &Manifest, secrets: &Secrets) -> Vec<
             [Some(before), Some(after)] => changed_lines(before, after).map(|it| Some(json::to_string(&it.into()))),
             _ => sides.map(|side| side.map(json::to_string)),
         };
+        let field = if difference.is_in_secret { secrets.mask_keys(&difference.field) } else { difference.field };
         FieldChange {
-            field: new.unknowns.restore(&difference.field),
+            field: new.unknowns.restore(&field),
             old: before.map(|text| old.unknowns.restore(&text)),
             new: after.map(|text| new.unknowns.restore(&text)),
         }

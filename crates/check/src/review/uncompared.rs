@@ -49,8 +49,8 @@ pub(super) fn of_previous<'a>(successors: &Successors<'a>, old: &'a Deployer) ->
 /// Returns why the objects of a current deployer are not all listed.
 pub(super) fn of_current<'a>(successors: &Successors<'a>, new: &'a Deployer) -> Option<Uncompared> {
     let kind = successors.gained_inputs(new).into_iter().find(|kind| *kind != Opaque::Revision)?;
+    let has_known_objects = matches!(kind, Opaque::Values | Opaque::Upgrade);
     // Any other input can only add objects.
-    let may_remove = successors.has_predecessor(new) && (new.extent == Extent::Failed || kind == Opaque::Values);
-    (may_remove || kind != Opaque::Values)
-        .then(|| Uncompared::input(kind.description(), may_remove && new.may_delete()))
+    let may_remove = successors.has_predecessor(new) && (new.extent == Extent::Failed || has_known_objects);
+    (may_remove || !has_known_objects).then(|| Uncompared::input(kind.description(), may_remove && new.may_delete()))
 }

@@ -2,4 +2,5 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic in a helper fails the test")]
 
+mod reviews;
 mod verdicts;

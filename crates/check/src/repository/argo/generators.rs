@@ -6,6 +6,7 @@ use crate::input::files;
 use crate::repository::fields::{entries, given, is_true, list, merge, scalar, text};
 use crate::repository::paths::{self, Names};
 use crate::repository::wildcard;
+use crate::repository::work_tree::WorkTrees;
 use crate::unknown::Unknowns;
 use object::selector::Labels;
 use object::{Map, Value, map, yaml};
@@ -41,6 +42,7 @@ type Parameters = Result<Vec<Value>, Unavailable>;
 pub(super) struct Generators<'a> {
     pub syntax: Syntax,
     pub names: &'a Names,
+    pub work_trees: &'a WorkTrees,
     /// The file of the ApplicationSet.
     pub file: &'a str,
     /// Whether one cluster of unknown name stands for those that Argo CD has.
@@ -141,12 +143,12 @@ impl Generators<'_> {
     fn git(&mut self, options: &Value) -> Parameters {
         let (top, mut all) = (self.names.top(self.file).ok_or(Unavailable::NoMatch)?, Vec::new());
         let is_visible = |path: &PathBuf| !path.iter().any(|name| name.as_encoded_bytes().starts_with(b"."));
-        let directories =
-            select(&top, list(options, &["directories"]), |pattern| paths::expand(&top, &pattern.replace("**", "*")));
+        let directories = self
+            .select(&top, list(options, &["directories"]), |pattern| paths::expand(&top, &pattern.replace("**", "*")));
         for directory in directories.iter().filter(|it| top.join(it).is_dir() && is_visible(it)) {
             all.push(self.path_parameters(options, directory, None));
         }
-        for file in select(&top, list(options, &["files"]), |pattern| matching_files(&top, pattern)) {
+        for file in self.select(&top, list(options, &["files"]), |pattern| matching_files(&top, pattern)) {
             let content = std::fs::read(top.join(&file)).ok().and_then(|text| yaml::parse(&text).ok());
             let content = content.ok_or_else(|| Unavailable::Unreadable(file.display().to_string()))?;
             self.read.push(top.join(&file));
@@ -161,6 +163,16 @@ impl Generators<'_> {
             }
         }
         if all.is_empty() { Err(Unavailable::NoMatch) } else { Ok(all) }
+    }
+
+    /// Returns the paths, relative to `top`, that Git has, that some rule includes and that none excludes.
+    fn select(&self, top: &Path, rules: &[Value], expand: impl Fn(&str) -> Vec<PathBuf>) -> Vec<PathBuf> {
+        let [included, excluded] = [false, true].map(|excludes| {
+            let rules = rules.iter().filter(|rule| is_true(rule, &["exclude"]) == excludes);
+            rules.flat_map(|rule| expand(text(rule, &["path"]))).collect::<BTreeSet<_>>()
+        });
+        let paths = included.difference(&excluded).filter_map(|path| path.strip_prefix(top).ok());
+        paths.filter(|path| self.work_trees.has(top, path)).map(Path::to_owned).collect()
     }
 
     fn path_parameters(&self, options: &Value, directory: &Path, file: Option<&str>) -> Value {
@@ -183,15 +195,6 @@ impl Generators<'_> {
         fields.insert("path", path);
         steps.iter().rev().fold(fields, |inner, step| Map::from_iter([(*step, inner)])).into()
     }
-}
-
-/// Returns the paths, relative to `top`, that some rule includes and none excludes.
-fn select(top: &Path, rules: &[Value], expand: impl Fn(&str) -> Vec<PathBuf>) -> Vec<PathBuf> {
-    let [included, excluded] = [false, true].map(|excludes| {
-        let rules = rules.iter().filter(|rule| is_true(rule, &["exclude"]) == excludes);
-        rules.flat_map(|rule| expand(text(rule, &["path"]))).collect::<BTreeSet<_>>()
-    });
-    included.difference(&excluded).filter_map(|path| Some(path.strip_prefix(top).ok()?.to_owned())).collect()
 }
 
 /// By default, Argo CD lists files with Git, whose `*` also matches a slash. That applies here only if the pattern

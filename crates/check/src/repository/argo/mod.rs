@@ -18,12 +18,15 @@ use crate::input::place::{Fragment, Place};
 use crate::inventory::Opaque;
 use crate::proof::Doubt;
 use object::selector::Labels;
-use object::{Map, Value, json};
+use object::{Map, Value, json, yaml};
 use std::path::{Path, PathBuf};
 
 /// The options in `kustomize` that have the same name and form in a kustomization.
 const OPTIONS: [&str; 8] =
     ["commonAnnotations", "commonLabels", "components", "namePrefix", "nameSuffix", "namespace", "patches", "replicas"];
+
+/// Argo CD skips a plain file that has this text anywhere.
+const SKIP_MARKER: &str = "+argocd:skip-file-rendering";
 
 /// The target that a source deploys.
 pub(super) enum Target {
@@ -290,8 +293,12 @@ impl Directory {
             let patterns = given(&self.source, &["directory", key])?.trim_matches(['{', '}']);
             Some(patterns.split(',').any(|pattern| wildcard::matches(pattern.trim(), name)))
         };
-        (!name.contains('/') || is_true(&self.source, &["directory", "recurse"]))
+        let is_marked = |bytes: Vec<u8>| yaml::decode(&bytes).is_ok_and(|text| text.contains(SKIP_MARKER));
+        // Argo CD accepts these extensions only in lower case.
+        matches!(name.rsplit_once('.'), Some((_, "yaml" | "yml" | "json")))
+            && (!name.contains('/') || is_true(&self.source, &["directory", "recurse"]))
             && matches("include") != Some(false)
             && matches("exclude") != Some(true)
+            && !std::fs::read(file).is_ok_and(is_marked)
     }
 }

@@ -49,6 +49,7 @@ pub(in crate::repository) fn generate(
         let mut generators = Generators {
             syntax,
             names: &context.names,
+            work_trees: &context.work_trees,
             file: manifest.file(),
             assumes_cluster: false,
             read: Vec::new(),

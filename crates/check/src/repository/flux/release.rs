@@ -4,6 +4,7 @@ use super::git_source;
 use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::Manifest;
+use crate::inventory::Opaque;
 use crate::repository::fields::{given, is_true, list, scalar, text};
 use crate::repository::helm::{Location, Owner, Release, RemoteChart, Values};
 use crate::repository::references::{References, ValuesSource, reference};
@@ -33,9 +34,14 @@ pub(in crate::repository) fn release(
     }
     release.add_values(spec.get("values"), owner.place("values"));
     release.add_flag_if(!is_true(spec, &["test", "enable"]), "--skip-tests");
-    release.add_flag_if(is_true(spec, &["install", "disableHooks"]), "--no-hooks");
     let skips_schema = ["install", "upgrade"].iter().any(|action| is_true(spec, &[action, "disableSchemaValidation"]));
     release.add_flag_if(skips_schema, "--skip-schema-validation");
+    if context.sources.reviews {
+        let mut flags = [&release.flags[..], &["--is-upgrade".to_owned()]].concat();
+        flags.extend(is_true(spec, &["upgrade", "disableHooks"]).then(|| "--no-hooks".to_owned()));
+        release.upgrade_flags = Some(flags);
+    }
+    release.add_flag_if(is_true(spec, &["install", "disableHooks"]), "--no-hooks");
     release.post_renderers =
         list(spec, &["postRenderers"]).iter().filter_map(|it| it.get("kustomize")).cloned().collect();
     Some(release)
@@ -163,6 +169,15 @@ impl<'a> Reader<'a> {
         };
         let layers = release.values.len();
         let text = self.references.read_values(&source, release, self.build).map(|(text, _)| text);
+        match &text {
+            // Flux skips an optional source that lacks the key.
+            None if release.values.len() == layers => return,
+            // The placeholder is the same for every value, so a review must compare the value itself.
+            Some(text) if source.object[0] == "Secret" => {
+                self.build.opaque(Opaque::Values, vec![path.into(), text.as_str().into()], Vec::new());
+            }
+            _ => {}
+        }
         let is_quoted = |text: &str| ['\'', '"'].iter().any(|quote| text.starts_with(*quote) && text.ends_with(*quote));
         // Other users can read the arguments of a process, so the value of a Secret is treated as unknown.
         let flag = match text.filter(|_| source.object[0] != "Secret") {

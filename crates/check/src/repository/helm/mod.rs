@@ -68,6 +68,8 @@ pub(super) struct Release {
     pub replaces_defaults: bool,
     /// Further flags of `helm template`.
     pub flags: Vec<String>,
+    /// The flags that replace `flags` in an upgrade, if a review needs that too.
+    pub upgrade_flags: Option<Vec<String>>,
     /// Kustomizations that are applied to the output in turn.
     pub post_renderers: Vec<Value>,
     /// `None` if no object deploys the chart.
@@ -142,6 +144,7 @@ impl Release {
             values: Vec::new(),
             replaces_defaults: false,
             flags: Vec::new(),
+            upgrade_flags: None,
             post_renderers: Vec::new(),
             owner: None,
             is_inferred: false,
@@ -253,7 +256,7 @@ impl Release {
     }
 
     /// Records everything that the objects of a release depend on, because some of them could not be rendered.
-    fn record_inputs(&self, build: &mut Build) {
+    fn record_inputs(&self, kind: Opaque, build: &mut Build) {
         let mut settings = vec![self.name.as_str().into(), self.namespace.as_str().into(), self.flags.clone().into()];
         settings.extend_from_slice(&self.post_renderers);
         // These are the local dependencies.
@@ -271,7 +274,7 @@ impl Release {
                 Values::Unknown => {}
             }
         }
-        build.opaque(Opaque::Release, settings, files);
+        build.opaque(kind, settings, files);
     }
 
     fn files(&self) -> impl Iterator<Item = &PathBuf> {

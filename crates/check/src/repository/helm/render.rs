@@ -5,6 +5,8 @@ use super::{Location, Release, Values, capabilities, failure, locate, remote};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, file, files};
+use crate::inventory::Opaque;
+use crate::inventory::phase::Phase;
 use crate::repository::process::RunError;
 use crate::repository::{Build, Context, kustomize};
 use application::internal::helm::loses_last_line;
@@ -27,7 +29,7 @@ pub(in crate::repository) fn render_for_each_version(context: &Context<'_>, rele
 
 /// Renders a release for one Kubernetes version.
 pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, version: Version) -> Build {
-    let mut rendering = Rendering { context, release, version, missing: Vec::new(), build: Build::default() };
+    let mut rendering = Rendering::new(context, release, version, &release.flags);
     let manifests = rendering.run();
     let Rendering { mut build, missing, .. } = rendering;
     build.covered.extend(release.files().filter_map(|file| file.canonicalize().ok()));
@@ -35,7 +37,7 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
     // The defaults only stand in for releases that are counted elsewhere.
     let is_stand_in = release.owner.is_none() && release.lacks_values() && !release.is_inferred;
     if (manifests.is_none() || !build.gaps.is_empty()) && !is_library && !is_stand_in {
-        release.record_inputs(&mut build);
+        release.record_inputs(Opaque::Release, &mut build);
     }
     if let Some(owner) = &release.owner {
         build.releases.insert(owner.identity(), manifests.is_some() && missing.is_empty());
@@ -51,8 +53,34 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
     }
     if let Some(manifests) = manifests {
         locate::add(context, release, version, manifests, &mut build);
+        if let Some(flags) = &release.upgrade_flags {
+            add_upgrade(Rendering::new(context, release, version, flags), &mut build);
+        }
     }
     build
+}
+
+/// Adds the objects of an upgrade to those of the installation, and marks the ones that only one of them has.
+fn add_upgrade(mut rendering: Rendering<'_>, build: &mut Build) {
+    let Rendering { context, release, version, .. } = rendering;
+    let Some(manifests) = rendering.run() else {
+        // The failure proves nothing, because charts often look up the passwords of the installed release.
+        for finding in rendering.build.findings {
+            let message = format!("as an upgrade: {}", finding.message);
+            build.findings.push(Finding { severity: Severity::Note, message, ..finding });
+        }
+        return release.record_inputs(Opaque::Upgrade, build);
+    };
+    let mut upgrade = Build::default();
+    locate::add(context, release, version, manifests, &mut upgrade);
+    for installed in &mut build.manifests {
+        match upgrade.manifests.iter().position(|upgraded| upgraded.value == installed.value) {
+            Some(position) => drop(upgrade.manifests.remove(position)),
+            None => installed.phase = Some(Phase::Install),
+        }
+    }
+    let upgraded = upgrade.manifests.into_iter();
+    build.manifests.extend(upgraded.map(|manifest| Manifest { phase: Some(Phase::Upgrade), ..manifest }));
 }
 
 fn is_library(chart: &Path) -> bool {
@@ -63,12 +91,17 @@ struct Rendering<'a> {
     context: &'a Context<'a>,
     release: &'a Release,
     version: Version,
+    flags: &'a [String],
     /// The dependencies that were left out.
     missing: Vec<String>,
     build: Build,
 }
 
-impl Rendering<'_> {
+impl<'a> Rendering<'a> {
+    fn new(context: &'a Context<'a>, release: &'a Release, version: Version, flags: &'a [String]) -> Self {
+        Rendering { context, release, version, flags, missing: Vec::new(), build: Build::default() }
+    }
+
     /// Returns the objects, or records why there are none.
     fn run(&mut self) -> Option<Vec<Manifest>> {
         let chart = self.chart()?;
@@ -127,7 +160,7 @@ impl Rendering<'_> {
         command.arg(format!("--namespace={namespace}")).arg(format!("--name-template={}", release.name));
         let (built_in, [defined, used]) = (capabilities::built_in(self.version), &context.custom_types);
         let types = built_in.iter().chain(defined).chain(used.iter().filter(|_| release.owner.is_some()));
-        command.args(types.map(|entry| format!("--api-versions={entry}"))).args(&release.flags);
+        command.args(types.map(|entry| format!("--api-versions={entry}"))).args(self.flags);
         let mut copies = Vec::new();
         for (index, layer) in release.values.iter().enumerate() {
             let (path, (name, text)) =

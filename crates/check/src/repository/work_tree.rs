@@ -1,0 +1,53 @@
+//! Distinguishes the paths that a commit of the work tree would have from those that exist only on this disk.
+
+use super::process;
+use std::collections::{BTreeSet, HashMap};
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+/// The files that Git tracks or would add, by the top of their work tree.
+pub(super) struct WorkTrees {
+    /// The entry is `None` if Git cannot list the files, as in the copy of a previous revision.
+    listings: Mutex<HashMap<PathBuf, Option<BTreeSet<PathBuf>>>>,
+    timeout: Duration,
+}
+
+impl WorkTrees {
+    pub fn new(timeout: Duration) -> Self {
+        WorkTrees { listings: Mutex::default(), timeout }
+    }
+
+    /// Returns whether a path below `top` is a file that Git does not ignore, or a directory with such a file.
+    pub fn has(&self, top: &Path, path: &Path) -> bool {
+        let mut listings = self.listings.lock().unwrap_or_else(PoisonError::into_inner);
+        match listings.entry(top.to_owned()).or_insert_with(|| self.list(top)) {
+            // Git lists a submodule or a link without its content.
+            Some(files) if !path.ancestors().any(|ancestor| files.contains(ancestor)) => {
+                let mut below = files.range(path.to_owned()..).take_while(|file| file.starts_with(path));
+                below.any(|file| has_file(&top.join(file)))
+            }
+            _ => has_file(&top.join(path)),
+        }
+    }
+
+    fn list(&self, top: &Path) -> Option<BTreeSet<PathBuf>> {
+        let mut git = Command::new("git");
+        git.current_dir(top).args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]);
+        // Git must not use another repository, such as one above `top` or that of a running hook.
+        git.env("GIT_CEILING_DIRECTORIES", top.parent().unwrap_or(top));
+        git.env_remove("GIT_DIR").env_remove("GIT_WORK_TREE").env_remove("GIT_INDEX_FILE");
+        let output = process::run(&mut git, self.timeout).ok()?;
+        let names = output.split(|byte| *byte == 0).filter(|name| !name.is_empty());
+        Some(names.map(|name| PathBuf::from(OsStr::from_bytes(name))).collect())
+    }
+}
+
+/// Returns whether a path is a file or a link, or a directory that contains one.
+fn has_file(path: &Path) -> bool {
+    let mut entries = std::iter::once(path).flat_map(std::fs::read_dir).flatten().flatten();
+    path.symlink_metadata().is_ok_and(|metadata| !metadata.is_dir() || entries.any(|entry| has_file(&entry.path())))
+}
