@@ -13,6 +13,19 @@ use runtime::internal::Semantics;
 use std::time::Duration;
 
 const NAMESPACE: &str = "default";
+const LOCAL_CLASS: &str =
+    "{metadata: {name: local}, provisioner: kubernetes.io/no-provisioner, volumeBindingMode: WaitForFirstConsumer}";
+const LOCAL_CLAIM: &str = "{metadata: {name: data},
+    spec: {storageClassName: local, accessModes: [ReadWriteOncePod], resources: {requests: {storage: 1Gi}}}}";
+
+fn local_volume(name: &str, node: &str) -> String {
+    let term = format!("{{matchExpressions: [{{key: kubernetes.io/hostname, operator: In, values: [{node}]}}]}}");
+    format!(
+        "{{metadata: {{name: {name}}},
+          spec: {{storageClassName: local, accessModes: [ReadWriteOncePod], capacity: {{storage: 1Gi}}, local: {{path: /mnt}},
+                 nodeAffinity: {{required: {{nodeSelectorTerms: [{term}]}}}}}}}}"
+    )
+}
 
 struct Cluster {
     client: Client,
@@ -22,6 +35,15 @@ struct Cluster {
 impl Cluster {
     async fn start() -> Cluster {
         Cluster::start_with(|context| context).await
+    }
+
+    async fn start_strict() -> Cluster {
+        Cluster::start_with(|it| it.with_semantics(Semantics::V0_5).with_kubelet_mode(KubeletMode::Strict)).await
+    }
+
+    async fn create_yaml(&self, resource: &Resource, text: &str) {
+        let namespace = if resource.namespaced { NAMESPACE } else { "" };
+        self.client.api(resource).create(namespace, &object::yaml::parse(text.as_bytes()).unwrap()).await.unwrap();
     }
 
     async fn start_with(configure: fn(Context) -> Context) -> Cluster {
@@ -80,38 +102,52 @@ async fn jobs_end_as_their_pods_are_told_to() {
 
 #[tokio::test(start_paused = true)]
 async fn a_pod_follows_a_local_volume_and_is_the_only_user_of_an_exclusive_claim() {
-    let cluster =
-        Cluster::start_with(|it| it.with_semantics(Semantics::V0_5).with_kubelet_mode(KubeletMode::Strict)).await;
-    let create = async |resource: &Resource, text: &str| {
-        let namespace = if resource.namespaced { NAMESPACE } else { "" };
-        cluster.client.api(resource).create(namespace, &object::yaml::parse(text.as_bytes()).unwrap()).await.unwrap();
-    };
+    let cluster = Cluster::start_strict().await;
     let pod = |name: &str| {
         let volume = "{name: d, persistentVolumeClaim: {claimName: data}}";
         format!("{{metadata: {{name: {name}}}, spec: {{containers: [{{name: c, image: i}}], volumes: [{volume}]}}}}")
     };
     let is_rejected = |why: &'static str| move |pod: &Value| json::to_string(pod.sub("status")).contains(why);
-    let class =
-        "{metadata: {name: local}, provisioner: kubernetes.io/no-provisioner, volumeBindingMode: WaitForFirstConsumer}";
-    create(&STORAGE_CLASSES, class).await;
-    let claim = "{metadata: {name: data},
-        spec: {storageClassName: local, accessModes: [ReadWriteOncePod], resources: {requests: {storage: 1Gi}}}}";
-    create(&PERSISTENT_VOLUME_CLAIMS, claim).await;
-    create(&PODS, &pod("first")).await;
+    cluster.create_yaml(&STORAGE_CLASSES, LOCAL_CLASS).await;
+    cluster.create_yaml(&PERSISTENT_VOLUME_CLAIMS, LOCAL_CLAIM).await;
+    cluster.create_yaml(&PODS, &pod("first")).await;
     cluster.until(&PODS, "first", is_rejected("didn't find available persistent volumes to bind")).await;
 
-    let volume = "{metadata: {name: disk},
-        spec: {storageClassName: local, accessModes: [ReadWriteOncePod], capacity: {storage: 1Gi}, local: {path: /mnt},
-               nodeAffinity: {required: {nodeSelectorTerms: [
-                   {matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [node-2]}]}]}}}}";
-    create(&PERSISTENT_VOLUMES, volume).await;
+    cluster.create_yaml(&PERSISTENT_VOLUMES, &local_volume("disk", "node-2")).await;
     let first = cluster.until(&PODS, "first", |pod| is(pod, "Ready")).await;
     assert_eq!(first.sub("spec").text("nodeName"), "node-2");
 
-    create(&PODS, &pod("second")).await;
+    cluster.create_yaml(&PODS, &pod("second")).await;
     cluster.until(&PODS, "second", is_rejected("ReadWriteOncePod")).await;
     cluster.client.api(&PODS).delete(NAMESPACE, "first", &DeleteParams::default()).await.unwrap();
     cluster.until(&PODS, "second", |pod| is(pod, "Ready")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn pods_that_wait_for_local_volumes_already_occupy_their_nodes() {
+    let cluster = Cluster::start_strict().await;
+    cluster.create_yaml(&STORAGE_CLASSES, LOCAL_CLASS).await;
+    let owner = |name: &str| format!("metadata: {{name: {name}, labels: {{app: db}}}}");
+    for name in ["a", "b"] {
+        for node in ["node-1", "node-2"] {
+            cluster.create_yaml(&PERSISTENT_VOLUMES, &local_volume(&format!("{node}-{name}"), node)).await;
+        }
+        cluster
+            .create_yaml(&PERSISTENT_VOLUME_CLAIMS, &LOCAL_CLAIM.replace("name: data", &format!("name: {name}")))
+            .await;
+    }
+    let apart = "{labelSelector: {matchLabels: {app: db}}, topologyKey: kubernetes.io/hostname}";
+    let create = async |name: &str| {
+        let spec = format!(
+            "containers: [{{name: c, image: i}}], volumes: [{{name: d, persistentVolumeClaim: {{claimName: {name}}}}}],
+             affinity: {{podAntiAffinity: {{requiredDuringSchedulingIgnoredDuringExecution: [{apart}]}}}}"
+        );
+        cluster.create_yaml(&PODS, &format!("{{{}, spec: {{{spec}}}}}", owner(name))).await;
+    };
+    tokio::join!(create("a"), create("b"));
+    for name in ["a", "b"] {
+        cluster.until(&PODS, name, |pod| is(pod, "Ready")).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -185,18 +185,24 @@ impl Controller for Scheduler {
         let Some(pod) = self.pods.get_key(key).filter(|pod| waits(pod)) else { return Ok(None) };
         let claims = self.claims_of(&pod);
         if let Claims::Missing(why) = claims {
+            self.unassume(&pod);
             return self.refuse(&pod, &why).await;
         }
         let storage = self.storage_of(&pod);
-        let (node, violation) = match self.choose(&pod, &storage) {
+        let assumed = self.assumed_node(&pod, &storage).map(|node| Ok((node, None)));
+        let (node, violation) = match assumed.unwrap_or_else(|| self.choose(&pod, &storage)) {
             Ok(choice) => choice,
             Err(why) => return self.refuse(&pod, &why).await,
         };
-        if let Claims::Wait(claims) = claims {
-            return self.request_volumes(&claims, &storage, &node).await.map(|()| None);
-        }
         if let Some((reason, message)) = violation.as_deref().map(would_fail) {
             self.recorder.event(&pod, EventType::Warning, reason, &message);
+        }
+        if let Claims::Wait(claims) = claims {
+            // The volumes tie the Pod to this node, so later Pods must find it there already.
+            if self.context.constraint_mode().is_some() {
+                self.reserve(&pod, &node);
+            }
+            return self.request_volumes(&claims, &storage, &node).await.map(|()| None);
         }
         self.bind(&pod, &node).await
     }
@@ -234,6 +240,23 @@ impl Scheduler {
         let related =
             (topology.is_some() || !storage.fits_anywhere()).then(|| placement.choose_with(&demand, obstacle));
         related.unwrap_or_else(|| placement.choose(demand)).map_err(|rejections| fit::explain(&rejections))
+    }
+
+    /// Returns the node on which a Pod has waited for its volumes, if they can still be used there. Otherwise frees its room.
+    fn assumed_node(&self, pod: &Value, storage: &Storage) -> Option<Name> {
+        self.context.constraint_mode()?;
+        let is_usable = |node: &&Value| storage.obstacle(node).is_none();
+        let node = self.placement.lock().node_of(pod).filter(is_usable).map(|node| node.name().into());
+        if node.is_none() {
+            self.unassume(pod);
+        }
+        node
+    }
+
+    fn unassume(&self, pod: &Value) {
+        if self.context.constraint_mode().is_some() && self.placement.lock().release(pod) {
+            retry_waiting(&self.queue, &self.pods);
+        }
     }
 
     /// Returns the demands of a Pod's claims. There are none with the semantics of release 0.4.

@@ -32,7 +32,18 @@ pub struct Storage {
 struct Unbound {
     claim: Arc<Value>,
     candidates: Vec<Arc<Value>>,
-    can_provision: bool,
+    /// Its class, if that has a provisioner.
+    class: Option<Arc<Value>>,
+}
+
+impl Unbound {
+    /// Returns whether a new volume can be created for a node.
+    fn can_provision(&self, node: &Value) -> bool {
+        let holds = |it: &Value| node.label(it.text("key")).is_some_and(|value| it.strings("values").contains(&value));
+        let is_allowed = |term: &Value| term.list("matchLabelExpressions").iter().all(holds);
+        let allowed = self.class.as_ref().map(|class| class.list("allowedTopologies"));
+        allowed.is_some_and(|terms| terms.is_empty() || terms.iter().any(is_allowed))
+    }
 }
 
 impl Storage {
@@ -41,8 +52,8 @@ impl Storage {
         for key in claims_of_pod(pod) {
             let Some(claim) = caches.claims.get_key(&key) else { continue };
             let is_exclusive = claim.sub("spec").strings("accessModes").contains(&"ReadWriteOncePod");
-            storage.is_taken |= is_exclusive
-                && caches.pods.indexed(BY_CLAIM, &key).iter().any(|user| placement.node_of(user).is_some());
+            let is_rival = |user: &Arc<Value>| user.name() != pod.name() && placement.node_of(user).is_some();
+            storage.is_taken |= is_exclusive && caches.pods.indexed(BY_CLAIM, &key).iter().any(is_rival);
             let candidates = match claim.sub("spec").text("volumeName") {
                 "" => candidates(caches.volumes, &claim),
                 name => {
@@ -54,9 +65,8 @@ impl Storage {
                 storage.local.push(reserved.clone());
                 continue;
             }
-            let can_provision =
-                caches.classes.get("", class(&claim)).is_some_and(|it| plugins::provisioner(&it).is_ok());
-            storage.unbound.push(Unbound { claim, candidates, can_provision });
+            let class = caches.classes.get("", class(&claim)).filter(|it| plugins::provisioner(it).is_ok());
+            storage.unbound.push(Unbound { claim, candidates, class });
         }
         storage.local.retain(|volume| volume.sub("spec").has("nodeAffinity"));
         storage
@@ -64,7 +74,7 @@ impl Storage {
 
     /// Returns whether every node will do.
     pub fn fits_anywhere(&self) -> bool {
-        self.local.is_empty() && !self.is_taken && self.unbound.iter().all(|it| it.can_provision)
+        self.local.is_empty() && !self.is_taken && self.unbound.iter().all(|it| it.can_provision(&Value::Null))
     }
 
     /// Returns why the Pod cannot use its volumes on a node.
@@ -76,7 +86,9 @@ impl Storage {
             return Some(Obstacle::VolumeAffinity);
         }
         let mut matched = self.unbound.iter().zip(self.matches(node));
-        matched.any(|(unbound, (_, volume))| volume.is_none() && !unbound.can_provision).then_some(Obstacle::NoVolume)
+        matched
+            .any(|(unbound, (_, volume))| volume.is_none() && !unbound.can_provision(node))
+            .then_some(Obstacle::NoVolume)
     }
 
     /// Returns each claim that has no volume yet, with the existing one that it gets on a node.
