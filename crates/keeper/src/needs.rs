@@ -63,7 +63,8 @@ impl Work<'_> {
             let claimants = self.keeper.claimants(&volume.key(&key.namespace));
             guard.rules.semantics >= Semantics::V0_5 || claimants.iter().any(|parent| **parent == *self.parent.key)
         };
-        let volumes: Volumes = Volume::of(&key, live).into_iter().chain(links::mounted(live).filter(counts)).collect();
+        let volumes: Volumes =
+            links::provided(&key, live).into_iter().chain(links::mounted(live).filter(counts)).collect();
         let Some(candidates) = linkable.values.get(&key.namespace).filter(|_| !volumes.is_empty()) else {
             return Ok(0);
         };

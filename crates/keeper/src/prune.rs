@@ -5,12 +5,12 @@ use std::fmt;
 
 use object::{Value, map};
 use runtime::internal::Semantics;
-use runtime::status::is_observed;
 
-use crate::identity::{Identity, Kind, ObjectKey};
+use crate::identity::ObjectKey;
 use crate::item::Item;
 use crate::names::MANAGED_BY;
 use crate::removal::Choice;
+use crate::removal::applied::Applied;
 
 /// Annotation of a parent: `true` holds every deletion of a data-bearing object.
 pub const CONFIRM: &str = "prune.stanchion.dev/confirm";
@@ -35,7 +35,7 @@ pub(crate) const CRD: (&str, &str) = ("apiextensions.k8s.io", "CustomResourceDef
 pub(crate) const NAMESPACE: (&str, &str) = ("", "Namespace");
 pub(crate) const TENANT: (&str, &str) = ("capsule.clastix.io", "Tenant");
 pub(crate) const STATEFUL_SET: (&str, &str) = ("apps", "StatefulSet");
-const APPLICATION: (&str, &str) = ("core.oam.dev", "Application");
+pub(crate) const APPLICATION: (&str, &str) = ("core.oam.dev", "Application");
 /// The kinds whose objects delete other objects when they are deleted, without being their owners.
 const PARENTS: [(&str, &str); 3] = [APPLICATION, (TENANT.0, "TenantResource"), (TENANT.0, "GlobalTenantResource")];
 const DATA_KINDS: [(&str, &str); 5] = [("", "PersistentVolumeClaim"), ("", "PersistentVolume"), NAMESPACE, CRD, TENANT];
@@ -85,38 +85,16 @@ impl Rules {
             Some((kind, group)) => key.kind.eq_ignore_ascii_case(kind) && key.group == group,
             None => key.kind.eq_ignore_ascii_case(listed),
         };
-        let is_managed = [APPLICATION_NAME, MANAGED_BY].iter().any(|label| object.label(label).is_some());
         DATA_KINDS.contains(&kind_of(key))
             || self.data_kinds.iter().any(is_listed)
             || deletes_claims(key, object)
             || is_generated(key, object)
-            || is_managed && self.has_applied_data(key, object)
+            || is_managed(object) && self.has_applied_data(key, object)
     }
 
-    /// Returns whether an object is an Application or a replication that may have applied data. Its status names only the
-    /// kinds of its objects, and does not always list all of them.
+    /// Returns whether an object is an Application or a replication that may have applied data.
     pub(crate) fn has_applied_data(&self, key: &ObjectKey, object: &Value) -> bool {
-        let listed = |field| object.at(&["status", field]).and_then(Value::as_array).unwrap_or_default();
-        let (items, is_complete) = match kind_of(key) {
-            APPLICATION => {
-                let item = |applied: &Value| {
-                    let [version, kind] = ["apiVersion", "kind"].map(|it| applied.str_at(&[it]).unwrap_or_default());
-                    let identity = Identity { kind: Kind::new(version, kind), ..Identity::default() };
-                    Item { identity, ..Item::default() }
-                };
-                let has_succeeded = object.str_at(&["status", "workflow", "status"]) == Some("succeeded");
-                let holds_nothing = object.at(&["status", "heldDeletions"]).is_none();
-                (Vec::from_iter(listed("appliedResources").iter().map(item)), has_succeeded && holds_nothing)
-            }
-            _ if is_parent(key) => {
-                let items = Vec::from_iter(listed("processedItems").iter().filter_map(Item::read));
-                let size = object.at(&["status", "size"]).and_then(Value::as_int).unwrap_or_default();
-                let is_paged = usize::try_from(size).is_ok_and(|size| size > items.len());
-                (items, is_observed(object) && !is_paged)
-            }
-            _ => return false,
-        };
-        !is_complete || items.iter().any(|item| self.may_be_data(item))
+        Applied::of(key, object).is_some_and(|it| !it.is_complete || it.items.iter().any(|item| self.may_be_data(item)))
     }
 
     /// Returns whether the object of an item may be data, for callers that have not read it.
@@ -237,6 +215,8 @@ pub struct Guard {
     pub rules: Rules,
     /// Whether an annotation of the parent is invalid.
     pub(crate) is_invalid: bool,
+    /// Whether another parent writes the parent's spec, so that a change of it need not be a user's edit.
+    pub(crate) is_managed: bool,
     approved: BTreeSet<String>,
     released: BTreeSet<String>,
 }
@@ -259,7 +239,13 @@ impl Guard {
             }
         }
         let listed = |key| uids(parent, key).map(str::to_owned).collect();
-        Guard { rules, is_invalid, approved: listed(APPROVE), released: listed(RELEASE) }
+        Guard {
+            rules,
+            is_invalid,
+            is_managed: is_managed(parent),
+            approved: listed(APPROVE),
+            released: listed(RELEASE),
+        }
     }
 
     /// Returns whether the guard may hold an object that an edit removed.
@@ -299,6 +285,11 @@ pub(crate) fn deletes_claims(key: &ObjectKey, object: &Value) -> bool {
 /// Returns whether an object is an Application or a replication.
 pub fn is_parent(key: &ObjectKey) -> bool {
     PARENTS.contains(&kind_of(key))
+}
+
+/// Returns whether an Application, a replication or a permit manages an object.
+fn is_managed(object: &Value) -> bool {
+    [APPLICATION_NAME, MANAGED_BY].iter().any(|label| object.label(label).is_some())
 }
 
 /// Returns whether an object has the annotation [`KEEP`]. A mistyped value counts as `true`.

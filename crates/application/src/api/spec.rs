@@ -224,6 +224,18 @@ fn prune_empty(value: &mut Value) -> bool {
     }
 }
 
+/// Returns whether a name is one of the strings in the spec of an object.
+pub(crate) fn mentions(object: &Value, name: &str) -> bool {
+    fn contains(value: &Value, name: &str) -> bool {
+        match value {
+            Value::Array(elements) => elements.iter().any(|it| contains(it, name)),
+            Value::Object(fields) => fields.iter().any(|(_, it)| contains(it, name)),
+            _ => value.as_str() == Some(name),
+        }
+    }
+    object.get("spec").is_some_and(|spec| contains(spec, name))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -8,6 +8,7 @@ use super::{Controller, is_ignored};
 use crate::api::confinement::is_confined;
 use crate::api::error::Error;
 use crate::api::names;
+use crate::api::spec;
 use crate::api::spec::list;
 use crate::api::status::AppPhase;
 use crate::gc::garbage::{Garbage, Item};
@@ -52,9 +53,8 @@ impl Controller {
                 declared => declared.unwrap_or_default(),
             };
             let may_declare = |item: &Item| {
-                let spec = other.get("spec").unwrap_or(&Value::Null);
                 declared.entries.iter().any(|it| self.is_same(it, &item.entry))
-                    || !declared.is_complete && item.is_data() && mentions(spec, &item.entry.identity.name)
+                    || !declared.is_complete && item.is_data() && spec::mentions(&other, &item.entry.identity.name)
             };
             for item in awaited.into_iter().filter(|item| may_declare(item)) {
                 item.heir = Some(client::cache::key(&other));
@@ -104,13 +104,4 @@ fn is_worth_awaiting(application: &Value, item: &Item) -> bool {
         || is_in(AppPhase::RunningWorkflow)
         || !["", run].contains(&active_publish_version(application))
         || item.is_data() && !is_in(AppPhase::Running) && !is_in(AppPhase::Unhealthy)
-}
-
-/// Returns whether a name is one of the strings in a value.
-fn mentions(value: &Value, name: &str) -> bool {
-    match value {
-        Value::Array(elements) => elements.iter().any(|it| mentions(it, name)),
-        Value::Object(fields) => fields.iter().any(|(_, it)| mentions(it, name)),
-        _ => value.as_str() == Some(name),
-    }
 }

@@ -5,6 +5,7 @@
 use std::collections::HashMap;
 
 use client::Patch;
+use keeper::internal::prune::is_parent;
 use keeper::internal::removal::links::{self, NEEDED_BY, Volume, Volumes};
 use keeper::internal::removal::{Cause, Role, Verdict};
 use object::map;
@@ -12,6 +13,7 @@ use runtime::internal::Semantics;
 
 use super::garbage::{Found, Garbage, Item};
 use super::needs::Remainder;
+use crate::api::spec;
 use crate::dispatch::Error;
 use crate::dispatch::write::{Writer, patching};
 use crate::tracker::{Entry, ResourceKey};
@@ -139,7 +141,7 @@ fn sources<'a>(items: &'a [Item], remainder: &Remainder, semantics: Semantics) -
     let is_listed = |key: ResourceKey| remainder.lists(&key) || items.iter().any(|item| item.entry.key() == key);
     let source = |(position, item): (usize, &'a Item)| {
         let counts = |volume: &Volume| semantics >= Semantics::V0_5 || is_listed(key_of(volume, &item.entry));
-        let own = Volume::of(&item.entry.identity.object(), item.object());
+        let own = links::provided(&item.entry.identity.object(), item.object());
         let volumes: Volumes = own.into_iter().chain(links::mounted(item.object()).filter(counts)).collect();
         (!volumes.is_empty()).then_some(Source { position, item, volumes })
     };
@@ -147,7 +149,12 @@ fn sources<'a>(items: &'a [Item], remainder: &Remainder, semantics: Semantics) -
 }
 
 fn uses(workload: &Item, secret: &Entry) -> bool {
-    is_near(&workload.entry, secret) && links::used_secrets(workload.object()).contains(&secret.identity.name.as_str())
+    let (name, object) = (secret.identity.name.as_str(), workload.object());
+    let is_used = match is_parent(&workload.entry.identity.object()) {
+        true => spec::mentions(object, name),
+        false => links::used_secrets(object).contains(&name),
+    };
+    is_near(&workload.entry, secret) && is_used
 }
 
 fn is_near(a: &Entry, b: &Entry) -> bool {

@@ -12,6 +12,7 @@ use object::Value;
 use runtime::internal::for_each_served;
 use runtime::status::is_deleted;
 
+use super::applied::Applied;
 use super::contents::metadata;
 use crate::identity::ObjectKey;
 use crate::prune::{STATEFUL_SET, has_claims, kind_of};
@@ -83,6 +84,13 @@ impl Volume {
 /// Returns the volumes in the annotation of a Secret.
 pub fn recorded(secret: &Value) -> Volumes {
     secret.annotation(NEEDED_BY).unwrap_or_default().split(',').filter_map(Volume::parse).collect()
+}
+
+/// Returns the volumes that an object is or creates, or that it has applied in its own namespace if it is a parent.
+pub fn provided(key: &ObjectKey, object: &Value) -> Volumes {
+    let applied = Applied::of(key, object).into_iter().flat_map(|it| it.items).map(|item| item.identity.object());
+    let nearby = applied.filter(|it| it.namespace == key.namespace).filter_map(|it| Volume::of(&it, &Value::Null));
+    Volume::of(key, object).into_iter().chain(nearby).collect()
 }
 
 /// Returns the claims that the Pods of a workload mount by name.

@@ -3,6 +3,7 @@
 //! Applications, Helm releases, replications, permits, Tenants and the previews gather [`Facts`] and call [`decide`]. Only its
 //! [`Clearance`] can be passed to [`delete`]. docs/deletion-reference.md has the same table for users.
 
+pub(crate) mod applied;
 mod contents;
 mod facts;
 mod group;
@@ -161,6 +162,7 @@ fn spare(facts: &Facts, guard: &Guard) -> Option<Verdict> {
         Cause::Moved if rules.is_enabled => Reason::Moved,
         Cause::Unexplained if rules.is_enabled && (is_data || has_claims) => Reason::NotRemovedByEdit,
         Cause::Rollback if is_strict && is_data => Reason::NotRemovedByEdit,
+        Cause::Edit if is_strict && is_data && guard.is_managed => Reason::NotRemovedByEdit,
         _ if rules.is_enabled && has_claims => Reason::ClaimsRemain,
         _ if guard.is_invalid => Reason::InvalidSetting,
         _ if rules.confirm && is_data => Reason::NeedsConfirmation,

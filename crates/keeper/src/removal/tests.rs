@@ -188,6 +188,16 @@ fn verdicts_follow_the_cause_and_the_annotations() {
 }
 
 #[test]
+fn a_change_of_a_managed_parent_is_no_edit_with_the_new_semantics() {
+    let child = object::yaml::parse(b"metadata: {labels: {app.oam.dev/name: platform}}").unwrap();
+    for (semantics, expected) in [(Semantics::V0_4, "Delete"), (Semantics::V0_5, "NotRemovedByEdit")] {
+        let guard = Guard::of(&Rules { semantics, ..Rules::default() }, &child);
+        assert_eq!(name(decide(&Facts::new(Content::Data, Cause::Edit), &guard)), expected);
+        assert_eq!(name(decide(&Facts::new(Content::Data, Cause::Requested), &guard)), "Delete");
+    }
+}
+
+#[test]
 fn flags_add_kinds_and_disable_the_default() {
     let candidates = ["Cluster.db.io/n/a", "Cluster.other.io/n/b", "StatefulSet.apps/n/c", "Namespace//n"];
     let candidates = candidates.map(|text| (text, Cause::Unexplained));

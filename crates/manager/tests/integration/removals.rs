@@ -83,6 +83,19 @@ async fn an_application_in_a_namespace_that_leaves_is_deleted_without_its_data()
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_generated_password_stays_with_the_claim_of_a_replicated_application() {
+    let f = Fixture::new().await;
+    let kept = CLAIM.replace("name: data", "name: data, annotations: {prune.stanchion.dev/keep: 'true'}");
+    let application = application_with_claim().replace(CLAIM, &kept);
+    replicate(&f, "g", &application.replacen("resources: [", &format!("resources: [{}, ", password("")), 1)).await;
+    f.until(APPLICATION, "solar-b", "db", |it| it.is_some_and(runtime::status::is_ready)).await;
+    f.delete(GTR, "", "g").await;
+    f.until(APPLICATION, "solar-b", "db", |it| it.is_none()).await;
+    settle().await;
+    assert_eq!(stored_password(&f).await.annotation("prune.stanchion.dev/needed-by"), Some("claim/data"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_label_that_deselects_an_application_with_data_holds_it() {
     let f = Fixture::with_semantics(Semantics::V0_5).await;
     let selector = "tenantSelector: {matchLabels: {energy: renewable}}";

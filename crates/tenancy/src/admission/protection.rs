@@ -17,7 +17,7 @@ use crate::shared::{REPLICATION_PREFIX, Shared};
 use crate::tenant::owners::is_administrator;
 use client::Cache;
 use client::cache::Selection;
-use keeper::internal::prune::{KEEP, is_generated};
+use keeper::internal::prune::{APPROVE, KEEP, RELEASE, is_generated};
 use keeper::{Item, ObjectKey};
 use kinds::read::Read;
 use object::Value;
@@ -183,7 +183,7 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     {
         return Ok(());
     }
-    // No rendering brings generated values back, so an administrator has to restore them, and may mark data to be kept.
+    // No rendering brings generated values back, so an administrator has to restore them, and may decide about data.
     let is_rescue = || {
         is_generated(&target, old)
             || request.subresource.is_empty() && object.is_some_and(|new| changes_only_records(old, new))
@@ -331,11 +331,11 @@ fn is_harmless(request: &Request<'_>, object: Option<&Value>) -> bool {
     }
 }
 
-/// Returns whether an update changes nothing but the annotation [`KEEP`], or the field managers that a backup tool puts back.
+/// Returns whether an update changes nothing but the decisions about data, or the field managers that a backup tool puts back.
 fn changes_only_records(old: &Value, new: &Value) -> bool {
     let rest = |object: &Value| {
         let (mut rest, mut annotations) = (object.clone(), Field::Annotations.of(object).clone());
-        annotations.remove(KEEP);
+        annotations.retain(|key, _| ![KEEP, APPROVE, RELEASE].contains(&key));
         rest.set_at(&["metadata", "annotations"], annotations.into());
         rest.remove_at(&["metadata", "managedFields"]);
         rest
