@@ -22,13 +22,13 @@ RETAINING = DATABASE | {"spec": SPEC | {"persistentVolumeClaimRetentionPolicy": 
 LOOKUP = new("ConfigMap", "lookup", data={"found": "{{ not (empty (lookup `v1` `Secret` .Release.Namespace `password`)) }}"})
 
 
-def app(release: Release, *arguments: str, files: list[Json] | None = None, path: str = "") -> tuple[str, str]:
+def app(release: Release, *arguments: str, files: list[Json] | None = None, path: str = "", fails: bool = False) -> tuple[str, str]:
     """Runs `stanchion app`, and returns its output and its warnings."""
     environment = {"KUBECONFIG": release.cluster.kubeconfig("admin"), "PATH": path or os.environ["PATH"]}
     command = [stanchion(), "app", *arguments, f"--namespace={release.namespace}", *(["--file=-"] if files else [])]
     text = "\n---\n".join(map(json.dumps, files or []))
     result = subprocess.run(command, input=text, env=environment, capture_output=True, text=True, timeout=120, check=False)
-    assert result.returncode == 0, result.stderr
+    assert (result.returncode != 0) == fails, result.stderr
     return result.stdout, result.stderr
 
 

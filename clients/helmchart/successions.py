@@ -2,9 +2,9 @@
 
 import json
 
-from cluster import Json, eventually, new
+from cluster import Json, eventually, new, pod
 from fixture import Environment, Release, hook
-from operations import INVALID
+from operations import INVALID, as_hook
 from previews import app
 from releases import CLAIM, is_intact
 from repository import archive
@@ -67,3 +67,50 @@ def test_new_values_end_a_hold_whose_target_has_none(e: Environment) -> None:
     assert release.settings()["color"] == "white"
     app(release, "up", "--wait", files=with_values(release, "color: green", {}))
     assert release.settings()["color"] == "green"
+
+
+def test_a_restart_keeps_the_values_of_a_hold(e: Environment) -> None:
+    release = Release(e.cluster, "restarted", e.allowed.publish("restarted", "1.0.0"))
+    app(release, "up", "--wait", files=with_values(release, "color: green", {}))
+    release.properties["values"] = {"unused": 1}
+    app(release, "up", "--wait", files=with_values(release, "color: red", {}))
+    app(release, "rollback", "app", "--hold", "--wait")
+    first = release.application()["status"]["workflow"]["id"]
+    app(release, "restart", "app")
+    eventually(lambda: release.application()["status"].get("workflow", {}).get("id", first) != first)
+    eventually(lambda: release.application()["status"].get("workflow", {}).get("status"), "succeeded")
+    assert release.settings()["color"] == "green"
+
+
+def test_waiting_covers_values_that_changed_before_the_command(e: Environment) -> None:
+    release = Release(e.cluster, "earlier", e.allowed.publish("earlier", "1.0.0"))
+    app(release, "up", "--wait", files=with_values(release, "color: green", {}))
+    manifest, values = with_values(release, "color: blue", {})
+    e.cluster.apply(values)
+    app(release, "up", "--wait", files=[manifest])
+    assert release.settings()["color"] == "blue"
+    e.cluster.apply(with_values(release, "color: [", {})[1])
+    assert "invalid YAML" in app(release, "up", "--wait", files=[manifest], fails=True)[1]
+    app(release, "up", "--wait", files=[manifest, values])
+
+
+def test_a_renamed_component_takes_over_its_objects(e: Environment) -> None:
+    e.allowed.files["/moved.tgz"] = archive("moved", "1.0.0", CLAIM, new("ConfigMap", "fixed"), templates={})
+    release = Release(e.cluster, "moved", {"source": f"{e.allowed.url}/moved.tgz"})
+    release.deploy(release={"name": "first"})
+    before = uids(release)
+    release.component = "store"
+    release.deploy(release={"name": "second"})
+    eventually(lambda: len({it for it in release.names() if it.startswith("sh.helm.release")}), 1)
+    assert uids(release) == before and is_intact(release.get("PersistentVolumeClaim", "data"))
+
+
+def test_a_failed_hook_does_not_fail_the_next_version(e: Environment) -> None:
+    job = new("Job", "migrate", spec={"template": {"spec": pod("migrate", restartPolicy="Never")["spec"]}}) | {"apiVersion": "batch/v1"}
+    release = Release(e.cluster, "migrated", e.allowed.publish("migrated", "1.0.0"))
+    release.deploy()
+    release.deploy("migrate", values={"objects": [as_hook(job, "pre-upgrade")]}, options={"timeout": "2s"})
+    release.properties.update(values={"color": "green"}, options={})
+    app(release, "up", "--wait", files=[release.manifest()])
+    assert e.cluster.send("GET", "/apis/batch/v1/namespaces/migrated/jobs/migrate").ok
+    assert "waiting" not in json.dumps(release.application()["status"]["services"]).lower()

@@ -7,12 +7,12 @@ use object::Value;
 
 use super::Controller;
 use super::decision::Rollout;
-use super::resolve::run_key;
+use super::resolve::{Declared, run_key};
+use crate::api::hold::Hold;
 use crate::api::names;
-use crate::api::revision::Revision;
 use crate::api::spec::text;
 use crate::api::status::Status;
-use crate::api::view::StatusView;
+use crate::api::view::{SpecView, StatusView};
 use crate::dispatch::{self, Dispatcher};
 use crate::health::survey::Unready;
 use crate::helm::{self, Start, Terms};
@@ -35,7 +35,7 @@ impl Controller {
     pub(super) async fn prepare_releases(
         &self,
         application: &Value,
-        revision: &Revision,
+        Declared { version, revision, .. }: &Declared,
         rollout: Rollout,
         is_restart: bool,
         dispatcher: &mut Dispatcher<'_>,
@@ -43,7 +43,9 @@ impl Controller {
         let (key, is_published) = (dispatcher.writer.owner, !revision.publish_version.is_empty());
         let is_named = rollback_target(application).as_ref() == Some(&revision.name);
         let (is_pinned, is_rollback) = (is_named || is_published, is_named || is_published && revision.succeeded);
-        self.fleet.releases.set_terms(key, Some(Terms { guard: self.guard(application), is_pinned, is_rollback }));
+        let components = SpecView::of(&version.application).components.iter().map(|it| it.name.to_owned()).collect();
+        let (guard, is_held) = (self.guard(application), Hold::of(application).is_some());
+        self.fleet.releases.set_terms(key, Some(Terms { guard, is_pinned, is_rollback, is_held, components }));
         match rollout {
             Rollout::Start => {
                 let start = match StatusView::of(application).run.key {

@@ -61,7 +61,15 @@ pub(crate) async fn unready<'a>(dispatcher: &'a Dispatcher<'_>, status: &Status)
             Some(_) => is_workload || entry.raw.as_ref().is_some_and(has_status),
             None => is_workload,
         };
-        if is_relevant && !entry.deleted && writer.fleet.trouble(&entry.cluster).is_none() {
+        // The root tracker has the hooks of all versions. Those of a complete version have succeeded.
+        let is_old_hook = || {
+            let mut current = dispatcher.trackers.current.iter().flat_map(|tracker| &tracker.entries);
+            dispatcher.is_complete
+                && matches!(kind.kind.as_str(), "Job" | "Pod")
+                && crate::helm::is_of_release(entry)
+                && !current.any(|it| it.key() == entry.key())
+        };
+        if is_relevant && !entry.deleted && !is_old_hook() && writer.fleet.trouble(&entry.cluster).is_none() {
             reads.push((entry.cluster.clone(), inspect(writer, entry).boxed()));
         }
     }

@@ -22,7 +22,7 @@ use super::request::{Location, Request};
 use super::settings::{self, Settings};
 use super::tracked::{Release, Target};
 use super::versions::{Deployed, Failure};
-use super::{auth, download, input, sha256, short_digest, values};
+use super::{auth, download, input, short_digest, values};
 use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::spec::list;
@@ -419,7 +419,7 @@ impl Step<'_, '_, '_> {
             creates_namespace: request.options.create_namespace,
             skips_hooks: request.options.skip_hooks,
             sources: request.sources.clone(),
-            values_digest: loaded.as_ref().map(|it| sha256(&json::to_vec(&it.merged))).unwrap_or_default(),
+            values_digest: loaded.as_ref().map(|it| it.digest()).unwrap_or_default(),
         };
         let mut dispatcher = self.inventory.dispatcher.lock().await;
         let known = dispatcher.trackers.current.as_ref().map(Release::all).unwrap_or_default();
@@ -533,7 +533,8 @@ impl Step<'_, '_, '_> {
             chart,
         });
         let Inventory { dispatcher, component, target, .. } = &self.inventory;
-        let handover = Handover::of(&dispatcher.lock().await.trackers, component.unwrap_or_default(), target);
+        let (component, declared) = (component.unwrap_or_default(), &self.terms.components);
+        let handover = Handover::of(&dispatcher.lock().await.trackers, component, declared, target);
         (command, Progress { expected: Expected::Values(values), handover, ..Progress::default() })
     }
 

@@ -20,11 +20,14 @@ pub(super) struct Handover(HashSet<ObjectKey>);
 
 impl Handover {
     /// Returns the objects that a component has deployed as plain manifests, or in a release that it has since replaced.
-    pub fn of(trackers: &Trackers, component: &str, target: &Target) -> Self {
+    /// A component that is no longer among the `declared` ones may be an earlier name of it.
+    pub fn of(trackers: &Trackers, component: &str, declared: &[String], target: &Target) -> Self {
         let is_here = |entry: &&Entry| entry.cluster == target.cluster && !entry.deleted;
         let previous =
             trackers.history.iter().filter(|tracker| is_active(tracker)).flat_map(|tracker| &tracker.entries);
-        let previous: Vec<&Entry> = previous.filter(is_here).filter(|entry| entry.component == component).collect();
+        let is_gone = |name: &str| !name.is_empty() && declared.iter().all(|it| it != name);
+        let is_own = |entry: &&Entry| entry.component == component || is_gone(&entry.component);
+        let previous: Vec<&Entry> = previous.filter(is_here).filter(is_own).collect();
         let wanted = trackers.current.as_ref().map(Release::all).unwrap_or_default();
         // The delete hooks of the old release would act on objects that are still in use.
         let may_yield = |entry: &&Entry| {

@@ -33,6 +33,10 @@ pub(crate) struct Terms {
     pub is_pinned: bool,
     /// Whether the user has returned to the version.
     pub is_rollback: bool,
+    /// Whether a hold keeps the Application at the version.
+    pub is_held: bool,
+    /// The names of the version's components.
+    pub components: Arc<[String]>,
 }
 
 /// An installation, upgrade or rollback whose result is not recorded yet.

@@ -1,16 +1,18 @@
 //! What releases need outside of their workflow steps, besides the healing of their objects.
 
+use client::Client;
 use client::resources::{NAMESPACES, SECRETS};
 use keeper::Identity;
-use object::{Value, json, map};
+use object::{Value, map};
 use tokio::sync::Mutex;
 
 use super::error::Error;
 use super::inventory::Inventory;
 use super::tracked::{Release, Target};
+use super::values;
 use super::versions::{Deployed, Failure};
-use super::{sha256, values};
 use crate::dispatch::record::Slot;
+use crate::dispatch::write::Writer;
 use crate::dispatch::{self, Dispatcher};
 use crate::tracker::Tracker;
 
@@ -30,14 +32,52 @@ pub(crate) async fn changed_values(dispatcher: &mut Dispatcher<'_>, app_namespac
             continue;
         }
         let hub = dispatcher.writer.fleet.client_as("", dispatcher.writer.actor).ok()?;
-        let Ok(loaded) = values::load(&hub, &sources, app_namespace, &target.namespace).await else { continue };
-        if sha256(&json::to_vec(&loaded.merged)) != values_digest {
+        let loaded = match values::load(&hub, &sources, app_namespace, &target.namespace).await {
+            Ok(loaded) => loaded,
+            Err(Error::Rejected(reason)) if !values_digest.is_empty() => {
+                let Writer { fleet, owner, .. } = dispatcher.writer;
+                fleet.journal.note_warning(owner, format!("release {} retains its values: {reason}", target.name));
+                continue;
+            }
+            Err(_) => continue,
+        };
+        if loaded.digest() != values_digest {
             return Some(target.name);
         }
         // An earlier release has not recorded them. A failure is repeated by the next call, or reported by the next run.
         _ = super::provenance::track_optional_sources(dispatcher, &target, &sources, &loaded).await;
     }
     None
+}
+
+/// A release that does not have the values of its sources.
+pub(crate) struct Outdated {
+    pub name: String,
+    /// The reason why the sources cannot be loaded, unless they have only changed.
+    pub error: Option<String>,
+}
+
+/// Returns an outdated release of a tracker. The `files` take precedence over the objects in the cluster.
+pub(crate) async fn outdated_release(
+    client: &Client,
+    files: &[Value],
+    tracker: &Tracker,
+    app_namespace: &str,
+) -> Result<Option<Outdated>, client::Error> {
+    for Release { target, sources, values_digest, .. } in Release::all(tracker) {
+        let loaded = values::load_among(files, Some(client), &sources, [app_namespace, &target.namespace]).await;
+        let (digest, error) = match loaded {
+            Ok(loaded) => (loaded.digest(), None),
+            // A user may deploy with values that only the Application can read.
+            Err(Error::Cluster(error)) if error.is_forbidden() => continue,
+            Err(Error::Cluster(error)) => return Err(error),
+            Err(error) => (String::new(), Some(error.to_string())),
+        };
+        if !sources.is_empty() && digest != values_digest {
+            return Ok(Some(Outdated { name: target.name, error }));
+        }
+    }
+    Ok(None)
 }
 
 /// The reason why a workflow runs from its first step.
@@ -58,8 +98,11 @@ pub(crate) async fn begin_run(
     version: &str,
     start: Start,
 ) -> Result<(), dispatch::Error> {
-    dispatcher.writer.fleet.releases.begin_run(dispatcher.writer.owner);
-    let repeats_rollback = dispatcher.trackers.current.as_ref().is_some_and(Failure::has_rollback);
+    let Writer { fleet, owner, .. } = dispatcher.writer;
+    fleet.releases.begin_run(owner);
+    // The current values are often what a hold has escaped from.
+    let repeats_rollback = fleet.releases.terms(owner).is_some_and(|terms| terms.is_held)
+        || dispatcher.trackers.current.as_ref().is_some_and(Failure::has_rollback);
     let has_records = dispatcher.trackers.root.as_ref().is_some_and(|root| !Deployed::all(root).is_empty());
     if has_records && (start == Start::Edit || start == Start::Restart && !repeats_rollback) {
         dispatcher.update(Slot::Root, |root| Deployed::forget(root, version)).await?;

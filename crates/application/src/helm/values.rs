@@ -28,6 +28,11 @@ pub(super) struct Loaded {
 }
 
 impl Loaded {
+    /// Returns the digest by which a tracker records the values.
+    pub fn digest(&self) -> String {
+        super::sha256(&object::json::to_vec(&self.merged))
+    }
+
     /// Returns whether a source exists.
     pub fn has(&self, source: &Source) -> bool {
         self.objects.iter().any(|(known, _)| known == source)

@@ -4,16 +4,18 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::{Client, Patch, PatchParams};
 use object::{Value, map};
+use runtime::status::generation;
 
 use super::Error;
+use crate::api::hold::Hold;
 use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
 use crate::api::revision::Revision;
 use crate::api::view::StatusView;
 use crate::api::{names, status};
 use crate::definition::catalog::Known;
-use crate::helm::{ValuesReference, declared_values};
-use crate::version::auto_updates;
+use crate::helm::{ValuesReference, declared_values, outdated_release};
+use crate::version::{auto_updates, publish_version};
 use crate::workflow::Run;
 
 /// Returns the object among `applied` that has changed since a revision of an Application recorded it.
@@ -39,17 +41,21 @@ pub(super) async fn outdated_reference(
 }
 
 /// A run of a workflow whose Helm values are about to change.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct OutdatedRun {
     /// The kind and the name of the source that changes.
     pub(super) source: String,
     /// `status.workflow` before the change.
     workflow: Value,
+    /// The generation of the Application before the change.
+    generation: i64,
+    /// The reason why the new values cannot be loaded.
+    error: Option<String>,
 }
 
 impl OutdatedRun {
-    /// Returns the current run of an Application, if applying `objects` changes a source of its values. An object without a
-    /// namespace is in `namespace`.
+    /// Returns the current run of an Application, if applying `objects` changes a source of its values, or if one has changed
+    /// since the run. An object without a namespace is in `namespace`.
     ///
     /// # Errors
     ///
@@ -65,18 +71,39 @@ impl OutdatedRun {
         };
         let mut declared = application.clone();
         declared.set_at(&["metadata", "namespace"], home(application).into());
-        for ValuesReference { resource, namespace, name, key, .. } in declared_values(&declared) {
+        let sources = declared_values(&declared);
+        if sources.is_empty() {
+            return Ok(None);
+        }
+        // The run is read first, because a later one has at least the values that are read afterwards.
+        let running = client.api(&APPLICATIONS).find(declared.namespace(), declared.name()).await?.unwrap_or_default();
+        let Some(workflow) = workflow(&running).cloned() else { return Ok(None) };
+        // A pinned version retains its values.
+        let is_pinned = !publish_version(&running).is_empty() || Hold::of(&running).is_some();
+        let (mut files, mut source) = (Vec::new(), None);
+        for ValuesReference { resource, namespace, name, key, .. } in sources {
             let is_source = |it: &&Value| (it.kind(), it.name()) == (&*resource.kind, &name) && home(it) == namespace;
             let Some(next) = objects.iter().find(is_source) else { continue };
-            let live = client.api(&resource).find(&namespace, &name).await?.unwrap_or_default();
-            if values(&live, &key) == values(next, &key) {
-                continue;
+            let old = values(&client.api(&resource).find(&namespace, &name).await?.unwrap_or_default(), &key);
+            // The manager ignores invalid values, so their correction may change nothing.
+            if old != values(next, &key) && (old.is_some() || is_pinned) {
+                source.get_or_insert(format!("{} {name}", resource.kind));
             }
-            let live = client.api(&APPLICATIONS).find(declared.namespace(), declared.name()).await?.unwrap_or_default();
-            let source = format!("{} {name}", resource.kind);
-            return Ok(workflow(&live).cloned().map(|workflow| OutdatedRun { source, workflow }));
+            files.push(as_stored(next, &namespace));
         }
-        Ok(None)
+        let tracker = if is_pinned { None } else { super::resources::trackers(client, &running).await?.current };
+        let release = match tracker {
+            Some(tracker) => outdated_release(client, &files, &tracker, running.namespace()).await?,
+            None => None,
+        };
+        let source = source.or(release.as_ref().map(|it| format!("a valuesFrom source of release {}", it.name)));
+        let (generation, error) = (generation(&running), release.and_then(|it| it.error));
+        Ok(source.map(|source| OutdatedRun { source, workflow, generation, error }))
+    }
+
+    /// Returns why the values cannot be deployed, unless the applied Application has another spec, which may not need them.
+    pub(super) fn failure(&self, applied: &Value) -> Option<String> {
+        self.error.clone().filter(|_| generation(applied) == self.generation)
     }
 
     /// Makes the manager read the values now. It does not watch them, so it would only do so at its next resync.
@@ -105,6 +132,16 @@ fn workflow(application: &Value) -> Option<&Value> {
     StatusView::of(application).run.source
 }
 
+/// Returns a ConfigMap or Secret as the server would store it in a namespace.
+fn as_stored(source: &Value, namespace: &str) -> Value {
+    let mut stored = source.clone();
+    stored.set_at(&["metadata", "namespace"], namespace.into());
+    for (key, text) in source.get("stringData").and_then(Value::as_object).into_iter().flat_map(|it| it.iter()) {
+        stored.set_at(&["data", key], STANDARD.encode(text.as_str().unwrap_or_default()).into());
+    }
+    stored
+}
+
 /// Returns the parsed values in a key of a ConfigMap or Secret.
 fn values(source: &Value, key: &str) -> Option<Value> {
     let text = match (source.str_at(&["stringData", key]), source.str_at(&["data", key])) {
@@ -131,7 +168,7 @@ mod tests {
             ("{@0Z}", "workflow: {id: a, @0Z}", true),
             ("{@0Z}", "workflow: {@1Z}", true),
         ] {
-            let run = OutdatedRun { source: String::new(), workflow: parse(old) };
+            let run = OutdatedRun { workflow: parse(old), ..OutdatedRun::default() };
             assert_eq!(run.is_replaced(&parse(&format!("status: {{{status}}}"))), expected, "{old} and {status}");
         }
     }

@@ -123,6 +123,9 @@ impl Awaited {
         if let Some(reason) = self.abandonment(application) {
             return Ok(Verdict::Abandoned(reason));
         }
+        if let Some(why) = self.outdated.as_ref().and_then(|run| run.failure(&self.applied)) {
+            return Ok(Verdict::Failed(why));
+        }
         let reported = StatusView::of(application);
         if reported.observed_generation.unwrap_or_default() < generation(&self.applied) {
             return Ok(Verdict::Pending);
