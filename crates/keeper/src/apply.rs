@@ -400,7 +400,9 @@ impl Work<'_> {
         let mut item = target.item.clone();
         let shared = &self.keeper.shared;
         let now = shared.now();
-        let time = managed::last_apply(&written, manager).map_or_else(|| seconds(now), Into::into);
+        // A restored object has no time until an apply changes it.
+        let time = managed::last_apply(&written, manager).map(Into::into).or(item.state.last_apply.take());
+        let time = time.unwrap_or_else(|| seconds(now));
         item.state.created = plan.created;
         item.state.last_apply = Some(time);
         if self.dry_run {
