@@ -214,8 +214,8 @@ impl Deployer {
         if is_hook(new) && !is_hook(old) {
             return Some("it becomes a hook, so it is deleted and created again");
         }
-        if is_hook(new) && self.repeats_hook(new) && !self.repeats_hook(old) {
-            return Some("it becomes a hook that each update deletes and creates again");
+        if is_hook(new) && self.repeats_hook(new) {
+            return Some("it is a hook that each update deletes and creates again");
         }
         let is_replaced = self.request_for(new) == Request { method: Method::Create, update: Update::Force };
         let is_synced = old != new || !self.has_sync_option("ApplyOutOfSyncOnly=true");

@@ -80,13 +80,15 @@ fn children<'a>(path: &str, sides: Sides<'a>) -> Vec<(String, Sides<'a>)> {
     (0..length).map(|index| (format!("{path}[{index}]"), lists.map(|list| list.get(index)))).collect()
 }
 
-/// Returns the changed fields of an object, without the content of any Secret.
-pub(super) fn compare(old: &Manifest, new: &Manifest, secrets: &Secrets) -> Vec<FieldChange> {
+/// Returns the changed fields of an object, without the content of any Secret. `masks_inputs` also hides what a deploying object
+/// passes to its build.
+pub(super) fn compare(old: &Manifest, new: &Manifest, secrets: &Secrets, masks_inputs: bool) -> Vec<FieldChange> {
     let reveals = |value: &Value| scalar_text(value).is_some_and(|text| secrets.are_revealed_by(&text));
     let change = |difference: Difference| {
         let sides = [difference.old, difference.new];
+        let is_hidden = difference.is_in_secret || masks_inputs && is_build_input(&difference.field);
         let [before, after] = match sides.map(|side| side.and_then(Value::as_str)) {
-            _ if difference.is_in_secret || sides.into_iter().flatten().any(reveals) => {
+            _ if is_hidden || sides.into_iter().flatten().any(reveals) => {
                 sides.map(|side| side.map(|_| MASK.to_owned()))
             }
             [Some(before), Some(after)] => changed_lines(before, after).map(|it| Some(json::to_string(&it.into()))),
@@ -100,6 +102,13 @@ pub(super) fn compare(old: &Manifest, new: &Manifest, secrets: &Secrets) -> Vec<
         }
     };
     differences("", &old.value, &new.value).into_iter().map(change).collect()
+}
+
+/// Returns whether a field of a Flux or Argo CD object holds values, variables or patches.
+fn is_build_input(field: &str) -> bool {
+    const INPUTS: [&str; 8] =
+        ["values", "valuesObject", "parameters", "substitute", "patches", "plugin", "jsonnet", "elements"];
+    field.split(['.', '[']).any(|key| INPUTS.contains(&key))
 }
 
 /// Returns two texts without the lines that they have in common at the start and at the end.

@@ -113,8 +113,9 @@ impl<'a> Successors<'a> {
             _ if is_retained => Fate::Kept,
             (Fate::Unknown, None) => Fate::Unknown,
             (_, Some(new)) if may_hide(new) => Fate::Unknown,
+            // A deployer can see the new source before its own new settings.
             (Fate::Kept | Fate::Orphaned | Fate::Deleted(Trigger::Selector), Some(new))
-                if new.deletes(object, Removal::Prune) =>
+                if old.deletes(object, Removal::Prune) || new.deletes(object, Removal::Prune) =>
             {
                 Fate::Deleted(Trigger::Removal)
             }

@@ -187,6 +187,7 @@ impl<'a> Comparison<'a, '_> {
         let secrets = Secrets::of(review.old.entries.iter().chain(review.new.entries).map(|entry| entry.manifest));
         let applied: HashSet<_> = review.new.entries.iter().map(|it| (key(it.deployer), review.identity(it))).collect();
         let synced = self.synced_deployers();
+        let confidential = self.confidential_deployers();
         // Their objects may have been in the previous input that could not be built.
         let failed = review.old.deployers.iter().filter(|old| old.extent == Extent::Failed);
         let repaired = failed.filter(|old| !self.successors.lost_inputs(old).is_empty());
@@ -231,7 +232,8 @@ impl<'a> Comparison<'a, '_> {
                 _ if is_sent => entry.deployer.recreation(old, new),
                 _ => None,
             };
-            let fields = diff::compare(before.manifest, entry.manifest, &secrets);
+            let masks_inputs = confidential.contains(entry.manifest.qualified_name().as_str());
+            let fields = diff::compare(before.manifest, entry.manifest, &secrets, masks_inputs);
             if let Some(cause) = recreation {
                 self.record(entry, site, Action::Recreate, fields, self.losses.of_deletion(old, cause));
             } else if is_sent && !fields.is_empty() {
@@ -250,6 +252,19 @@ impl<'a> Comparison<'a, '_> {
         };
         let changed = review.new.entries.iter().enumerate().filter(is_changed).map(|(_, entry)| key(entry.deployer));
         changed.chain(self.removed_entries().iter().map(|entry| review.key_of_previous(entry.deployer))).collect()
+    }
+
+    /// Returns the names of the deployers whose changed inputs may end in a Secret in any encoding, and of their parents.
+    fn confidential_deployers(&self) -> HashSet<&'a str> {
+        let review = self.review;
+        let is_changed = |(position, entry): &(usize, &Entry<'a>)| {
+            review.previous(*position).is_none_or(|before| before.manifest.value != entry.manifest.value)
+        };
+        let changed = review.new.entries.iter().enumerate().filter(is_changed).map(|(_, entry)| entry);
+        let of_secrets = changed.chain(self.removed_entries()).filter(|entry| entry.manifest.kind() == "Secret");
+        let unknown = review.old.deployers.iter().chain(review.new.deployers).filter(|it| it.extent != Extent::Whole);
+        let direct = of_secrets.map(|entry| entry.deployer).chain(unknown.map(AsRef::as_ref));
+        direct.flat_map(|it| std::iter::successors(Some(it), |it| it.parent.as_deref())).map(|it| &*it.name).collect()
     }
 
     fn removed_entries(&self) -> Vec<&'a Entry<'a>> {
@@ -280,6 +295,12 @@ impl<'a> Comparison<'a, '_> {
                 _ if survives => continue,
                 Fate::Deleted(_) if deployer.tool == Tool::User => {
                     (Action::Delete, "it is no longer in the files".to_owned())
+                }
+                Fate::Deleted(_)
+                    if deployer.prunes() && self.successors.of(deployer).is_some_and(|it| !it.prunes()) =>
+                {
+                    let advice = "unless its new settings arrive first; turn pruning off in an earlier change";
+                    (Action::Delete, format!("{} deletes it, {advice}", deployer.name))
                 }
                 Fate::Deleted(_) => (Action::Delete, format!("{} deletes it", deployer.name)),
                 Fate::Orphaned => {

@@ -172,3 +172,36 @@ fn a_hook_that_starts_to_run_in_upgrades_is_recreated() {
         expect(&review(&files, &[(TEMPLATE, &hook(events))]), "data loss", is_lost);
     }
 }
+
+#[test]
+fn every_sync_recreates_a_claim_that_is_a_hook() {
+    let hook = CLAIM.replace("name: data", "name: data, annotations: {argocd.argoproj.io/hook: PreSync}");
+    let files = [("shop.yaml", APPLICATION), ("apps/claim.yaml", &hook)];
+    expect(&review(&files, &[]), "data loss", false);
+    expect(&review(&files, &[("apps/a.yaml", CONFIG_MAP)]), "data loss", true);
+}
+
+#[test]
+fn pruning_must_be_turned_off_before_a_claim_is_removed() {
+    let cautious = APPLICATION.replace("prune: true", "prune: false");
+    let new = repository(&[("shop.yaml", &cautious), ("apps/a.yaml", CONFIG_MAP)]);
+    for (before, is_lost) in [(APPLICATION, true), (&cautious, false)] {
+        let old = repository(&[("shop.yaml", before), ("apps/a.yaml", CONFIG_MAP), ("apps/claim.yaml", CLAIM)]);
+        expect(&compare(old.path(), new.path()), "turn pruning off in an earlier change", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn values_are_masked_if_they_may_end_in_a_secret() {
+    let [old, new] = ["swordfish", "barracuda"].map(|value| format!("{RELEASE}  values: {{a: {value}}}"));
+    for (kind, pipeline, is_shown) in
+        [("ConfigMap", "quote", true), ("Secret", "sha1sum", false), ("ConfigMap", "fail", false)]
+    {
+        let object =
+            format!("apiVersion: v1\nkind: {kind}\nmetadata: {{name: a}}\ndata:\n  a: {{{{ .Values.a | @ }}}}\n");
+        let template = object.replace('@', &pipeline.replace("fail", "len | toString | fail"));
+        let report = review(&[CHART, (TEMPLATE, &template), ("release.yaml", &old)], &[("release.yaml", &new)]);
+        expect(&report, "barracuda", is_shown);
+    }
+}
