@@ -6,13 +6,12 @@ use crate::fit::{is_selected, tolerates};
 use crate::{pods, selectors};
 use client::Cache;
 use kinds::read::Read;
-use object::selector::Labels;
+use object::selector::{Condition, Labels};
 use object::{Value, map};
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-/// The index of the Pods with required anti-affinity. One that repels only its own namespace is under that name, and
-/// any other is under the empty text.
+/// The index of the Pods with required anti-affinity, under the [`audience`] of each term.
 const REPELLING: &str = "anti-affinity";
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 
@@ -48,11 +47,31 @@ struct Spread<'c> {
 
 /// Adds the index that [`Topology::of`] reads.
 pub fn index(pods: &Cache) {
-    pods.index(REPELLING, |pod| match terms(pod, "podAntiAffinity") {
-        [] => Vec::new(),
-        terms if terms.iter().all(is_local) => vec![pod.namespace().to_owned()],
-        _ => vec![String::new()],
+    pods.index(REPELLING, |pod| {
+        let all = terms(pod, "podAntiAffinity").iter().flat_map(|term| audience(pod, term));
+        all.collect::<BTreeSet<_>>().into_iter().collect()
     });
+}
+
+/// Returns texts of the form `NAMESPACE/LABEL=VALUE`, one of which is among the [`memberships`] of each Pod that a term of `owner`
+/// selects. A part is empty if the term does not restrict it.
+fn audience(owner: &Value, term: &Value) -> Vec<String> {
+    let namespace = if is_local(term) { owner.namespace() } else { "" };
+    let labels = selector(term, "labelSelector").unwrap_or_default();
+    let choices = labels.requirements().iter().filter_map(|it| match &it.condition {
+        Condition::In(values) => Some((&it.key, values)),
+        _ => None,
+    });
+    match choices.min_by_key(|(_, values)| values.len()) {
+        Some((key, values)) => values.iter().map(|value| format!("{namespace}/{key}={value}")).collect(),
+        None => vec![format!("{namespace}/")],
+    }
+}
+
+fn memberships(pod: &Value) -> Vec<String> {
+    let labels = pod.sub("metadata").sub("labels").as_object().into_iter().flat_map(|labels| labels.iter());
+    let pairs = labels.map(|(key, value)| format!("{key}={}", value.as_str().unwrap_or_default()));
+    pairs.chain([String::new()]).flat_map(|pair| [format!("{}/{pair}", pod.namespace()), format!("/{pair}")]).collect()
 }
 
 /// Returns whether the arrival of another Pod can make a Pod schedulable.
@@ -88,7 +107,7 @@ impl<'c> Topology<'c> {
             let domains = cluster.matching(pod, term).into_iter().filter_map(|other| cluster.domain(&other, key));
             topology.avoided.entry(key.to_owned()).or_default().extend(domains);
         }
-        for other in [pod.namespace(), ""].into_iter().flat_map(|text| cluster.pods.indexed(REPELLING, text)) {
+        for other in memberships(pod).iter().flat_map(|text| cluster.pods.indexed(REPELLING, text)) {
             for term in terms(&other, "podAntiAffinity").iter().filter(|term| cluster.matches(&other, term, pod)) {
                 let key = term.text("topologyKey");
                 topology.repelled.entry(key.to_owned()).or_default().extend(cluster.domain(&other, key));
@@ -207,4 +226,27 @@ fn spread_selector(pod: &Value, constraint: &Value) -> Option<Labels> {
     }
     selector.set_at(&["matchExpressions"], expressions.into());
     Labels::from_object(&selector).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_term_is_indexed_for_the_pods_that_it_may_select() {
+        let parse = |text: &str| object::yaml::parse(text.as_bytes()).unwrap();
+        let pod = parse("metadata: {namespace: a, labels: {app: web}}");
+        for (namespace, term, expected) in [
+            ("a", "labelSelector: {matchLabels: {app: web}}", true),
+            ("a", "labelSelector: {matchLabels: {app: db}}", false),
+            ("b", "labelSelector: {matchLabels: {app: web}}", false),
+            ("b", "{namespaceSelector: {}, labelSelector: {matchLabels: {app: web}}}", true),
+            ("a", "labelSelector: {matchExpressions: [{key: app, operator: In, values: [db, web]}]}", true),
+            ("a", "labelSelector: {matchExpressions: [{key: app, operator: NotIn, values: [db]}]}", true),
+            ("b", "{namespaces: [a], labelSelector: {}}", true),
+        ] {
+            let texts = audience(&parse(&format!("metadata: {{namespace: {namespace}}}")), &parse(term));
+            assert_eq!(memberships(&pod).iter().any(|text| texts.contains(text)), expected, "{term}");
+        }
+    }
 }
