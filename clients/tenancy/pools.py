@@ -88,7 +88,8 @@ def test_a_released_claim_yields_to_an_older_one(c: Cluster) -> None:
     assert c.patch(CLAIM, "polite-2/b", {"metadata": {"annotations": {"projectcapsule.dev/release": "true"}}}, "polite").ok
     eventually(lambda: limits(c, "polite"), [3, 0])
     eventually(lambda: reasons(c, "polite-2/b")["Exhausted"], "PoolExhausted")
-    assert not c.get(CLAIM, "polite-2/b")["metadata"].get("annotations")
+    waiting = c.get(CLAIM, "polite-2/b")["metadata"]
+    assert waiting["annotations"] == {"tenancy.stanchion.dev/waiting-uid": waiting["uid"]}
     assert c.delete(POOL, "polite").ok
     eventually(lambda: [c.get(POOL, "polite"), c.get(CLAIM, "polite-1/a"), c.get("ResourceQuota", "polite-1/capsule-pool-polite")], [{}] * 3)
 

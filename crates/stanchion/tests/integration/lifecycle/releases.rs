@@ -240,9 +240,14 @@ fn check_prints_every_field_of_each_output_format() {
     }
 }
 
-/// Removes the documented changes of an upgrade: the totals that a GlobalResourceQuota adds to its ResourceQuotas, and the UID
-/// that the namespace of a former tenant records.
-fn without_added_annotations(mut object: Value) -> Value {
+/// Removes the documented changes of an upgrade: the totals that a GlobalResourceQuota adds to its ResourceQuotas, the UID
+/// that the namespace of a former tenant records, and the label by which the objects of a permit end with it.
+fn without_added_metadata(mut object: Value) -> Value {
+    if object.label("projectcapsule.dev/created-by") == Some("resource-permit") {
+        let metadata = object.metadata_mut();
+        metadata.retain(|field, _| !["resourceVersion", "managedFields"].contains(&field));
+        metadata.object_entry("labels").remove("permit.stanchion.dev/deleted-at-expiry");
+    }
     if object.label("tenancy.stanchion.dev/former-tenant").is_some() {
         let metadata = object.metadata_mut();
         metadata.retain(|field, _| !["resourceVersion", "managedFields"].contains(&field));
@@ -285,7 +290,7 @@ fn an_upgrade_rewrites_no_managed_object_and_can_roll_back() {
             eventually(controller, || total(&cluster.ok("GET", "/metrics", ""), &series) >= (count * rounds) as f64);
         }
         for path in strings(expected.get("managed").unwrap()) {
-            let mut pair = [cluster.get(path), objects.get(path).unwrap().clone()].map(without_added_annotations);
+            let mut pair = [cluster.get(path), objects.get(path).unwrap().clone()].map(without_added_metadata);
             if pair[0].at(&["status", "terminatingReplicas"]) != pair[1].at(&["status", "terminatingReplicas"]) {
                 pair = pair.map(without_terminating_count);
             }
