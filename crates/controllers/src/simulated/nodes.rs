@@ -141,6 +141,11 @@ impl Nodes {
     }
 }
 
+/// Returns whether a simulated node still has the taint that admission gives every new node. Lenient mode always removes it.
+pub(super) fn is_starting(node: &Value) -> bool {
+    is_simulated(node) && node.sub("spec").list("taints").iter().any(|taint| taint.text("key") == NOT_READY)
+}
+
 /// Sets the parts of a node's status that depend on the Kubernetes version.
 fn report_version(node: &mut Value) {
     node.set_at(&KUBELET_VERSION, format!("v{}.0", version::selected()).into());

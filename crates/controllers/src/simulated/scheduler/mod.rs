@@ -5,6 +5,7 @@ mod placement;
 mod storage;
 mod topology;
 
+use super::nodes::is_starting;
 use super::{KubeletMode, enqueue_pods, would_fail};
 use crate::volumes::binding::volume_bound;
 use crate::volumes::{BY_CLAIM, claims_of_pod, index_by_claim, index_volumes};
@@ -34,7 +35,7 @@ const RETRY_DEPENDENT: &str = "/dependent";
 /// The fields of a Pod's `resourceClaims`, each with the kind that it names.
 pub(super) const DEVICE_SOURCES: [(&str, &str); 2] =
     [("resourceClaimName", "ResourceClaim"), ("resourceClaimTemplateName", "ResourceClaimTemplate")];
-const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
+pub(super) const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
 
 /// Assigns Pods to nodes.
@@ -216,7 +217,8 @@ impl Scheduler {
         if let Some(mode) = self.context.constraint_mode() {
             match self.choose_strictly(pod, demand.clone(), storage, placement) {
                 Ok(node) => return Ok((node, None)),
-                Err(why) if mode == KubeletMode::Strict => return Err(why),
+                // A node that is starting may satisfy the rule in a moment, and a binding is final.
+                Err(why) if mode == KubeletMode::Strict || placement.nodes().any(is_starting) => return Err(why),
                 Err(why) => violation = Some(why),
             }
         }
