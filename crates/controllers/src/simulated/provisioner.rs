@@ -88,7 +88,7 @@ impl Provisioner {
             return Ok(None);
         }
         if let Some(mode) = self.context.constraint_mode()
-            && let Some(cause) = self.source_error(claim).await?
+            && let Some(cause) = self.obstacle(claim).await?
         {
             if mode == KubeletMode::Strict {
                 self.recorder.event(claim, EventType::Warning, "ProvisioningFailed", &cause);
@@ -124,9 +124,12 @@ impl Provisioner {
         }
     }
 
-    /// Returns why a PVC cannot be filled from its data source.
-    async fn source_error(&self, claim: &Value) -> Result<Option<String>> {
+    /// Returns why a real provisioner would not create the volume of a PVC.
+    async fn obstacle(&self, claim: &Value) -> Result<Option<String>> {
         let spec = claim.sub("spec");
+        if spec.has("selector") {
+            return Ok(Some("claim Selector is not supported".to_owned()));
+        }
         let Some(reference) =
             ["dataSourceRef", "dataSource"].into_iter().find(|it| spec.has(it)).map(|it| spec.sub(it))
         else {

@@ -4,7 +4,7 @@ use super::container::Container;
 use crate::fit::reaches;
 use crate::pods;
 use crate::simulated::KubeletMode;
-use crate::simulated::scheduler::DEVICE_SOURCES;
+use crate::simulated::scheduler::{DEVICE_SOURCES, SELECTED_NODE};
 use crate::volumes::{claim_name, matching};
 use kinds::read::Read;
 use object::{Value, go};
@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 pub(super) const VOLUME_CLAIM: &str = "PersistentVolumeClaim";
 pub(super) const VOLUME: &str = "PersistentVolume";
+pub(super) const CLASS: &str = "StorageClass";
 /// The fields in which a container uses volumes, each with the `volumeMode` that it needs.
 const USES: [(&str, &str); 2] = [("volumeMounts", "Filesystem"), ("volumeDevices", "Block")];
 
@@ -43,6 +44,13 @@ pub(super) fn check(
     // Otherwise the scheduler has recorded the warning.
     let is_unchecked = is_strict || pods::condition(pod, "PodScheduled").is_none();
     let not_found = |kind: &str, name: &str| format!("{} {} not found", kind.to_lowercase(), go::quote(name));
+    let needs_scheduler = |claim: &Value| {
+        let spec = claim.sub("spec");
+        spec.text("volumeName").is_empty()
+            && claim.annotation(SELECTED_NODE).is_none()
+            && find(CLASS, spec.text("storageClassName"))
+                .is_some_and(|it| it.text("volumeBindingMode") == "WaitForFirstConsumer")
+    };
     let mount_error = |Use { volume, claim: name, way: (field, needed) }: Use<'_>| {
         let unusable = |cause: &str| Some(format!("error processing PVC {}/{name}: {cause}", pod.namespace()));
         match find(VOLUME_CLAIM, &name) {
@@ -55,7 +63,9 @@ pub(super) fn check(
             None if is_strict || !volume.has("ephemeral") => unusable(&not_found(VOLUME_CLAIM, &name)),
             None => None,
             Some(claim) if pods::is_deleting(&claim) => unusable("PVC is being deleted"),
-            Some(claim) if is_strict && pods::phase(&claim) != "Bound" => unusable("PVC is not bound"),
+            Some(claim) if pods::phase(&claim) != "Bound" && (is_strict || needs_scheduler(&claim)) => {
+                unusable("PVC is not bound")
+            }
             Some(claim) => {
                 let bound = find(VOLUME, claim.sub("spec").text("volumeName")).filter(|it| !reaches(node, it))?;
                 let name = go::quote(bound.name());
@@ -114,6 +124,8 @@ mod tests {
         let pending = Some("status: {phase: Pending}");
         assert_eq!(messages(KubeletMode::Strict, pending), ["error processing PVC ns/data: PVC is not bound"]);
         assert!(messages(KubeletMode::Lenient, pending).is_empty());
+        let unscheduled = Some("{volumeBindingMode: WaitForFirstConsumer, status: {phase: Pending}}");
+        assert_eq!(messages(KubeletMode::Lenient, unscheduled), ["error processing PVC ns/data: PVC is not bound"]);
         assert!(messages(KubeletMode::Strict, Some("status: {phase: Bound}")).is_empty());
         let block = Some("{spec: {volumeMode: Block}, status: {phase: Bound}}");
         assert_eq!(

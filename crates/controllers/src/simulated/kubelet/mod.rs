@@ -25,7 +25,9 @@ use ::runtime::internal::controller::{Handle, is_outdated};
 use addresses::Addresses;
 use client::cache::Selection;
 use client::events::{EventType, Recorder, reference};
-use client::resources::{CONFIG_MAPS, NODES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, SECRETS};
+use client::resources::{
+    CONFIG_MAPS, NODES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, SECRETS, STORAGE_CLASSES,
+};
 use client::{Api, Cache, Client, DeleteParams, Resource, Result};
 use container::Container;
 use input::Input;
@@ -51,7 +53,7 @@ pub struct Kubelet {
     nodes: Arc<Cache>,
     /// Keeps the watches of Secrets and ConfigMaps open.
     source_caches: Vec<Arc<Cache>>,
-    /// The claims, their volumes and the claim templates, by kind. There are none with the semantics of release 0.4.
+    /// The claims, their volumes and classes, and the claim templates, by kind. There are none with the semantics of release 0.4.
     claims: HashMap<&'static str, Arc<Cache>>,
     client: Client,
     api: Api,
@@ -115,7 +117,8 @@ impl Controller for Kubelet {
         let rejection =
             is_new.then(|| admission::check(&pod, &node, || self.pods.indexed(BY_NODE, node_name))).flatten();
         let find = |kind: &str, name: &str| {
-            self.claims.get(kind)?.get(if kind == claims::VOLUME { "" } else { pod.namespace() }, name)
+            let is_namespaced = ![claims::VOLUME, claims::CLASS].contains(&kind);
+            self.claims.get(kind)?.get(if is_namespaced { pod.namespace() } else { "" }, name)
         };
         let claim_problems = if checks_all { claims::check(&pod, &node, mode, find) } else { Vec::new() };
         let (node, now) = (Health::of(&node), self.context.now());
@@ -198,6 +201,7 @@ impl Kubelet {
             wiring.on(cache, move |change, queue| enqueue_pods(&pods, BY_AWAITED_CLAIM, &change.key(), queue));
         }
         self.claims.insert(claims::VOLUME, wiring.cache(&PERSISTENT_VOLUMES));
+        self.claims.insert(claims::CLASS, wiring.cache(&STORAGE_CLASSES));
     }
 
     async fn read_sources<'p>(&self, pod: &'p Value) -> Result<Sources<'p>> {

@@ -170,6 +170,38 @@ async fn strict_mode_enforces_what_lenient_mode_reports() {
 }
 
 #[tokio::test]
+async fn lenient_mode_waits_for_a_node_that_is_starting() {
+    let steps = "
+    - send: POST /api/v1/nodes
+      body:
+        metadata: {name: early, labels: &labels {simulated.stanchion.dev/node: 'true'}}
+        status: &status {allocatable: {pods: '9'}}
+    - {send: POST /api/v1/nodes, body: {metadata: {name: late, labels: *labels}, status: *status}}
+    - {send: PATCH /api/v1/nodes/early, body: &untainted {spec: {taints: null}}}
+    - send: &pods POST /api/v1/namespaces/default/pods
+      body: {metadata: {name: a}, spec: &spec {containers: [{name: c, image: i, ports: [{containerPort: 80, hostPort: 80}]}]}}
+    - {send: GET /api/v1/namespaces/default/pods/a, until: '200 nodeName:early'}
+    - {send: *pods, body: {metadata: {name: b}, spec: *spec}}
+    - {send: &second GET /api/v1/namespaces/default/pods/b, until: 200 Unschedulable}
+    - {send: PATCH /api/v1/nodes/late, body: *untainted}
+    - {send: *second, until: '200 nodeName:late'}";
+    run(&start(&["--semantics=0.5", "--controllers=*,-simulated-nodes"]), steps).await;
+}
+
+#[tokio::test]
+async fn strict_mode_provisions_no_volume_for_a_selector() {
+    let steps = "
+    - {send: GET /apis/storage.k8s.io/v1/storageclasses/standard, until: '200'}
+    - send: POST /api/v1/namespaces/default/persistentvolumeclaims
+      body:
+        metadata: {name: data}
+        spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}, selector: {matchLabels: {disk: fast}}}
+    - {send: GET /api/v1/namespaces/default/events, until: 200 claim Selector is not supported}
+    - {send: GET /api/v1/persistentvolumes, expect: '200 items:[]'}";
+    run(&start(&["--semantics=0.5", "--simulated-kubelet=strict"]), steps).await;
+}
+
+#[tokio::test]
 async fn a_waiting_object_continues_when_its_dependency_appears() {
     let steps = "
     - {send: GET /apis/storage.k8s.io/v1/storageclasses/standard, until: '200'}
