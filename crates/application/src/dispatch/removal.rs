@@ -1,20 +1,24 @@
 //! Gathers the facts about an object that an Application no longer wants, and executes the verdict about it.
 
+use std::collections::HashSet;
+
 use client::{DeleteParams, Patch};
 use keeper::internal::prune::{Guard, KEEP, Rules};
-use keeper::internal::removal::{self, Cause, Content, Cordon, Facts, Heir, Obstacle, Standing, Verdict};
-use keeper::{Deleted, Identity};
+use keeper::internal::removal::{self, Cause, Clearance, Content, Cordon, Facts, Heir, Obstacle, Standing, Verdict};
+use keeper::{Deleted, Identity, ObjectKey};
 use object::{Status, Value, map};
+use runtime::internal::Semantics;
 use runtime::status::is_deleted;
 
-use super::Error;
 use super::write::{Writer, exactly, patching};
+use super::{Error, described};
 use crate::api::error::is_overtaken;
+use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
 use crate::api::names;
 use crate::merge::three_way;
 use crate::policy::Propagation;
-use crate::tracker::Entry;
+use crate::tracker::{Entry, Tracker, load};
 
 impl Writer<'_> {
     /// Returns the facts that need no request, for a requested deletion of an object in its live or recorded state.
@@ -55,6 +59,51 @@ impl Writer<'_> {
         let guard = Guard::default();
         let facts = self.facts(entry, live, &guard.rules).await?;
         Ok(self.execute(entry, live, facts.content, removal::decide(&facts, &guard)).await?)
+    }
+
+    /// Returns the permission to delete an object in order to create it again. The policy that asks for this is a request.
+    pub(crate) async fn clear_recreation(&self, entry: &Entry, live: &Value) -> Result<Clearance, Error> {
+        let (guard, trackers) = self.read_guard().await?;
+        let key = entry.identity.object();
+        let mut facts = Facts::of(&guard.rules, &key, live, Cause::Requested);
+        facts.is_kept = guard.rules.semantics >= Semantics::V0_5 && facts.bears_data() && self.policies.protects(live);
+        if removal::has_contents(&key, live) {
+            let entries = trackers.iter().flat_map(|tracker| &tracker.entries);
+            let collected = entries.filter(|other| other.cluster == entry.cluster && !other.skip_gc);
+            let own: HashSet<ObjectKey> = collected.map(|other| other.identity.object()).collect();
+            let is_own = |other: &ObjectKey| own.contains(other);
+            let client = self.fleet.client_as(&entry.cluster, None).map_err(Error::Cluster)?;
+            let contents = removal::read_contents(&client, &key, live, &guard.rules, &is_own).await;
+            facts.contents = contents.map_err(|error| Error::request(&entry.identity, error))?;
+        }
+        match removal::decide(&facts, &guard) {
+            Verdict::Delete(clearance) => Ok(clearance),
+            _ => Err(Error::Denied(format!(
+                "failed to recreate {}: that would delete data that is kept or belongs to others; \
+                 revert the change of its recreateFields, or remove the annotation {KEEP} or the policy that keeps the data",
+                described(&entry.identity)
+            ))),
+        }
+    }
+
+    /// Reads the guard of the Application, with the rules that the manager has recorded, and its active trackers.
+    async fn read_guard(&self) -> Result<(Guard, Vec<Tracker>), Error> {
+        let client = self.fleet.client_as("", None).map_err(Error::Cluster)?;
+        let (namespace, name) = self.owner.split_once('/').unwrap_or_default();
+        let Some(application) = client.api(&APPLICATIONS).find(namespace, name).await? else {
+            return Ok((Guard::default(), Vec::new()));
+        };
+        let stored = match load::list(&client, &application).await {
+            // The user of a preview may lack this permission. The manager has it.
+            Err(error) if error.is_forbidden() => Vec::new(),
+            listed => listed?,
+        };
+        let mut trackers = load::decode(&client, namespace, &stored).await?;
+        trackers.retain(|tracker| !tracker.is_archived());
+        trackers.sort_by_key(Tracker::position);
+        // The tracker of a new version gets the rules only after its first objects.
+        let rules = trackers.iter().rev().map(Tracker::prune_rules).find(|rules| *rules != Rules::default());
+        Ok((Guard::of(&rules.unwrap_or_default(), &application), trackers))
     }
 
     /// Executes a verdict. Returns whether the object is no longer the Application's.

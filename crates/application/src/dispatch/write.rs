@@ -15,7 +15,7 @@ use crate::policy::{Policies, Propagation, Stage};
 use crate::tracker::Entry;
 use client::{DeleteParams, Patch, PatchParams, WriteParams};
 use keeper::guard::delete_if_unchanged;
-use keeper::internal::removal::{self, Clearance};
+use keeper::internal::removal;
 use keeper::{Cluster, Identity, Kind, Scope};
 use object::{Value, map};
 use runtime::internal::controller::{WriteError, retry_on_conflict};
@@ -289,16 +289,17 @@ impl Writer<'_> {
             Change::Patch(patch) => cluster.patch(id, &patch, &patching(dry_run)).await,
             Change::Replace(object) => cluster.replace(id, &object, &params).await,
             Change::Recreate(mut object) => {
+                let old = live.clone().unwrap_or_default();
+                let clearance = Box::pin(self.clear_recreation(entry, &old)).await?;
                 // The old object is only deleted if its replacement is valid. It still holds its name, address and quota.
                 match cluster.create(id, &object, &WriteParams { dry_run: true, ..params.clone() }).await {
                     Err(error) if !is_in_use(&error) => return Err(failed(error)),
                     _ if dry_run => return Ok((Applied::Done { written: true }, live)),
                     _ => {}
                 }
-                let old = live.clone().unwrap_or_default();
                 let old = self.release(entry, &old).await?.unwrap_or(old);
                 let deletion = exactly(&old, Some(Propagation::Cascading));
-                removal::delete(cluster, id, old.uid(), Clearance::TO_REPLACE, deletion).await.map_err(failed)?;
+                removal::delete(cluster, id, old.uid(), clearance, deletion).await.map_err(failed)?;
                 run_once::hold(&mut object);
                 cluster.create(id, &object, &params).await
             }

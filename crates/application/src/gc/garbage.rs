@@ -10,7 +10,7 @@ use keeper::internal::prune::{Guard, Rules};
 use keeper::internal::removal::links::Volumes;
 use keeper::internal::removal::{
     Candidate, Cause, Content, Contents, Facts, Heir, Ownership, Part, Role, Verdict, decide, decide_all,
-    dependent_namespaces, has_contents, read_contents,
+    dependent_namespaces, has_contents, inspect,
 };
 use object::Value;
 use runtime::internal::Semantics;
@@ -102,7 +102,7 @@ impl Item {
         rules: &Rules,
         inventory: &HashSet<ResourceKey>,
     ) {
-        let (entry, namespaces) = (&self.entry, &mut self.part.namespaces);
+        let (entry, part) = (&self.entry, &mut self.part);
         let read = async {
             let Some(live) = writer.owned(entry).await? else { return Ok(None) };
             let (mut facts, key) = (writer.facts(entry, &live, rules).await?, entry.identity.object());
@@ -111,10 +111,12 @@ impl Item {
                 let is_own = |object: &ObjectKey| {
                     inventory.contains(&ResourceKey { cluster: entry.cluster.clone(), object: object.clone() })
                 };
-                let contents = read_contents(&client, &key, &live, rules, &is_own).await;
-                facts.contents = contents.map_err(|error| Error::request(&entry.identity, error))?;
+                let found = inspect(&client, &key, &live, rules, &is_own).await;
+                let found = found.map_err(|error| Error::request(&entry.identity, error))?;
+                facts.contents = found.contents;
+                part.contents = found.own;
                 let dependent = dependent_namespaces(&client, &key, &live).await;
-                *namespaces = dependent.map_err(|error| Error::request(&entry.identity, error))?;
+                part.namespaces = dependent.map_err(|error| Error::request(&entry.identity, error))?;
             }
             Ok::<_, String>(Some((live, facts)))
         };
@@ -189,7 +191,7 @@ impl Garbage {
         occasion: Occasion,
         rules: &Rules,
     ) -> Result<Self, Error> {
-        let mut garbage = Garbage { semantics: rules.semantics, ..Garbage::list(writer, trackers, occasion) };
+        let mut garbage = Garbage { semantics: rules.semantics, ..Garbage::list(writer, trackers, occasion, rules) };
         // Only a version that was rolled out can lift the protection that an earlier one gave to its objects.
         let is_lifted = occasion == Occasion::Succeeded || writer.orphans;
         let recorded =
@@ -214,7 +216,7 @@ impl Garbage {
         Ok(garbage)
     }
 
-    fn list(writer: Writer<'_>, all: &Trackers, occasion: Occasion) -> Self {
+    fn list(writer: Writer<'_>, all: &Trackers, occasion: Occasion, rules: &Rules) -> Self {
         let history = all.history.iter().map(|it| (it, fate(it, all, occasion, &writer.policies.collect)));
         let others = [&all.current, &all.root, &all.component_revisions].into_iter().flatten();
         let others = others.filter(|tracker| occasion == Occasion::Deleting || tracker.is_deleting());
@@ -261,7 +263,7 @@ impl Garbage {
         for tracker in staying {
             for entry in tracker.entries.iter().filter(|it| is_wanted(tracker, it) && !pruned.contains(&it.key())) {
                 wanted.push(entry.key());
-                remainder.add(entry, tracker.kind == TrackerKind::Root);
+                remainder.add(entry, tracker.kind == TrackerKind::Root, rules);
             }
         }
         let before = doomed.iter().map(|(tracker, _)| *tracker).chain(&all.root).flat_map(|tracker| &tracker.entries);

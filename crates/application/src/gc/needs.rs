@@ -4,8 +4,8 @@
 use std::collections::{HashMap, HashSet};
 
 use compact_str::CompactString;
-use keeper::internal::prune::has_claims;
-use keeper::internal::removal::{Cause, Contents, Role};
+use keeper::internal::prune::{Rules, has_claims};
+use keeper::internal::removal::{Cause, Content, Contents, Role};
 use object::Value;
 use runtime::internal::Semantics;
 
@@ -17,7 +17,7 @@ use crate::tracker::{Entry, ResourceKey};
 /// The prefix of the names of Helm's revisions.
 const REVISION: &str = "sh.helm.release.v1.";
 
-/// The claims and Secrets that the root tracker retains, and the units that the remaining versions still have.
+/// The data and Secrets that the root tracker retains, and the units that the remaining versions still have.
 #[derive(Default)]
 pub(super) struct Remainder {
     with_claims: HashSet<String>,
@@ -31,10 +31,12 @@ pub(super) struct Remainder {
 
 impl Remainder {
     /// Notes an object that stays in a tracker.
-    pub fn add(&mut self, entry: &Entry, is_in_root: bool) {
-        let units = || units(entry, &entry.component, entry.raw.as_ref().unwrap_or(&Value::Null));
+    pub fn add(&mut self, entry: &Entry, is_in_root: bool, rules: &Rules) {
+        let key = entry.identity.object();
+        let object = entry.raw.as_ref().unwrap_or(&Value::Null);
+        let units = || units(entry, &entry.component, object);
         match is_in_root {
-            true if is_volume(entry) => self.with_claims.extend(units()),
+            true if Content::of(rules, &key, object).needs_secrets(&key) => self.with_claims.extend(units()),
             true if role(entry) == Role::Secret => self.with_secrets.extend(units()),
             true => {}
             false => self.deployed.extend(units()),
@@ -94,7 +96,7 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder, semantics: Seman
     postpone(items);
 }
 
-/// Returns whether claims may remain after an item has left the inventory. Helm deletes a dropped StatefulSet before garbage
+/// Returns whether data may remain after an item has left the inventory. Helm deletes a dropped StatefulSet before garbage
 /// collection sees it, and its manifest is then unknown.
 fn leaves_data(item: &Item) -> bool {
     let (key, object) = (item.entry.identity.object(), item.object());
@@ -102,8 +104,8 @@ fn leaves_data(item: &Item) -> bool {
         Found::Gone if matches!(item.cause, Cause::Held(_)) => false,
         Found::Gone if object.get("spec").is_none() => key.kind == "StatefulSet",
         Found::Gone => has_claims(&key, object),
-        _ if item.is_protected() => is_volume(&item.entry) || has_claims(&key, object),
-        _ => has_claims(&key, object) && (!item.is_data() || item.facts.contents != Contents::Nothing),
+        _ if item.facts.content.needs_secrets(&key) => item.is_protected() || item.facts.contents != Contents::Nothing,
+        _ => has_claims(&key, object),
     }
 }
 
@@ -228,10 +230,25 @@ mod tests {
 
         let (mut remainder, mut hook) = (Remainder::default(), item(CLAIM, "db").entry);
         hook.from_trait = "helm/team/shop".into();
-        remainder.add(&hook, true);
+        remainder.add(&hook, true, &Rules::default());
         assert_eq!(verdicts(vec![item(RECORD, "db")], &remainder), "NotRemovedByEdit");
-        remainder.add(&item("v1 Secret sh.helm.release.v1.shop.v2", "db").entry, false);
+        remainder.add(&item("v1 Secret sh.helm.release.v1.shop.v2", "db").entry, false, &Rules::default());
         assert_eq!(verdicts(vec![item(RECORD, "db")], &remainder), "Delete");
+    }
+
+    #[test]
+    fn kept_data_of_a_listed_kind_retains_the_secrets_but_a_namespace_does_not() {
+        let rules = Rules { data_kinds: vec!["Cluster".to_owned()], ..Rules::default() };
+        for (text, expected) in [("db.io/v1 Cluster main", "NotRemovedByEdit"), ("v1 Namespace team", "Delete")] {
+            let mut kept = item(text, "db");
+            kept.facts.content = Content::of(&rules, &kept.entry.identity.object(), kept.object());
+            kept.facts.is_kept = true;
+            let mut remainder = Remainder::default();
+            remainder.add(&Entry { component: "db".into(), ..kept.entry.clone() }, true, &rules);
+            assert_eq!(verdicts(vec![item(PASSWORD, "db")], &remainder), expected, "{text}");
+            let found = verdicts(vec![kept, item(PASSWORD, "db")], &Remainder::default());
+            assert_eq!(found, format!("Orphan {expected}"), "{text}");
+        }
     }
 
     #[test]

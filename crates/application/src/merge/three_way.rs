@@ -2,6 +2,8 @@
 //! state.
 
 use client::Patch;
+use keeper::internal::prune::KEEP;
+use keeper::internal::removal::links::NEEDED_BY;
 use kinds::{Definition, PatchSchema};
 use object::{Map, Value, json, map};
 use patch::strategic::{Error as StrategicError, Member, Schema, Shape};
@@ -60,6 +62,12 @@ pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy:
         object.object_entry("metadata").object_entry("annotations").remove(names::LAST_APPLIED);
         object
     });
+    // The annotations that protect data survive a replacement as they would survive a patch.
+    for key in [KEEP, NEEDED_BY] {
+        if let Some(value) = after.annotation(key) {
+            modified.set_at(&["metadata", "annotations", key], value.into());
+        }
+    }
     for name in &strategy.recreate_fields {
         let stored = if is_core(live, "Secret") { name.replacen("stringData", "data", 1) } else { name.clone() };
         let path = field::steps(&stored);
@@ -97,11 +105,23 @@ pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy:
 
 /// Returns the three-way patch from `live` to `modified`, and the result of applying it.
 pub(crate) fn merge(live: &Value, modified: &Value) -> Result<(Value, Value), MergeError> {
+    merge_from(original(live).unwrap_or_default(), live, modified)
+}
+
+/// Returns the patch from `live` to `desired`, if `live` has a field that only an `earlier` manifest declares.
+pub(crate) fn removal(live: &Value, earlier: &Value, desired: &Value) -> Result<Option<Patch>, MergeError> {
+    let [earlier, desired] = [earlier, desired].map(|it| normalize::manifest(it.clone()));
+    let from = |original: &Value| merge_from(original.as_object().cloned().unwrap_or_default(), live, &desired);
+    let ((patch, cleaned), (_, updated)) = (from(&earlier)?, from(&desired)?);
+    let typed = if definition(&desired).is_some() { Patch::Strategic } else { Patch::Merge };
+    Ok((cleaned != updated).then(|| typed(patch)))
+}
+
+fn merge_from(mut original: Map, live: &Value, modified: &Value) -> Result<(Value, Value), MergeError> {
     let definition = definition(modified);
     let (Some(mut modified), Some(current)) = (modified.as_object().cloned(), live.as_object()) else {
         return Err(MergeError::Manifest);
     };
-    let mut original = original(live).unwrap_or_default();
     repeated::preserve(&mut original, &mut modified, current);
     foreign::preserve(&original, &mut modified, current, definition.map(PatchSchema::of), &Owners::of(live));
     let Some(schema) = definition.map(Type::of) else {
@@ -433,6 +453,23 @@ mod tests {
             panic!()
         };
         assert_eq!(replaced.meta_str("resourceVersion"), "7");
+    }
+
+    #[test]
+    fn a_replacement_removes_a_protection_only_if_it_was_declared() {
+        let plain = r#"{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"a"}}"#;
+        let replace = Strategy { replace: true, ..Strategy::default() };
+        for key in [KEEP, NEEDED_BY] {
+            let annotations = format!(r#""annotations":{{"{key}":"true"}}"#);
+            let added = live(plain, &format!(r#"{{"metadata":{{{annotations}}}}}"#));
+            let declared = live(&plain.replace(r#""name""#, &format!(r#"{annotations},"name""#)), "{}");
+            for (live, expected) in [(added, Some("true")), (declared, None)] {
+                let Ok(Change::Replace(replaced)) = change(Some(&live), &parse(plain), &parse(plain), &replace) else {
+                    panic!()
+                };
+                assert_eq!(replaced.annotation(key), expected, "{key}");
+            }
+        }
     }
 
     #[test]

@@ -250,7 +250,9 @@ pub(super) async fn forecast(
     let revisions =
         deployed.into_values().map(|(_, entry)| entry).filter(|it| !it.deleted && releases.has_revision(it));
     let staying = desired.into_values().chain(undecided).chain(revisions.cloned()).collect();
-    forecast.add_releases(&releases, clusters, &forecast::guard(&trackers, &next), &policies).await;
+    let guard = forecast::guard(&trackers, &next);
+    forecast.add_recreations(&guard.rules);
+    forecast.add_releases(&releases, clusters, &guard, &policies).await;
     forecast.add_garbage(&renderer, (clusters, writer), trackers, staying, (&next, &revision)).await?;
     forecast.add_claims();
     for change in &mut forecast.changes {
@@ -332,6 +334,7 @@ async fn simulate(writer: Writer<'_>, entry: &Entry, live: Option<Value>, stage:
     let (tried, local) = match three_way::change(Some(&live), &wanted, desired, &policies.strategy(desired))? {
         Write::None => return Ok(None),
         Write::Create(object) | Write::Recreate(object) => {
+            Box::pin(writer.clear_recreation(entry, &live)).await?;
             return Ok(Some((Action::Recreate, Some(live), Some(normalize::stored(object)))));
         }
         Write::Patch(patch) => {

@@ -1,7 +1,7 @@
 //! Predicts what garbage collection and the deletion guard would do. Writes nothing.
 
 use client::Client;
-use keeper::internal::prune::Guard;
+use keeper::internal::prune::{Guard, Rules};
 use keeper::internal::removal::Verdict;
 use object::{Value, map};
 
@@ -76,6 +76,15 @@ impl Forecast {
         Ok(forecast)
     }
 
+    /// Adds the data that is deleted in order to be created again to the losses.
+    pub fn add_recreations(&mut self, rules: &Rules) {
+        for change in self.changes.iter().filter(|change| change.effect == Effect::Action(Action::Recreate)) {
+            if change.before.as_ref().is_some_and(|live| rules.is_data(&change.entry.identity.object(), live)) {
+                self.losses.push(format!("{} is deleted with its data, and created again", located(&change.entry)));
+            }
+        }
+    }
+
     /// Adds the objects that would be pruned after a version with the `desired` entries has been rolled out. `next` is
     /// the Application with the spec of that version.
     pub async fn add_garbage(
@@ -143,5 +152,25 @@ impl Forecast {
             "warnings" => self.warnings.clone(),
         }
         .into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_recreation_of_data_is_a_loss() {
+        for (kind, action, losses) in [
+            ("PersistentVolumeClaim", Action::Recreate, 1),
+            ("PersistentVolumeClaim", Action::Update, 0),
+            ("Service", Action::Recreate, 0),
+        ] {
+            let live = Value::from(map! { "apiVersion" => "v1", "kind" => kind, "metadata" => map! { "name" => "a" } });
+            let change = Change::new(&Entry::of(&live).unwrap(), action, Some(live), None);
+            let mut forecast = Forecast { changes: Vec::from_iter(change), ..Forecast::default() };
+            forecast.add_recreations(&Rules::default());
+            assert_eq!(forecast.losses.len(), losses, "{kind}");
+        }
     }
 }

@@ -1,8 +1,9 @@
 //! The inputs of the decision about one object.
 
+use super::is_container;
 use crate::identity::ObjectKey;
 use crate::managed::has_two_families;
-use crate::prune::{Reason, Rules, is_marked, is_parent};
+use crate::prune::{Reason, Rules, holds_values, is_marked, is_parent};
 use object::Value;
 
 /// The facts about an object that its parent no longer wants.
@@ -36,7 +37,7 @@ pub struct Facts {
     pub is_over_limit: bool,
     /// The data that needs it, if it is a Secret.
     pub need: Need,
-    /// The objects that would be deleted with it, if it is a Namespace, a CRD or a StatefulSet.
+    /// The objects that would be deleted with it, or would lose their data.
     pub contents: Contents,
 }
 
@@ -111,6 +112,11 @@ impl Content {
             ("rbac.authorization.k8s.io", _) | ("", "Secret" | "ServiceAccount") => Content::Access,
             _ => Content::Plain,
         }
+    }
+
+    /// Returns whether an object with this content stores data that a password or a key may protect.
+    pub fn needs_secrets(self, key: &ObjectKey) -> bool {
+        self == Content::Data && !is_container(key) && !holds_values(key)
     }
 }
 
@@ -192,7 +198,7 @@ pub enum Need {
     ReleasedData,
 }
 
-/// The objects that would be deleted with a Namespace, a CRD or a StatefulSet.
+/// The objects that would be deleted with another one, such as a Namespace, or would lose their data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Contents {
     /// No data, or only data that the parent deletes anyway.

@@ -1,6 +1,6 @@
 //! Derives the facts that depend on the other objects of a prune: the limits, the needed Secrets and the containers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use object::Value;
 
@@ -38,6 +38,8 @@ pub struct Part {
     pub has_secret: bool,
     /// The namespaces that are deleted with it, if it is a Tenant.
     pub namespaces: Vec<String>,
+    /// The parent's own data that was found among its contents, such as the volume that is reclaimed with a claim.
+    pub contents: HashSet<ObjectKey>,
 }
 
 /// The use of an object in its unit.
@@ -96,6 +98,7 @@ fn note_contents(
         let is_inside = |key: &ObjectKey| {
             let namespace = if kind_of(key) == NAMESPACE { &key.name } else { &key.namespace };
             contains(&candidate.key, candidate.object, key)
+                || candidate.part.contents.contains(key)
                 || candidate.part.namespaces.iter().any(|it| it == namespace)
         };
         let contains_any = |objects: &[(&str, &ObjectKey)]| {

@@ -16,7 +16,7 @@ use object::map;
 use runtime::internal::Semantics;
 
 pub(crate) use contents::contains;
-pub use contents::{dependent_namespaces, has_contents, is_container, read_contents};
+pub use contents::{Inspection, dependent_namespaces, has_contents, inspect, is_container, read_contents};
 pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Ownership, Standing};
 pub use group::{Candidate, Part, Role, decide_all};
 

@@ -253,3 +253,19 @@ fn secrets_share_the_fate_of_the_held_objects_of_their_unit() {
     ];
     assert_eq!(prune(&Rules::default(), "", &candidates, &[]), "NotRemovedByEdit NeededByData InUse");
 }
+
+#[test]
+fn a_tenant_contains_its_namespaces_and_a_bound_volume_its_claim() {
+    let tenant = "Tenant.capsule.clastix.io//t";
+    let volume = |phase| format!("{{spec: {{claimRef: {{namespace: team, name: a}}}}, status: {{phase: {phase}}}}}");
+    for (outer, state, inner, expected) in [
+        (tenant, "status: {namespaces: [team]}".to_owned(), "Namespace//team", true),
+        (tenant, "status: {namespaces: [team]}".to_owned(), "Namespace//other", false),
+        ("PersistentVolume//v", volume("Bound"), "PersistentVolumeClaim/team/a", true),
+        ("PersistentVolume//v", volume("Bound"), "PersistentVolumeClaim/other/a", false),
+        ("PersistentVolume//v", volume("Released"), "PersistentVolumeClaim/team/a", false),
+    ] {
+        let object = object::yaml::parse(state.as_bytes()).unwrap();
+        assert_eq!(contains(&key(outer), &object, &key(inner)), expected, "{state} {inner}");
+    }
+}

@@ -444,3 +444,123 @@ async fn a_tenant_is_held_while_its_namespaces_have_the_data_of_others() {
         assert_eq!(f.find(TENANT, "", "tide").await.unwrap().meta_str("deletionTimestamp"), "", "{other}");
     }
 }
+
+const KEEP: &str = "{metadata: {annotations: {prune.stanchion.dev/keep: 'true'}}}";
+const VOLUME: &str = "PersistentVolume";
+
+async fn is_intact(f: &Fixture, kind: &str, namespace: &str, name: &str) -> bool {
+    f.find(kind, namespace, name).await.is_some_and(|object| !runtime::status::is_deleted(&object))
+}
+
+/// Returns the volume `disk` and the claim `default/data`, which name each other.
+fn bound_pair(reclaim_policy: &str) -> (String, String) {
+    let volume = format!(
+        "{{apiVersion: v1, kind: PersistentVolume, metadata: {{name: disk}}, spec: {{capacity: {{storage: 1Gi}}, \
+         accessModes: [ReadWriteOnce], persistentVolumeReclaimPolicy: {reclaim_policy}, \
+         csi: {{driver: x.example, volumeHandle: disk}}, claimRef: {{namespace: default, name: data}}}}}}"
+    );
+    (volume, CLAIM.replace("spec: {", "spec: {volumeName: disk, "))
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tenant_stays_with_a_namespace_that_is_marked_or_managed() {
+    for (metadata, stays) in [
+        ("annotations: {prune.stanchion.dev/keep: 'true'}, labels: {", true),
+        ("labels: {app.oam.dev/name: other, app.oam.dev/namespace: default, ", true),
+        ("labels: {", false),
+    ] {
+        let f = Fixture::new().await;
+        let tenant = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: tide}, spec: {owners: [{kind: User, name: tide}]}}";
+        replicate(&f, "g", &format!("scope: None\n{}", block("protect: false", tenant))).await;
+        settle().await;
+        let metadata = format!("{{name: tide-a, {metadata}capsule.clastix.io/tenant: tide}}}}");
+        let namespace = format!("{{apiVersion: v1, kind: Namespace, metadata: {metadata}}}");
+        f.apply_as(&f.client.acting_as("admin", &["system:masters"]), &namespace).await.unwrap();
+        settle().await;
+        f.delete(GTR, "", "g").await;
+        settle().await;
+        assert_eq!(is_intact(&f, TENANT, "", "tide").await, stays, "{metadata}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_stays_if_its_kept_volume_would_be_reclaimed() {
+    let never = "{name: gc, type: garbage-collect, properties: {rules: [{selector: {resourceTypes: [PersistentVolume]}, strategy: never}]}}";
+    for (reclaim_policy, is_declared) in [("Delete", false), ("Delete", true), ("Retain", false), ("Retain", true)] {
+        let f = Fixture::new().await;
+        let (volume, claim) = bound_pair(reclaim_policy);
+        if is_declared {
+            deploy(&f, &format!("{volume}, {claim}"), never).await;
+        } else {
+            f.apply(&volume).await;
+            f.merge(VOLUME, "", "disk", KEEP).await;
+            deploy(&f, &claim, "").await;
+        }
+        f.delete(APPLICATION, "default", "app").await;
+        settle().await;
+        let stays = is_intact(&f, "PersistentVolumeClaim", "default", "data").await;
+        assert_eq!(stays, reclaim_policy == "Delete", "{reclaim_policy} {is_declared}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_volume_stays_with_its_kept_claim() {
+    for is_kept in [true, false] {
+        let f = Fixture::new().await;
+        let (volume, claim) = bound_pair("Retain");
+        deploy(&f, &format!("{volume}, {claim}"), "").await;
+        let bound = client::Patch::Merge(object::yaml::parse(b"status: {phase: Bound}").unwrap());
+        let volumes = f.client.api(&client::resources::PERSISTENT_VOLUMES);
+        volumes.patch("", "disk", &bound, &client::PatchParams::status()).await.unwrap();
+        if is_kept {
+            f.merge("PersistentVolumeClaim", "default", "data", KEEP).await;
+        }
+        f.delete(APPLICATION, "default", "app").await;
+        settle().await;
+        assert_eq!(is_intact(&f, VOLUME, "", "disk").await, is_kept);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_namespace_stays_with_the_claims_of_the_statefulset_of_a_marked_parent() {
+    let database = format!(
+        "{{apiVersion: apps/v1, kind: StatefulSet, metadata: {{name: db, namespace: own}}, \
+         spec: {{replicas: 0, selector: {{matchLabels: {{a: b}}}}, volumeClaimTemplates: [{CLAIM}], \
+         template: {{metadata: {{labels: {{a: b}}}}, spec: {{containers: [{{name: db, image: db}}]}}}}}}}}"
+    );
+    for (kind, namespace, is_marked) in [(GTR, "", true), (APPLICATION, "default", true), (GTR, "", false)] {
+        let f = Fixture::new().await;
+        let own = block("", "{apiVersion: v1, kind: Namespace, metadata: {name: own}}");
+        replicate(&f, "g", &format!("scope: None\n{own}")).await;
+        f.apply(&CLAIM.replace("name: data", "name: data-db-0, namespace: own")).await;
+        match kind {
+            GTR => replicate(&f, "app", &format!("scope: None\n{}", block("", &database))).await,
+            _ => deploy(&f, &database, "").await,
+        }
+        if is_marked {
+            f.merge(kind, namespace, "app", KEEP).await;
+        }
+        f.delete(GTR, "", "g").await;
+        settle().await;
+        assert_eq!(is_intact(&f, "Namespace", "", "own").await, is_marked, "{kind}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_kept_claim_is_not_recreated() {
+    let policy = "{name: update, type: resource-update, properties: {rules: [{selector: {resourceTypes: [PersistentVolumeClaim]}, \
+                  strategy: {recreateFields: [spec.accessModes]}}]}}";
+    for (kind, namespace, name) in [("PersistentVolumeClaim", "solar-b", "data"), (APPLICATION, "default", "app")] {
+        let f = Fixture::new().await;
+        let claim = in_second_namespace(CLAIM);
+        deploy(&f, &claim, policy).await;
+        let before = claim_state(&f).await;
+        f.merge(kind, namespace, name, KEEP).await;
+        let changed = claim.replace("ReadWriteOnce", "ReadWriteMany");
+        let component = format!("{{name: db, type: k8s-objects, properties: {{objects: [{changed}]}}}}");
+        f.merge(APPLICATION, "default", "app", &format!("{{spec: {{components: [{component}]}}}}")).await;
+        let has_failed = |application: &Value| object::json::to_string(application).contains("failed to recreate");
+        f.until(APPLICATION, "default", "app", |application| application.is_some_and(has_failed)).await;
+        assert_eq!(claim_state(&f).await, before, "{kind}");
+    }
+}
