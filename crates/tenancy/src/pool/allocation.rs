@@ -101,6 +101,11 @@ pub fn allocate(pool: &Pool, state: &State) -> Allocation {
     let granted = total(&state.grants);
     allocator.withdraw(&mut entries, excess(&granted, &pool.hard));
     let mut free = excess(&pool.hard, &granted);
+    // A recreated pool has no grants for the objects that remain in a terminating namespace.
+    for (namespace, used) in &state.remaining_usage {
+        let covered = total(state.grants.iter().filter(|grant| grant.id.namespace == *namespace));
+        free = excess(&free, &excess(&excess(used, &pool.defaults), &covered));
+    }
     let mut others = Vec::new();
     for entry in &mut entries {
         if allocator.covers_prior_usage(entry) { allocator.serve(entry, &mut free) } else { others.push(entry) }
@@ -382,6 +387,16 @@ mod tests {
         for (used, grants) in [(1, 1), (0, 0)] {
             state.remaining_usage.insert("0".to_owned(), pods(used));
             assert_eq!(allocate(&pool(), &state).grants.len(), grants);
+        }
+    }
+
+    #[test]
+    fn the_objects_of_a_terminating_namespace_count_once_with_or_without_a_grant() {
+        for (granted, used, expected) in [(0, 5, 0), (0, 4, 6), (4, 4, 6), (2, 5, 0)] {
+            let mut state = state(&[[0, granted, 0, 0], [6, 0, 0, 0]]);
+            state.namespaces.remove("0");
+            state.remaining_usage.insert("0".to_owned(), pods(used));
+            assert_eq!(result(&pool(), &state)[1], [expected; 2], "{granted} {used}");
         }
     }
 

@@ -185,8 +185,9 @@ impl Pools {
         }
         let idle = pool.entries().idle_entries(&self.shared).await;
         // Only the next allocation can grant the capacity that this one has returned.
+        let awaits_namespace = !allocation.exhaustions.is_empty() && !plan.state.remaining_usage.is_empty();
         let again = match allocation.shrinking.is_empty() {
-            true => (!idle.is_empty()).then_some(RECHECK),
+            true => (!idle.is_empty() || awaits_namespace).then_some(RECHECK),
             false if status.claims != stored.claims => Some(Duration::ZERO),
             false => Some(RECHECK),
         };
@@ -217,16 +218,16 @@ impl Pools {
     async fn plan(&self, object: &Value, pool: &Pool, grants: &[Grant]) -> Result<Plan, Error> {
         let (mut snapshot, mut current) = (self.snapshot(object.name(), pool).await, BTreeSet::new());
         if grants.is_empty() {
-            snapshot.prior_usage =
-                self.measure_competitors(object, pool, &snapshot.plan(object.name(), pool, grants)).await?;
+            snapshot.prior_usage = self.measure_competitors(object, pool, &snapshot).await?;
         }
         loop {
             let plan = snapshot.plan(object.name(), pool, grants);
             let leaving =
                 plan.obsolete.iter().filter(|_| !is_deleted(object)).map(|quota| quota.namespace().to_owned());
             let losing = plan.allocation.shrinking.iter().cloned().chain(leaving);
+            let terminating = if plan.changes_grants() { snapshot.terminating.clone() } else { BTreeSet::new() };
             let unconfirmed: BTreeSet<String> =
-                losing.chain(plan.gaining()).filter(|it| !current.contains(it)).collect();
+                losing.chain(plan.gaining()).chain(terminating).filter(|it| !current.contains(it)).collect();
             if unconfirmed.is_empty() {
                 return Ok(plan);
             }
@@ -243,9 +244,11 @@ impl Pools {
         &self,
         object: &Value,
         pool: &Pool,
-        plan: &Plan,
+        snapshot: &Snapshot,
     ) -> Result<BTreeMap<String, Amounts>, Error> {
-        let is_contested = plan.state.counts_uncovered || !plan.allocation.exhaustions.is_empty();
+        let plan = snapshot.plan(object.name(), pool, &[]);
+        let is_contested =
+            plan.state.counts_uncovered || !plan.allocation.exhaustions.is_empty() || !snapshot.terminating.is_empty();
         if plan.allocation.grants.is_empty() || !is_contested {
             return Ok(BTreeMap::new());
         }
@@ -271,6 +274,8 @@ impl Pools {
 
     async fn snapshot(&self, name: &str, pool: &Pool) -> Snapshot {
         let namespaces = self.shared.tenancy.every_namespace();
+        let terminating = namespaces.iter().filter(|it| is_terminating(it) && pool.selectors.matches(it));
+        let terminating = terminating.map(|namespace| namespace.name().to_owned()).collect();
         let namespaces = namespaces.iter().filter(|namespace| pool.selectors.select(namespace));
         let cache = &self.quotas().cache;
         cache.index(BY_NAME, |quota| vec![quota.name().to_owned()]);
@@ -278,6 +283,7 @@ impl Pools {
         let quotas = cache.indexed(BY_NAME, &quota_name(name)).into_iter();
         Snapshot {
             namespaces: namespaces.map(|namespace| namespace.name().to_owned()).collect(),
+            terminating,
             claims: self.claims.indexed(BY_POOL, name),
             quotas: quotas.map(|quota| (quota.namespace().to_owned(), quota)).collect(),
             prior_usage: BTreeMap::new(),

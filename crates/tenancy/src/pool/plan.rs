@@ -17,12 +17,14 @@ const DEFERRED: &str = "the claim was waiting when it was backed up, and joins t
 pub struct Snapshot {
     /// The selected namespaces.
     pub namespaces: BTreeSet<String>,
+    /// The namespaces that would be selected if they were not terminating.
+    pub terminating: BTreeSet<String>,
     pub claims: Vec<Arc<Value>>,
     /// By namespace.
     pub quotas: BTreeMap<String, Arc<Value>>,
     /// By namespace. Measured only if claims compete for the pool's first grants.
     pub prior_usage: BTreeMap<String, Amounts>,
-    /// By terminating namespace. Measured only if it is about to lose a grant.
+    /// By terminating namespace. Measured only if the grants are about to change.
     pub remaining_usage: BTreeMap<String, Amounts>,
     /// See [`State::counts_uncovered`].
     pub counts_uncovered: bool,
@@ -48,6 +50,12 @@ impl Plan {
         let known: BTreeSet<_> = self.state.grants.iter().map(|grant| &grant.uid).collect();
         let grants = self.allocation.grants.iter();
         grants.filter(move |grant| !known.contains(&grant.uid)).map(|grant| grant.id.namespace.clone())
+    }
+
+    /// Returns whether a grant is new or has other amounts.
+    pub fn changes_grants(&self) -> bool {
+        let known: BTreeMap<_, _> = self.state.grants.iter().map(|grant| (&grant.id, &grant.amounts)).collect();
+        self.allocation.grants.iter().any(|grant| known.get(&grant.id) != Some(&&grant.amounts))
     }
 }
 

@@ -116,7 +116,12 @@ impl Selectors {
 
     /// A terminating namespace is never selected.
     pub fn select(&self, namespace: &Value) -> bool {
-        !is_terminating(namespace) && self.0.iter().any(|selector| selector.matches_object(namespace))
+        !is_terminating(namespace) && self.matches(namespace)
+    }
+
+    /// Returns whether a namespace has the selected labels.
+    pub fn matches(&self, namespace: &Value) -> bool {
+        self.0.iter().any(|selector| selector.matches_object(namespace))
     }
 }
 
