@@ -131,6 +131,7 @@ impl Controllers {
             global_permit_templates: open(&GLOBAL_PERMIT_TEMPLATES),
             pending: PendingScopes::default(),
             gaps: Mutex::default(),
+            unlisted: Mutex::default(),
             semantics,
             user: options.user,
             impersonated: Mutex::default(),
@@ -218,7 +219,7 @@ impl Controllers {
         );
 
         tasks.spawn(client::internal::in_current_term(crate::permit::strays::run(shared.clone())));
-        crate::permit::derived::start(&mut tasks, &shared);
+        replication::recovery::start(&mut tasks, &shared);
         permit_controller::follow_namespaces(&shared, &permits);
 
         let cluster: Arc<dyn keeper::Cluster> = Arc::new(shared.client.clone());

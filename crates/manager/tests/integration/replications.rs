@@ -1,6 +1,7 @@
 //! TenantResource and GlobalTenantResource, against the real server.
 
 use crate::common::{Fixture, GTR, HELD, TR, data, gtr, tr};
+use crate::removals::{replicate, settle};
 use object::Value;
 
 pub const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
@@ -213,6 +214,63 @@ async fn dependencies_and_cordons_hold_things_back() {
     // A cordon does not hold back the end.
     f.delete(TR, "solar-a", "first").await;
     f.gone("solar-b", "first").await;
+}
+
+/// Returns a RoleBinding for some users.
+pub fn binding(name: &str, users: &[&str]) -> String {
+    let subjects = Vec::from_iter(users.iter().map(|user| format!("{{kind: User, name: {user}}}"))).join(", ");
+    let kind = "apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding";
+    format!(
+        "{{{kind}, metadata: {{name: {name}}}, roleRef: {{kind: ClusterRole, name: view}}, subjects: [{subjects}]}}"
+    )
+}
+
+fn config_map(name: &str, value: &str) -> String {
+    format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}, data: {{value: {value}}}}}")
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_dependency_does_not_delay_a_revocation() {
+    const BINDING: &str = "rbac.authorization.k8s.io/v1/RoleBinding";
+    let in_one_namespace = block("protect: false", &config_map("base", "second"));
+    let everywhere = "resources: [{generators: [{template: '{{ fail \"no\" }}'}]}]";
+    for failing in [in_one_namespace.as_str(), everywhere] {
+        let f = Fixture::new().await;
+        let access = |items: &[String]| format!("dependsOn: [{{name: base}}]\n{}", block("", &items.join(", ")));
+        replicate(&f, "base", &block("protect: false", &config_map("base", "first"))).await;
+        let before = [binding("fired", &["carol"]), binding("team", &["carol", "dave"]), config_map("old", "a")];
+        replicate(&f, "access", &access(&before)).await;
+        f.merge("ConfigMap", "solar-b", "base", "{immutable: true}").await;
+        f.apply(&gtr("base", failing)).await;
+        f.ready(GTR, "", "access", "False", "dependency base not ready").await;
+
+        f.apply(&gtr("access", &access(&[binding("team", &["dave"]), config_map("new", "a")]))).await;
+        f.ready(GTR, "", "access", "False", "dependency base not ready").await;
+        assert_eq!(f.find(BINDING, "solar-b", "fired").await, None);
+        let team = f.find(BINDING, "solar-b", "team").await.unwrap();
+        assert_eq!(team.get("subjects").and_then(Value::as_array).map(<[Value]>::len), Some(1));
+        assert_eq!(f.find("ConfigMap", "solar-b", "new").await, None);
+        assert!(f.find("ConfigMap", "solar-b", "old").await.is_some(), "its replacement waits");
+
+        f.apply(&gtr("access", &access(&[binding("team", &["dave"])]))).await;
+        f.gone("solar-b", "old").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_namespace_that_joins_waits_for_a_dependency_that_is_ready_elsewhere() {
+    let f = Fixture::new().await;
+    replicate(&f, "first", &block("", &config_map("first", "a"))).await;
+    replicate(&f, "second", &format!("dependsOn: [{{name: first}}]\n{}", block("", &config_map("second", "a")))).await;
+    f.namespace("fresh", "solar").await;
+    f.there("fresh", "second").await;
+
+    f.apply("{apiVersion: v1, kind: Namespace, metadata: {name: late}}").await;
+    f.apply("{apiVersion: v1, kind: ConfigMap, metadata: {name: first, namespace: late}}").await;
+    f.namespace("late", "solar").await;
+    f.ready(GTR, "", "second", "False", "namespace late: dependency first not ready").await;
+    settle().await;
+    assert_eq!(f.find("ConfigMap", "late", "second").await, None);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,13 +1,13 @@
 //! Objects that return from a backup, with new UIDs and without their status.
 
 use client::Patch;
-use client::resources::CONFIG_MAPS;
 use object::{Value, yaml};
 use runtime::internal::Semantics;
 
-use crate::common::{Fixture, GTR};
+use crate::common::{Fixture, GTR, gtr};
 use crate::permits::{phase, template};
 use crate::removals::{activate, password, replicate, settle};
+use crate::replications::{CLAIM, binding, block, claim_state};
 
 const BINDING: &str = "rbac.authorization.k8s.io/v1/RoleBinding";
 const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
@@ -23,6 +23,15 @@ async fn restore(f: &Fixture, saved: &Value) -> Value {
     object.object_entry("metadata").retain(|key, _| saved_fields.contains(&key));
     let api = f.client.acting_as("velero", &["system:masters"]).api(&f.resource(&object).await);
     test_kit::once_allowed(async || api.create(object.namespace(), &object).await).await.unwrap()
+}
+
+/// Also puts the field managers back, which Velero does in a second request.
+async fn restore_with_managers(f: &Fixture, saved: &Value) {
+    restore(f, saved).await;
+    let managers = saved.at(&["metadata", "managedFields"]).unwrap().clone();
+    let patch = Patch::Merge(object::map! { "metadata" => object::map! { "managedFields" => managers } }.into());
+    let api = f.client.acting_as("velero", &["system:masters"]).api(&f.resource(saved).await);
+    api.patch(saved.namespace(), saved.name(), &patch, &Default::default()).await.unwrap();
 }
 
 fn saved(kind: &str) -> Value {
@@ -77,16 +86,104 @@ async fn a_cordoned_replication_deletes_its_objects_after_a_restore() {
     replicate(&old, "g", "resources: [{rawItems: [{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}}]}]").await;
     old.merge(GTR, "", "g", "{spec: {cordoned: true}}").await;
     restore(&new, &old.find(GTR, "", "g").await.unwrap()).await;
-    let notes = old.there("solar-b", "notes").await;
-    restore(&new, &notes).await;
-    // Velero puts the field managers back in a second request.
-    let managers = object::json::to_string(notes.at(&["metadata", "managedFields"]).unwrap());
-    let patch = Patch::Merge(yaml::parse(format!("{{metadata: {{managedFields: {managers}}}}}").as_bytes()).unwrap());
-    let api = new.client.acting_as("velero", &["system:masters"]).api(&CONFIG_MAPS);
-    api.patch("solar-b", "notes", &patch, &Default::default()).await.unwrap();
+    restore_with_managers(&new, &old.there("solar-b", "notes").await).await;
     new.delete(GTR, "", "g").await;
     new.until(GTR, "", "g", |it| it.is_none()).await;
     assert_eq!(new.find("ConfigMap", "solar-b", "notes").await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_binding_that_has_left_the_spec_is_pruned_unless_the_replication_is_cordoned() {
+    for is_cordoned in [false, true] {
+        let (old, new) = (Fixture::new().await, Fixture::new().await);
+        let (stays, revoked) = (binding("stays", &["dave"]), binding("revoked", &["carol"]));
+        replicate(&old, "g", &block("", &format!("{stays}, {revoked}"))).await;
+        old.apply(&gtr("g", &format!("cordoned: true\n{}", block("", &stays)))).await;
+        let mut parent = old.find(GTR, "", "g").await.unwrap();
+        parent.set_at(&["spec", "cordoned"], is_cordoned.into());
+        restore(&new, &parent).await;
+        restore_with_managers(&new, &old.find(BINDING, "solar-b", "revoked").await.unwrap()).await;
+        settle().await;
+        assert_eq!(new.find(BINDING, "solar-b", "revoked").await.is_some(), is_cordoned);
+        new.merge(GTR, "", "g", "{spec: {cordoned: false}}").await;
+        new.until(BINDING, "solar-b", "revoked", |it| it.is_none()).await;
+        new.until(BINDING, "solar-b", "stays", |it| it.is_some()).await;
+    }
+}
+
+/// Returns a replication as a permit creates it.
+fn temporary(spec: &str) -> String {
+    gtr("g", spec).replace("{name: g}", "{name: g, labels: {permit.stanchion.dev/deleted-at-expiry: 'true'}}")
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_objects_and_fields_of_a_permits_replication_end_without_it() {
+    const POLICY: &str = "networking.k8s.io/v1/NetworkPolicy";
+    let open =
+        "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: open}, spec: {podSelector: {}}}";
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    old.apply(&binding("ops", &["dave"]).replace("name: ops", "name: ops, namespace: solar-b")).await;
+    let items = format!("{open}, {}, {CLAIM}", binding("ops", &["dave", "carol"]));
+    old.apply(&temporary(&block("creation: Merge, force: true", &items))).await;
+    old.ready(GTR, "", "g", "True", "").await;
+    restore(&new, &old.find(POLICY, "solar-b", "open").await.unwrap()).await;
+    restore_with_managers(&new, &old.find(BINDING, "solar-b", "ops").await.unwrap()).await;
+    restore_with_managers(&new, &old.find("PersistentVolumeClaim", "solar-b", "data").await.unwrap()).await;
+    let replication = format!(
+        "{{apiVersion: capsule.clastix.io/v1beta2, kind: TenantResource, metadata: {{name: r}}, spec: {{{}}}}}",
+        block("", CLAIM)
+    );
+    template(&new, &format!("{{resources: [{{targets: [{replication}]}}]}}")).await;
+    settle().await;
+    assert_eq!(new.find(POLICY, "solar-b", "open").await, None);
+    let ops = object::json::to_string(&new.find(BINDING, "solar-b", "ops").await.unwrap());
+    assert!(!ops.contains("carol") && !ops.contains("projectcapsule.dev/managed-by"), "{ops}");
+    assert!(claim_state(&new).await.is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_object_of_a_kind_that_a_permits_application_names_ends_without_it() {
+    let f = Fixture::new().await;
+    let labels =
+        "{permit.stanchion.dev/deleted-at-expiry: 'true', app.oam.dev/name: a, app.oam.dev/namespace: default}";
+    let owner = format!(
+        "{{apiVersion: capsule.clastix.io/v1beta2, kind: TenantOwner, metadata: {{name: carol, labels: {labels}}},
+           spec: {{kind: User, name: carol}}}}"
+    );
+    restore(&f, &yaml::parse(owner.as_bytes()).unwrap()).await;
+    let component = format!("{{name: c, type: k8s-objects, properties: {{objects: [{owner}]}}}}");
+    let application = format!(
+        "{{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {{name: a}}, spec: {{components: [{component}]}}}}"
+    );
+    template(&f, &format!("{{resources: [{{targets: [{application}]}}]}}")).await;
+    f.until("capsule.clastix.io/v1beta2/TenantOwner", "", "carol", |it| it.is_none()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_recreated_pool_counts_the_objects_of_a_terminating_namespace() {
+    const POOL_CLAIM: &str = "capsule.clastix.io/v1beta2/ResourcePoolClaim";
+    let f = Fixture::new().await;
+    f.apply(&CLAIM.replace("name: data", "name: data, namespace: solar-a, finalizers: [example.com/hold]")).await;
+    f.delete("Namespace", "", "solar-a").await;
+    f.apply(
+        "{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePool, metadata: {name: shared},
+          spec: {selectors: [{matchLabels: {capsule.clastix.io/tenant: solar}}], quota: {hard: {requests.storage: 1Gi}}}}",
+    )
+    .await;
+    settle().await;
+    f.apply(
+        "{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePoolClaim, metadata: {name: next, namespace: solar-b},
+          spec: {pool: shared, claim: {requests.storage: 1Gi}}}",
+    )
+    .await;
+    f.until(POOL_CLAIM, "solar-b", "next", is_exhausted("True")).await;
+    f.merge("PersistentVolumeClaim", "solar-a", "data", "{metadata: {finalizers: null}}").await;
+    f.delete("PersistentVolumeClaim", "solar-a", "data").await;
+    f.until(POOL_CLAIM, "solar-b", "next", is_exhausted("False")).await;
+}
+
+fn is_exhausted(expected: &'static str) -> impl Fn(Option<&Value>) -> bool {
+    move |claim| claim.and_then(|it| runtime::status::condition(it, "Exhausted")?.str_at(&["status"])) == Some(expected)
 }
 
 #[tokio::test(start_paused = true)]
@@ -115,11 +212,6 @@ async fn the_binding_of_a_temporary_replication_is_marked_and_stays_as_long_as_t
 #[tokio::test(start_paused = true)]
 async fn a_claim_that_was_waiting_does_not_take_the_capacity_of_one_that_is_restored_after_it() {
     const CLAIM: &str = "capsule.clastix.io/v1beta2/ResourcePoolClaim";
-    let is_exhausted = |expected: &'static str| {
-        move |claim: Option<&Value>| {
-            claim.and_then(|it| runtime::status::condition(it, "Exhausted")?.str_at(&["status"])) == Some(expected)
-        }
-    };
     let f = Fixture::new().await;
     f.apply(
         "{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePool, metadata: {name: shared},

@@ -115,6 +115,15 @@ impl Metadata {
     }
 }
 
+/// Returns the field managers that have set a label by server-side apply.
+pub(crate) fn label_appliers<'a>(object: &'a Value, label: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    let field = format!("f:{label}");
+    field_managers(object).filter(move |manager| {
+        let entry = keeper::managed::applied(object, manager);
+        entry.is_some_and(|entry| entry.at(&["fieldsV1", "f:metadata", "f:labels", &field]).is_some())
+    })
+}
+
 /// Returns the names of an object's field managers.
 pub(crate) fn field_managers(object: &Value) -> impl Iterator<Item = &str> {
     let entries = object.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default();

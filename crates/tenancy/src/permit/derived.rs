@@ -1,20 +1,21 @@
-//! Deletes a binding that a permit has granted through a replication or an Application, once that parent is gone.
+//! Ends the access that a permit has granted through a replication or an Application, once that parent is gone.
 //!
-//! The parent normally deletes its bindings itself. But a backup tool can restore one after the restored parent has been
+//! The parent normally releases its objects itself. But a backup tool can restore one after the restored parent has been
 //! deleted, and the access would then never end.
 
-use super::strays::{RECHECK, identity};
+use super::strays::{ADOPTION_POLL, RECHECK, identity, is_adopting, is_disposable, recheck};
 use crate::api::labels::ENDS_WITH_PERMIT;
+use crate::api::metadata::label_appliers;
 use crate::api::resources::Metadata;
-use crate::api::subject::RBAC;
+use crate::replication::recovery::{applier, parse_manager};
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
-use client::{Cache, DeleteParams, Queue, Resource};
-use keeper::Family;
-use keeper::internal::prune::Guard;
+use client::{Cache, DeleteParams, Patch, PatchParams, Queue, Resource};
+use keeper::internal::prune::{Guard, is_parent};
 use keeper::internal::removal::{self, Cause, Content, Facts, Heir, Ownership, Verdict};
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
+use keeper::{Family, Identity, managed};
 use object::Value;
 use runtime::internal::controller::{self, Controller, Error, Handle, Live, ignore_gone};
 use runtime::internal::resync_after;
@@ -22,73 +23,118 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-const BINDINGS: [Resource; 2] = [
-    Resource::known(RBAC, "v1", "rolebindings", "RoleBinding", true),
-    Resource::known(RBAC, "v1", "clusterrolebindings", "ClusterRoleBinding", false),
-];
 const APPLICATIONS: Resource = Resource::known("core.oam.dev", "v1beta1", "applications", "Application", true);
+/// The field that a binding cannot lose. A forced apply may have made a replication its only owner.
+const ROLE_REF: &str = "roleRef";
+const ENDED: &str = "the access has ended, because the parent that a permit created is gone";
 
-/// The controller for one kind of binding.
-struct DerivedBindings {
+/// The controller for one kind.
+struct Derived {
     shared: Arc<Shared>,
-    bindings: Arc<Cache>,
+    objects: Arc<Cache>,
 }
 
-/// Starts the controllers. The keeper must have the inventories of all parents.
-pub(crate) fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
-    for resource in &BINDINGS {
-        let selection =
-            Selection { label_selector: ENDS_WITH_PERMIT.into(), metadata_only: true, ..Selection::default() };
-        let bindings = Cache::open(isolated(&shared.client).api(resource), selection);
-        let derived = Arc::new(DerivedBindings { shared: shared.clone(), bindings });
-        controller::start(tasks, derived, &Queue::default(), 1, &shared.metrics);
-    }
+/// Starts the controller for a kind. The keeper must have the inventories of all parents.
+pub(super) fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, resource: &Resource) {
+    let selection = Selection { label_selector: ENDS_WITH_PERMIT.into(), metadata_only: true, ..Selection::default() };
+    let objects = Cache::open(isolated(&shared.client).api(resource), selection);
+    let derived = Arc::new(Derived { shared: shared.clone(), objects });
+    controller::start(tasks, derived, &Queue::default(), 1, &shared.metrics);
 }
 
-impl Controller for DerivedBindings {
-    const NAME: &'static str = "permit-bindings";
+impl Controller for Derived {
+    const NAME: &'static str = "permit-derived-objects";
     type State = ();
 
     fn sources(&self) -> Vec<&Cache> {
-        vec![&self.bindings]
+        vec![&self.objects]
     }
 
     async fn reconcile(&self, handle: &Handle, (): &mut ()) -> Result<Option<Duration>, Error> {
         let (shared, id) = (&*self.shared, identity(handle.api().resource(), handle.seen()));
-        let is_listed = || !shared.keeper.claimants(&id.object()).is_empty();
-        if is_listed() {
-            return Ok(Some(resync_after(RECHECK)));
+        if !is_replicated(handle.seen(), MANAGED_BY) && application_of(handle.seen()).is_none() {
+            return Ok(None);
         }
+        let key = id.object();
+        let was_listed = !shared.keeper.claimants(&key).is_empty();
         let live = handle.confirm().await?;
-        let has_parent = match application_of(&live) {
+        let is_listed = was_listed || !shared.keeper.claimants(&key).is_empty();
+        let has_parent = match application_of(&live).filter(|_| !is_listed) {
             Some((namespace, name)) => Live::read(&shared.client.api(&APPLICATIONS), namespace, name).await?.is_some(),
-            None => is_listed(),
+            None => is_listed,
         };
+        let rules = shared.keeper.guard(&Value::Null).rules;
+        let known = Facts::of(&rules, &key, &live, Cause::Requested);
         let facts = Facts {
-            ownership: if is_derived(&live) { Ownership::Created } else { Ownership::None },
+            ownership: if is_created(&live) { Ownership::Created } else { Ownership::Adopted },
             heir: if has_parent { Heir::Ready } else { Heir::None },
-            ..Facts::new(Content::Access, Cause::Requested)
+            is_kept: known.content == Content::Data
+                || is_created(&live) && !has_parent && !is_disposable(&rules, &key, &live),
+            ..known
         };
-        let Verdict::Delete(clearance) = removal::decide(&facts, &Guard::default()) else {
-            return Ok(Some(resync_after(RECHECK)));
-        };
-        let Metadata { uid, resource_version, .. } = Metadata::of(&live);
-        let params = DeleteParams { resource_version, ..DeleteParams::default() };
-        let deleted = removal::delete(&shared.client, &id, &uid, clearance, params).await;
-        ignore_gone(deleted.map(drop).map_err(Error::from))?;
-        shared.warn(&live, "PermitMissing", "the access has ended, because the parent that a permit created is gone");
-        Ok(None)
+        match removal::decide(&facts, &Guard::default()) {
+            Verdict::Delete(_) if is_parent(&key) && is_adopting(&live, shared.now()) => {
+                return Ok(Some(ADOPTION_POLL));
+            }
+            Verdict::Delete(clearance) => {
+                let Metadata { uid, resource_version, .. } = Metadata::of(&live);
+                let params = DeleteParams { resource_version, ..DeleteParams::default() };
+                let deleted = removal::delete(&shared.client, &id, &uid, clearance, params).await;
+                ignore_gone(deleted.map(drop).map_err(Error::from))?;
+                shared.warn(&live, "PermitMissing", ENDED);
+                return Ok(None);
+            }
+            Verdict::Withdraw | Verdict::HandOver => {
+                let manager =
+                    abandoned(shared, &id, &live).find(|it| is_listed || !managed::owns_provenance(&live, it));
+                if let Some(manager) = manager {
+                    withdraw(handle, &id, &live, manager).await?;
+                    shared.warn(&live, "PermitMissing", ENDED);
+                    return Ok(Some(Duration::ZERO));
+                }
+            }
+            Verdict::Leave | Verdict::Orphan | Verdict::Wait(_) | Verdict::Hold(_) => {}
+        }
+        Ok(Some(if has_parent { resync_after(RECHECK) } else { recheck(&live, shared.now()) }))
     }
 }
 
-/// Returns the namespace and the name of the Application that manages an object.
-fn application_of(object: &Value) -> Option<(&str, &str)> {
-    object.label("app.oam.dev/namespace").zip(object.label("app.oam.dev/name"))
+/// Returns the field managers of the replications that end with a permit, have not orphaned an object, and are gone.
+fn abandoned<'a>(shared: &'a Shared, id: &'a Identity, live: &'a Value) -> impl Iterator<Item = &'a str> {
+    label_appliers(live, ENDS_WITH_PERMIT).filter(move |manager| {
+        parse_manager(manager).is_some()
+            && label_appliers(live, MANAGED_BY).any(|other| other == *manager)
+            && applier(shared, id, manager).is_none()
+    })
 }
 
-/// Returns whether a parent that ends with a permit has created a binding, and has not orphaned it.
-fn is_derived(binding: &Value) -> bool {
-    let is_replicated =
-        [CREATED_BY, MANAGED_BY].iter().all(|it| binding.label(it) == Some(Family::Replications.label()));
-    binding.label(ENDS_WITH_PERMIT).is_some() && (is_replicated || application_of(binding).is_some())
+/// Removes the fields of a field manager, which include its labels.
+async fn withdraw(handle: &Handle, id: &Identity, live: &Value, manager: &str) -> Result<(), Error> {
+    let Metadata { uid, resource_version, .. } = Metadata::of(live);
+    let mut object = id.to_object();
+    object.set_at(&["metadata", "uid"], uid.into());
+    object.set_at(&["metadata", "resourceVersion"], resource_version.into());
+    if let Some(role) = live.get(ROLE_REF) {
+        object.set_at(&[ROLE_REF], role.clone());
+    }
+    let apply = Patch::Apply { object, manager: manager.to_owned(), force: false };
+    handle.api().patch(&id.namespace, &id.name, &apply, &PatchParams::default()).await?;
+    Ok(())
+}
+
+/// Returns the namespace and the name of the Application in this cluster that manages an object.
+fn application_of(object: &Value) -> Option<(&str, &str)> {
+    let is_local = matches!(object.label("app.oam.dev/cluster"), None | Some("" | "local"));
+    object.label("app.oam.dev/namespace").zip(object.label("app.oam.dev/name")).filter(|_| is_local)
+}
+
+/// Returns whether a tracking label names the replications.
+fn is_replicated(object: &Value, label: &str) -> bool {
+    object.label(label) == Some(Family::Replications.label())
+}
+
+/// Returns whether a parent that ends with a permit has created an object, and has not orphaned it.
+fn is_created(object: &Value) -> bool {
+    let is_copy = is_replicated(object, CREATED_BY) && is_replicated(object, MANAGED_BY);
+    object.label(ENDS_WITH_PERMIT).is_some() && (is_copy || application_of(object).is_some())
 }

@@ -5,7 +5,7 @@ use crate::api::subject::RBAC;
 use crate::api::{GLOBAL_TENANT_RESOURCES, discovery};
 use crate::shared::Shared;
 use client::{Error, Resource};
-use keeper::Identity;
+use object::json;
 use runtime::internal::typed;
 use std::collections::BTreeSet;
 
@@ -37,8 +37,10 @@ impl GrantedKinds {
         let mut new = BTreeSet::<String>::new();
         for template in shared.permit_templates.list().iter().chain(&shared.global_permit_templates.list()) {
             for block in typed::read::<Template>(template).unwrap_or_default().spec.resources {
-                new.extend(block.targets.iter().filter_map(|target| Some(Identity::of(target)?.kind.kind.into())));
-                new.extend(kinds_in(&block.template).map(str::to_owned));
+                // A replication or an Application among the targets names further kinds.
+                for text in block.targets.iter().map(|target| json::to_string(target)).chain([block.template]) {
+                    new.extend(kinds_in(&text).map(str::to_owned));
+                }
             }
         }
         new.retain(|kind| !self.0.contains(kind));
@@ -55,7 +57,7 @@ impl GrantedKinds {
 /// Returns each word that follows the word `kind`, in the text of a template.
 fn kinds_in(text: &str) -> impl Iterator<Item = &str> {
     text.split("kind").skip(1).filter_map(|rest| {
-        let value = rest.trim_start_matches(['"', '\'', ':', ' ']);
+        let value = rest.trim_start_matches(['"', '\'', '\\', ':', ' ']);
         let word = value.split(|it: char| !it.is_ascii_alphanumeric()).next()?;
         word.starts_with(|it: char| it.is_ascii_uppercase()).then_some(word)
     })

@@ -10,7 +10,7 @@
 pub mod approval;
 pub(crate) mod controller;
 pub(crate) mod deadline;
-pub(crate) mod derived;
+mod derived;
 mod granted_kinds;
 pub(crate) mod parameters;
 pub mod phase;

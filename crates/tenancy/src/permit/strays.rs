@@ -4,6 +4,7 @@
 //! the removal of the permit's finalizer. The access would otherwise never end.
 
 use super::controller::stored_items;
+use super::derived;
 use super::granted_kinds::{GrantedKinds, USUAL};
 use crate::api::PERMITS;
 use crate::api::labels::ENDS_WITH_PERMIT;
@@ -36,7 +37,7 @@ pub(super) const RECHECK: Duration = Duration::from_secs(30);
 
 /// The longest time that a restored parent gets to adopt its objects, and the interval at which it is checked.
 const ADOPTION: SignedDuration = SignedDuration::from_secs(60);
-const ADOPTION_POLL: Duration = Duration::from_secs(2);
+pub(super) const ADOPTION_POLL: Duration = Duration::from_secs(2);
 
 /// The controller for one kind.
 struct Strays {
@@ -74,6 +75,7 @@ fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, resource: &Resource) {
     let objects = Cache::open(isolated(&shared.client).api(resource), selection);
     let strays = Arc::new(Strays { shared: shared.clone(), objects });
     controller::start(tasks, strays, &Queue::default(), 1, &shared.metrics);
+    derived::start(tasks, shared, resource);
 }
 
 impl Controller for Strays {
@@ -168,21 +170,29 @@ impl Strays {
 /// Returns whether an object that a permit has created may be deleted without it. The permit may have had time left, so values
 /// and data stay. So does an object that an operator has derived, with the labels of its owner. An object of an earlier release
 /// has no record of its policy, so it is deleted only if it is a role or a binding.
-fn is_disposable(rules: &Rules, key: &ObjectKey, live: &Value) -> bool {
+pub(super) fn is_disposable(rules: &Rules, key: &ObjectKey, live: &Value) -> bool {
     let is_temporary = live.label(ENDS_WITH_PERMIT).is_some() && OwnerReference::of(live).next().is_none();
     key.group == RBAC || is_temporary && !holds_values(key) && Content::of(rules, key, live) != Content::Data
 }
 
 /// Returns the identity of an object of which only the metadata is known.
-pub(super) fn identity(resource: &Resource, object: &Value) -> Identity {
+pub(crate) fn identity(resource: &Resource, object: &Value) -> Identity {
     let kind = Kind::new(&resource.api_version(), &resource.kind);
     Identity { kind, namespace: object.namespace().into(), name: object.name().into() }
 }
 
 /// Returns whether a restored parent may not have adopted its objects yet. Its deletion would leave them behind.
-fn is_adopting(parent: &Value, now: Timestamp) -> bool {
-    !is_ready(parent)
-        && parent.meta_str("creationTimestamp").parse().is_ok_and(|created| now.duration_since(created) < ADOPTION)
+pub(super) fn is_adopting(parent: &Value, now: Timestamp) -> bool {
+    !is_ready(parent) && is_recent(parent, now)
+}
+
+/// Returns when to check an unlisted object again. A backup tool restores its field managers after it has created it.
+pub(crate) fn recheck(object: &Value, now: Timestamp) -> Duration {
+    if is_recent(object, now) { ADOPTION_POLL } else { resync_after(RECHECK) }
+}
+
+fn is_recent(object: &Value, now: Timestamp) -> bool {
+    object.meta_str("creationTimestamp").parse().is_ok_and(|created| now.duration_since(created) < ADOPTION)
 }
 
 /// The journal of a run that adds no item.

@@ -1,6 +1,7 @@
 //! The controller of TenantResource and GlobalTenantResource.
 
 use super::departures::{has_departed, has_moved, standing};
+use super::dependencies::{Gate, Progress};
 use super::failures::Unrenderable;
 use super::inventory::{Inventory, Limits, key};
 use super::pass::{Inputs, Pass, Stop, Totals};
@@ -21,7 +22,7 @@ use client::{Cache, ListParams, Resource};
 use keeper::internal::Slice;
 use keeper::internal::prune::DELETION_HELD;
 use keeper::internal::removal::Standing;
-use keeper::{Deletion, Extent, Family, Item, Naming, Outcome, Parent, Policy, Run, State};
+use keeper::{Deletion, Extent, Family, Item, Outcome, Parent, Policy, Run, State};
 use object::{Map, Value, map};
 use parking_lot::Mutex;
 use runtime::internal::controller::{Controller, Error, Handle, Live, ignore_gone};
@@ -167,6 +168,7 @@ impl Replications {
         self.shared.acts_as(&parent, &Principal::Manager);
         self.shared.keeper.forget(&parent);
         self.shared.gaps.lock().remove(key);
+        self.shared.unlisted.lock().remove(key);
         let retained = self.paged.lock().remove(key);
         if let Some((uid, _)) = retained {
             pages::delete(&self.shared.client, pages::of_parent(&uid), |_| false).await?;
@@ -192,7 +194,8 @@ impl Replications {
         if !stored.is_observed() && stored.spec.has_orphans() && Box::pin(self.record_orphans(job)).await? {
             return Ok(Some(Duration::ZERO));
         }
-        if recovery::is_needed(handle.seen(), stored) && Box::pin(self.recover(job)).await? {
+        if Box::pin(self.recover(job)).await? {
+            *last = None;
             return Ok(Some(Duration::ZERO));
         }
         if is_deleted(handle.seen()) {
@@ -267,27 +270,41 @@ impl Replications {
         Ok(is_changed)
     }
 
-    /// Records the targets of a restored parent that runs no pass. Returns whether the inventory has changed.
+    /// Records the objects of a restored parent that no pass is going to record. Returns whether the inventory has changed.
     async fn recover(&self, job: &Job<'_>) -> Result<bool, Error> {
         let (Job { shared, handle, stored, .. }, object) = (job, job.handle.seen());
-        let Ok(declared) = Replication::compile(stored) else { return Ok(false) };
-        let account = shared.defaults().resolve(declared.account.as_ref(), object.namespace());
-        let targets = match targets::collect_stored(shared, object, declared, None).await {
-            Ok(collected) => collected.desired,
-            Err(Unrenderable(why)) => {
-                shared.warn(object, "InventoryMissing", &format!("failed to find the restored objects: {why}"));
-                return Ok(false);
+        let unlisted = shared.unlisted.lock().remove(&handle.key()).unwrap_or_default();
+        let (mut targets, mut status) = (Vec::new(), Map::new());
+        if recovery::is_needed(object, stored)
+            && let Ok(declared) = Replication::compile(stored)
+        {
+            let account = shared.defaults().resolve(declared.account.as_ref(), object.namespace());
+            status.insert("serviceAccount", account_value(shared, &principal_of(object, account, &shared.tenancy)));
+            match targets::collect_stored(shared, object, declared, None).await {
+                Ok(collected) => targets = collected.desired,
+                Err(Unrenderable(why)) => {
+                    shared.warn(object, "InventoryMissing", &format!("failed to find the restored objects: {why}"));
+                }
             }
-        };
+        }
+        if targets.is_empty() && unlisted.is_empty() {
+            return Ok(false);
+        }
+        let has_unlisted = !unlisted.is_empty();
         let inventory = self.inventory(job, true).await?;
-        let missing = recovery::missing_items(&inventory, targets);
+        let missing = recovery::missing_items(&inventory, targets, unlisted);
         let store = Store::new(handle, stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
         if !missing.is_empty() {
-            let (journal, principal) = (store.journal(&[]), principal_of(object, account, &shared.tenancy));
+            let journal = store.journal(&[]);
             journal.replace(&missing, &journal.holds);
-            store.save(map! { "serviceAccount" => account_value(shared, &principal) }).await?;
+            store.save(status).await?;
         }
-        self.retain(object, stored, store.inventory.into_inner());
+        let inventory = store.inventory.into_inner();
+        // A cordoned parent runs no pass that would claim the objects.
+        if has_unlisted && stored.spec.cordoned {
+            shared.keeper.load(&job.parent, &Vec::from_iter(inventory.items().cloned()));
+        }
+        self.retain(object, stored, inventory);
         Ok(!missing.is_empty())
     }
 
@@ -394,14 +411,15 @@ impl Job<'_> {
     ) -> Result<Option<Duration>, Stop> {
         let (shared, Job { stored, parent, .. }, object) = (self.shared, self, &**self.handle.seen());
         let (key, obstacle) = (self.handle.key(), self.obstacle.get());
-        let awaited = dependencies::awaited(shared, declared)?;
+        let gate = Gate::new(shared, declared, &store.inventory, is_whole)?;
+        let only = (!is_whole).then(|| urgent.clone());
         shared.acts_as(&parent.key, principal);
         let limit = if declared.namespace.is_empty() { store.limits.global_items } else { store.limits.tenant_items };
         let (capacity, verify) =
             (if obstacle.is_some() { 0 } else { limit }, object.annotation(REQUESTED_AT).is_some());
         let mut pass =
             Pass::new(Inputs { shared, declared, object, stored, parent, principal, store, capacity, verify })?;
-        pass.collector.awaited = awaited;
+        pass.collector.gate = Some(gate);
         let size = store.inventory.lock().len();
         if is_whole {
             let requested = || {
@@ -438,8 +456,9 @@ impl Job<'_> {
             shared.warn(object, "FoughtOver", &format!("another actor keeps reverting {target}"));
         }
         let is_ready = condition.status == Some(true);
-        let gaps = (*rejected == 0).then(|| pass.collector.failures.clone());
-        dependencies::note_gaps(shared, stored, gaps, &store.inventory.lock(), is_whole);
+        let visited = std::mem::take(&mut pass.collector.visited);
+        let progress = (*rejected == 0).then(|| Progress { gaps: pass.collector.failures.clone(), visited });
+        dependencies::note_progress(shared, stored, progress, &store.inventory.lock(), only.as_ref());
         let mut fields = Map::new();
         if is_whole || !is_ready {
             let held = held::report(shared, object, &stored.status.conditions, &store.inventory.lock());
@@ -586,10 +605,7 @@ fn parent(object: &Value, stored: &Stored) -> Parent {
     Parent {
         key: format!("{REPLICATION_PREFIX}{}", client::cache::key(object)).into(),
         family: Family::Replications,
-        naming: Naming::Replication {
-            namespace: if is_global { "Cluster" } else { namespace }.into(),
-            name: name.into(),
-        },
+        naming: recovery::naming(object),
         owner_reference: is_global.then(|| reference.into()),
         service_account: None,
         prune_without_policy: stored.spec.prunes(),

@@ -1,78 +1,249 @@
 //! `spec.dependsOn`, which is evaluated for each namespace, so that a failure in one tenant does not stop the others.
+//!
+//! A tenant owner can make a dependency fail, so waiting never delays the revocation of access.
 
 use super::departures::has_tenant;
 use super::failures::{Failures, Unrenderable};
 use super::inventory::Inventory;
+use super::targets::NO_TENANT;
 use super::{Replication, Scope, depends_on};
 use crate::api::metadata::Uid;
-use crate::api::replication::Stored;
+use crate::api::replication::{Spec, Stored};
+use crate::api::subject::RBAC;
+use crate::index::Tenancy;
+use crate::resources::block::selector;
+use crate::resources::inventory::declaring_block;
 use crate::shared::Shared;
 use client::cache::key;
+use keeper::internal::prune::Rules;
+use keeper::internal::removal::Content;
+use keeper::{Desired, Identity, Item, ObjectKey};
+use object::Value;
+use object::selector::Labels;
+use parking_lot::Mutex;
+use runtime::internal::typed;
 use runtime::status::{generation, is_ready};
+use std::collections::{BTreeSet, HashSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// Returns each dependency that is not Ready, with the places where it has failed.
-///
-/// # Errors
-///
-/// A dependency is missing, or has failed as a whole.
-pub(super) fn awaited(shared: &Shared, declared: &Replication) -> Result<Vec<(String, Failures)>, Unrenderable> {
-    let mut awaited = Vec::new();
-    for name in &declared.depends_on {
-        let dependency =
-            shared.replication(&declared.namespace, name).ok_or_else(|| format!("dependency {name} not found"))?;
-        if is_ready(&dependency) {
-            continue;
-        }
-        let version = (dependency.uid().to_owned(), generation(&dependency));
-        match shared.gaps.lock().get(&key(&dependency)) {
-            Some((reconciled, gaps)) if *reconciled == version => awaited.push((name.clone(), gaps.clone())),
-            _ => return Err(not_ready(name).into()),
-        }
-    }
-    Ok(awaited)
+/// The result of a replication's passes, as its dependents need it.
+#[derive(Default)]
+pub(crate) struct Progress {
+    /// The places where it has failed.
+    pub gaps: Failures,
+    /// The [`stamp`] of each place that it has reconciled.
+    pub visited: HashSet<u64>,
 }
 
-/// Returns the error for a dependency that is not Ready.
-pub(super) fn not_ready(name: &str) -> String {
+/// The reason why a replication waits in a namespace or tenant.
+pub(super) enum Wait {
+    /// The Ready condition reports this error.
+    Reported(String),
+    /// A dependency is about to reconcile the same new namespace, and then queues the replication for it.
+    Turn,
+}
+
+struct Dependency {
+    name: String,
+    key: String,
+    /// The UID and the generation.
+    version: (String, i64),
+    is_ready: bool,
+    scope: Scope,
+    /// The tenants that it reconciles. Absent if it is cordoned.
+    tenants: Option<Labels>,
+}
+
+/// Withholds the targets of one pass in the places where a dependency is not ready.
+pub(super) struct Gate<'a> {
+    shared: &'a Shared,
+    inventory: &'a Mutex<Inventory>,
+    is_whole: bool,
+    dependencies: Vec<Dependency>,
+    /// The error about a dependency that is not ready anywhere.
+    pub blocker: Option<String>,
+    /// Whether the pass has waited anywhere.
+    pub has_waited: bool,
+    /// The objects of the withheld targets, each with its tenant.
+    withheld: HashSet<(ObjectKey, String)>,
+    /// The places where a withheld target is new, and may be the replacement of an item.
+    growing: Failures,
+}
+
+impl<'a> Gate<'a> {
+    /// Creates the gate for a pass.
+    ///
+    /// # Errors
+    ///
+    /// A dependency is missing, or it has failed as a whole and the pass can revoke nothing.
+    pub fn new(
+        shared: &'a Shared,
+        declared: &Replication,
+        inventory: &'a Mutex<Inventory>,
+        is_whole: bool,
+    ) -> Result<Self, Unrenderable> {
+        let can_revoke = is_whole && inventory.lock().len() > 0;
+        let (mut dependencies, mut blocker) = (Vec::new(), None);
+        for name in &declared.depends_on {
+            let object =
+                shared.replication(&declared.namespace, name).ok_or_else(|| format!("dependency {name} not found"))?;
+            let dependency = Dependency::of(&object);
+            let is_known = shared.gaps.lock().get(&dependency.key).is_some_and(|(it, _)| *it == dependency.version);
+            if !dependency.is_ready && !is_known {
+                if !can_revoke {
+                    return Err(not_ready(name).into());
+                }
+                blocker.get_or_insert_with(|| not_ready(name));
+            }
+            dependencies.push(dependency);
+        }
+        let has_waited = blocker.is_some();
+        let (withheld, growing) = Default::default();
+        Ok(Gate { shared, inventory, is_whole, dependencies, blocker, has_waited, withheld, growing })
+    }
+
+    /// Removes the targets that have to wait from those of a namespace, or of a tenant if `namespace` is empty. Existing
+    /// roles and bindings never wait, because their update may revoke access.
+    pub fn admit(&mut self, tenant: &str, namespace: &str, targets: &mut Vec<Desired>) -> Option<Wait> {
+        if self.dependencies.is_empty() {
+            return None;
+        }
+        let object = |target: &Desired| Identity::of(&target.object).map(|id| id.object());
+        let inventory = self.inventory;
+        let is_listed = |key: &ObjectKey| inventory.lock().find(key, tenant).is_some();
+        let is_growing = targets.iter().filter_map(object).any(|key| !is_listed(&key));
+        let wait = self.wait(tenant, namespace, is_growing)?;
+        self.has_waited = true;
+        if is_growing {
+            self.growing.mark(tenant, namespace);
+        }
+        let is_exempt = |key: &ObjectKey| key.group == RBAC && is_listed(key);
+        let withheld = targets.extract_if(.., |target| !object(target).is_some_and(|key| is_exempt(&key)));
+        self.withheld.extend(withheld.filter_map(|target| Some((object(&target)?, tenant.to_owned()))));
+        Some(wait)
+    }
+
+    /// Returns whether an item without a target is pruned although its place waits. The rendering may lack what a dependency
+    /// provides, so an object that is no permission or credential must have left the spec, without a possible replacement.
+    pub fn prunes(&self, item: &Item, spec: &Spec, rules: &Rules) -> bool {
+        let key = item.identity.object();
+        let is_access = Content::of(rules, &key, &Value::Null) == Content::Access;
+        !self.withheld.contains(&(key, item.tenant.to_string()))
+            && !rules.may_be_data(item)
+            && (is_access || declaring_block(spec, item).is_none() && !self.growing.covers(item))
+    }
+
+    /// Returns why a place waits. One that `is_growing` also waits for the dependencies that have not reached it yet.
+    fn wait(&self, tenant: &str, namespace: &str, is_growing: bool) -> Option<Wait> {
+        if let Some(error) = &self.blocker {
+            return Some(Wait::Reported(error.clone()));
+        }
+        let mut wait = None;
+        for dependency in &self.dependencies {
+            let expected = dependency.place(&self.shared.tenancy, tenant, namespace).filter(|_| is_growing);
+            let all = self.shared.gaps.lock();
+            let progress = all.get(&dependency.key).filter(|(it, _)| *it == dependency.version).map(|(_, it)| it);
+            let has_failed = match progress {
+                Some(progress) if tenant != NO_TENANT => progress.gaps.concerns(tenant, namespace),
+                _ => !dependency.is_ready,
+            };
+            let is_behind = expected.is_some_and(|place| progress.is_none_or(|it| !it.visited.contains(&place)));
+            if has_failed || is_behind && self.is_whole {
+                return Some(Wait::Reported(not_ready(&dependency.name)));
+            }
+            if is_behind {
+                wait = Some(Wait::Turn);
+            }
+        }
+        wait
+    }
+}
+
+impl Dependency {
+    fn of(object: &Value) -> Self {
+        let stored: Stored = typed::read(object).unwrap_or_default();
+        Dependency {
+            name: object.name().to_owned(),
+            key: key(object),
+            version: (object.uid().to_owned(), generation(object)),
+            is_ready: is_ready(object),
+            scope: stored.scope(),
+            tenants: selector(stored.spec.tenant_selector.as_ref()).ok().filter(|_| !stored.spec.cordoned),
+        }
+    }
+
+    /// Returns the [`stamp`] of the dependency's own place that contains a namespace or tenant, if it has one.
+    fn place(&self, tenancy: &Tenancy, tenant: &str, namespace: &str) -> Option<u64> {
+        let namespace = match self.scope {
+            Scope::Namespace if !namespace.is_empty() => namespace,
+            Scope::Tenant => "",
+            Scope::Namespace | Scope::None => return None,
+        };
+        let object = tenancy.tenant(tenant)?;
+        self.tenants.as_ref()?.matches_object(&object).then(|| stamp(tenancy, tenant, namespace))
+    }
+}
+
+/// Identifies a namespace as a member of a tenant, or the tenant itself if `namespace` is empty.
+pub(super) fn stamp(tenancy: &Tenancy, tenant: &str, namespace: &str) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    for object in [tenancy.tenant(tenant), tenancy.namespace(namespace)] {
+        object.as_ref().map(|object| object.uid()).hash(&mut hasher);
+    }
+    hasher.finish()
+}
+
+fn not_ready(name: &str) -> String {
     format!("dependency {name} not ready")
 }
 
-/// Remembers where a pass has failed, and queues the dependents if that has changed. `unrendered` is absent if the pass has
-/// failed in unknown places. A pass over some namespaces only adds to what is known.
-pub(super) fn note_gaps(
+/// Remembers the progress of a pass, and queues the dependents if that has changed. `pass` is absent if it has failed in
+/// unknown places. A pass over `only` some namespaces adds to what is known.
+pub(super) fn note_progress(
     shared: &Shared,
     stored: &Stored,
-    unrendered: Option<Failures>,
+    pass: Option<Progress>,
     inventory: &Inventory,
-    is_whole: bool,
+    only: Option<&BTreeSet<String>>,
 ) {
     let metadata = &stored.metadata;
     let Some(cached) = shared.replication(&metadata.namespace, &metadata.name) else { return };
-    let version = (metadata.uid.clone(), metadata.generation);
-    let mut all = shared.gaps.lock();
-    let known = all.remove(&key(&cached)).filter(|(reconciled, _)| *reconciled == version).map(|(_, gaps)| gaps);
-    let earlier = if is_whole { Some(Failures::default()) } else { known.clone() };
-    let gaps = unrendered.zip(earlier).and_then(|(unrendered, mut gaps)| {
-        gaps.include(&unrendered);
+    let pass = pass.and_then(|mut pass| {
         for item in inventory.items().filter(|item| item.state.ready == Some(false)) {
             let namespace = if stored.scope() == Scope::Namespace { item.identity.namespace.as_str() } else { "" };
-            has_tenant(item).then(|| gaps.mark(&item.tenant, namespace))?;
+            has_tenant(item).then(|| pass.gaps.mark(&item.tenant, namespace))?;
         }
-        Some(gaps)
+        Some(pass)
     });
-    all.extend(gaps.clone().map(|gaps| (key(&cached), (version, gaps))));
+    let version = (metadata.uid.clone(), metadata.generation);
+    let mut all = shared.gaps.lock();
+    let known = all.remove(&key(&cached)).filter(|(reconciled, _)| *reconciled == version).map(|(_, known)| known);
+    let known_gaps = known.as_ref().map(|known| known.gaps.clone());
+    let has_advanced = pass.as_ref().zip(known.as_ref()).is_some_and(|(new, old)| !new.visited.is_subset(&old.visited));
+    let earlier = if only.is_some() { known } else { Some(Progress::default()) };
+    let progress = pass.zip(earlier).map(|(pass, mut progress)| {
+        progress.gaps.include(&pass.gaps);
+        progress.visited.extend(pass.visited);
+        progress
+    });
+    let has_other_gaps = progress.as_ref().map(|progress| &progress.gaps) != known_gaps.as_ref();
+    all.extend(progress.map(|progress| (key(&cached), (version, progress))));
     drop(all);
-    if gaps != known {
-        enqueue_dependents(shared, &metadata.namespace, &metadata.name);
+    if has_other_gaps || has_advanced {
+        enqueue_dependents(shared, &metadata.namespace, &metadata.name, only.filter(|_| !has_other_gaps));
     }
 }
 
-/// Queues the replications that depend on the one with a name.
-pub(super) fn enqueue_dependents(shared: &Shared, namespace: &str, name: &str) {
+/// Queues the replications that depend on the one with a name, for all namespaces or `only` some.
+pub(super) fn enqueue_dependents(shared: &Shared, namespace: &str, name: &str, only: Option<&BTreeSet<String>>) {
     let siblings = match namespace {
         "" => shared.global_tenant_resources.list(),
         namespace => shared.tenant_resources.in_namespace(namespace),
     };
-    let dependents = siblings.iter().filter(|it| depends_on(it).any(|dependency| dependency == name));
-    dependents.for_each(|dependent| shared.enqueue(&key(dependent)));
+    for dependent in siblings.iter().filter(|it| depends_on(it).any(|dependency| dependency == name)) {
+        match only {
+            Some(namespaces) => shared.enqueue_namespaces(&key(dependent), namespaces.clone(), true),
+            None => shared.enqueue(&key(dependent)),
+        }
+    }
 }

@@ -140,6 +140,13 @@ impl Inventory {
         self.entries.values().flat_map(BTreeMap::values).map(|entry| &entry.item)
     }
 
+    /// Returns the first item for an object and a tenant.
+    pub fn find(&self, object: &ObjectKey, tenant: &str) -> Option<&Item> {
+        let slot = |slot: u32| (object.clone(), tenant.to_owned(), slot);
+        let mut entries = self.entries.get(object.namespace.as_str())?.range(slot(0)..=slot(u32::MAX));
+        entries.next().map(|(_, entry)| &entry.item)
+    }
+
     /// Returns the held deletions, ordered by namespace.
     pub fn held(&self) -> impl Iterator<Item = (&ObjectKey, &Hold)> {
         self.entries.values().flatten().filter_map(|(key, entry)| Some((&key.0, entry.hold.as_ref()?)))

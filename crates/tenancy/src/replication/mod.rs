@@ -2,13 +2,13 @@
 
 pub(crate) mod controller;
 pub(crate) mod departures;
-mod dependencies;
+pub(crate) mod dependencies;
 pub(crate) mod failures;
 mod held;
 pub(crate) mod inventory;
 mod pass;
 pub(crate) mod record;
-mod recovery;
+pub(crate) mod recovery;
 pub(crate) mod successors;
 pub(crate) mod surroundings;
 pub mod targets;

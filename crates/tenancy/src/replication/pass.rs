@@ -232,7 +232,10 @@ impl<'a> Pass<'a> {
     /// Applies the last batch and the cluster-scoped targets, and prunes for all batches. The deletion guard so sees the
     /// whole prune.
     async fn finish(&mut self, Batch { mut desired, .. }: Batch, total: usize) -> Result<(), Stop> {
-        self.collector.require_success().map_err(Unrenderable)?;
+        let success = self.collector.require_success();
+        if !self.collector.gate.as_ref().is_some_and(|gate| gate.has_waited) {
+            success.clone().map_err(Unrenderable)?;
+        }
         desired.extend(self.deferred.drain(..).map(|(_, target, _)| target));
         let mut items: Vec<Item> = {
             let inventory = self.inputs.store.inventory.lock();
@@ -240,7 +243,10 @@ impl<'a> Pass<'a> {
             remaining.flat_map(|namespace| inventory.in_namespace(namespace)).cloned().collect()
         };
         items.extend(self.applied.drain().flat_map(|(_, unwanted)| unwanted));
-        self.run(items, desired, Extent::Whole, total).await.map(drop)
+        self.run(items, desired, Extent::Whole, total).await?;
+        let Err(message) = success else { return Ok(()) };
+        self.inputs.store.save(Map::new()).await?;
+        Err(Stop::Failed { message, retry: self.totals.outcome.retry_after })
     }
 
     /// Reconciles some items with their targets. Returns the items that remain to be released.
@@ -262,12 +268,12 @@ impl<'a> Pass<'a> {
             let is_above = |key: &str| is_global(key) || !key.starts_with(REPLICATION_PREFIX);
             desired.iter_mut().for_each(|target| spare(&shared.keeper, target, is_above));
         }
-        let (journal, guard, failures) = (store.journal(&items), shared.keeper.guard(object), &self.collector.failures);
+        let (journal, guard, collector) = (store.journal(&items), shared.keeper.guard(object), &self.collector);
         let inventory = without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
         let releaser = releaser_of(principal, &shared.client, false);
         let room = capacity.saturating_sub(store.inventory.lock().len());
         let slice = Slice {
-            is_retained: &|item: &Item| failures.covers(item),
+            is_retained: &|item: &Item| collector.retains(item, &guard.rules),
             guard: &guard,
             cause: Cause::Edit,
             holds: &journal.holds,

@@ -1,32 +1,149 @@
-//! Rebuilds the inventory of a restored replication that is cordoned or being deleted.
+//! Rebuilds the inventory of a restored replication, because a backup has no status.
 //!
-//! A backup has no status. A pass over the objects normally records them again, but such a replication runs none, and would
-//! leave them behind.
+//! A pass records the objects that the spec declares. A replication that is cordoned or being deleted runs none, so it is only
+//! rendered. An object that has left the spec is in no rendering. If it may grant access, its field manager leads to its
+//! replication, which then prunes it as usual.
 
 use super::inventory::{Inventory, key};
+use crate::api::TENANT_OWNERS;
 use crate::api::labels::FINALIZER;
-use crate::api::replication::Stored;
-use keeper::{Desired, Identity, Item, Policy, State};
+use crate::api::metadata::label_appliers;
+use crate::api::replication::{Spec, Stored};
+use crate::api::subject::RBAC;
+use crate::index::TENANT_LABEL;
+use crate::permit::strays::{identity, recheck};
+use crate::resources::inventory::honor_orphans;
+use crate::shared::Shared;
+use crate::shared::watches::isolated;
+use client::cache::Selection;
+use client::{Cache, Queue, Resource};
+use keeper::tracking::MANAGED_BY;
+use keeper::{Deletion, Desired, Family, Identity, Item, Naming, Policy, State};
 use object::Value;
+use runtime::internal::controller::{self, Controller, Error, Handle};
+use runtime::internal::typed;
 use runtime::status::is_deleted;
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::JoinSet;
 
-/// Returns whether a replication may have objects that nothing is going to record. Its finalizer shows that it has had some.
+/// The kinds that grant access, and hold no values.
+const GRANTS: [Resource; 6] = [
+    Resource::known(RBAC, "v1", "rolebindings", "RoleBinding", true),
+    Resource::known(RBAC, "v1", "clusterrolebindings", "ClusterRoleBinding", false),
+    Resource::known(RBAC, "v1", "roles", "Role", true),
+    Resource::known(RBAC, "v1", "clusterroles", "ClusterRole", false),
+    Resource::known("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy", true),
+    TENANT_OWNERS,
+];
+
+/// The controller that returns the unlisted objects of one kind to their replications.
+struct Unlisted {
+    shared: Arc<Shared>,
+    objects: Arc<Cache>,
+}
+
+/// Starts the controllers. The keeper must have the inventories of all parents.
+pub(crate) fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
+    for resource in &GRANTS {
+        let label_selector = format!("{MANAGED_BY}={}", Family::Replications.label());
+        let selection = Selection { label_selector, metadata_only: true, ..Selection::default() };
+        let objects = Cache::open_reduced(isolated(&shared.client).api(resource), selection, |object| {
+            let needed = ["name", "namespace", "uid", "resourceVersion"];
+            object.object_entry("metadata").retain(|field, _| needed.contains(&field));
+        });
+        let unlisted = Arc::new(Unlisted { shared: shared.clone(), objects });
+        controller::start(tasks, unlisted, &Queue::default(), 1, &shared.metrics);
+    }
+}
+
+impl Controller for Unlisted {
+    const NAME: &'static str = "replication-recovery";
+    type State = ();
+
+    fn sources(&self) -> Vec<&Cache> {
+        vec![&self.objects]
+    }
+
+    async fn reconcile(&self, handle: &Handle, (): &mut ()) -> Result<Option<Duration>, Error> {
+        let (shared, id) = (&*self.shared, identity(handle.api().resource(), handle.seen()));
+        let is_listed = || !shared.keeper.claimants(&id.object()).is_empty();
+        if is_listed() {
+            return Ok(None);
+        }
+        let live = handle.confirm().await?;
+        if is_listed() {
+            return Ok(None);
+        }
+        for (parent, item) in label_appliers(&live, MANAGED_BY).filter_map(|manager| applier(shared, &id, manager)) {
+            let Ok(stored) = typed::read::<Stored>(&parent) else { continue };
+            // The first pass records most objects, and needs their Tenant.
+            let awaits_pass = !stored.is_observed() && !stored.spec.cordoned && !is_deleted(&parent);
+            let awaits_tenant = shared.tenancy.tenant(&item.tenant).is_none()
+                && shared
+                    .tenancy
+                    .namespace(&id.namespace)
+                    .is_some_and(|it| it.label(TENANT_LABEL) == Some(&item.tenant));
+            if !awaits_pass && !awaits_tenant {
+                let key = client::cache::key(&parent);
+                shared.unlisted.lock().entry(key.clone()).or_default().push(with_policy(item, &stored.spec));
+                shared.enqueue(&key);
+            }
+        }
+        Ok(Some(recheck(&live, shared.now())))
+    }
+}
+
+/// Returns the tenant and the slot in the name of a replication's field manager. A long name has only a hash of the tenant.
+pub(crate) fn parse_manager(manager: &str) -> Option<(Option<&str>, u32)> {
+    let (rest, slot) = manager.strip_suffix('/')?.rsplit_once('/')?;
+    Some((rest.split('/').nth(2), slot.parse().ok()?))
+}
+
+/// Returns the cached replication that writes an object with a field manager, and its item without a state.
+pub(crate) fn applier(shared: &Shared, id: &Identity, manager: &str) -> Option<(Arc<Value>, Item)> {
+    let (tenant, slot) = parse_manager(manager)?;
+    let tenant = tenant.map(str::to_owned).or_else(|| shared.tenancy.tenant_of(&id.namespace)).unwrap_or_default();
+    let mut parents = shared.global_tenant_resources.list().into_iter().chain(shared.tenant_resources.list());
+    let parent = parents.find(|parent| naming(parent).manager(&id.namespace, &tenant, slot) == manager)?;
+    Some((parent, Item { identity: id.clone(), tenant: tenant.into(), slot, ..Item::default() }))
+}
+
+/// Returns the naming of a replication's field managers.
+pub(super) fn naming(parent: &Value) -> Naming {
+    let namespace = if parent.namespace().is_empty() { "Cluster" } else { parent.namespace() };
+    Naming::Replication { namespace: namespace.into(), name: parent.name().into() }
+}
+
+/// Completes an item whose policy was lost with the status. Only a role or a binding is deleted if that may have been `Orphan`.
+fn with_policy(mut item: Item, spec: &Spec) -> Item {
+    let is_removed = spec.prunes() && (item.identity.kind.group == RBAC || !spec.has_orphans());
+    let deletion = if is_removed { Deletion::Remove } else { Deletion::Orphan };
+    item.state = unproven(&item.identity, Policy { deletion, ..Policy::default() });
+    honor_orphans(spec, std::slice::from_mut(&mut item));
+    item
+}
+
+/// Returns the state of an item before its first write, so that only the object itself can prove that it is the replication's.
+fn unproven(identity: &Identity, policy: Policy) -> State {
+    let policy = Some(Policy { protect: false, ..policy });
+    State { cluster_scoped: identity.namespace.is_empty(), policy, ..State::default() }
+}
+
+/// Returns whether a replication may have targets that nothing is going to record. Its finalizer shows that it has had some.
 pub fn is_needed(object: &Value, stored: &Stored) -> bool {
     (stored.spec.cordoned || is_deleted(object))
         && stored.status.observed_generation == 0
         && stored.metadata.finalizers.iter().any(|it| it == FINALIZER)
 }
 
-/// Returns an item for each target that an inventory lacks. It is recorded as before a first write, so only the object itself
-/// can prove that it is the replication's.
-pub fn missing_items(inventory: &Inventory, targets: Vec<Desired>) -> Vec<Item> {
+/// Returns the items that an inventory lacks, among those of some targets and of `unlisted` objects.
+pub fn missing_items(inventory: &Inventory, targets: Vec<Desired>, unlisted: Vec<Item>) -> Vec<Item> {
     let mut known: BTreeSet<_> = inventory.items().map(key).collect();
     let item = |Desired { object, tenant, origin, policy, .. }| {
         let identity = Identity::of(&object)?;
-        let policy = Some(Policy { protect: false, ..policy });
-        let state = State { cluster_scoped: identity.namespace.is_empty(), policy, ..State::default() };
-        Some(Item { identity, tenant, origin, slot: 0, state })
+        Some(Item { state: unproven(&identity, policy), identity, tenant, origin, slot: 0 })
     };
-    targets.into_iter().filter_map(item).filter(|item| known.insert(key(item))).collect()
+    targets.into_iter().filter_map(item).chain(unlisted).filter(|item| known.insert(key(item))).collect()
 }

@@ -1,6 +1,6 @@
 //! Everything that a TenantResource or GlobalTenantResource declares, rendered.
 
-use super::dependencies::not_ready;
+use super::dependencies::{Gate, Wait, stamp};
 use super::failures::{Failures, Unrenderable};
 use super::{Replication, Scope};
 use crate::api::labels::{ENDS_WITH_PERMIT, FORMER_TENANT};
@@ -16,8 +16,8 @@ use crate::shared::rules::template_data;
 use crate::trust::Trust;
 use client::{Client, Clock};
 use keeper::internal::namespace_of;
-use keeper::internal::prune::{GENERATED, holds_values};
-use keeper::{Deletion, Desired, Identity};
+use keeper::internal::prune::{GENERATED, Rules, holds_values};
+use keeper::{Deletion, Desired, Identity, Item};
 use kinds::read::Read;
 use object::selector::Labels;
 use object::{Map, Value};
@@ -140,11 +140,16 @@ pub(super) struct Collector<'a> {
     /// The spec as it is stored.
     spec: Option<&'a Spec>,
     semantics: Semantics,
-    /// The dependencies that are not Ready, with the places where they have failed.
-    pub awaited: Vec<(String, Failures)>,
+    /// Absent if the dependencies do not matter.
+    pub gate: Option<Gate<'a>>,
+    /// The [`stamp`] of each place that has a result.
+    pub visited: HashSet<u64>,
     /// Absent in a preview.
     trust: Option<&'a Trust>,
+    /// Includes the places that wait for a dependency.
     pub failures: Failures,
+    /// The places whose targets are unknown.
+    unrendered: Failures,
     /// The time that the failed renderings took.
     wasted: Duration,
     has_succeeded: bool,
@@ -178,7 +183,9 @@ impl<'a> Collector<'a> {
             start: (0, 0),
             spec: None,
             semantics: Semantics::default(),
-            awaited: Vec::new(),
+            gate: None,
+            visited: HashSet::new(),
+            unrendered: Failures::default(),
             failures: Failures::default(),
             wasted: Duration::ZERO,
             has_succeeded: false,
@@ -263,22 +270,27 @@ impl<'a> Collector<'a> {
         self.loader.retry_after()
     }
 
-    /// Returns the first error if every rendering has failed.
+    /// Returns the first error if every place has failed or waits.
     pub fn require_success(&self) -> Result<(), String> {
-        self.failures.first().filter(|_| !self.has_succeeded).map_or(Ok(()), Err)
+        let blocker = self.gate.as_ref().and_then(|gate| gate.blocker.clone());
+        blocker.or_else(|| self.failures.first().filter(|_| !self.has_succeeded)).map_or(Ok(()), Err)
+    }
+
+    /// Returns whether an item stays although no target was collected for it.
+    pub fn retains(&self, item: &Item, rules: &Rules) -> bool {
+        let is_complete = !self.failures.covers(item) && self.require_success().is_ok();
+        let is_revoked = self.gate.as_ref().zip(self.spec).is_some_and(|(gate, spec)| gate.prunes(item, spec, rules));
+        self.unrendered.covers(item) || !is_complete && !is_revoked
     }
 
     /// Renders all blocks for one namespace or tenant. If one fails, records the failure and discards the others.
     async fn turn(&mut self, turn: &Turn<'_>, selects: impl Fn(&Labels) -> bool) -> Result<(), Unrenderable> {
         let (parent, started) = (self.parent, Instant::now());
         self.start = (self.desired.len(), self.bytes);
-        let namespace = turn.names().namespace;
-        let is_awaited = |gaps: &Failures| turn.tenant.is_none() || gaps.concerns(turn.tenant_name, namespace);
-        if let Some((name, _)) = self.awaited.iter().find(|(_, gaps)| is_awaited(gaps)) {
-            self.failures.add(turn.tenant_name, namespace, not_ready(name));
-            return Ok(());
-        }
+        let (tenant, namespace) = (turn.tenant_name, turn.names().namespace);
+        let place = stamp(self.tenancy, tenant, namespace);
         let mut copied = HashSet::new();
+        let mut failure = None;
         for (number, block) in parent.blocks.iter().enumerate() {
             if !selects(&block.namespaces) {
                 continue;
@@ -291,10 +303,19 @@ impl<'a> Collector<'a> {
             }
             self.desired.truncate(self.start.0);
             self.bytes = self.start.1;
-            self.failures.add(turn.tenant_name, turn.names().namespace, error);
-            return Ok(());
+            self.unrendered.mark(tenant, namespace);
+            failure = Some(error);
+            break;
         }
-        self.has_succeeded = true;
+        let mut targets = self.desired.split_off(self.start.0);
+        let wait = self.gate.as_mut().and_then(|gate| gate.admit(tenant, namespace, &mut targets));
+        self.desired.append(&mut targets);
+        match (wait, failure) {
+            (Some(Wait::Reported(error)), _) | (_, Some(error)) => self.failures.add(tenant, namespace, error),
+            (Some(Wait::Turn), None) => return Ok(()),
+            (None, None) => self.has_succeeded = true,
+        }
+        self.visited.insert(place);
         Ok(())
     }
 

@@ -31,7 +31,7 @@ pub fn subscribe(shared: &Arc<Shared>) {
 
 fn on_dependency(shared: &Shared, change: &Change) {
     if change.old.as_deref().is_some_and(is_ready) != change.new.as_deref().is_some_and(is_ready) {
-        enqueue_dependents(shared, change.object().namespace(), change.object().name());
+        enqueue_dependents(shared, change.object().namespace(), change.object().name(), None);
     }
 }
 

@@ -13,7 +13,7 @@ pub(crate) mod watches;
 use crate::api::configuration::{self, Configuration};
 use crate::api::subject::is_superuser;
 use crate::index::Tenancy;
-use crate::replication::failures::Failures;
+use crate::replication::dependencies::Progress;
 use crate::resources::identity::Defaults;
 use crate::resources::principal::Principal;
 use crate::trust::Trust;
@@ -91,8 +91,10 @@ pub(crate) struct Shared {
     pub replications: Queue,
     /// For how much of them there is work.
     pub pending: PendingScopes,
-    /// Where each replication that is not Ready has failed, by its key, with the UID and generation that were reconciled.
-    pub gaps: Mutex<HashMap<String, (Version, Failures)>>,
+    /// The progress of each replication, by its key, with the UID and generation that were reconciled.
+    pub gaps: Mutex<HashMap<String, (Version, Progress)>>,
+    /// The restored objects that the inventory of each replication lacks, by its key.
+    pub unlisted: Mutex<HashMap<String, Vec<keeper::Item>>>,
     /// The value of `--semantics`.
     pub semantics: Semantics,
     /// The user as whom the client works.
