@@ -1,6 +1,7 @@
 """One version after another: objects that change their release, and values that change without the spec."""
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 from cluster import Json, eventually, new, pod
 from fixture import Environment, Release, hook
@@ -92,6 +93,73 @@ def test_waiting_covers_values_that_changed_before_the_command(e: Environment) -
     e.cluster.apply(with_values(release, "color: [", {})[1])
     assert "invalid YAML" in app(release, "up", "--wait", files=[manifest], fails=True)[1]
     app(release, "up", "--wait", files=[manifest, values])
+
+
+def test_values_after_a_rollback_are_a_version_of_their_own(e: Environment) -> None:
+    release = Release(e.cluster, "returned", e.allowed.publish("returned", "1.0.0"))
+    automatic = {"app.stanchion.dev/auto-rollback": "5m"}
+    for color in ("green", "red"):
+        app(release, "up", "--wait", files=with_values(release, f"color: {color}", automatic))
+    app(release, "rollback", "app", "--wait")
+    app(release, "up", "--wait", files=with_values(release, "color: red", automatic))
+    assert (release.settings()["color"], release.application()["status"]["latestRevision"]["name"]) == ("red", "app-v3")
+    # Another client leaves the pin alone. Without automatic rollbacks, so does the manager.
+    for color, deadline, revision in (("blue", "6m", "app-v4"), ("yellow", None, "app-v1")):
+        app(release, "rollback", "app", "--to=app-v1", "--wait")
+        assert release.settings()["color"] == "green", (color, app(release, "history", "app", "--full")[0])
+        assert e.cluster.patch("Application", release.key, {"metadata": {"annotations": dict.fromkeys(automatic, deadline)}}).ok
+        assert e.cluster.patch("ConfigMap", "returned/values", {"data": {"values.yaml": f"color: {color}"}}).ok
+        assert e.cluster.patch("Application", release.key, {"metadata": {"annotations": {"synced": color}}}).ok
+        eventually(lambda: release.settings()["color"], color)
+        eventually(lambda: release.application()["status"]["latestRevision"]["name"], revision)
+        release.wait()
+
+
+def test_waiting_fails_for_values_that_a_rollback_has_replaced(e: Environment) -> None:
+    release = Release(e.cluster, "replaced", e.allowed.publish("replaced", "1.0.0"))
+    app(release, "up", "--wait", files=with_values(release, "color: green", {}))
+    del release.properties["valuesFrom"]
+    app(release, "up", "--wait", files=[release.manifest()])
+    assert e.cluster.patch("ConfigMap", "replaced/values", {"data": {"values.yaml": "color: red"}}).ok
+    app(release, "rollback", "app", "--wait")
+    files = with_values(release, "color: red", {})
+    assert "a rollback has restored" in app(release, "up", "--wait", files=files, fails=True)[1]
+    assert release.settings()["color"] == "green"
+    app(release, "restart", "app")
+    eventually(lambda: release.settings()["color"], "red")
+    app(release, "up", "--wait", files=files)
+
+
+def test_values_that_an_override_selects_are_awaited_and_end_a_hold(e: Environment) -> None:
+    patch = {"name": "shop", "properties": {"valuesFrom": [{"kind": "ConfigMap", "name": "values"}]}}
+    policies = [{"name": "o", "type": "override", "properties": {"components": [patch]}}, {"name": "t", "type": "topology", "properties": {"clusters": ["local"]}}]
+    release = Release(e.cluster, "selected", e.allowed.publish("selected", "1.0.0"), policies=policies)
+    manifest = release.manifest()
+    manifest["metadata"]["annotations"] = {"app.stanchion.dev/auto-rollback": "5m"}
+    for color, objects in (("green", []), ("blue", []), ("red", [INVALID]), ("yellow", [])):
+        values = new("ConfigMap", "selected/values", data={"values.yaml": json.dumps({"color": color, "objects": objects})})
+        app(release, "up", "--wait", files=[manifest, values], fails=bool(objects))
+        if objects:
+            eventually(lambda: any(it["reason"] == "RolledBack" for it in release.application()["status"]["conditions"]))
+        assert release.settings()["color"] == ("blue" if objects else color)
+
+
+def test_waiting_fails_for_superseded_values(e: Environment) -> None:
+    release = Release(e.cluster, "superseded", e.allowed.publish("superseded", "1.0.0"))
+    release.properties["healthStatus"] = [{"resource": {"kind": "ConfigMap", "name": "settings"}, "condition": {"type": "Never"}}]
+    with ThreadPoolExecutor() as pool:
+        first = pool.submit(app, release, "up", "--wait", files=with_values(release, "color: red", {}), fails=True)
+        eventually(lambda: bool(release.get("ConfigMap", "settings")))
+        app(release, "up", files=with_values(release, "color: green", {}))
+        assert "superseded by a change of ConfigMap superseded/values" in first.result()[1]
+
+
+def test_values_that_a_publish_version_hides_are_always_reported(e: Environment) -> None:
+    release = Release(e.cluster, "hidden", e.allowed.publish("hidden", "1.0.0"))
+    steps = [("a", "green", "green"), ("a", "red", "green"), ("a", "red", "green"), ("b", "red", "red"), ("a", "blue", "green"), ("a", "green", "green")]
+    for version, color, deployed in steps:
+        warnings = app(release, "up", "--wait", f"--publish-version={version}", files=with_values(release, f"color: {color}", {}))[1]
+        assert (release.settings()["color"], "is not deployed" in warnings) == (deployed, color != deployed), warnings
 
 
 def test_a_renamed_component_takes_over_its_objects(e: Environment) -> None:

@@ -41,7 +41,6 @@ pub use controller::{Controller, Options};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::admission::validation::validate_with_warnings;
-    pub use crate::api::hold::Hold as RollbackHold;
     pub use crate::api::semantics::{ConflictingSemantics, Semantics};
     pub use crate::api::suggestion::did_you_mean;
 
@@ -49,7 +48,6 @@ pub mod internal {
     pub mod operations {
         pub use crate::ops::applications::Applications;
         pub use crate::ops::error::OperationError as Error;
-        pub use crate::ops::inputs::OutdatedRun;
         pub use crate::ops::losses::Command;
         pub use crate::ops::pause::{pause, unpause};
         pub use crate::ops::rollback::RollbackRequest;

@@ -20,4 +20,5 @@ pub(crate) mod semantics;
 pub mod spec;
 pub mod status;
 pub(crate) mod suggestion;
+pub(crate) mod values;
 pub(crate) mod view;

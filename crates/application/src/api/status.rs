@@ -181,6 +181,8 @@ pub fn condition<'a>(application: &'a Value, kind: &str) -> Option<&'a Value> {
 
 /// The condition of an Application whose publish version keeps an edit from being deployed.
 pub(crate) const EDIT_PINNED: &str = "EditPinned";
+/// The reason of [`EDIT_PINNED`] if the pin of a rollback has outlasted that rollback.
+pub(crate) const ROLLBACK_PIN: &str = "RollbackPin";
 
 /// Returns why the objects of an Application may differ from its version, if the manager has failed to correct their drift.
 #[doc(hidden)]

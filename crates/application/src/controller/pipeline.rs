@@ -19,9 +19,10 @@ use crate::api::error::Error;
 use crate::api::hold::Hold;
 use crate::api::metadata::Object;
 use crate::api::revision::Revision;
-use crate::api::rollouts::Cause;
+use crate::api::rollouts::{Cause, Record};
 use crate::api::semantics::{self, Semantics};
-use crate::api::status::{AppPhase, EDIT_PINNED, RUN_ID, Status, VALUES_CHANGED};
+use crate::api::status::{AppPhase, EDIT_PINNED, ROLLBACK_PIN, RUN_ID, Status, VALUES_CHANGED};
+use crate::api::values::ReleaseValues;
 use crate::api::{digest, names};
 
 use crate::dispatch::{Dispatcher, try_dispatch};
@@ -30,7 +31,7 @@ use crate::gc::sweep::SOON;
 use crate::health::observe::Service;
 use crate::helm;
 use crate::tracker::{Owner, Tracker};
-use crate::version::{Stopped, has_spec_of};
+use crate::version::{Stopped, has_spec_of, rollback_pin_message, rollback_target};
 use crate::workflow::{self, Plan, Run, RunPhase};
 
 /// The result of the workflow stage.
@@ -169,8 +170,18 @@ impl Controller {
         let cause = rollout.is_new().then(|| rollouts::cause_of(pass, &revision, restart.is_due(now)));
         dispatcher.assume_restored_runs(&revision, cause);
         let services = self.roll_out(pass, declared, rollout, &mut run, dispatcher).await?;
+        if rollout != Rollout::Finished {
+            // Any other run may have restored earlier values.
+            let latest = cause.or_else(|| Record::of(&revision.object).0.last().map(|entry| entry.cause));
+            let is_current = run.phase == RunPhase::Succeeded
+                && matches!(latest, Some(Cause::Edit | Cause::Values))
+                && rollback_target(application).is_none()
+                && declared.revision.publish_version.is_empty();
+            Box::pin(ReleaseValues::record(dispatcher, is_current)).await?;
+        }
         pass.status.drop_conditions(&[VALUES_CHANGED]);
         let has_new_values = Box::pin(self.follow_values(pass, &run, dispatcher)).await?;
+        super::values::report_values(pass, &dispatcher.trackers, has_new_values);
         restart.note(&mut pass.status, run.ended, now);
         // The status may report a result or applied objects only if the version has a tracker.
         if run.is_over() || dispatcher.trackers.root.as_ref().is_some_and(|root| !root.entries.is_empty()) {
@@ -313,11 +324,21 @@ impl Controller {
         }
     }
 
-    /// Reports that a hold or a publish version keeps the spec from being deployed.
-    fn report_hidden_edit(&self, Pass { application, status, .. }: &mut Pass<'_>, revision: &Revision) {
+    /// Reports that a hold, a rollback or a publish version keeps the declared version from being deployed.
+    fn report_hidden_edit(
+        &self,
+        Pass { object, application, reported, status, .. }: &mut Pass<'_>,
+        revision: &Revision,
+    ) {
         if let Some(hold) = Hold::of(application) {
             let reason = if hold.is_automatic { "AutomaticRollback" } else { "Rollback" };
             return status.condition(EDIT_PINNED, true, reason, &hold.message());
+        }
+        // The pin outlasts the rollback only if the Application would select another version without it.
+        let is_complete = revision.publish_version.is_empty() && reported.run.is_over() && reported.is_run_of(revision);
+        if is_complete && object.latest().annotation(names::ROLLBACK_TO) == Some(&revision.name) {
+            let message = rollback_pin_message(&revision.name, "its Policies, Workflow or definitions");
+            return status.condition(EDIT_PINNED, true, ROLLBACK_PIN, &message);
         }
         let is_decoded = !revision.application().is_null();
         if revision.publish_version.is_empty() || !is_decoded || has_spec_of(application, revision) {

@@ -11,7 +11,8 @@ use super::resolve::{Declared, run_key};
 use crate::api::hold::Hold;
 use crate::api::names;
 use crate::api::spec::text;
-use crate::api::status::Status;
+use crate::api::status::{self, Status, VALUES_CHANGED};
+use crate::api::values::ReleaseValues;
 use crate::api::view::{SpecView, StatusView};
 use crate::dispatch::{self, Dispatcher};
 use crate::health::survey::Unready;
@@ -48,13 +49,17 @@ impl Controller {
         self.fleet.releases.set_terms(key, Some(Terms { guard, is_pinned, is_rollback, is_held, components }));
         match rollout {
             Rollout::Start => {
+                // Under the pin of a rollback, any other run would restore the recorded values again.
+                let has_new_values = !is_held && status::condition(application, VALUES_CHANGED).is_some();
                 let start = match StatusView::of(application).run.key {
                     _ if is_restart => Start::Restart,
+                    previous if previous == run_key(revision) && is_named && has_new_values => Start::Restart,
                     previous if previous == run_key(revision) => Start::Repetition,
                     _ if is_pinned => Start::Selection,
                     _ => Start::Edit,
                 };
                 helm::begin_run(dispatcher, &revision.name, start).await?;
+                ReleaseValues::record(dispatcher, false).await?;
             }
             Rollout::Finished | Rollout::Restore => self.fleet.releases.retain_version(key, &revision.name),
             Rollout::Continue => {}

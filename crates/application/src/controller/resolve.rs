@@ -158,6 +158,7 @@ impl Controller {
             }
             annotations.insert(names::PUBLISH_VERSION, Value::Null);
         } else if let Some(pinned) = pinned {
+            Box::pin(self.close_values_version(pass, pinned, revisions)).await?;
             if !pass.reported.run.is_over() || !pass.reported.is_run_of(pinned) {
                 return Ok(());
             }
@@ -170,6 +171,27 @@ impl Controller {
         patch_unless_edited(pass.object, pass.application, annotating(annotations)).await?;
         // The status must not report the pinned version for the edited spec.
         published.map_or(Ok(()), |_| Err(controller::Error::Stale(pass.object.describe()).into()))
+    }
+
+    /// Counts another change of the values after a rollback to earlier ones. The end of the pin then creates a version, which can
+    /// be rolled back by itself, and does not deploy other values under the name of one that has failed.
+    async fn close_values_version(
+        &self,
+        pass: &Pass<'_>,
+        pinned: &Revision,
+        revisions: &[Revision],
+    ) -> Result<(), Error> {
+        let application = pass.application;
+        if pinned.application().annotation(names::VALUES_REVISION) == application.annotation(names::VALUES_REVISION) {
+            return Ok(());
+        }
+        let selected = self.unpinned(pass, revisions).await.ok().and_then(|(_, revision)| revision);
+        if selected.is_none_or(|selected| selected.name == pinned.name) {
+            return Ok(());
+        }
+        let annotations = map! { names::VALUES_REVISION => super::values::next_count(application) };
+        patch_unless_edited(pass.object, application, annotating(annotations)).await?;
+        Err(controller::Error::Stale(pass.object.describe()).into())
     }
 
     /// Returns whether the unchanged spec of a held Application declares another version, as after an edit of its Policy.

@@ -147,7 +147,8 @@ impl Controller {
         };
         let patch = rollback::holding_patch(application, &record, true);
         // The values are recorded first, because a fix can follow as soon as the hold is visible.
-        helm::track_held_values(dispatcher, application, patch.annotation(names::HOLD)).await?;
+        let hold = Hold::of(&::patch::merge::apply(application.clone(), patch.clone()));
+        helm::track_held_values(dispatcher, application, hold.as_ref()).await?;
         // An edit in the meantime is a new version.
         patch_unless_edited(pass.object, application, patch).await?;
         if Hold::of(&pass.object.latest()).is_some() {

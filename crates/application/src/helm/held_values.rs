@@ -1,69 +1,94 @@
 //! The values that the spec of an Application selected when a hold began. Changing them ends the hold.
 
-use std::slice;
-
-use client::Client;
-use object::{Map, Value, json, map};
+use object::Value;
 
 use super::error::Error;
+use super::short_digest;
 use super::sources::declared_sources;
-use super::{short_digest, values};
+use super::tracked::Release;
+use crate::api::hold::Hold;
+use crate::api::names;
 use crate::api::spec::text;
+use crate::api::values::{ReleaseValues, Report, Source};
 use crate::dispatch::record::Slot;
 use crate::dispatch::{self, Dispatcher};
-use crate::tracker::Tracker;
+use crate::tracker::{Tracker, Trackers};
 
-/// Annotation of the root tracker: the digest of a hold, and the digest of each source at its beginning, as JSON.
+/// Annotation of the root tracker: a [`Report`] on each source at the beginning of a hold, with the digest of that `hold`.
 const HELD_VALUES: &str = "tracker.stanchion.dev/helm-held-values";
 
-/// Records the values at the beginning of a hold, and later returns a source that has changed since. `hold` is the annotation of
-/// the hold; without one, the record is removed. A source that is missing or invalid has not changed.
+/// Records the values at the beginning of a hold, and later returns a source that has changed since. Without a hold, the record
+/// is removed. A source that is missing or invalid has not changed.
 pub(crate) async fn track_held_values(
     dispatcher: &mut Dispatcher<'_>,
     application: &Value,
-    hold: Option<&str>,
+    hold: Option<&Hold>,
 ) -> Result<Option<String>, dispatch::Error> {
     if hold.is_some() {
         super::inventory::open_root(&mut dispatcher.trackers);
     }
     let Some(root) = dispatcher.trackers.root.as_ref() else { return Ok(None) };
     let stored = root.json_annotation(HELD_VALUES);
-    let Some(hold) = hold.filter(|_| !declared_sources(application).is_empty()).map(short_digest) else {
+    let Some(hold) = hold else {
         if stored.is_some() {
             let remove = |root: &mut Tracker| root.metadata.remove_at(&["annotations", HELD_VALUES]).is_some();
             dispatcher.update(Slot::Root, remove).await?;
         }
         return Ok(None);
     };
-    let hub = dispatcher.writer.fleet.client_as("", dispatcher.writer.actor)?;
-    // An outage must delay neither a rollback nor healing. The next reconciliation reads the sources again.
-    let Some(current) = digests(&hub, application).await else { return Ok(None) };
-    if let Some(stored) = stored.filter(|stored| text(stored, "hold") == hold) {
-        return Ok(changed_source(&stored, &current));
+    let id = short_digest(&hold.to_annotation(application));
+    let is_recorded = stored.is_some_and(|stored| text(&stored, "hold") == id);
+    let mut releases = match is_recorded {
+        true => ReleaseValues::held(&dispatcher.trackers),
+        false => selected_sources(application, hold, &dispatcher.trackers),
+    };
+    if releases.is_empty() {
+        return Ok(None);
     }
-    let record = Value::from(map! { "hold" => hold, "sources" => current });
-    dispatcher.update(Slot::Root, |root| root.set_json_annotation(HELD_VALUES, &record)).await?;
-    Ok(None)
-}
-
-/// Returns the digests of the valid sources, unless a request fails.
-async fn digests(hub: &Client, application: &Value) -> Option<Map> {
-    let mut digests = Map::new();
-    for (source, release_namespace) in declared_sources(application) {
-        match values::load(hub, slice::from_ref(&source), application.namespace(), &release_namespace).await {
-            Ok(loaded) => {
-                let name = format!("key {} of {} {}/{}", source.key, source.kind(), source.namespace, source.name);
-                digests.insert(&name, short_digest(&json::to_string(&loaded.merged)));
-            }
-            Err(Error::Cluster(_)) => return None,
+    let hub = dispatcher.writer.fleet.client_as("", dispatcher.writer.actor)?;
+    for release in &mut releases {
+        match release.load(&hub, &[], application.namespace()).await {
+            Ok(digest) if is_recorded && digest != release.observed => return Ok(Some(release.describe())),
+            Ok(digest) => release.observed = digest,
+            // An outage must delay neither a rollback nor healing. The next reconciliation reads the sources again.
+            Err(Error::Cluster(_)) => return Ok(None),
             Err(_) => {}
         }
     }
-    Some(digests)
+    if !is_recorded {
+        let mut record = Report { releases, ..Report::default() }.to_value();
+        record.set_at(&["hold"], id.into());
+        dispatcher.update(Slot::Root, |root| root.set_json_annotation(HELD_VALUES, &record)).await?;
+    }
+    Ok(None)
 }
 
-fn changed_source(stored: &Value, current: &Map) -> Option<String> {
-    current.iter().find(|(name, digest)| stored.at(&["sources", name]) != Some(digest)).map(|(name, _)| name.to_owned())
+/// Returns each source of the version that a hold replaces. Its steps have recorded those that policies or definitions select,
+/// and the spec names those of releases that it has not reached. An earlier hold may have outlasted its tracker.
+fn selected_sources(application: &Value, hold: &Hold, trackers: &Trackers) -> Vec<ReleaseValues> {
+    let replaced = trackers.iter().filter(|tracker| tracker.label(names::APP_REVISION) == hold.declared);
+    let recorded = replaced.flat_map(Release::all).map(|release| (release.sources, release.target.namespace));
+    let earlier = ReleaseValues::held(trackers).into_iter().map(|release| (release.sources, release.namespace));
+    let declared = declared_sources(application).into_iter().map(|(source, namespace)| (vec![source], namespace));
+    let mut all = Vec::new();
+    for (sources, namespace) in recorded.chain(earlier).chain(declared) {
+        for source in sources {
+            let sources = vec![Source { is_optional: false, ..source }];
+            let release = ReleaseValues { namespace: namespace.clone(), sources, ..ReleaseValues::default() };
+            if !all.contains(&release) {
+                all.push(release);
+            }
+        }
+    }
+    all
+}
+
+impl ReleaseValues {
+    /// Returns the sources whose change ends the hold.
+    pub fn held(trackers: &Trackers) -> Vec<Self> {
+        let stored = trackers.root.as_ref().and_then(|root| root.json_annotation(HELD_VALUES));
+        Report::read(&stored.unwrap_or_default()).releases
+    }
 }
 
 #[cfg(test)]
@@ -72,15 +97,19 @@ mod tests {
     use crate::helm::yaml;
 
     #[test]
-    fn only_a_new_or_different_source_ends_a_hold() {
-        let stored = yaml(r#"{"hold":"0f3a","sources":{"key v of ConfigMap team/a":"01"}}"#);
-        for (current, expected) in [
-            ("{}", None),
-            ("key v of ConfigMap team/a: '01'", None),
-            ("key v of ConfigMap team/a: '02'", Some("key v of ConfigMap team/a")),
-            ("key v of Secret team/b: '01'", Some("key v of Secret team/b")),
-        ] {
-            assert_eq!(changed_source(&stored, yaml(current).as_object().unwrap()).as_deref(), expected);
-        }
+    fn a_hold_follows_the_sources_of_an_earlier_hold_and_of_the_spec() {
+        let stored = r#"{"releases":[{"namespace":"team","valuesFrom":[{"kind":"Secret","namespace":"team","name":"a",
+            "key":"v","optional":false}],"observed":"01","deployed":""}],"acknowledged":"","hold":"0f3a"}"#;
+        let mut root = Tracker::default();
+        root.metadata.set_at(&["annotations", HELD_VALUES], stored.into());
+        let trackers = Trackers { root: Some(root), ..Trackers::default() };
+        assert_eq!(ReleaseValues::held(&trackers)[0].observed, "01");
+        let sources = "[{kind: Secret, name: a, key: v}, {kind: ConfigMap, name: b}]";
+        let spec = format!("{{components: [{{properties: {{valuesFrom: {sources}}}}}]}}");
+        let application = yaml(&format!("{{metadata: {{namespace: team}}, spec: {spec}}}"));
+        let hold = Hold { revision: "app-v1".into(), is_automatic: true, declared: "app-v2".into() };
+        let selected =
+            Vec::from_iter(selected_sources(&application, &hold, &trackers).iter().map(ReleaseValues::describe));
+        assert_eq!(selected, ["Secret team/a", "ConfigMap team/b"]);
     }
 }

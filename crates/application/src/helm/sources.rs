@@ -1,19 +1,29 @@
-//! Finds the `valuesFrom` sources of all Applications in a cluster.
+//! Finds the `valuesFrom` sources of Applications, and records which of their values each version has deployed.
 
 use std::collections::HashMap;
 
 use client::resources::{CONFIG_MAPS, SECRETS};
 use client::{Client, Error, ListParams, Resource};
-use object::Value;
+use object::{Map, Value};
 use runtime::internal::for_each_served;
 
-use super::tracked::RELEASES;
-use super::values::Source;
+use super::tracked::{RELEASES, Release};
+use super::values::{self, Source};
+use super::versions::Deployed;
 use crate::api::confinement::is_confined;
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
-use crate::api::spec::list;
+use crate::api::names;
+use crate::api::spec::{list, text};
+use crate::api::values::ReleaseValues;
 use crate::api::view::SpecView;
+use crate::dispatch::record::Slot;
+use crate::dispatch::{self, Dispatcher};
 use crate::merge::three_way::owner_of;
+use crate::tracker::Tracker;
+
+/// Annotation of the root tracker: for each [`Deployed`] release with sources, the digest of their values, as JSON. Its own digest
+/// includes the inline values, which only its step knows.
+const DEPLOYED_SOURCES: &str = "tracker.stanchion.dev/helm-deployed-sources";
 
 /// A key of a ConfigMap or Secret that an Application reads Helm values from.
 pub struct ValuesReference {
@@ -88,4 +98,104 @@ fn references(holder: &Value, namespace: &str, is_confined: bool) -> Vec<ValuesR
         })
     };
     list(holder, &["valuesFrom"]).iter().filter_map(reference).collect()
+}
+
+impl ReleaseValues {
+    /// Returns the values of the releases that have sources in the tracker of a version.
+    pub fn all(tracker: &Tracker, root: Option<&Tracker>) -> Vec<Self> {
+        let releases = with_sources(tracker);
+        let root = root.filter(|_| !releases.is_empty());
+        let records = root.map(Deployed::all).unwrap_or_default();
+        let digests = root.and_then(|root| root.json_annotation(DEPLOYED_SOURCES)).unwrap_or_default();
+        let mut all = Vec::new();
+        for release in releases {
+            let observed = shortened(&release.values_digest);
+            let record = records.iter().find(|record| is_record_of(record, tracker, &release));
+            // Earlier releases have recorded only the observed values.
+            let deployed = record.map(|record| text(&digests, &record_key(record))).filter(|it| !it.is_empty());
+            let deployed = deployed.unwrap_or_else(|| observed.clone());
+            let values =
+                ReleaseValues { namespace: release.target.namespace, sources: release.sources, observed, deployed };
+            if !all.contains(&values) {
+                all.push(values);
+            }
+        }
+        all
+    }
+
+    /// Records the sources of the values that steps have just deployed. With `is_current`, every release is known to have the
+    /// observed values, even if inline values hide their change.
+    pub async fn record(dispatcher: &mut Dispatcher<'_>, is_current: bool) -> Result<(), dispatch::Error> {
+        let (Some(root), Some(current)) = (&dispatcher.trackers.root, &dispatcher.trackers.current) else {
+            return Ok(());
+        };
+        let stored = root.json_annotation(DEPLOYED_SOURCES).unwrap_or_else(|| Map::new().into());
+        let digests = deployed_sources(&stored, &Deployed::all(root), current, is_current);
+        if digests == stored {
+            return Ok(());
+        }
+        dispatcher.update(Slot::Root, |root| root.set_json_annotation(DEPLOYED_SOURCES, &digests)).await
+    }
+
+    /// Returns the digest of the values that the sources have now. The `files` take precedence over the objects in the cluster.
+    pub async fn load(&self, client: &Client, files: &[Value], app_namespace: &str) -> Result<String, super::Error> {
+        let loaded = values::load_among(files, Some(client), &self.sources, [app_namespace, &self.namespace]).await?;
+        Ok(shortened(&loaded.digest()))
+    }
+}
+
+/// Returns the next value of [`DEPLOYED_SOURCES`]. A record that is new was deployed from the values that its step has observed.
+fn deployed_sources(stored: &Value, records: &[Deployed], current: &Tracker, is_current: bool) -> Value {
+    let releases = with_sources(current);
+    let mut digests = Map::new();
+    for record in records {
+        let key = record_key(record);
+        let digest = match (releases.iter().find(|release| is_record_of(record, current, release)), text(stored, &key))
+        {
+            (Some(release), known) if is_current || known.is_empty() => shortened(&release.values_digest),
+            (_, known) => known,
+        };
+        if !digest.is_empty() {
+            digests.insert(&key, digest);
+        }
+    }
+    digests.into()
+}
+
+fn with_sources(tracker: &Tracker) -> Vec<Release> {
+    Release::all(tracker).into_iter().filter(|release| !release.sources.is_empty()).collect()
+}
+
+fn is_record_of(record: &Deployed, tracker: &Tracker, release: &Release) -> bool {
+    record.version == tracker.label(names::APP_REVISION) && record.target == release.target
+}
+
+fn record_key(record: &Deployed) -> String {
+    super::short_digest(&format!("{} {} {}", record.version, record.target.key(), record.values_digest))
+}
+
+fn shortened(digest: &str) -> String {
+    format!("{digest:.16}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::helm::yaml;
+
+    #[test]
+    fn a_restored_release_retains_the_digest_of_its_sources() {
+        let mut current = Tracker::read(&yaml(include_str!("fixtures/tracker.yaml"))).unwrap();
+        current.metadata.set_at(&["labels", names::APP_REVISION], "app-v1".into());
+        let target = Release::all(&current).remove(0).target;
+        let restored = Deployed { version: "app-v1".into(), target, values_digest: "aa".into(), ..Deployed::default() };
+        let upgraded = Deployed { values_digest: "bb".into(), ..restored.clone() };
+        let stored = yaml(r#"{"b6aba7e8784597c6":"01"}"#);
+        for (record, is_current, expected) in
+            [(&restored, false, "01"), (&restored, true, "0123"), (&upgraded, false, "0123")]
+        {
+            let digests = deployed_sources(&stored, std::slice::from_ref(record), &current, is_current);
+            assert_eq!(digests, yaml(&format!("'{}': '{expected}'", record_key(record))));
+        }
+    }
 }

@@ -8,17 +8,8 @@ use runtime::internal::Semantics;
 use super::error::Result;
 use crate::api::confinement::UNCONFINE;
 use crate::api::secret::secret_data;
+pub(super) use crate::api::values::Source;
 use crate::dispatch::write::Writer;
-
-/// A key of a ConfigMap or a Secret in the Application's cluster.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct Source {
-    pub is_secret: bool,
-    pub namespace: String,
-    pub name: String,
-    pub key: String,
-    pub is_optional: bool,
-}
 
 /// The values of some sources.
 pub(super) struct Loaded {
@@ -113,15 +104,12 @@ pub(super) fn merge(base: &mut Value, overlay: Value) {
 }
 
 impl Source {
-    pub fn kind(&self) -> &'static str {
-        if self.is_secret { "Secret" } else { "ConfigMap" }
-    }
-
-    fn resource(&self) -> Resource {
+    pub fn resource(&self) -> Resource {
         if self.is_secret { SECRETS } else { CONFIG_MAPS }
     }
 
-    fn values(&self, object: Option<&Value>) -> Result<Map, String> {
+    /// Returns the values of the key in an object.
+    pub fn values(&self, object: Option<&Value>) -> Result<Map, String> {
         let key = self.key.as_str();
         let missing = |reason: String| if self.is_optional { Ok(Map::new()) } else { Err(reason) };
         let Some(object) = object else { return missing(format!("not found in namespace {:?}", self.namespace)) };

@@ -1,22 +1,20 @@
 //! Finds out whether an Application has deployed the objects that were applied with it. They are not part of its generation.
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use client::{Client, Patch, PatchParams};
 use object::{Value, map};
-use runtime::status::generation;
 
-use super::Error;
+use super::{Error, history, namespaced, resources};
 use crate::api::hold::Hold;
 use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
 use crate::api::revision::Revision;
+use crate::api::values::{ReleaseValues, Report};
 use crate::api::view::StatusView;
 use crate::api::{names, status};
 use crate::definition::catalog::Known;
-use crate::helm::{ValuesReference, declared_values, outdated_release};
+use crate::helm::{self, declared_values};
+use crate::merge::three_way::owner_of;
 use crate::version::{auto_updates, publish_version};
-use crate::workflow::Run;
 
 /// Returns the object among `applied` that has changed since a revision of an Application recorded it.
 pub(super) async fn outdated_reference(
@@ -31,7 +29,7 @@ pub(super) async fn outdated_reference(
         _ => false,
     };
     let mut candidates = applied.iter().filter(is_versioned).peekable();
-    if candidates.peek().is_none() {
+    if candidates.peek().is_none() || revision.is_empty() {
         return Ok(None);
     }
     let Some(revision) = Revision::fetch(client, application.namespace(), revision).await? else { return Ok(None) };
@@ -40,136 +38,227 @@ pub(super) async fn outdated_reference(
     Ok(changed.map(|object| format!("{} {}", object.kind(), object.name())))
 }
 
-/// A run of a workflow whose Helm values are about to change.
-#[derive(Clone, Debug, Default)]
-pub struct OutdatedRun {
-    /// The kind and the name of the source that changes.
-    pub(super) source: String,
-    /// `status.workflow` before the change.
-    workflow: Value,
-    /// The generation of the Application before the change.
-    generation: i64,
-    /// The reason why the new values cannot be loaded.
-    error: Option<String>,
+/// The state of the Helm values that a command has requested. A later variant takes precedence. The texts name the sources.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Standing {
+    /// They are those of the reported run.
+    Current,
+    /// A publish version may retain earlier ones, but the user cannot read all sources.
+    Unknown(String),
+    /// A rollback or a publish version retains earlier ones.
+    Retained(String),
+    /// The manager has yet to act on them.
+    Outdated,
+    /// They cannot be loaded for this reason.
+    Invalid(String),
+    /// A source has changed since.
+    Superseded(String),
 }
 
-impl OutdatedRun {
-    /// Returns the current run of an Application, if applying `objects` changes a source of its values, or if one has changed
-    /// since the run. An object without a namespace is in `namespace`.
-    ///
-    /// # Errors
-    ///
-    /// A request fails.
-    pub async fn find(
-        client: &Client,
-        namespace: &str,
-        application: &Value,
-        objects: &[Value],
-    ) -> Result<Option<Self>, Error> {
-        let home = |object: &Value| {
-            if object.namespace().is_empty() { namespace.to_owned() } else { object.namespace().to_owned() }
-        };
-        let mut declared = application.clone();
-        declared.set_at(&["metadata", "namespace"], home(application).into());
-        let sources = declared_values(&declared);
-        if sources.is_empty() {
-            return Ok(None);
+/// The manager's reaction to changed values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reaction {
+    Deploy,
+    EndHold,
+    Ignore,
+}
+
+/// The requested values of a release.
+#[derive(Clone, Debug)]
+enum Wanted {
+    Digest(String),
+    Invalid(String),
+    /// A user may deploy with values that only the Application can read.
+    Unreadable,
+}
+
+/// What a command knows about the sources of a release.
+#[derive(Clone, Debug)]
+struct Facts {
+    reaction: Reaction,
+    wanted: Wanted,
+    /// Whether the command has applied one of them.
+    is_applied: bool,
+    /// Whether one is no longer as the command left it.
+    is_changed: bool,
+    /// Whether the manager has read them since the command notified it.
+    is_acknowledged: bool,
+}
+
+impl Facts {
+    fn standing(self, release: &ReleaseValues) -> Standing {
+        match (self.reaction, self.wanted) {
+            // Setting an earlier publish version asks for its values.
+            (Reaction::Ignore, _) if !self.is_applied => Standing::Current,
+            (Reaction::Ignore, Wanted::Digest(digest)) if digest == release.deployed => Standing::Current,
+            (Reaction::Ignore, Wanted::Unreadable) => Standing::Unknown(release.describe()),
+            (Reaction::Ignore, _) => Standing::Retained(release.describe()),
+            (Reaction::Deploy, _) if self.is_changed => Standing::Superseded(release.describe()),
+            (_, Wanted::Digest(digest)) if digest != release.observed => Standing::Outdated,
+            (Reaction::EndHold, _) => Standing::Current,
+            (_, Wanted::Invalid(why)) => Standing::Invalid(why),
+            (_, Wanted::Unreadable) if self.is_applied && !self.is_acknowledged => Standing::Outdated,
+            (_, Wanted::Digest(digest)) if digest != release.deployed => Standing::Retained(release.describe()),
+            (_, Wanted::Digest(_) | Wanted::Unreadable) => Standing::Current,
         }
-        // The run is read first, because a later one has at least the values that are read afterwards.
-        let running = client.api(&APPLICATIONS).find(declared.namespace(), declared.name()).await?.unwrap_or_default();
-        let Some(workflow) = workflow(&running).cloned() else { return Ok(None) };
-        // A pinned version retains its values.
-        let is_pinned = !publish_version(&running).is_empty() || Hold::of(&running).is_some();
-        let (mut files, mut source) = (Vec::new(), None);
-        for ValuesReference { resource, namespace, name, key, .. } in sources {
-            let is_source = |it: &&Value| (it.kind(), it.name()) == (&*resource.kind, &name) && home(it) == namespace;
-            let Some(next) = objects.iter().find(is_source) else { continue };
-            let old = values(&client.api(&resource).find(&namespace, &name).await?.unwrap_or_default(), &key);
-            // The manager ignores invalid values, so their correction may change nothing.
-            if old != values(next, &key) && (old.is_some() || is_pinned) {
-                source.get_or_insert(format!("{} {name}", resource.kind));
+    }
+}
+
+/// The sources of Helm values as a command has left them.
+#[derive(Clone, Debug)]
+pub(super) struct RequestedValues {
+    /// The objects that it has applied, latest first, and then the other sources as it first read them.
+    objects: Vec<Value>,
+    /// The number of applied objects.
+    applied: usize,
+    /// The report after which it last notified the manager.
+    announced: Option<Vec<ReleaseValues>>,
+}
+
+impl RequestedValues {
+    pub fn new(applied: &[Value]) -> Self {
+        RequestedValues { objects: applied.iter().rev().cloned().collect(), applied: applied.len(), announced: None }
+    }
+
+    /// Compares the values with the manager's report on an Application, and notifies the manager if it has not seen them.
+    pub async fn compare(&mut self, client: &Client, application: &Value) -> Result<Standing, Error> {
+        let reaction = match Hold::of(application) {
+            _ if !publish_version(application).is_empty() => Reaction::Ignore,
+            Some(_) => Reaction::EndHold,
+            None => Reaction::Deploy,
+        };
+        let Some(report) = self.report(client, application).await? else { return Ok(Standing::Outdated) };
+        let is_acknowledged =
+            self.announced.is_some() && application.annotation(names::VALUES_APPLIED) == Some(&report.acknowledged);
+        let mut standing = Standing::Current;
+        for release in &report.releases {
+            let is_changed = self.is_changed(client, release).await?;
+            let wanted = match release.load(client, &self.objects, application.namespace()).await {
+                Ok(digest) => Wanted::Digest(digest),
+                Err(helm::Error::Cluster(error)) if error.is_forbidden() => Wanted::Unreadable,
+                Err(helm::Error::Cluster(error)) => return Err(error.into()),
+                Err(error) => Wanted::Invalid(error.to_string()),
+            };
+            let is_applied = self.applied().any(|object| release.sources.iter().any(|source| source.is_in(object)));
+            standing =
+                standing.max(Facts { reaction, wanted, is_applied, is_changed, is_acknowledged }.standing(release));
+        }
+        let is_unseen = matches!(standing, Standing::Outdated | Standing::Invalid(_));
+        if is_unseen && self.announced.as_ref() != Some(&report.releases) {
+            announce(client, application).await?;
+            self.announced = Some(report.releases);
+        }
+        // The manager may already be deploying other values.
+        let is_unpinned = report.is_pinned && application.annotation(names::ROLLBACK_TO).is_none();
+        let is_due = reaction == Reaction::Deploy
+            && (is_unpinned || status::condition(application, status::VALUES_CHANGED).is_some());
+        Ok(if is_due { standing.max(Standing::Outdated) } else { standing })
+    }
+
+    fn applied(&self) -> impl Iterator<Item = &Value> {
+        self.objects.iter().take(self.applied)
+    }
+
+    /// Returns whether a source of a release has other values than the command left in it.
+    async fn is_changed(&mut self, client: &Client, release: &ReleaseValues) -> Result<bool, Error> {
+        let mut is_changed = false;
+        for source in &release.sources {
+            let live = match client.api(&source.resource()).find(&source.namespace, &source.name).await {
+                Err(error) if error.is_forbidden() => continue,
+                found => found?,
+            };
+            match self.objects.iter().find(|object| source.is_in(object)) {
+                Some(left) => is_changed |= source.values(Some(left)).ok() != source.values(live.as_ref()).ok(),
+                // The rollout itself may write a source that an Application manages.
+                None => self.objects.extend(live.filter(|live| owner_of(live).is_none())),
             }
-            files.push(as_stored(next, &namespace));
         }
-        let tracker = if is_pinned { None } else { super::resources::trackers(client, &running).await?.current };
-        let release = match tracker {
-            Some(tracker) => outdated_release(client, &files, &tracker, running.namespace()).await?,
-            None => None,
+        Ok(is_changed)
+    }
+
+    /// Returns the report that belongs to a status, unless that status is already outdated.
+    ///
+    /// A status without the identity of its run was pruned by KubeVela's CRD, or written by an earlier release. The report is
+    /// then derived from the trackers, once the run has ended.
+    async fn report(&self, client: &Client, application: &Value) -> Result<Option<Report>, Error> {
+        let (run, is_held) = (StatusView::of(application).run, Hold::of(application).is_some());
+        let reported = Report::of(application);
+        if reported.is_some() || status::run_id(run.source).is_some() || !run.is_finished && !is_held {
+            return Ok(Some(reported.unwrap_or_default()));
+        }
+        let trackers = resources::trackers(client, application).await?;
+        let is_applied = |source: &helm::ValuesReference| {
+            let id = (&*source.resource.kind, source.namespace.as_str(), source.name.as_str());
+            self.applied().any(|object| (object.kind(), object.namespace(), object.name()) == id)
         };
-        let source = source.or(release.as_ref().map(|it| format!("a valuesFrom source of release {}", it.name)));
-        let (generation, error) = (generation(&running), release.and_then(|it| it.error));
-        Ok(source.map(|source| OutdatedRun { source, workflow, generation, error }))
-    }
-
-    /// Returns why the values cannot be deployed, unless the applied Application has another spec, which may not need them.
-    pub(super) fn failure(&self, applied: &Value) -> Option<String> {
-        self.error.clone().filter(|_| generation(applied) == self.generation)
-    }
-
-    /// Makes the manager read the values now. It does not watch them, so it would only do so at its next resync.
-    pub(super) async fn announce(client: &Client, application: &Value) -> Result<(), Error> {
-        let annotations = map! { names::VALUES_APPLIED => clock::now().to_string() };
-        let patch = Patch::Merge(map! { "metadata" => map! { "annotations" => annotations } }.into());
-        client
-            .api(&APPLICATIONS)
-            .patch(application.namespace(), application.name(), &patch, &PatchParams::default())
-            .await?;
-        Ok(())
-    }
-
-    /// Returns whether an Application has begun a run with the new values.
-    pub(super) fn is_replaced(&self, application: &Value) -> bool {
-        let [old, new] = [Some(&self.workflow), workflow(application)];
-        let has_other_id = status::run_id(new).is_some_and(|id| Some(id) != status::run_id(old));
-        // Without identities, a run that begins in the same second is missed. The wait then fails, but proves nothing false.
-        let [old_start, new_start] = [old, new].map(|run| run.and_then(|run| Run::read(run).begun));
-        (has_other_id || new_start.is_some() && new_start != old_start)
-            && status::condition(application, status::VALUES_CHANGED).is_none()
+        if namespaced::are_inferred(&trackers) && declared_values(application).iter().any(is_applied) {
+            let why =
+                "the status does not report the Helm values, so that requires permission to list ResourceTrackers";
+            return Err(Error::Rejected(format!("failed to check whether the values are deployed: {why}")));
+        }
+        if is_held {
+            return Ok(Some(Report { releases: ReleaseValues::held(&trackers), ..Report::default() }));
+        }
+        let own = trackers.iter().filter(|it| it.label(names::APP_REVISION) == history::current(application));
+        let own = own.max_by_key(|tracker| tracker.position());
+        let releases = own.map(|own| ReleaseValues::all(own, trackers.root.as_ref())).unwrap_or_default();
+        let latest = super::get(client, application.namespace(), application.name()).await?;
+        let is_same_status = latest.resource_version() == application.resource_version();
+        let pin = StatusView::of(application).condition(status::EDIT_PINNED);
+        let is_pinned = pin.is_some_and(|pin| pin.reason == status::ROLLBACK_PIN);
+        Ok(is_same_status.then(|| Report { releases, is_pinned, ..Report::default() }))
     }
 }
 
-fn workflow(application: &Value) -> Option<&Value> {
-    StatusView::of(application).run.source
-}
-
-/// Returns a ConfigMap or Secret as the server would store it in a namespace.
-fn as_stored(source: &Value, namespace: &str) -> Value {
-    let mut stored = source.clone();
-    stored.set_at(&["metadata", "namespace"], namespace.into());
-    for (key, text) in source.get("stringData").and_then(Value::as_object).into_iter().flat_map(|it| it.iter()) {
-        stored.set_at(&["data", key], STANDARD.encode(text.as_str().unwrap_or_default()).into());
-    }
-    stored
-}
-
-/// Returns the parsed values in a key of a ConfigMap or Secret.
-fn values(source: &Value, key: &str) -> Option<Value> {
-    let text = match (source.str_at(&["stringData", key]), source.str_at(&["data", key])) {
-        (None, Some(encoded)) if source.kind() == "Secret" => STANDARD.decode(encoded).ok()?,
-        (plain, data) => plain.or(data)?.into(),
-    };
-    object::yaml::parse(&text).ok()
+/// Makes the manager read the values now. It does not watch them, so it would only do so at its next resync.
+async fn announce(client: &Client, application: &Value) -> Result<(), Error> {
+    let annotations = map! { names::VALUES_APPLIED => clock::now().to_string() };
+    let patch = Patch::Merge(map! { "metadata" => map! { "annotations" => annotations } }.into());
+    client
+        .api(&APPLICATIONS)
+        .patch(application.namespace(), application.name(), &patch, &PatchParams::default())
+        .await?;
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use Reaction::{Deploy, EndHold, Ignore};
+    use Standing::{Current, Invalid, Outdated, Retained, Superseded, Unknown};
 
     #[test]
-    fn a_run_is_replaced_by_another_identity_or_start() {
-        let parse =
-            |text: &str| object::yaml::parse(text.replace('@', "startTime: 2026-01-01T00:00:0").as_bytes()).unwrap();
-        for (old, status, expected) in [
-            ("{id: a, @0Z}", "workflow: {id: a, @0Z}", false),
-            ("{id: a, @0Z}", "workflow: {id: b, @0Z}", true),
-            ("{id: a, @0Z}", "workflow: {id: b, @0Z}, conditions: [{type: ValuesChanged}]", false),
-            ("{id: a, @0Z}", "workflow: {@0Z}", false),
-            ("{id: a, @0Z}", "", false),
-            ("{@0Z}", "workflow: {id: a, @0Z}", true),
-            ("{@0Z}", "workflow: {@1Z}", true),
+    fn only_deployed_and_unchanged_values_are_current() {
+        let none = String::new;
+        for (reaction, wanted, [observed, deployed], flags, expected) in [
+            (Deploy, "1", ["1", "1"], "", Current),
+            (Deploy, "2", ["1", "1"], "", Outdated),
+            (Deploy, "2", ["2", "1"], "", Retained(none())),
+            (Deploy, "1", ["2", "1"], "applied", Outdated),
+            (Deploy, "1", ["1", "1"], "changed", Superseded(none())),
+            (Deploy, "invalid", ["1", "1"], "", Invalid(none())),
+            (Deploy, "unreadable", ["1", "1"], "", Current),
+            (Deploy, "unreadable", ["1", "1"], "applied", Outdated),
+            (Deploy, "unreadable", ["1", "1"], "applied acknowledged", Current),
+            (EndHold, "1", ["1", ""], "applied", Current),
+            (EndHold, "invalid", ["1", ""], "applied", Current),
+            (EndHold, "2", ["1", ""], "", Outdated),
+            (Ignore, "2", ["2", "1"], "", Current),
+            (Ignore, "2", ["2", "1"], "applied", Retained(none())),
+            (Ignore, "1", ["2", "1"], "applied changed", Current),
+            (Ignore, "unreadable", ["1", "1"], "applied", Unknown(none())),
         ] {
-            let run = OutdatedRun { workflow: parse(old), ..OutdatedRun::default() };
-            assert_eq!(run.is_replaced(&parse(&format!("status: {{{status}}}"))), expected, "{old} and {status}");
+            let wanted = match wanted {
+                "invalid" => Wanted::Invalid(none()),
+                "unreadable" => Wanted::Unreadable,
+                digest => Wanted::Digest(digest.to_owned()),
+            };
+            let [is_applied, is_changed, is_acknowledged] =
+                ["applied", "changed", "acknowledged"].map(|flag| flags.contains(flag));
+            let facts = Facts { reaction, wanted, is_applied, is_changed, is_acknowledged };
+            let release =
+                ReleaseValues { observed: observed.into(), deployed: deployed.into(), ..ReleaseValues::default() };
+            assert_eq!(facts.clone().standing(&release), expected, "{facts:?} {release:?}");
         }
     }
 }

@@ -5,16 +5,18 @@ use object::Value;
 use runtime::internal::Semantics;
 use runtime::status::generation;
 
-use super::inputs::{OutdatedRun, outdated_reference};
+use super::inputs::{RequestedValues, Standing, outdated_reference};
 use super::{Error, history, rollback, summary};
+use crate::api::auto_rollback::AutoRollback;
 use crate::api::hold::Hold;
 use crate::api::metadata::Object;
 use crate::api::names;
+use crate::api::revision::Revision;
 use crate::api::spec::{list, text};
 use crate::api::status::{self, AppPhase};
 use crate::api::view::{SpecView, StatusView};
 use crate::health::diagnosis::{FAILURE, JOB_FAILED, OBJECT_FAILED, State};
-use crate::version::publish_version;
+use crate::version::{pinned_revision, publish_version, rollback_pin_message};
 
 /// A version that a user has requested.
 #[derive(Clone, Debug)]
@@ -25,11 +27,13 @@ pub struct Awaited {
     pub is_suspect: bool,
     /// The revision that must run, after a rollback.
     pub target: Option<String>,
+    /// A reservation about the Helm values, which does not fail the version.
+    pub warning: Option<String>,
     semantics: Semantics,
     /// The objects that were applied with it, which its revision must have recorded if it uses them.
     inputs: Vec<Value>,
-    /// A run with earlier values.
-    outdated: Option<OutdatedRun>,
+    /// The Helm values that must run. A rollback requests none, because it restores earlier ones.
+    values: Option<RequestedValues>,
     /// The hold under which the version runs.
     hold: Option<Hold>,
     /// The last revision that was compared with the inputs, and whether it has recorded them. Revisions do not change.
@@ -66,65 +70,115 @@ impl Awaited {
     /// Returns the version of an Application that has just been written.
     pub fn new(applied: Value, semantics: Semantics) -> Self {
         let hold = Hold::of(&applied);
-        let inputs = Vec::new();
-        Awaited { applied, is_suspect: false, target: None, semantics, inputs, outdated: None, hold, compared: None }
-    }
-
-    /// Adds the objects that were applied with the Application, and the run that they have outdated. The manager is notified of
-    /// changed values.
-    ///
-    /// # Errors
-    ///
-    /// The notification fails.
-    pub async fn include(&mut self, client: &Client, inputs: &[Value], run: Option<OutdatedRun>) -> Result<(), Error> {
-        if run.is_some() && publish_version(&self.applied).is_empty() {
-            OutdatedRun::announce(client, &self.applied).await?;
+        Awaited {
+            applied,
+            is_suspect: false,
+            target: None,
+            warning: None,
+            semantics,
+            inputs: Vec::new(),
+            values: None,
+            hold,
+            compared: None,
         }
-        self.inputs = inputs.to_vec();
-        self.outdated = run;
-        Ok(())
     }
 
-    /// Returns why the applied changes are not deployed, if a publish version or a hold hides them. A hold that they end is no
-    /// longer part of the version.
+    /// Adds the objects that were applied with the Application, and requests the Helm values as they are now.
+    pub fn include(&mut self, inputs: &[Value]) {
+        self.inputs = inputs.to_vec();
+        self.values = Some(RequestedValues::new(inputs));
+    }
+
+    /// Returns whether a hidden change fails the wait. Before 0.5, one that a publish version hides is only a warning.
+    pub fn is_strict(&self) -> bool {
+        self.semantics >= Semantics::V0_5
+            || publish_version(&self.applied).is_empty()
+            || Hold::of(&self.applied).is_some()
+    }
+
+    /// Returns why the applied changes are not deployed, if a publish version, a rollback or a hold hides them. A hold that they
+    /// end is no longer part of the version. The manager is notified of changed values.
     ///
     /// # Errors
     ///
-    /// The revisions cannot be read.
+    /// A request fails.
     pub async fn hidden_change(&mut self, client: &Client) -> Result<Option<String>, Error> {
-        let applied = &self.applied;
-        let revision = match &self.hold {
-            Some(hold) if pin(applied).is_none() => hold.declared.as_str(),
-            None if !publish_version(applied).is_empty() && run_key(applied) == pin(applied) => {
-                history::current(applied)
+        let applied = &self.applied.clone();
+        let (name, is_published) = (applied.name(), !publish_version(applied).is_empty());
+        // The status describes another version.
+        if is_published && (self.hold.is_some() || run_key(applied) != pin(applied)) {
+            return rollback::hidden_edit(client, applied).await;
+        }
+        let standing = self.compare_values(client, applied).await?;
+        if let Some(hold) = &self.hold {
+            let is_ended = standing == Standing::Outdated
+                || outdated_reference(client, applied, &hold.declared, &self.inputs).await?.is_some();
+            if is_ended {
+                self.hold = None;
+                return Ok(None);
             }
-            _ => return rollback::hidden_edit(client, applied).await,
-        };
-        let changed = match &self.outdated {
-            Some(run) => Some(run.source.clone()),
-            None => outdated_reference(client, applied, revision, &self.inputs).await?,
-        };
-        let Some(input) = changed else { return rollback::hidden_edit(client, applied).await };
-        if self.hold.take().is_some() {
+            return rollback::hidden_edit(client, applied).await;
+        }
+        let is_observed = StatusView::of(applied).observed_generation == Some(generation(applied));
+        match &standing {
+            Standing::Retained(sources) if is_published && self.is_strict() => {
+                return Ok(Some(self.retention(sources)));
+            }
+            Standing::Retained(sources) if is_published || is_observed => {
+                self.warning = Some(self.retention(sources));
+            }
+            _ => {}
+        }
+        if is_published {
+            return match outdated_reference(client, applied, history::current(applied), &self.inputs).await? {
+                Some(input) => Ok(Some(self.retention(&input))),
+                None => rollback::hidden_edit(client, applied).await,
+            };
+        }
+        // With automatic rollbacks, changed values are a version, which ends the pin.
+        if pin(applied).is_none() || standing == Standing::Outdated && AutoRollback::of(applied)?.is_some() {
             return Ok(None);
         }
-        Ok(Some(format!(
-            "application {:?} is pinned by its publish version, so the change of {input} is not deployed; set a new --publish-version",
-            applied.name()
-        )))
+        let Some(pinned) = pinned_revision(client, applied, &Revision::list(client, applied).await?).await? else {
+            return Ok(None);
+        };
+        let input = outdated_reference(client, applied, &pinned.name, &self.inputs).await?;
+        let message = input.map(|input| rollback_pin_message(&pinned.name, &input));
+        Ok(message.map(|message| format!("application {name:?} is not deployed as declared: {message}")))
+    }
+
+    async fn compare_values(&mut self, client: &Client, application: &Value) -> Result<Standing, Error> {
+        match &mut self.values {
+            Some(values) => values.compare(client, application).await,
+            None => Ok(Standing::Current),
+        }
+    }
+
+    /// Returns the message that the version retains an earlier state of an input.
+    fn retention(&self, input: &str) -> String {
+        format!("application {:?} {}", self.applied.name(), self.retention_reason(input))
+    }
+
+    fn retention_reason(&self, input: &str) -> String {
+        match publish_version(&self.applied) {
+            "" => format!(
+                "runs the values that a rollback has restored, so the change of {input} is not deployed; change them again, or run `stanchion app restart {}`",
+                self.applied.name()
+            ),
+            _ => format!(
+                "is pinned by its publish version, so the change of {input} is not deployed; set a new --publish-version"
+            ),
+        }
     }
 
     /// Returns the state of the version, given the live Application.
     ///
     /// # Errors
     ///
-    /// A revision cannot be read.
+    /// A revision or a source of values cannot be read.
     pub async fn verdict(&mut self, client: &Client, application: &Value) -> Result<Verdict, Error> {
         if let Some(reason) = self.abandonment(application) {
             return Ok(Verdict::Abandoned(reason));
-        }
-        if let Some(why) = self.outdated.as_ref().and_then(|run| run.failure(&self.applied)) {
-            return Ok(Verdict::Failed(why));
         }
         let reported = StatusView::of(application);
         if reported.observed_generation.unwrap_or_default() < generation(&self.applied) {
@@ -137,7 +191,7 @@ impl Awaited {
         if !self.is_reported(application) || !self.has_inputs(client, application).await? {
             return Ok(Verdict::Pending);
         }
-        Ok(match (reported.phase, failure.or_else(|| self.failed_job(application))) {
+        let verdict = match (reported.phase, failure.or_else(|| self.failed_job(application))) {
             (Some(AppPhase::Running), failure) => match (self.unready(application), failure) {
                 (Some(_), Some(why)) => Verdict::Failed(why),
                 (Some(unready), None) => unready,
@@ -151,7 +205,38 @@ impl Awaited {
             (_, Some(why)) => Verdict::Failed(why),
             (Some(AppPhase::Suspending), None) => Verdict::Suspended,
             (_, None) => Verdict::InProgress,
-        })
+        };
+        let standing = self.compare_values(client, application).await?;
+        Ok(self.with_values(verdict, standing, &reported))
+    }
+
+    /// Returns the verdict on the version, given that on the reported run and the state of the requested values.
+    fn with_values(&mut self, verdict: Verdict, standing: Standing, reported: &StatusView<'_>) -> Verdict {
+        let has_succeeded = matches!(verdict, Verdict::Running | Verdict::Unready { .. });
+        // The manager does not act on values until a user continues the workflow.
+        let is_stopped = matches!(reported.phase, Some(AppPhase::Suspending | AppPhase::Terminated));
+        if self.is_strict() || has_succeeded {
+            self.warning = None;
+        }
+        match standing {
+            Standing::Superseded(sources) => {
+                Verdict::Abandoned(format!("was superseded by a change of {sources} before it was running"))
+            }
+            Standing::Invalid(why) if reported.run.is_finished => Verdict::Failed(why),
+            Standing::Outdated if !is_stopped => Verdict::InProgress,
+            Standing::Retained(sources) if has_succeeded && self.is_strict() => {
+                Verdict::Abandoned(self.retention_reason(&sources))
+            }
+            Standing::Retained(sources) if has_succeeded => {
+                self.warning = Some(self.retention(&sources));
+                verdict
+            }
+            Standing::Unknown(sources) => {
+                self.warning = Some(format!("checking the deployed values requires permission to read {sources}"));
+                verdict
+            }
+            _ => verdict,
+        }
     }
 
     /// Returns why the manager will not continue with the version.
@@ -168,23 +253,20 @@ impl Awaited {
 
     /// Returns whether a status of the right generation describes the version. Pins and holds do not change the generation.
     fn is_reported(&self, application: &Value) -> bool {
-        let is_published = !publish_version(&self.applied).is_empty();
-        let has_values = is_published || self.outdated.as_ref().is_none_or(|run| run.is_replaced(application));
         let was_held = StatusView::of(application).condition("Ready").is_some_and(|it| it.reason == "RolledBack");
-        has_values
-            && match Hold::of(application) {
-                Some(hold) => self.hold.is_some() && history::current(application) == hold.revision,
-                // The status of a hold that has just ended is that of another version.
-                None if was_held => false,
-                None => pin(&self.applied).and(pin(application)).is_none_or(|pin| run_key(application) == Some(pin)),
-            }
+        match Hold::of(application) {
+            Some(hold) => self.hold.is_some() && history::current(application) == hold.revision,
+            // The status of a hold that has just ended is that of another version.
+            None if was_held => false,
+            None => pin(&self.applied).and(pin(application)).is_none_or(|pin| run_key(application) == Some(pin)),
+        }
     }
 
     /// Returns whether the reported revision has recorded the applied objects. A pinned one never changes.
     async fn has_inputs(&mut self, client: &Client, application: &Value) -> Result<bool, Error> {
         let revision = history::current(application);
         match &self.compared {
-            _ if pin(&self.applied).is_some() || self.hold.is_some() && Hold::of(application).is_some() => Ok(true),
+            _ if pin(application).is_some() || self.hold.is_some() && Hold::of(application).is_some() => Ok(true),
             Some((compared, result)) if compared == revision => Ok(*result),
             _ => {
                 let result = outdated_reference(client, application, revision, &self.inputs).await?.is_none();

@@ -247,6 +247,14 @@ pub(crate) fn rollback_target(application: &Value) -> Option<String> {
     Hold::of(application).map(|hold| hold.revision).or(application.annotation(names::ROLLBACK_TO).map(str::to_owned))
 }
 
+/// Returns the message that explains why a change of some `inputs` is not deployed after a rollback to a revision.
+pub(crate) fn rollback_pin_message(revision: &str, inputs: &str) -> String {
+    format!(
+        "a rollback has pinned it to {revision}, so changes of {inputs} are not deployed until you edit the spec or remove the annotation {}",
+        names::ROLLBACK_TO
+    )
+}
+
 /// Returns whether a change of a definition creates a new version of an Application.
 pub(crate) fn auto_updates(application: &Value) -> bool {
     application.annotation(names::AUTO_UPDATE) == Some("true")

@@ -5,9 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use application::api::kinds::APPLICATIONS;
-use application::internal::RollbackHold;
 use application::internal::operations::Command;
-use application::internal::operations::{self, Applications, Awaited, OutdatedRun, Seen, summary};
+use application::internal::operations::{self, Applications, Awaited, Seen, summary};
 use application::multicluster::Fleet;
 use application::ops::workflow::Control;
 use application::ops::{self, FIELD_MANAGER, adopt, delete, resources, workflow};
@@ -86,40 +85,26 @@ impl Session {
         let Doubts { unchecked, suspects } =
             if skip_check { Doubts::default() } else { self.validate(&objects).await? };
         objects.sort_by_key(ops::is_application);
-        let mut runs = Vec::new();
-        for application in objects.iter().filter(|object| ops::is_application(object)) {
-            // Only the run that replaces this one proves that changed values are deployed.
-            runs.push(match OutdatedRun::find(&self.client, &self.namespace, application, &objects).await {
-                Ok(run) => run,
-                Err(error) => {
-                    let name = application.name();
-                    let message = format!("failed to check whether the values of application {name:?} change: {error}");
-                    if wait.wait {
-                        return Err(format!("{message}; nothing was applied").into());
-                    }
-                    note!("warning: {message}");
-                    None
-                }
-            });
-        }
-        let (mut runs, mut inputs, mut versions) = (runs.into_iter(), Vec::new(), Vec::new());
+        let (mut inputs, mut versions) = (Vec::new(), Vec::new());
         for object in objects {
             let applied = self.apply(object).await.map_err(|error| format!("{}: {error}", file.display()))?;
             if !ops::is_application(&applied) {
                 inputs.push(applied);
                 continue;
             }
-            let is_strict = wait.wait && (self.semantics >= Semantics::V0_5 || RollbackHold::of(&applied).is_some());
             let mut awaited = Awaited::new(applied, self.semantics);
             awaited.is_suspect = suspects.contains(&client::cache::key(&awaited.applied));
-            awaited.include(&self.client, &inputs, runs.next().flatten()).await?;
+            awaited.include(&inputs);
             let hidden = awaited.hidden_change(&self.client).await;
             match hidden
-                .unwrap_or_else(|error| Some(format!("failed to compare the spec with its publish version: {error}")))
+                .unwrap_or_else(|error| Some(format!("failed to check whether the changes are deployed: {error}")))
             {
-                Some(why) if is_strict => return Err(why.into()),
+                Some(why) if wait.wait && awaited.is_strict() => return Err(why.into()),
                 Some(warning) => note!("warning: {warning}"),
                 None => {}
+            }
+            if let Some(warning) = awaited.warning.as_ref().filter(|_| !wait.wait) {
+                note!("warning: {warning}");
             }
             versions.push(awaited);
         }

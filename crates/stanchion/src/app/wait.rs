@@ -25,6 +25,9 @@ impl Session {
     /// Waits until a version is running, is suspended or has failed.
     pub async fn until_running(&self, mut awaited: Awaited, wait: Wait) -> Result<(), Failure> {
         let outcome = self.await_outcome(&mut awaited, wait).await;
+        if let Some(warning) = &awaited.warning {
+            note!("warning: {warning}");
+        }
         let applied = &awaited.applied;
         if let Ok(application) = ops::get(&self.client, applied.namespace(), applied.name()).await
             && let Ok(start) = view::text(&application, &["status", "workflow", "startTime"]).parse()

@@ -272,15 +272,6 @@ fn waiting_stops_at_a_final_error() {
 }
 
 #[test]
-fn waiting_needs_to_know_whether_the_values_change() {
-    let f = Fixture::new(&["--manager"]);
-    let chart = "{name: a, type: helmchart, properties: {valuesFrom: [{kind: ConfigMap, name: values}]}}";
-    let values = "{apiVersion: v1, kind: ConfigMap, metadata: {name: values}}";
-    let up = f.file(&format!("{}---\n{values}", manifest(&format!("{{components: [{chart}]}}"))));
-    f.cli.fails(&format!("{up} --skip-check --wait --as nobody"), "failed to check whether the values");
-}
-
-#[test]
 fn waiting_continues_while_the_server_is_unreachable() {
     let f = Fixture::new(&["--manager"]);
     let up = f.file(&manifest("{components: [{name: web, type: webservice, properties: {image: web}}]}"));

@@ -2,11 +2,13 @@
 
 use application::Options;
 use application::api::{kinds, names};
+use application::internal::operations::Awaited;
 use application::ops::rollback::rollback;
 use application::ops::workflow::{self, Control};
 use client::resources::CONFIG_MAPS;
 use keeper::internal::prune::Rules;
 use object::Value;
+use runtime::internal::Semantics;
 
 use super::deletion::{CLAIMS, Hub, PROD, objects};
 use super::fixture::{Fixture, component, condition, spec, with};
@@ -111,6 +113,37 @@ async fn an_edit_ends_the_pin_of_a_rollback_and_another_pin_is_reported() {
         f.apply("app", &published("v4"), &spec(&[settings(value)])).await;
         assert_eq!(condition(&f.ready("app").await, "EditPinned").0, expected);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_pin_of_a_rollback_reports_that_it_hides_a_policy() {
+    let f = Fixture::new().await;
+    let set = |value: u32| format!("properties: {{components: [{}]}}", settings(value));
+    let policy = format!(
+        "{{apiVersion: core.oam.dev/v1alpha1, kind: Policy, metadata: {{name: o}}, type: override, {}}}",
+        set(1)
+    );
+    f.client.api(&kinds::POLICIES).create("default", &Fixture::parse(&policy)).await.unwrap();
+    let steps = "workflow: {steps: [{name: d, type: deploy, properties: {policies: [o]}}]}";
+    f.apply("app", "{}", &with(&[settings(0)], steps)).await;
+    f.ready("app").await;
+    f.edit(&kinds::POLICIES, "o", &format!("{{{}}}", set(2))).await;
+    f.data_is("a", r#"{"value":"2"}"#).await;
+    f.quiet().await;
+    roll_back(&f).await;
+    f.edit(&kinds::POLICIES, "o", &format!("{{{}}}", set(3))).await;
+    f.quiet().await;
+    let application = f.ready("app").await;
+    assert_eq!(condition(&application, "EditPinned").0, "True");
+    let mut awaited = Awaited::new(application, Semantics::V0_4);
+    awaited.include(&[f.get(&kinds::POLICIES, "o").await.unwrap()]);
+    assert!(awaited.hidden_change(&f.client).await.unwrap().unwrap().contains("Policy o") && awaited.is_strict());
+
+    f.edit(&kinds::APPLICATIONS, "app", &format!("{{metadata: {{annotations: {{{}: null}}}}}}", names::ROLLBACK_TO))
+        .await;
+    f.data_is("a", r#"{"value":"3"}"#).await;
+    f.quiet().await;
+    assert_eq!(condition(&f.ready("app").await, "EditPinned").0, "");
 }
 
 #[tokio::test(start_paused = true)]
