@@ -12,7 +12,7 @@ use crate::tracking::{Operations, guarded, operation};
 /// The start of the annotation, which the permit's UID completes. Its value is a JSON list of `path`, `before` and `after`.
 const PREFIX: &str = "displaced.stanchion.dev/";
 
-/// One replaced value.
+/// One replaced value. Both values are null if the object already had the permit's, which a correction may replace later.
 #[derive(Clone, Debug, PartialEq)]
 struct Displaced {
     /// The keys and positions that lead to it.
@@ -26,17 +26,22 @@ struct Displaced {
 pub(crate) fn record(object: &mut Value, live: &Value, result: &Value, manager: &str) {
     let Some(key) = annotation(manager).filter(|_| live.str_at(&["kind"]) != Some("Secret")) else { return };
     let mut all = read(live.annotation(&key));
-    // The values that drift correction replaces may have been derived from the permit's own.
+    let (fields, mut changes) = (managed::applied(result, manager).and_then(|it| it.get("fieldsV1")), Vec::new());
+    compare(&mut Vec::new(), [live, result], fields, &mut changes);
+    // The value of another permit is temporary too.
+    for earlier in of_others(live, &key).filter(|it| find(live, &it.path) == Some(&it.after)) {
+        if let Some(change) = changes.iter_mut().find(|it| it.path == earlier.path) {
+            change.before = earlier.before;
+            change.after = find(result, &change.path).cloned().unwrap_or_default();
+        }
+    }
     if all.is_empty() && managed::applied(live, manager).is_none() {
-        let fields = managed::applied(result, manager).and_then(|entry| entry.get("fieldsV1"));
-        compare(&mut Vec::new(), [live, result], fields, &mut all);
-        let annotations =
-            live.at(&["metadata", "annotations"]).and_then(Value::as_object).into_iter().flat_map(Map::iter);
-        let others = annotations.filter(|(name, _)| name.starts_with(PREFIX)).flat_map(|(_, text)| read(text.as_str()));
-        // The value of another permit is temporary too.
-        for earlier in others {
-            if let Some(change) = all.iter_mut().find(|it| it.path == earlier.path && it.before == earlier.after) {
-                change.before = earlier.before;
+        all = changes;
+    } else {
+        // Any other value that a correction replaces may have been derived from the permit's own.
+        for shared in all.iter_mut().filter(|it| it.after.is_null()) {
+            if let Some(change) = changes.iter().find(|it| it.path == shared.path) {
+                *shared = change.clone();
             }
         }
     }
@@ -47,10 +52,14 @@ pub(crate) fn record(object: &mut Value, live: &Value, result: &Value, manager: 
     }
 }
 
-/// Returns the patch that restores the values which `manager` has displaced, unless someone has changed them since.
+/// Returns the patch that restores the values which `manager` has displaced, unless someone has changed them since, or another
+/// permit still needs them.
 pub(crate) fn restore(live: &Value, manager: &str) -> Operations {
-    let all = read(annotation(manager).and_then(|key| live.annotation(&key)));
-    let unchanged = all.into_iter().filter(|it| is_content(&it.path) && find(live, &it.path) == Some(&it.after));
+    let Some(key) = annotation(manager) else { return Operations::new() };
+    let others = Vec::from_iter(of_others(live, &key));
+    let is_due =
+        |it: &Displaced| is_content(&it.path) && find(live, &it.path) == Some(&it.after) && !others.contains(it);
+    let unchanged = read(live.annotation(&key)).into_iter().filter(is_due);
     let replace =
         |it: Displaced| operation("replace", &Vec::from_iter(it.path.iter().map(String::as_str)), Some(it.before));
     guarded(live, unchanged.map(replace).collect())
@@ -58,6 +67,12 @@ pub(crate) fn restore(live: &Value, manager: &str) -> Operations {
 
 fn annotation(manager: &str) -> Option<String> {
     Some(format!("{PREFIX}{}", permit_uid(manager)?))
+}
+
+/// Returns what the permits have displaced, except for the one with the annotation `own`.
+fn of_others(live: &Value, own: &str) -> impl Iterator<Item = Displaced> {
+    let annotations = live.at(&["metadata", "annotations"]).and_then(Value::as_object).into_iter().flat_map(Map::iter);
+    annotations.filter(move |(name, _)| name.starts_with(PREFIX) && *name != own).flat_map(|(_, it)| read(it.as_str()))
 }
 
 fn read(text: Option<&str>) -> Vec<Displaced> {
@@ -82,13 +97,13 @@ fn is_content(path: &[String]) -> bool {
     }
 }
 
-/// Collects the values that both states have, and that differ. `fields` are those of the permit at this path, in the format of
+/// Collects the values that both states have, and that differ or are the permit's. `fields` are those of the permit at this path, in the format of
 /// `managedFields`. A map that it owns as a whole, such as a selector, is one value. So is a list that changes its length.
 fn compare(path: &mut Vec<String>, [before, after]: [&Value; 2], fields: Option<&Value>, changes: &mut Vec<Displaced>) {
     let fields = fields.and_then(Value::as_object);
     let is_atomic = fields.is_some_and(Map::is_empty);
     let children: Vec<(String, [&Value; 2], Option<&Value>)> = match (before, after) {
-        _ if before == after => return,
+        _ if before == after && fields.is_none() => return,
         (Value::Object(old), Value::Object(new)) if !is_atomic => {
             let owned = |key: &str| fields?.get(&format!("f:{key}"));
             old.iter().filter_map(|(key, old)| Some((key.to_owned(), [old, new.get(key)?], owned(key)))).collect()
@@ -105,7 +120,8 @@ fn compare(path: &mut Vec<String>, [before, after]: [&Value; 2], fields: Option<
                 .collect()
         }
         _ => {
-            let change = Displaced { path: path.clone(), before: before.clone(), after: after.clone() };
+            let [before, after] = if before == after { Default::default() } else { [before.clone(), after.clone()] };
+            let change = Displaced { path: path.clone(), before, after };
             return changes.extend(is_content(path).then_some(change));
         }
     };
@@ -147,6 +163,9 @@ mod tests {
     fn raised(live: &Value, uid: &str, pods: &str) -> Value {
         let mut result = live.clone();
         result.set_at(&["spec", "hard", "pods"], pods.into());
+        let fields = json::parse(br#"{"f:spec": {"f:hard": {"f:pods": {}}}}"#).unwrap();
+        let entry = map! { "manager" => manager(uid), "operation" => "Apply", "fieldsV1" => fields };
+        result.set_at(&["metadata", "managedFields"], vec![entry].into());
         let mut applied = result.clone();
         record(&mut applied, live, &result, &manager(uid));
         applied
@@ -159,6 +178,24 @@ mod tests {
         assert_eq!(restored(&raised(&stored, "0b6e", "20"), "0b6e"), [r#"/spec/hard/pods "2""#]);
         stored.set_at(&["spec", "hard", "pods"], "5".into());
         assert_eq!(restored(&stored, "0b6e"), [""; 0]);
+    }
+
+    #[test]
+    fn the_last_of_two_equal_permits_restores_the_value() {
+        let quota = object::yaml::parse(b"{kind: ResourceQuota, spec: {hard: {pods: '1'}}}").unwrap();
+        let mut both = raised(&raised(&quota, "a", "5"), "b", "5");
+        assert_eq!(restored(&both, "a"), [""; 0]);
+        both.remove_at(&["metadata", "annotations", &format!("{PREFIX}a")]);
+        assert_eq!(restored(&both, "b"), [r#"/spec/hard/pods "1""#]);
+    }
+
+    #[test]
+    fn a_correction_of_a_value_that_was_equal_displaces_it() {
+        let quota = object::yaml::parse(b"{kind: ResourceQuota, spec: {hard: {pods: '5'}}}").unwrap();
+        let mut live = raised(&quota, "a", "5");
+        assert_eq!(restored(&live, "a"), [""; 0]);
+        live.set_at(&["spec", "hard", "pods"], "2".into());
+        assert_eq!(restored(&raised(&live, "a", "5"), "a"), [r#"/spec/hard/pods "2""#]);
     }
 
     #[test]

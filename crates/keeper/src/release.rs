@@ -306,19 +306,23 @@ impl Work<'_> {
         &self,
         target: Target<'_>,
         Observed { live, facts, .. }: &Observed,
-        mut operations: Operations,
+        operations: Operations,
         fields: bool,
         writes: &mut usize,
     ) -> Result<bool, Error> {
         let (id, manager) = (&target.item.identity, target.manager);
-        if fields {
-            operations.extend(displaced::restore(live, manager));
-        }
-        let mut latest = None;
-        if !operations.is_empty() {
+        // A claim cannot shrink, for example. A failed test of the version is invalid too, but has no such cause.
+        let rejects_value =
+            |error: &Error| error.has_cause("FieldValueForbidden") || error.has_cause("FieldValueInvalid");
+        let (mut restoring, mut latest) = (if fields { displaced::restore(live, manager) } else { Vec::new() }, None);
+        while latest.is_none() && !(operations.is_empty() && restoring.is_empty()) {
             *writes += 1;
-            match self.patch_tracking(id, operations).await {
+            match self.patch_tracking(id, [operations.as_slice(), &restoring].concat()).await {
                 Err(error) if error.is_not_found() => return Ok(false),
+                Err(error) if !restoring.is_empty() && rejects_value(&error) => {
+                    tracing::warn!(object = %id, %error, "failed to restore the values that a permit has replaced");
+                    restoring.clear();
+                }
                 response => latest = Some(response?),
             }
         }

@@ -334,3 +334,22 @@ async fn a_phase_in_which_users_decide_has_one_version() {
     }
     f.gone("solar-a", "cm-x").await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_that_a_permit_has_grown_is_released_with_its_size() {
+    let f = Fixture::new().await;
+    f.apply("{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: big}, provisioner: example.com/disk, allowVolumeExpansion: true}").await;
+    let claim = |size: &str| {
+        format!(
+            "{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: data, namespace: solar-a}}, spec: {{storageClassName: big, accessModes: [ReadWriteOnce], resources: {{requests: {{storage: {size}}}}}}}}}"
+        )
+    };
+    let mut bound = f.apply(&claim("1Gi")).await;
+    bound.set_at(&["status"], object::yaml::parse(b"{phase: Bound, capacity: {storage: 5Gi}}").unwrap());
+    f.client.api(&f.resource(&bound).await).update_status(&bound).await.unwrap();
+    crate::removals::activate(&f, "creation: Merge, force: true", &claim("5Gi")).await;
+    move_to(&f, "p", "{phase: Expired}").await;
+    let is_free = |it: Option<&Value>| it.is_some_and(|it| it.label("projectcapsule.dev/protected-by").is_none());
+    let released = f.until("PersistentVolumeClaim", "solar-a", "data", is_free).await;
+    assert_eq!(released.str_at(&["spec", "resources", "requests", "storage"]), Some("5Gi"));
+}
