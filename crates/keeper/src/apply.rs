@@ -502,8 +502,14 @@ impl Work<'_> {
         let mut object = id.to_object();
         object.set_at(&["metadata", "uid"], live.meta_str("uid").into());
         let params = PatchParams { dry_run: self.dry_run, ..PatchParams::default() };
-        let apply = Patch::Apply { object, manager: target.manager.to_owned(), force: false };
-        self.noting(id, self.cluster.patch(id, &apply, &params)).await
+        let apply = |object| Patch::Apply { object, manager: target.manager.to_owned(), force: false };
+        let response = self.noting(id, self.cluster.patch(id, &apply(object.clone()), &params)).await;
+        // A forced apply can make the parent the only owner of a binding's role, without which its subjects could not be removed.
+        let Some(role) = live.get("roleRef").filter(|_| response.as_ref().is_err_and(Error::is_invalid)) else {
+            return response;
+        };
+        object.set_at(&["roleRef"], role.clone());
+        self.noting(id, self.cluster.patch(id, &apply(object), &params)).await
     }
 
     /// Deletes the object if it still is the one that was looked at.

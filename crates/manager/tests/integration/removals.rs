@@ -564,3 +564,22 @@ async fn a_kept_claim_is_not_recreated() {
         assert_eq!(claim_state(&f).await, before, "{kind}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_subject_leaves_a_binding_whose_role_a_replication_has_taken_over() {
+    const BINDING: &str = "rbac.authorization.k8s.io/v1/RoleBinding";
+    let f = Fixture::new().await;
+    let binding = |user: &str, group: &str| {
+        format!(
+            "{{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {{name: team}},
+              roleRef: {{{group} kind: ClusterRole, name: view}}, subjects: [{{kind: User, name: {user}}}]}}"
+        )
+    };
+    f.apply(&in_second_namespace(&binding("member", "apiGroup: rbac.authorization.k8s.io,"))).await;
+    let block = format!("{{policy: {{creation: Merge, force: true}}, rawItems: [{}]}}", binding("guest", ""));
+    replicate(&f, "g", &format!("resources: [{block}]")).await;
+    f.delete(GTR, "", "g").await;
+    f.until(GTR, "", "g", |it| it.is_none()).await;
+    let released = f.find(BINDING, "solar-b", "team").await.unwrap();
+    assert!(!object::json::to_string(&released).contains("guest"));
+}
