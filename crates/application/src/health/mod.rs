@@ -10,6 +10,7 @@ use object::Value;
 use runtime::status::{condition, is_deleted};
 
 use crate::api::metadata::Object;
+use crate::api::status::AppPhase;
 
 /// The health of an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -107,6 +108,7 @@ pub(crate) fn of_declared(manifest: &Value, live: &Value) -> Health {
         }
         ("", "Service") => service(live),
         ("", "Namespace") => Health::when(live.str_at(&["status", "phase"]) != Some("Terminating"), ""),
+        ("core.oam.dev", "Application") => application(live),
         _ => by_conditions(live),
     }
 }
@@ -203,6 +205,14 @@ fn service(live: &Value) -> Health {
     Health::when(!is_balanced || has_address, if is_balanced && !has_address { "no address yet" } else { "" })
 }
 
+/// An Application has no `Ready` condition while its workflow runs.
+fn application(live: &Value) -> Health {
+    match live.str_at(&["status", "status"]).and_then(AppPhase::parse) {
+        None | Some(AppPhase::Running | AppPhase::Suspending) => by_conditions(live),
+        Some(phase) => Health::when(false, format!("application is {}", phase.name())),
+    }
+}
+
 /// The conditions that report health, in order of precedence.
 const GOOD: [&str; 5] = ["Ready", "Available", "Healthy", "Established", "Succeeded"];
 /// The conditions that report a failure.
@@ -280,6 +290,11 @@ mod tests {
                 false,
             ),
             (r#"{"apiVersion":"x.io/v1","kind":"Foo"}"#, true),
+            (r#"{"apiVersion":"core.oam.dev/v1beta1","kind":"Application","status":{"status":"running"}}"#, true),
+            (
+                r#"{"apiVersion":"core.oam.dev/v1beta1","kind":"Application","status":{"status":"runningWorkflow"}}"#,
+                false,
+            ),
             (
                 r#"{"metadata":{"generation":2},"status":{"conditions":[{"type":"Ready","status":"True","observedGeneration":1}]}}"#,
                 false,
