@@ -83,6 +83,26 @@ def test_a_failed_installation_is_upgraded_on_request_and_keeps_its_hooks(e: Env
     assert release.history() == ["superseded", "deployed"]
 
 
+def test_a_field_of_a_failed_upgrade_is_removed(e: Environment) -> None:
+    plain, debug = (new("ConfigMap", "flags", data=data) for data in ({"a": "1"}, {"a": "1", "debug": "on"}))
+    release = Release(e.cluster, "leftover", e.allowed.publish("leftover", "1.0.0", plain))
+    release.deploy()
+    release.deploy("not a key", chart=e.allowed.publish("leftover", "2.0.0", debug, as_hook(INVALID, "post-upgrade")))
+    assert e.cluster.patch("ConfigMap", "leftover/flags", {"data": {"foreign": "x"}}).body["data"]["debug"] == "on"
+    release.deploy(chart=e.allowed.publish("leftover", "3.0.0", plain))
+    flags = release.get("ConfigMap", "flags")
+    assert flags["data"] == {"a": "1", "foreign": "x"}, flags
+
+
+def test_a_rollback_finds_a_revision_whose_record_is_lost(e: Environment) -> None:
+    release = Release(e.cluster, "unrecorded", e.allowed.publish("unrecorded", "1.0.0"))
+    release.deploy()
+    release.deploy(chart=e.allowed.publish("unrecorded", "2.0.0"))
+    assert e.cluster.patch("ResourceTracker", "app-unrecorded", {"metadata": {"annotations": {"tracker.stanchion.dev/helm-versions": None}}}).ok
+    run(release, "rollback", "--wait")
+    assert release.helm("history")[-1]["description"] == "Rollback to 1"
+
+
 def test_a_hanging_upgrade_shows_and_can_be_rolled_back(e: Environment) -> None:
     # No kubelet runs the Pod.
     release = Release(e.cluster, "hang", e.allowed.publish("hang", "1.0.0", as_hook(pod("migrate", restartPolicy="Never"), "pre-upgrade")))

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from applications import UNCONFINE, application, deploy, is_confined, tenant, topology
 from cluster import Cluster, Json, eventually, new, replication
 from fixture import Environment, Release, hook
+from operations import run
 from trust import RECORDS, listed
 
 SOURCES = [{"kind": "ConfigMap", "name": "values"}]
@@ -137,6 +138,23 @@ def test_trusted_revisions_supply_the_manifests(e: Environment) -> None:
     restart(release)
     release.wait()
     assert len(release.history()) == 3
+
+
+def test_trusted_revisions_that_are_lost_cause_no_unrequested_upgrade(e: Environment) -> None:
+    tenant(e.cluster, "lost")
+    release = Release(e.cluster, "lost-1", e.allowed.publish("lost", "1.0.0"))
+    release.deploy()
+    for tracker in e.cluster.get("ResourceTracker")["items"]:
+        if tracker["metadata"]["name"].endswith("-lost-1"):
+            digests = json.loads(tracker["metadata"].get("annotations", {}).get("tracker.stanchion.dev/helm-revisions", "{}"))
+            lost = {"tracker.stanchion.dev/helm-revisions": json.dumps(dict.fromkeys(digests, ())), "tracker.stanchion.dev/helm-versions": None}
+            assert e.cluster.patch("ResourceTracker", tracker["metadata"]["name"], {"metadata": {"annotations": lost}}).ok
+    restart(release)
+    release.wait("no ResourceTracker shows")
+    assert release.history() == ["deployed"]
+    run(release, "restart")
+    release.wait()
+    assert release.history() == ["superseded", "deployed"]
 
 
 def test_trusted_revisions_are_the_target_of_a_rollback(e: Environment) -> None:

@@ -13,11 +13,12 @@ use super::command::{Command, Deployment};
 use super::error::{Error, Result};
 use super::handover::Handover;
 use super::inventory::{Inventory, find, is_active, is_tracked};
+use super::leftovers::{self, Leftovers};
 use super::memory::{Change, Terms};
 use super::operation::Operation;
 use super::plan::{self, Action, History, Retry, Running};
 use super::progress::{Expected, Outcome, Progress};
-use super::record::Record;
+use super::record::{Record, parse_name};
 use super::request::{Location, Request};
 use super::settings::{self, Settings};
 use super::tracked::{Release, Target};
@@ -171,8 +172,13 @@ impl Step<'_, '_, '_> {
         }
 
         let history = self.recover().await?;
-        let Plan { action, wanted, work } = self.plan(&history, wanted, values).await?;
-        let Some((command, progress)) = work else { return self.accept(history, wanted).await };
+        let Plan { action, wanted, work } = self.plan(&history, wanted, values, &inputs).await?;
+        let Some((command, mut progress)) = work else { return self.accept(history, wanted).await };
+        // A forced operation replaces whole objects.
+        if !self.request.options.force {
+            let failed = self.read_trusted(leftovers::unfinished(&history.secrets)).await?;
+            progress.leftovers = Leftovers::new(failed.iter().flat_map(Record::objects).flatten().collect());
+        }
         if action == Action::Upgrade && !self.request.options.skip_hooks {
             self.check_skipped_hooks(&history, &inputs).await?;
         }
@@ -191,7 +197,7 @@ impl Step<'_, '_, '_> {
     }
 
     /// Decides from the record of this version if that is possible, and otherwise from the chart.
-    async fn plan(&self, history: &History, wanted: Deployed, values: Result<Value>) -> Result<Plan> {
+    async fn plan(&self, history: &History, wanted: Deployed, values: Result<Value>, inputs: &str) -> Result<Plan> {
         let (inventory, trusted) = (&self.inventory, self.inventory.trusted().await?);
         let all = self.records().await;
         let latest = history.latest.as_ref().filter(|latest| trusted.includes(latest));
@@ -233,23 +239,65 @@ impl Step<'_, '_, '_> {
         };
         let is_own = history.latest.as_ref().is_some_and(|latest| inventory.owns(&latest.secret));
         let action = match plan::decide(history, is_own, has_objects, &chart, &values) {
-            Action::Keep if latest.is_none() => Action::Upgrade,
+            Action::Keep if latest.is_none() => {
+                if is_own && !all.iter().any(|it| it.target == wanted.target) {
+                    self.check_lost_records(inputs).await?;
+                }
+                Action::Upgrade
+            }
             action => action,
         };
+        let wanted = Deployed { chart_version: chart.version.clone(), chart_digest: chart.digest.clone(), ..wanted };
         if action == Action::Upgrade && self.terms.is_rollback {
+            // A restore can lose the record of a version, but the description of its revision names the chart and the values.
+            let stored = self.read_trusted(&history.secrets).await?;
+            let was_wanted = |it: &&Record| it.status() == "superseded" && plan::is_made_from(it, &chart, &values);
+            if let Some(earlier) = stored.iter().rfind(was_wanted) {
+                let (action, wanted) = (Action::Rollback(earlier.number()), wanted.at(earlier));
+                return Ok(Plan { action, work: self.rollback(action, &wanted, history)?, wanted });
+            }
             self.warn(&format!("Helm has no revision to restore for {}, so the release is upgraded", wanted.version));
         }
-        let wanted = Deployed { chart_version: chart.version.clone(), chart_digest: chart.digest.clone(), ..wanted };
         let work = if action == Action::Keep { None } else { Some(self.deployment(action, chart, values).await) };
         Ok(Plan { action, wanted, work })
+    }
+
+    /// Returns the revisions that can be read and executed, given the metadata of their Secrets.
+    async fn read_trusted(&self, secrets: &[Value]) -> Result<Vec<Record>> {
+        let (trusted, mut records) = (self.inventory.trusted().await?, Vec::new());
+        for (_, number) in secrets.iter().filter_map(|it| parse_name(it.name())) {
+            records.extend(self.inventory.revision(number).await?.filter(|it| trusted.includes(it)));
+        }
+        Ok(records)
+    }
+
+    /// Fails until the user restarts the workflow. A release whose trackers are lost cannot be trusted, but an upgrade would
+    /// replace its generated passwords although nothing was edited.
+    async fn check_lost_records(&self, inputs: &str) -> Result<()> {
+        if self.failure(inputs).await.is_some_and(|failure| !failure.is_final) {
+            return Ok(());
+        }
+        let message = format!(
+            "release {} exists, but no ResourceTracker shows that the Application has written it, so it needs an upgrade, which runs its hooks and generates new random values; pass the current passwords as values, or restart the workflow to accept new ones",
+            self.request.name
+        );
+        Err(self.fail_until_restart(message, inputs).await?)
+    }
+
+    /// Records a failure that only a restart of the workflow ends, and returns the error for its step.
+    async fn fail_until_restart(&self, message: String, inputs: &str) -> Result<Error> {
+        let failure = Failure { inputs: inputs.to_owned(), message, attempts: 1, is_final: true, is_rollback: false };
+        let mut dispatcher = self.inventory.dispatcher.lock().await;
+        dispatcher.update(Slot::Current, |tracker| failure.store(tracker, &self.inventory.target)).await?;
+        Ok(Error::Failed(failure.message))
     }
 
     /// Fails until the user restarts the workflow, if an upgrade would otherwise skip hooks of the installation unnoticed.
     async fn check_skipped_hooks(&self, history: &History, inputs: &str) -> Result<()> {
         let (hooks, target) = (plan::skipped_hooks(history).join(", "), &self.inventory.target);
         let Some(latest) = history.latest.as_ref().filter(|_| !hooks.is_empty()) else { return Ok(()) };
-        let mut dispatcher = self.inventory.dispatcher.lock().await;
-        let failure = dispatcher.trackers.current.as_ref().and_then(|tracker| Failure::of(tracker, target));
+        let failure =
+            self.inventory.dispatcher.lock().await.trackers.current.as_ref().and_then(|it| Failure::of(it, target));
         if plan::is_acknowledged(latest, failure.as_ref()) {
             self.warn(&format!(
                 "the installation did not complete, and the upgrade does not run its post-install hooks: {hooks}"
@@ -260,9 +308,7 @@ impl Step<'_, '_, '_> {
             "the installation of release {} was interrupted before its post-install hooks had succeeded: {hooks}; to go on without them, restart the workflow; to install the release again, remove the component, approve the deletion of any held objects, and add it back",
             target.name
         );
-        let failure = Failure { inputs: inputs.to_owned(), message, attempts: 1, is_final: true, is_rollback: false };
-        dispatcher.update(Slot::Current, |tracker| failure.store(tracker, target)).await?;
-        Err(Error::Failed(failure.message))
+        Err(self.fail_until_restart(message, inputs).await?)
     }
 
     /// Handles the requests of an operation, and returns its outcome if it has ended.

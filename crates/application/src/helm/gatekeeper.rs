@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::resources::SECRETS;
-use client::{Client, Response};
+use client::{Client, Patch, Response};
 use futures_util::TryStreamExt;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, StatusCode};
@@ -26,6 +26,8 @@ use super::tracked::Target;
 use crate::api::spec::text;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
+const MERGE_PATCH: HeaderValue = HeaderValue::from_static("application/merge-patch+json");
+const STRATEGIC_PATCH: HeaderValue = HeaderValue::from_static("application/strategic-merge-patch+json");
 /// The time that the cluster has to begin a response.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -53,7 +55,7 @@ impl Gatekeeper<'_, '_, '_> {
     pub async fn handle(&self, request: Request<Bytes>) -> Response {
         let outcome = match request.method().clone() {
             Method::GET => self.read(request).await,
-            Method::POST | Method::PUT | Method::PATCH => self.write(&request).await,
+            Method::POST | Method::PUT | Method::PATCH => async { self.write(Write::parse(&request)?).await }.await,
             Method::DELETE => self.delete(request).await,
             method => Err(format!("method {method} is not allowed").into()),
         };
@@ -73,6 +75,9 @@ impl Gatekeeper<'_, '_, '_> {
         if may_be_hidden && self.find(path).await?.is_some_and(|live| self.progress.lock().rollback.hides(&live)) {
             return Ok(rejection(StatusCode::NOT_FOUND, "the object is not part of the failed revision"));
         }
+        if let Some(failure) = self.remove_leftovers(path, name).await? {
+            return Ok(failure);
+        }
         let is_watch = is_watch(request.uri());
         let is_of_release = path.starts_with(&format!("/api/v1/namespaces/{}/secrets", self.target().namespace));
         let is_lookup = !is_watch && may_look_up_secrets(request.uri());
@@ -87,6 +92,27 @@ impl Gatekeeper<'_, '_, '_> {
             None => self.send(request).await?,
         };
         if is_lookup { self.note_secrets(response).await } else { Ok(response) }
+    }
+
+    /// Removes what failed revisions have added to an object. Helm reads each one just before it computes its patch, which is
+    /// after the hooks. Returns the response if a write fails.
+    async fn remove_leftovers(&self, path: &str, name: &str) -> Result<Option<Response>> {
+        while self.progress.lock().leftovers.has_name(name) {
+            let is_member = |live: &Value| self.inventory.role(live) == Role::Member;
+            let Some(live) = self.find(path).await?.filter(is_member) else { break };
+            let patch = self.progress.lock().leftovers.take(&live).map_err(String::from)?;
+            let (content_type, body) = match patch {
+                Some(Patch::Strategic(body)) => (STRATEGIC_PATCH, body),
+                Some(Patch::Merge(body)) => (MERGE_PATCH, body),
+                _ => break,
+            };
+            let (method, path, query) = (Method::PATCH, path.to_owned(), "fieldManager=helm".to_owned());
+            let response = self.write(Write { method, path, query, content_type, body }).await?;
+            if !response.status().is_success() {
+                return Ok(Some(response));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns whether the release may take over a live object from the previous version of its component.
@@ -133,8 +159,7 @@ impl Gatekeeper<'_, '_, '_> {
         Ok(respond(StatusCode::OK, &body))
     }
 
-    async fn write(&self, request: &Request<Bytes>) -> Result<Response> {
-        let mut write = Write::parse(request)?;
+    async fn write(&self, mut write: Write) -> Result<Response> {
         let live = if write.method == Method::POST { None } else { self.find(&write.path).await? };
         // An object that existed before is not the Application's to delete until the operation has succeeded.
         let is_adoption = self.inventory.is_adoption || live.as_ref().is_some_and(|live| !self.inventory.owns(live));
@@ -213,6 +238,7 @@ impl Gatekeeper<'_, '_, '_> {
                 .extend(record.hooks().iter().map(|hook| (text(hook, "kind"), text(hook, "name"))));
             let objects = record.objects()?;
             self.progress.lock().rollback.note_revision(&objects);
+            self.progress.lock().leftovers.note_revision(objects);
             self.progress.lock().spared.clear();
         }
         let is_restored = role == Role::Member && self.progress.lock().rollback.reveal(object);
@@ -228,7 +254,7 @@ impl Gatekeeper<'_, '_, '_> {
         if is_restored || role == Role::Hook && !is_run(&live) {
             self.inventory.check_access(&live)?;
             (write.method, write.path) = (Method::PATCH, path);
-            write.content_type = HeaderValue::from_static("application/merge-patch+json");
+            write.content_type = MERGE_PATCH;
         } else if role == Role::Hook || Record::read(live.clone()).is_none() {
             self.inventory.delete(&live, Clearance::TO_REPLACE).await?;
         }

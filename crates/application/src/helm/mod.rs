@@ -22,6 +22,7 @@ mod held_values;
 pub(crate) mod history;
 mod input;
 mod inventory;
+mod leftovers;
 mod masking;
 mod memory;
 mod operation;
@@ -55,9 +56,7 @@ pub use settings::{Settings, configure};
 pub use sources::{ValuesReference, declared_values, values_references};
 pub(crate) use tracked::{has_releases, is_in_wanted_release, is_of_release};
 pub(crate) use uninstall::{describe_uninstallations, run_delete_hooks};
-pub(crate) use upkeep::{
-    Start, attend, begin_run, changed_values, create_namespaces, has_values_sources, outdated_release,
-};
+pub(crate) use upkeep::{Start, attend, begin_run, changed_values, create_namespaces, has_values_sources};
 
 /// Returns the SHA-256 digest of some bytes in hexadecimal.
 pub(crate) fn sha256(bytes: &[u8]) -> String {

@@ -73,6 +73,12 @@ pub(super) fn description(chart: &Chart, values: &Value) -> String {
     format!("{DESCRIPTION}{:.32}", sha256(format!("{} {}", chart.digest, json::to_string(values)).as_bytes()))
 }
 
+/// Returns whether the manager has rendered a revision from a chart and values.
+pub(super) fn is_made_from(record: &Record, chart: &Chart, values: &Value) -> bool {
+    // Helm 4 may have lost the values of a revision that release 0.3.0 deployed.
+    record.description() == description(chart, values) && record.has_values(values)
+}
+
 /// Decides for a release that the version has deployed before. `stored` is the revision with the recorded number, if
 /// it exists and may be restored. Returns `None` if the chart is needed.
 pub(super) fn restore(recorded: &Deployed, latest: Option<&Record>, stored: Option<&Record>) -> Option<Action> {
@@ -140,8 +146,7 @@ pub(super) fn decide(history: &History, is_own: bool, has_objects: bool, chart: 
     let is_installed = |latest: &&Record| latest.status() != "uninstalled" && (history.was_deployed() || has_objects);
     let Some(latest) = history.latest.as_ref().filter(is_installed) else { return Action::Install };
     let is_current = match latest.description().starts_with(DESCRIPTION) {
-        // Helm 4 may have lost the values of a revision that release 0.3.0 deployed.
-        true => latest.description() == description(chart, values) && latest.has_values(values),
+        true => is_made_from(latest, chart, values),
         // KubeVela or a rollback deployed it. An upgrade would generate its random values again, and might restart Pods.
         false => is_own && latest.is_rendered_from(chart, values),
     };

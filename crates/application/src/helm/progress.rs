@@ -7,6 +7,7 @@ use object::Value;
 
 use super::handover::Handover;
 use super::inventory::Role;
+use super::leftovers::Leftovers;
 use super::record::Record;
 use super::rollback::{Name, Rollback};
 use crate::tracker::ResourceKey;
@@ -26,6 +27,7 @@ pub(super) struct Progress {
     pub held_data: HashMap<ResourceKey, Value>,
     pub rollback: Rollback,
     pub handover: Handover,
+    pub leftovers: Leftovers,
     /// Whether the operation has received its slot.
     pub has_started: bool,
     /// Whether Helm has stored the revision that it rendered. It reads the history again only to execute an earlier one.
@@ -92,6 +94,7 @@ impl Progress {
             && !self.spared.contains(path)
             && !self.rollback.hides_name(name)
             && !self.handover.has_name(name)
+            && !self.leftovers.has_name(name)
     }
 
     /// Describes what a running operation waits for.

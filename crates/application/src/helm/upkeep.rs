@@ -1,6 +1,5 @@
 //! What releases need outside of their workflow steps, besides the healing of their objects.
 
-use client::Client;
 use client::resources::{NAMESPACES, SECRETS};
 use keeper::Identity;
 use object::{Value, map};
@@ -48,36 +47,6 @@ pub(crate) async fn changed_values(dispatcher: &mut Dispatcher<'_>, app_namespac
         _ = super::provenance::track_optional_sources(dispatcher, &target, &sources, &loaded).await;
     }
     None
-}
-
-/// A release that does not have the values of its sources.
-pub(crate) struct Outdated {
-    pub name: String,
-    /// The reason why the sources cannot be loaded, unless they have only changed.
-    pub error: Option<String>,
-}
-
-/// Returns an outdated release of a tracker. The `files` take precedence over the objects in the cluster.
-pub(crate) async fn outdated_release(
-    client: &Client,
-    files: &[Value],
-    tracker: &Tracker,
-    app_namespace: &str,
-) -> Result<Option<Outdated>, client::Error> {
-    for Release { target, sources, values_digest, .. } in Release::all(tracker) {
-        let loaded = values::load_among(files, Some(client), &sources, [app_namespace, &target.namespace]).await;
-        let (digest, error) = match loaded {
-            Ok(loaded) => (loaded.digest(), None),
-            // A user may deploy with values that only the Application can read.
-            Err(Error::Cluster(error)) if error.is_forbidden() => continue,
-            Err(Error::Cluster(error)) => return Err(error),
-            Err(error) => (String::new(), Some(error.to_string())),
-        };
-        if !sources.is_empty() && digest != values_digest {
-            return Ok(Some(Outdated { name: target.name, error }));
-        }
-    }
-    Ok(None)
 }
 
 /// The reason why a workflow runs from its first step.

@@ -1,0 +1,91 @@
+//! The fields that failed revisions have added to the objects of a release. Performs no I/O.
+//!
+//! Helm's client-side patch removes only the fields of the revision that it replaces, which is the last deployed one for
+//! an upgrade. A setting that has broken one upgrade would therefore stay, and break the following ones.
+
+use client::Patch;
+use object::Value;
+
+use crate::api::metadata::Object;
+use crate::merge::three_way::{self, MergeError};
+
+#[derive(Default)]
+pub(super) struct Leftovers {
+    /// The objects of the failed revisions that have not been handled yet.
+    failed: Vec<Value>,
+    /// The objects of the new revision. There are none until Helm has stored it.
+    wanted: Vec<Value>,
+}
+
+/// Returns the revisions whose operations may have written without succeeding, given their metadata with the oldest first.
+pub(super) fn unfinished(secrets: &[Value]) -> &[Value] {
+    // A rollback that fails marks the failed revision before it as superseded.
+    let deployed = secrets.iter().rposition(|it| it.label("status") == Some("deployed"));
+    let last = deployed.or_else(|| secrets.iter().rposition(|it| it.label("status") != Some("failed")));
+    secrets.get(last.map_or(0, |index| index + 1)..).unwrap_or_default()
+}
+
+impl Leftovers {
+    pub fn new(failed: Vec<Value>) -> Self {
+        Leftovers { failed, wanted: Vec::new() }
+    }
+
+    /// Notes the objects of the revision that Helm is about to apply.
+    pub fn note_revision(&mut self, objects: Vec<Value>) {
+        if !self.failed.is_empty() {
+            self.wanted = objects;
+        }
+    }
+
+    pub fn has_name(&self, name: &str) -> bool {
+        [&self.failed, &self.wanted].iter().all(|all| all.iter().any(|it| it.name() == name))
+    }
+
+    /// Returns the next patch that removes leftovers from a live object. It sets the new manifest in the same write, so that
+    /// no Pod starts with a state that no revision has.
+    pub fn take(&mut self, live: &Value) -> Result<Option<Patch>, MergeError> {
+        let describes = |manifest: &Value| {
+            (manifest.api_version(), manifest.kind(), manifest.name()) == (live.api_version(), live.kind(), live.name())
+                && (live.namespace().is_empty() || live.namespace() == manifest.namespace())
+        };
+        let Some(wanted) = self.wanted.iter().find(|it| describes(it)) else { return Ok(None) };
+        while let Some(index) = self.failed.iter().position(describes) {
+            if let Some(patch) = three_way::removal(live, &self.failed.swap_remove(index), wanted)? {
+                return Ok(Some(patch));
+            }
+        }
+        Ok(None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::helm::yaml;
+
+    fn pod(variables: &str) -> Value {
+        let spec = format!("{{containers: [{{name: c, env: [{variables}]}}]}}");
+        yaml(&format!("{{apiVersion: v1, kind: Pod, metadata: {{name: web, namespace: team}}, spec: {spec}}}"))
+    }
+
+    #[test]
+    fn only_the_fields_of_a_failed_revision_are_removed() {
+        let live = pod("{name: A}, {name: DEBUG}, {name: INJECTED}");
+        let mut leftovers = Leftovers::new(vec![pod("{name: A}"), pod("{name: A}, {name: DEBUG}")]);
+        assert!(!leftovers.has_name("web"));
+        leftovers.note_revision(vec![pod("{name: A}")]);
+        let Ok(Some(Patch::Strategic(patch))) = leftovers.take(&live) else { panic!("expected a patch") };
+        assert_eq!(three_way::patched(live.clone(), patch).unwrap(), pod("{name: A}, {name: INJECTED}"));
+        assert_eq!(leftovers.take(&live).unwrap(), None);
+    }
+
+    #[test]
+    fn the_revisions_after_the_last_success_are_unfinished() {
+        for (statuses, expected) in
+            [("superseded deployed", 0), ("deployed superseded failed", 2), ("uninstalled failed", 1), ("failed", 1)]
+        {
+            let secret = |status| yaml(&format!("metadata: {{labels: {{status: {status}}}}}"));
+            assert_eq!(unfinished(&Vec::from_iter(statuses.split(' ').map(secret))).len(), expected, "{statuses}");
+        }
+    }
+}
