@@ -57,6 +57,9 @@ MODULE_SUBJECTS: dict[str, dict[str, tuple[str, ...]]] = {
     "simulator": {"applications": APPLICATIONS, "tenancy": TENANCY, "builtin": SERVER, "command": ()},
 }
 
+# These jobs limit the time of requests that need many seconds of CPU in a debug build, so they do not share the cores.
+EXCLUSIVE_TESTS = frozenset({"crates/stanchion/hostile"})
+
 # What clients/install needs to provide kubectl and Helm.
 CLIENTS = "linux-x86_64 npm jq"
 CONTROL_PLANE = "etcd kube-apiserver kube-controller-manager"
@@ -131,7 +134,8 @@ class Catalog:
 
     def rust_tests(self, name: str, crate: Crate, arguments: Sequence[str], subjects: Files, others: Files = frozenset()) -> Job:
         command = ("python3", "-m", "jobs.libtest", crate.directory, *arguments)
-        return Job(name, command, subjects, others | self.tree.require("scripts/jobs/libtest.py"), tests_of=crate.name)
+        inputs = others | self.tree.require("scripts/jobs/libtest.py")
+        return Job(name, command, subjects, inputs, tests_of=crate.name, is_exclusive=name in EXCLUSIVE_TESTS)
 
     def seeds(self) -> Iterator[Job]:
         script = self.tree.require("scripts/lib/simulate")
