@@ -387,7 +387,7 @@ impl Reader<'_> {
 /// Returns the name of the Application that manages an object.
 fn application_of(object: &Value) -> Option<&str> {
     // An operator may copy the labels of an Application's object to the objects that it derives from it. A Tenant owns its
-    // namespaces whoever has created them.
+    // namespaces, regardless of their creator.
     let owners = object.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
     let is_derived = owners.iter().any(|owner| owner.str_at(&["kind"]) != Some(TENANT.1));
     object.label(APPLICATION_NAME).filter(|_| !is_derived)
