@@ -53,9 +53,9 @@ impl Class {
     }
 }
 
-/// Caches of the kinds of classes that the server serves.
+/// The kinds of classes that have been looked up, each with a cache if the server serves it.
 #[derive(Default)]
-pub struct Classes(RwLock<HashMap<&'static str, Arc<Cache>>>);
+pub struct Classes(RwLock<HashMap<&'static str, Option<Arc<Cache>>>>);
 
 impl Classes {
     /// Opens a cache for each kind that is now served, and closes the others. Returns the open caches by kind.
@@ -63,20 +63,18 @@ impl Classes {
         for class in REPORTED {
             match class.resource(client).await? {
                 Some(resource) => {
-                    self.0
-                        .write()
-                        .entry(class.name)
-                        .or_insert_with(|| Cache::open_any_version(client.api(&resource), Selection::default()));
+                    let open = || Cache::open_any_version(client.api(&resource), Selection::default());
+                    self.0.write().entry(class.name).or_default().get_or_insert_with(open);
                 }
-                None => _ = self.0.write().remove(class.name),
+                None => _ = self.0.write().insert(class.name, None),
             }
         }
-        Ok(self.0.read().values().cloned().collect())
+        Ok(self.0.read().values().flatten().cloned().collect())
     }
 
     /// Returns a class from the cache, or else from the server.
     pub async fn get(&self, client: &Client, class: &Class, name: &str) -> Result<Option<Arc<Value>>, Error> {
-        let cached = self.0.read().get(class.name).and_then(|cache| cache.get("", name));
+        let cached = self.0.read().get(class.name).and_then(|cache| cache.as_ref()?.get("", name));
         if cached.is_some() || !object::names::dns1123_subdomain(name).is_empty() {
             return Ok(cached);
         }
@@ -84,18 +82,45 @@ impl Classes {
         Ok(client.api(&resource).find("", name).await?.map(Arc::new))
     }
 
-    /// Returns `status.classes` of a tenant.
+    /// Returns `status.classes` of a tenant. A kind whose classes have not been read yet retains its stored list.
     pub fn status(&self, tenant: &Tenant) -> BTreeMap<String, Vec<String>> {
         let caches = self.0.read();
         let usable = |class: &Class| {
             let is_usable = |object: &Value| {
                 class.restriction(tenant).is_none_or(|r| class.allows(r, object.name(), Some(object)) == Ok(true))
             };
-            let all = caches.get(class.name)?.list();
+            let field = class.name.to_lowercase();
+            let all = match caches.get(class.name) {
+                Some(Some(cache)) if cache.is_synced() => cache.list(),
+                Some(None) => return None,
+                Some(Some(_)) | None => return tenant.status.classes.get(&field).map(|stored| (field, stored.clone())),
+            };
             let names: Vec<_> =
                 all.iter().filter(|object| is_usable(object)).map(|object| object.name().to_owned()).collect();
-            (!names.is_empty()).then(|| (class.name.to_lowercase(), names))
+            (!names.is_empty()).then_some((field, names))
         };
         REPORTED.into_iter().filter_map(usable).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(text: &str) -> Value {
+        object::yaml::parse(text.as_bytes()).unwrap()
+    }
+
+    #[test]
+    fn the_stored_classes_stay_until_their_kind_has_been_read() {
+        let stored =
+            parse("{metadata: {name: t}, status: {classes: {storage: [old], priority: [high], gateway: [gone]}}}");
+        let tenant = Tenant::read(Arc::new(stored)).unwrap();
+        let classes = Classes::default();
+        assert_eq!(classes.status(&tenant), tenant.status.classes);
+
+        classes.0.write().insert(STORAGE.name, Some(Cache::of(vec![parse("metadata: {name: new}")])));
+        classes.0.write().insert(GATEWAY.name, None);
+        assert_eq!(format!("{:?}", classes.status(&tenant)), r#"{"priority": ["high"], "storage": ["new"]}"#);
     }
 }

@@ -20,6 +20,7 @@ use runtime::internal::typed::{self, Raw};
 use runtime::status::{self, Condition, is_deleted};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tokio::task::JoinSet;
 
 const NO_ADMISSION: &str = "restrictions are not enforced and owners cannot create namespaces, because the API server \
     does not call the manager for every request; start it with --webhook-service or --webhook-url, and let nothing else \
@@ -201,18 +202,28 @@ fn subscribe(shared: &Arc<Shared>, queue: &Queue) {
 
 /// Enqueues all tenants when a class changes, and periodically looks for kinds of classes that were installed since.
 pub(crate) async fn watch_classes(shared: Arc<Shared>, queue: Queue) {
+    let tenancy = shared.tenancy.clone();
+    let enqueue = move || {
+        for tenant in tenancy.tenants() {
+            queue.add_with(tenant.name().to_owned(), Priority::Background);
+        }
+    };
     let mut subscribed: Vec<Weak<Cache>> = Vec::new();
+    let mut syncs = JoinSet::new();
     loop {
         match shared.classes.refresh(&shared.client).await {
             Ok(caches) => {
                 for cache in
                     caches.iter().filter(|cache| !subscribed.iter().any(|known| known.as_ptr() == Arc::as_ptr(cache)))
                 {
-                    let (tenancy, queue) = (shared.tenancy.clone(), queue.clone());
-                    cache.subscribe(move |_| {
-                        for tenant in tenancy.tenants() {
-                            queue.add_with(tenant.name().to_owned(), Priority::Background);
-                        }
+                    let on_change = enqueue.clone();
+                    cache.subscribe(move |_| on_change());
+                    // The changes of the first list precede its end, and an empty list has none.
+                    let on_sync = enqueue.clone();
+                    let cache = cache.clone();
+                    syncs.spawn(async move {
+                        cache.synced().await;
+                        on_sync();
                     });
                 }
                 subscribed = caches.iter().map(Arc::downgrade).collect();
