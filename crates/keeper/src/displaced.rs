@@ -181,6 +181,16 @@ mod tests {
     }
 
     #[test]
+    fn a_stored_null_entry_restores_only_what_a_correction_has_displaced() {
+        let mut stored = json::parse(include_bytes!("displaced-equal.fixture.json")).unwrap();
+        assert_eq!(restored(&stored, "0b6e"), [""; 0]);
+        let key = annotation(&manager("0b6e")).unwrap();
+        assert_eq!(raised(&stored, "0b6e", "20").annotation(&key), stored.annotation(&key));
+        stored.set_at(&["spec", "hard", "pods"], "2".into());
+        assert_eq!(restored(&raised(&stored, "0b6e", "20"), "0b6e"), [r#"/spec/hard/pods "2""#]);
+    }
+
+    #[test]
     fn the_last_of_two_equal_permits_restores_the_value() {
         let quota = object::yaml::parse(b"{kind: ResourceQuota, spec: {hard: {pods: '1'}}}").unwrap();
         let mut both = raised(&raised(&quota, "a", "5"), "b", "5");

@@ -34,10 +34,7 @@ impl TenantTerritory {
         let is_foreign = name != self.home
             && api.find("", &self.home).await?.is_none_or(|it| it.label(TENANT_LABEL) != Some(tenant));
         let tenant = self.shared.client.api(&TENANTS).find("", tenant).await?;
-        let is_cordoned = tenant.as_ref().is_some_and(|tenant| is_cordoned(&namespace, tenant));
-        let has_left =
-            tenant.is_none() && !is_terminating(&namespace) || is_foreign && namespace.annotation(MOVED).is_some();
-        Ok(Location { is_foreign, has_left, is_cordoned })
+        Ok(location(&namespace, tenant.as_ref(), is_foreign))
     }
 }
 
@@ -47,7 +44,30 @@ impl Territory for TenantTerritory {
     }
 }
 
+/// Returns the location of a namespace whose label names a tenant. `tenant` is that Tenant, if it exists.
+fn location(namespace: &Value, tenant: Option<&Value>, is_foreign: bool) -> Location {
+    let is_cordoned = tenant.is_some_and(|tenant| is_cordoned(namespace, tenant));
+    let has_left =
+        tenant.is_none() && !is_terminating(namespace) || is_foreign && namespace.annotation(MOVED).is_some();
+    Location { is_foreign, has_left, is_cordoned }
+}
+
 /// Returns whether clean-up has to wait in a namespace of a Tenant.
 pub(crate) fn is_cordoned(namespace: &Value, tenant: &Value) -> bool {
     (tenant.sub("spec").flag("cordoned") || namespace.label(CORDONED) == Some("true")) && !is_terminating(namespace)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_namespace_with_a_stored_move_has_left_for_the_parents_outside_its_tenant() {
+        let stored = object::json::parse(include_bytes!("moved.fixture.json")).unwrap();
+        let tenant = object::yaml::parse(b"metadata: {name: wind}").unwrap();
+        assert_eq!(
+            [true, false].map(|is_foreign| location(&stored, Some(&tenant), is_foreign).has_left),
+            [true, false]
+        );
+    }
 }
