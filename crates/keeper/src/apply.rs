@@ -21,7 +21,7 @@ use crate::outage::is_transient;
 use crate::parent::Parent;
 use crate::plan::{self, Rivals, Target};
 use crate::policy::{Creation, Deletion};
-use crate::prune::{GENERATED, is_generated, is_parent};
+use crate::prune::{GENERATED, has_marked_values, is_generated, is_parent};
 use crate::removal::{self, Clearance};
 use crate::run::{Done, Work, digest, manager};
 use crate::secrets;
@@ -126,7 +126,8 @@ impl Work<'_> {
         let rules = self.keeper.shared.prune_rules.lock();
         // An Application or a replication can gain data at any time.
         let is_data = |object: &Value| {
-            Identity::of(object).map(|id| id.object()).is_some_and(|key| is_parent(&key) || rules.is_data(&key, object))
+            let key = Identity::of(object).map(|id| id.object());
+            key.is_some_and(|key| is_parent(&key) || rules.is_data(&key, object) || has_marked_values(&key, object))
         };
         rules.semantics < Semantics::V0_5
             && desired.policy.deletion == Deletion::Remove
@@ -290,6 +291,13 @@ impl Work<'_> {
         let live_version = live.map_or("", |live| live.meta_str("resourceVersion"));
         if desired.rendered_from.as_ref().is_some_and(|version| version != live_version) {
             return Some(self.failed(item.clone(), "the object changed since it was read for the template"));
+        }
+        // A permit would become the creator, and would delete the object at its expiry even if the owner has applied it again.
+        let was_adopted = item.state.last_apply.is_some() && !item.state.created;
+        if live.is_none() && was_adopted && self.parent.family == Family::ResourcePermit {
+            return Some(
+                self.failed(item.clone(), "the adopted object was deleted; waiting for its owner to create it again"),
+            );
         }
         live?.at(&["metadata", "deletionTimestamp"])?;
         if (item.identity.kind.group.as_str(), item.identity.kind.kind.as_str()) == ("", "Namespace") {
@@ -495,21 +503,12 @@ impl Work<'_> {
         self.noting(id, self.cluster.patch(id, &Patch::Json(operations.into()), &params)).await
     }
 
-    /// Applies only the identity, which removes all fields that the parent alone owns. It never creates an object.
+    /// Removes all fields that the parent alone owns.
     pub(crate) async fn take_fields(&self, target: Target<'_>, live: &Value) -> Result<Value, Error> {
         // The recorded version may no longer be served.
         let id = &Identity::of(live).unwrap_or_else(|| target.item.identity.clone());
-        let mut object = id.to_object();
-        object.set_at(&["metadata", "uid"], live.meta_str("uid").into());
         let params = PatchParams { dry_run: self.dry_run, ..PatchParams::default() };
-        let apply = |object| Patch::Apply { object, manager: target.manager.to_owned(), force: false };
-        let response = self.noting(id, self.cluster.patch(id, &apply(object.clone()), &params)).await;
-        // A forced apply can make the parent the only owner of a binding's role, without which its subjects could not be removed.
-        let Some(role) = live.get("roleRef").filter(|_| response.as_ref().is_err_and(Error::is_invalid)) else {
-            return response;
-        };
-        object.set_at(&["roleRef"], role.clone());
-        self.noting(id, self.cluster.patch(id, &apply(object), &params)).await
+        self.noting(id, removal::withdraw(self.cluster, id, live, target.manager, None, &params)).await
     }
 
     /// Deletes the object if it still is the one that was looked at.

@@ -1,4 +1,5 @@
-//! Ties the generated values of a replication to its volumes in the same namespace, whose data may need them.
+//! Ties the generated values of a replication to the data that may need them: that in the same namespace, and the
+//! cluster-scoped data of the same tenant.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use crate::cluster::Cluster;
 use crate::identity::{Identity, Kind, ObjectKey};
 use crate::item::Item;
 use crate::names::Family;
-use crate::prune::{Guard, holds_values, is_generated};
+use crate::prune::{Guard, Rules, holds_values, is_generated};
 use crate::removal::Need;
 use crate::removal::links::{self, NEEDED_BY, Volume, Volumes};
 use crate::run::Work;
@@ -25,6 +26,8 @@ pub(crate) struct Linkable {
     values: HashMap<CompactString, Vec<(ObjectKey, Arc<str>)>>,
     /// The volumes that it releases.
     leaving: HashMap<CompactString, Volumes>,
+    /// The cluster-scoped data that it releases, by tenant.
+    leaving_cluster: HashMap<CompactString, Volumes>,
     /// The objects whose release is held or has not finished. The values are released last, so they know all of them.
     unreleased: HashMap<ObjectKey, Need>,
 }
@@ -38,20 +41,26 @@ impl Linkable {
 
 impl Work<'_> {
     /// Collects the objects that can be linked when `unwanted` are released. A permit has none, because its access must end.
-    pub fn linkable(&self, unwanted: &[Item]) -> Linkable {
+    pub fn linkable(&self, unwanted: &[Item], rules: &Rules) -> Linkable {
         let mut linkable = Linkable::default();
         if self.parent.family != Family::Replications || unwanted.is_empty() {
             return linkable;
         }
-        for key in unwanted.iter().map(|item| item.identity.object()) {
-            linkable.leaving.entry(key.namespace.clone()).or_default().extend(Volume::of(&key, &Value::Null));
+        for item in unwanted {
+            let key = item.identity.object();
+            let volume = Volume::of(&key, &Value::Null).or_else(|| Volume::of_other(rules, &key));
+            if !key.namespace.is_empty() {
+                linkable.leaving.entry(key.namespace).or_default().extend(volume);
+            } else if let Some(volume) = volume {
+                linkable.leaving_cluster.entry(item.tenant.clone()).or_default().insert(volume);
+            }
         }
+        let concerns_all = !linkable.leaving_cluster.is_empty();
         for (key, manager) in self.keeper.shared.index.lock().claimed(&self.parent.key) {
-            if holds_values(key) && linkable.leaving.contains_key(&key.namespace) {
+            if holds_values(key) && (concerns_all || linkable.leaving.contains_key(&key.namespace)) {
                 linkable.values.entry(key.namespace.clone()).or_default().push((key.clone(), manager.clone()));
             }
         }
-        linkable.values.values_mut().for_each(|keys| keys.sort());
         linkable
     }
 
@@ -63,11 +72,20 @@ impl Work<'_> {
             let claimants = self.keeper.claimants(&volume.key(&key.namespace));
             guard.rules.semantics >= Semantics::V0_5 || claimants.iter().any(|parent| **parent == *self.parent.key)
         };
-        let volumes: Volumes =
-            links::provided(&key, live).into_iter().chain(links::mounted(live).filter(counts)).collect();
-        let Some(candidates) = linkable.values.get(&key.namespace).filter(|_| !volumes.is_empty()) else {
+        let mut volumes = links::provided(&key, live);
+        volumes.extend(links::provided_other(&guard.rules, &key, live));
+        volumes.extend(links::mounted(live).filter(counts));
+        if volumes.is_empty() {
             return Ok(0);
+        }
+        let is_of_tenant = |(values, manager): &&(ObjectKey, Arc<str>)| {
+            **manager == *self.parent.naming.manager(&values.namespace, &item.tenant, 0)
         };
+        let mut candidates = match key.namespace.as_str() {
+            "" => Vec::from_iter(linkable.values.values().flatten().filter(is_of_tenant)),
+            namespace => Vec::from_iter(linkable.values.get(namespace).into_iter().flatten()),
+        };
+        candidates.sort();
         let mut writes = 0;
         for (ObjectKey { kind, namespace, name, .. }, manager) in candidates {
             let id = Identity { kind: Kind::new("v1", kind), namespace: namespace.clone(), name: name.clone() };
@@ -86,11 +104,12 @@ impl Work<'_> {
         Ok(writes)
     }
 
-    /// Returns the data that needs the generated values in `live`.
-    pub async fn need(&self, client: &Client, live: &Value, linkable: &Linkable) -> Result<Need, Error> {
+    /// Returns the data that needs the generated values of an item.
+    pub async fn need(&self, client: &Client, item: &Item, live: &Value, linkable: &Linkable) -> Result<Need, Error> {
         let namespace = live.namespace();
         let mut volumes = links::recorded(live);
         volumes.extend(linkable.leaving.get(namespace).into_iter().flatten().cloned());
+        volumes.extend(linkable.leaving_cluster.get(&item.tenant).into_iter().flatten().cloned());
         let need_of = |key: ObjectKey| match linkable.unreleased.get(&key) {
             Some(need) => *need,
             None if self.keeper.shared.index.lock().is_wanted_by(&key, &self.parent.key) => Need::None,

@@ -24,8 +24,13 @@ pub const APPROVE: &str = "prune.stanchion.dev/approve";
 pub const RELEASE: &str = "prune.stanchion.dev/release";
 /// Annotation of a Secret or ConfigMap: `true` if its values were generated once, and cannot be rendered again.
 pub const GENERATED: &str = "prune.stanchion.dev/generated";
-/// Annotation of data: no parent deletes it. Annotation of a parent: it deletes none of its data.
+/// Annotation of data, a Secret or a ConfigMap: no parent deletes it. Annotation of a parent: it deletes none of its data.
 pub const KEEP: &str = "prune.stanchion.dev/keep";
+/// Annotation of a volume: the reclaim policy that it gets when the time of `--retain-volumes` is over.
+pub const ORIGINAL_POLICY: &str = "retention.stanchion.dev/original-policy";
+/// The label of an object that a permit deletes when it ends, which the objects of such a parent inherit. A backup has no
+/// other record of that.
+pub const ENDS_WITH_PERMIT: &str = "permit.stanchion.dev/deleted-at-expiry";
 /// The type of the condition, and the reason of the Event, that report held objects.
 pub const DELETION_HELD: &str = "DeletionHeld";
 
@@ -302,6 +307,11 @@ pub fn holds_values(key: &ObjectKey) -> bool {
     matches!(kind_of(key), ("", "Secret" | "ConfigMap"))
 }
 
+/// Returns whether an object is a Secret or a ConfigMap that its own annotation [`KEEP`] keeps. That does not prolong a permit.
+pub(crate) fn has_marked_values(key: &ObjectKey, object: &Value) -> bool {
+    holds_values(key) && is_marked(object) && object.label(ENDS_WITH_PERMIT).is_none()
+}
+
 /// Returns whether an object has values that were generated once.
 pub fn is_generated(key: &ObjectKey, object: &Value) -> bool {
     holds_values(key) && object.annotation(GENERATED) == Some("true")
@@ -368,6 +378,14 @@ pub(crate) mod tests {
         assert_eq!((rules.semantics, rules.max_count), (Semantics::V0_5, Some(10)));
         assert_eq!(object::json::to_string(&rules.to_value()), object::json::to_string(&stored));
         assert_eq!(Rules::read(&map! { "confirm" => false }.into()), Rules::default());
+    }
+
+    #[test]
+    fn a_stored_mark_keeps_data_and_is_read_from_a_parent() {
+        let stored = object::json::parse(include_bytes!("keep.fixture.json")).unwrap();
+        let [claim, application, unmarked] = stored.as_array().unwrap() else { panic!("three objects") };
+        assert_eq!([claim, unmarked].map(is_marked), [true, false]);
+        assert!(Guard::of(&Rules::default(), application).rules.keeps_data);
     }
 
     #[test]

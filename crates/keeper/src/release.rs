@@ -199,7 +199,7 @@ impl Work<'_> {
         // A user can approve held values before their data.
         let is_needable = hold.is_none() && facts.content == Content::Data && is_generated(&key, live);
         let need = match self.privileged.filter(|_| is_needable) {
-            Some(client) => self.need(client, live, linkable).await?,
+            Some(client) => self.need(client, item, live, linkable).await?,
             None => Need::None,
         };
         let facts = Facts {
@@ -270,6 +270,14 @@ impl Work<'_> {
                 self.let_stay(verdict, target, &observed, writes).await?;
                 if let Some(promiser) = promise::promiser(item).filter(|_| verdict == Verdict::Orphan) {
                     warn("Orphaned", format!("keeping {id}: {promiser} had declared it with the policy Orphan"));
+                }
+                if verdict == Verdict::Orphan && facts.contents == Contents::Forbidden {
+                    warn(
+                        "Orphaned",
+                        format!(
+                            "keeping {id}: the manager is forbidden to read the data that would be deleted with it"
+                        ),
+                    );
                 }
                 Ok(None)
             }

@@ -120,7 +120,6 @@ impl Keeper {
         let releaser = slice.and_then(|slice| slice.releaser);
         let work = &Work { cluster: releaser.unwrap_or(cluster), needs_proof: releaser.is_some(), ..*work };
         let default = self.guard(&Value::Null);
-        let mut linkable = work.linkable(&matched.unwanted);
         let mut prune = Prune {
             guard: slice.map_or(&default, |slice| slice.guard),
             cause: slice.map_or(Cause::Requested, |slice| slice.cause),
@@ -128,6 +127,7 @@ impl Keeper {
             surroundings: slice.map(|slice| slice.surroundings),
             is_over_limit: false,
         };
+        let mut linkable = work.linkable(&matched.unwanted, &prune.guard.rules);
         prune.is_over_limit = work.exceeds_limit(prune, &matched.unwanted, slice.map_or(0, |slice| slice.total)).await;
         for item in &matched.unwanted {
             remainder.holds.remove(&item.identity.object());

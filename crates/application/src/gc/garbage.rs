@@ -9,8 +9,8 @@ use keeper::ObjectKey;
 use keeper::internal::prune::{Guard, Rules};
 use keeper::internal::removal::links::Volumes;
 use keeper::internal::removal::{
-    Candidate, Cause, Content, Contents, Facts, Heir, Ownership, Part, Role, Verdict, decide, decide_all,
-    dependent_namespaces, has_contents, inspect,
+    Candidate, Cause, Content, Contents, Facts, Heir, Ownership, Part, Role, Verdict, decide, decide_all, has_contents,
+    inspect,
 };
 use object::Value;
 use runtime::internal::Semantics;
@@ -111,12 +111,12 @@ impl Item {
                 let is_own = |object: &ObjectKey| {
                     inventory.contains(&ResourceKey { cluster: entry.cluster.clone(), object: object.clone() })
                 };
-                let found = inspect(&client, &key, &live, rules, &is_own).await;
+                let is_preview = writer.fleet.listener.get().is_none();
+                let found = inspect(&client, &key, &live, rules, &is_own, is_preview).await;
                 let found = found.map_err(|error| Error::request(&entry.identity, error))?;
                 facts.contents = found.contents;
                 part.contents = found.own;
-                let dependent = dependent_namespaces(&client, &key, &live).await;
-                part.namespaces = dependent.map_err(|error| Error::request(&entry.identity, error))?;
+                part.namespaces = found.namespaces;
             }
             Ok::<_, String>(Some((live, facts)))
         };

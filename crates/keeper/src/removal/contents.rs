@@ -15,7 +15,10 @@ use super::links::{CLAIM, Volume};
 use crate::identity::ObjectKey;
 use crate::managed::other_replications;
 use crate::names::{MANAGED_BY, Naming};
-use crate::prune::{APPLICATION_NAME, CRD, NAMESPACE, Rules, TENANT, deletes_claims, is_marked, is_parent, kind_of};
+use crate::prune::{
+    APPLICATION_NAME, CRD, NAMESPACE, ORIGINAL_POLICY, Rules, TENANT, deletes_claims, has_marked_values, is_marked,
+    is_parent, kind_of,
+};
 
 const APPLICATIONS: Resource = Resource::known("core.oam.dev", "v1beta1", "applications", "Application", true);
 const TENANT_RESOURCES: Resource = Resource::known(TENANT.0, "v1beta2", "tenantresources", "TenantResource", true);
@@ -24,8 +27,6 @@ const GLOBAL_TENANT_RESOURCES: Resource =
 const VOLUME: (&str, &str) = ("", "PersistentVolume");
 const TENANT_LABEL: &str = "capsule.clastix.io/tenant";
 const APPLICATION_NAMESPACE: &str = "app.oam.dev/namespace";
-/// Annotation of a volume: the reclaim policy that it gets when the time of `--retain-volumes` is over.
-const ORIGINAL_POLICY: &str = "retention.stanchion.dev/original-policy";
 /// The number of objects in one response.
 const PAGE: u32 = 500;
 
@@ -38,6 +39,8 @@ pub struct Inspection {
     pub contents: Contents,
     /// The others, whose removal the parent decides itself.
     pub own: HashSet<ObjectKey>,
+    /// The namespaces that are deleted with it, if it is a Tenant.
+    pub namespaces: Vec<String>,
 }
 
 /// Returns whether an object is a Namespace, a Tenant or a CRD, which other objects cannot exist without.
@@ -103,14 +106,17 @@ pub async fn read_contents(
     live: &Value,
     rules: &Rules,
     is_own: IsOwn<'_>,
+    is_preview: bool,
 ) -> Result<Contents, Error> {
-    Ok(inspect(client, key, live, rules, is_own).await?.contents)
+    Ok(inspect(client, key, live, rules, is_own, is_preview).await?.contents)
 }
 
 /// Reads the namespaces of a Tenant, the data in a Namespace, the instances of a CRD, the claims of a StatefulSet or a
 /// volume, and the volumes that are reclaimed with any claim. `is_own` selects the objects whose removal the parent decides
-/// itself. Resources that the client is forbidden to list count as [`Contents::Unmanaged`], so that a user can still approve
-/// the deletion.
+/// itself.
+///
+/// A forbidden request yields [`Contents::Forbidden`], unless `is_preview` is set. A preview has its user's permissions, and
+/// must not promise that an object stays which the manager will delete.
 ///
 /// # Errors
 ///
@@ -121,27 +127,26 @@ pub async fn inspect(
     live: &Value,
     rules: &Rules,
     is_own: IsOwn<'_>,
+    is_preview: bool,
 ) -> Result<Inspection, Error> {
-    let found = Inspection { contents: Contents::Nothing, own: HashSet::new() };
-    let mut reader =
-        Reader { client, rules, is_own, found, applications: BTreeSet::new(), replications: BTreeSet::new() };
+    let found = Inspection { contents: Contents::Nothing, own: HashSet::new(), namespaces: Vec::new() };
+    let mut reader = Reader {
+        client,
+        rules,
+        is_own,
+        found,
+        is_incomplete: false,
+        applications: BTreeSet::new(),
+        replications: BTreeSet::new(),
+    };
     let outcome = Box::pin(reader.read(key, live)).await;
-    reader.tolerate(outcome, Contents::Unmanaged)?;
+    reader.tolerate(outcome)?;
     let outcome = Box::pin(reader.read_parents()).await;
-    reader.tolerate(outcome, Contents::Managed)?;
-    Ok(reader.found)
-}
-
-/// Returns the namespaces that are deleted with an object, if it is a Tenant.
-///
-/// # Errors
-///
-/// They cannot be listed.
-pub async fn dependent_namespaces(client: &Client, key: &ObjectKey, live: &Value) -> Result<Vec<String>, Error> {
-    if kind_of(key) != TENANT {
-        return Ok(Vec::new());
+    reader.tolerate(outcome)?;
+    if reader.is_incomplete && !is_preview {
+        reader.raise(Contents::Forbidden);
     }
-    Ok(namespaces_of(client, live).await?.iter().map(|namespace| namespace.name().to_owned()).collect())
+    Ok(reader.found)
 }
 
 async fn namespaces_of(client: &Client, tenant: &Value) -> Result<Vec<Value>, Error> {
@@ -162,6 +167,8 @@ struct Reader<'a> {
     rules: &'a Rules,
     is_own: IsOwn<'a>,
     found: Inspection,
+    /// Whether a request was forbidden.
+    is_incomplete: bool,
     /// The namespaces and names of the other Applications that have data among the contents.
     applications: BTreeSet<(String, String)>,
     /// The same for replications, each as the hash with which its field managers begin.
@@ -178,6 +185,7 @@ impl Reader<'_> {
                     self.note(&NAMESPACES, namespace, Contents::Nothing);
                 }
                 let names: Vec<&str> = namespaces.iter().map(|namespace| namespace.name()).collect();
+                self.found.namespaces = names.iter().map(|name| (*name).to_owned()).collect();
                 self.read_namespaces(&names).await
             }
             CRD => self.read_instances(live).await,
@@ -201,7 +209,7 @@ impl Reader<'_> {
     async fn read_namespaces(&mut self, names: &[&str]) -> Result<(), Error> {
         let rules = self.rules;
         let resources = data_resources(self.client, rules).await?;
-        let is_data = |key: &ObjectKey, object: &Value| rules.is_data(key, object);
+        let is_data = |key: &ObjectKey, object: &Value| rules.is_data(key, object) || has_marked_values(key, object);
         let has_data = |key: &ObjectKey, object: &Value| rules.has_applied_data(key, object);
         for name in names {
             let claims = self.list_claims(name).await?;
@@ -232,14 +240,13 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Reads the volume that is reclaimed with a claim. One that no parent manages is the claim's own. So is one that the
-    /// client may not read, because permissions in a namespace suffice to manage claims.
+    /// Reads the volume that is reclaimed with a claim. One that no parent manages is the claim's own.
     async fn read_volume(&mut self, claim: &Value) -> Result<(), Error> {
         let key = key_of(&PERSISTENT_VOLUME_CLAIMS, claim);
         let Some(name) = volume_of(&key, claim) else { return Ok(()) };
         let volume = match self.client.api(&PERSISTENT_VOLUMES).find("", name).await {
-            Err(error) if error.is_forbidden() => None,
-            found => found?,
+            Ok(volume) => volume,
+            Err(error) => return self.tolerate(Err(error)),
         };
         // Any claim can name any volume.
         let is_bound = |volume: &Value| {
@@ -279,7 +286,7 @@ impl Reader<'_> {
             }
         };
         let outcome = for_each_served(&api, namespace, metadata(), note).await;
-        self.tolerate(outcome, Contents::Unmanaged)
+        self.tolerate(outcome)
     }
 
     /// Reads whether another parent keeps its data among the contents.
@@ -316,7 +323,7 @@ impl Reader<'_> {
         let params = ListParams { metadata_only: false, ..metadata() };
         let api = self.client.api(&PERSISTENT_VOLUME_CLAIMS);
         let outcome = for_each_served(&api, namespace, params, |claim| claims.push(claim)).await;
-        self.tolerate(outcome, Contents::Unmanaged)?;
+        self.tolerate(outcome)?;
         claims.retain(|claim| !is_deleted(claim));
         Ok(claims)
     }
@@ -337,7 +344,13 @@ impl Reader<'_> {
             }
         };
         let outcome = for_each_served(&api, namespace, params, note).await;
-        self.tolerate(outcome, Contents::Unmanaged)
+        // The server checks the permission even for a kind that it does not serve.
+        if outcome.as_ref().is_err_and(Error::is_forbidden)
+            && self.client.preferred_resource(&resource.group, &resource.kind).await?.is_none()
+        {
+            return Ok(());
+        }
+        self.tolerate(outcome)
     }
 
     /// Classifies one of the contents. It counts as `unmanaged` if it has neither a mark nor a parent.
@@ -374,10 +387,10 @@ impl Reader<'_> {
         self.found.contents = self.found.contents.max(contents);
     }
 
-    /// Counts the objects of a forbidden request as `assumed`.
-    fn tolerate(&mut self, outcome: Result<(), Error>, assumed: Contents) -> Result<(), Error> {
+    /// Notes that a forbidden request may have hidden data.
+    fn tolerate(&mut self, outcome: Result<(), Error>) -> Result<(), Error> {
         match outcome {
-            Err(error) if error.is_forbidden() => self.raise(assumed),
+            Err(error) if error.is_forbidden() => self.is_incomplete = true,
             outcome => outcome?,
         }
         Ok(())

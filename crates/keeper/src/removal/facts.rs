@@ -3,7 +3,7 @@
 use super::is_container;
 use crate::identity::ObjectKey;
 use crate::managed::has_two_families;
-use crate::prune::{Reason, Rules, holds_values, is_marked, is_parent};
+use crate::prune::{Reason, Rules, has_marked_values, holds_values, is_marked, is_parent};
 use object::Value;
 
 /// The facts about an object that its parent no longer wants.
@@ -21,7 +21,7 @@ pub struct Facts {
     pub cordon: Cordon,
     /// Whether a policy keeps it.
     pub is_kept: bool,
-    /// Whether it or its parent has the annotation that keeps data.
+    /// Whether the annotation that keeps data applies to it: its own, or that of its parent.
     pub is_marked: bool,
     /// Whether an heir that is no longer awaited had declared it with the policy `Orphan`.
     pub is_promised: bool,
@@ -65,11 +65,12 @@ impl Facts {
 
     /// Returns the facts that an object and the rules of its parent show.
     pub fn of(rules: &Rules, key: &ObjectKey, object: &Value, cause: Cause) -> Self {
-        Facts {
-            is_marked: rules.keeps_data || is_marked(object),
-            has_two_families: has_two_families(object),
-            ..Facts::new(Content::of(rules, key, object), cause)
-        }
+        let content = Content::of(rules, key, object);
+        let is_marked = match content {
+            Content::Data | Content::Parent => rules.keeps_data || is_marked(object),
+            Content::Plain | Content::Access => has_marked_values(key, object),
+        };
+        Facts { is_marked, has_two_families: has_two_families(object), ..Facts::new(content, cause) }
     }
 
     /// Returns whether the object is data, or would delete data. A parent in a namespace that has left may grant access to
@@ -207,6 +208,8 @@ pub enum Contents {
     Unmanaged,
     /// Claims or custom resources of another parent.
     Managed,
+    /// The manager is forbidden to read some of them, which may be marked to be kept. Waiting would not change that.
+    Forbidden,
     /// They could not be listed.
     Unknown,
     /// Objects that the parent itself still wants, keeps or holds, or that are marked to be kept.

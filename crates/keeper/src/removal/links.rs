@@ -1,4 +1,4 @@
-//! Records on a Secret which volumes may need it, and finds out whether any of them remains.
+//! Records on a Secret which volumes or other data may need it, and finds out whether any of them remains.
 //!
 //! A workload shows which Secrets belong to which claims, but the claims outlive it. The link is therefore stored before the
 //! workload or the claim leaves its parent. It consists of names, so it survives a restore.
@@ -9,26 +9,42 @@ use client::resources::{PERSISTENT_VOLUME_CLAIMS, STATEFUL_SETS};
 use client::{Client, Error};
 use compact_str::CompactString;
 use object::Value;
+use object::names::path_segment;
 use runtime::internal::for_each_served;
 use runtime::status::is_deleted;
 
+use super::Content;
 use super::applied::Applied;
 use super::contents::metadata;
 use crate::identity::ObjectKey;
-use crate::prune::{STATEFUL_SET, has_claims, kind_of};
+use crate::prune::{Rules, STATEFUL_SET, has_claims, kind_of};
 
 /// Annotation of a Secret or a generated ConfigMap: the [`Volume`]s that may need its values, separated by commas.
 pub const NEEDED_BY: &str = "prune.stanchion.dev/needed-by";
 
 pub(super) const CLAIM: (&str, &str) = ("", "PersistentVolumeClaim");
 
-/// One or more claims in the namespace of a Secret.
+/// The start of a cluster-scoped object in [`NEEDED_BY`].
+const CLUSTER: &str = "cluster";
+
+/// One or more claims in the namespace of a Secret, or other data that may need it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Volume {
     /// The claim with this name.
     Claim(CompactString),
     /// The claims that the StatefulSet with this name has created.
     StatefulSet(CompactString),
+    /// A PersistentVolume, or an object of a kind that the user has listed.
+    Object {
+        /// Its API group.
+        group: CompactString,
+        /// Its kind.
+        kind: CompactString,
+        /// Its name.
+        name: CompactString,
+        /// Whether it is in the namespace of the Secret, as opposed to none.
+        is_namespaced: bool,
+    },
 }
 
 /// A set of volumes.
@@ -46,12 +62,22 @@ impl Volume {
         }
     }
 
-    /// Returns the claim or the StatefulSet in a namespace.
+    /// Returns the volume that an object is, if it is data that may need a Secret and [`Volume::of`] does not know its kind.
+    pub(crate) fn of_other(rules: &Rules, key: &ObjectKey) -> Option<Self> {
+        let is_other =
+            Volume::of(key, &Value::Null).is_none() && Content::of(rules, key, &Value::Null).needs_secrets(key);
+        let ObjectKey { group, kind, namespace, name } = key.clone();
+        is_other.then_some(Volume::Object { group, kind, name, is_namespaced: !namespace.is_empty() })
+    }
+
+    /// Returns the object that a Secret in a namespace refers to.
     pub fn key(&self, namespace: &str) -> ObjectKey {
         let ((group, kind), name) = match self {
             Volume::Claim(name) => (CLAIM, name),
             Volume::StatefulSet(name) => (STATEFUL_SET, name),
+            Volume::Object { group, kind, name, .. } => ((group.as_str(), kind.as_str()), name),
         };
+        let namespace = if matches!(self, Volume::Object { is_namespaced: false, .. }) { "" } else { namespace };
         ObjectKey { group: group.into(), kind: kind.into(), namespace: namespace.into(), name: name.clone() }
     }
 
@@ -62,21 +88,31 @@ impl Volume {
             Volume::StatefulSet(name) => claim.rsplit_once('-').is_some_and(|(prefix, ordinal)| {
                 ordinal.parse::<u32>().is_ok() && prefix.strip_suffix(name.as_str()).is_some_and(|it| it.ends_with('-'))
             }),
+            Volume::Object { .. } => false,
         }
     }
 
     fn parse(text: &str) -> Option<Self> {
-        match text.trim().split_once('/')? {
-            ("claim", name) => Some(Volume::Claim(name.into())),
-            ("statefulset", name) => Some(Volume::StatefulSet(name.into())),
-            _ => None,
-        }
+        let (kind, name, is_namespaced) = match Vec::from_iter(text.trim().split('/'))[..] {
+            ["claim", name] => return Some(Volume::Claim(name.into())),
+            ["statefulset", name] => return Some(Volume::StatefulSet(name.into())),
+            [kind, name] => (kind, name, true),
+            [CLUSTER, kind, name] => (kind, name, false),
+            _ => return None,
+        };
+        let (kind, group) = kind.split_once('.').unwrap_or((kind, ""));
+        let is_valid = !name.is_empty() && [group, name].iter().all(|part| path_segment(part).is_empty());
+        is_valid.then(|| Volume::Object { group: group.into(), kind: kind.into(), name: name.into(), is_namespaced })
     }
 
     fn text(&self) -> String {
         match self {
             Volume::Claim(name) => format!("claim/{name}"),
             Volume::StatefulSet(name) => format!("statefulset/{name}"),
+            Volume::Object { group, kind, name, is_namespaced } => {
+                let kind = if group.is_empty() { kind.to_string() } else { format!("{kind}.{group}") };
+                if *is_namespaced { format!("{kind}/{name}") } else { format!("{CLUSTER}/{kind}/{name}") }
+            }
         }
     }
 }
@@ -88,9 +124,18 @@ pub fn recorded(secret: &Value) -> Volumes {
 
 /// Returns the volumes that an object is or creates, or that it has applied in its own namespace if it is a parent.
 pub fn provided(key: &ObjectKey, object: &Value) -> Volumes {
-    let applied = Applied::of(key, object).into_iter().flat_map(|it| it.items).map(|item| item.identity.object());
-    let nearby = applied.filter(|it| it.namespace == key.namespace).filter_map(|it| Volume::of(&it, &Value::Null));
-    Volume::of(key, object).into_iter().chain(nearby).collect()
+    let applied = applied_nearby(key, object).filter_map(|it| Volume::of(&it, &Value::Null));
+    Volume::of(key, object).into_iter().chain(applied).collect()
+}
+
+/// Returns the same as [`provided`] for the other kinds of data.
+pub(crate) fn provided_other(rules: &Rules, key: &ObjectKey, object: &Value) -> Volumes {
+    applied_nearby(key, object).chain([key.clone()]).filter_map(|it| Volume::of_other(rules, &it)).collect()
+}
+
+fn applied_nearby(key: &ObjectKey, parent: &Value) -> impl Iterator<Item = ObjectKey> {
+    let applied = Applied::of(key, parent).into_iter().flat_map(|it| it.items).map(|item| item.identity.object());
+    applied.filter(|it| it.namespace == key.namespace)
 }
 
 /// Returns the claims that the Pods of a workload mount by name.
@@ -115,7 +160,7 @@ pub fn used_secrets(workload: &Value) -> Vec<&str> {
     names
 }
 
-/// Returns the volumes of which a claim exists and is not being deleted. If the client may not list claims, all may exist.
+/// Returns the volumes of which an object exists and is not being deleted. If a request is forbidden, all may exist.
 ///
 /// # Errors
 ///
@@ -174,7 +219,21 @@ async fn read_remaining(client: &Client, namespace: &str, volumes: &Volumes) -> 
         };
         remaining.extend(stays.then(|| volume.clone()));
     }
+    for volume in volumes.iter().filter(|volume| matches!(volume, Volume::Object { .. })) {
+        if exists(client, &volume.key(namespace)).await? {
+            remaining.insert(volume.clone());
+        }
+    }
     Ok(remaining)
+}
+
+/// Returns whether an object exists and is not being deleted.
+async fn exists(client: &Client, key: &ObjectKey) -> Result<bool, Error> {
+    let resource = client.preferred_resource(&key.group, &key.kind).await?;
+    let Some(resource) = resource.filter(|resource| resource.namespaced != key.namespace.is_empty()) else {
+        return Ok(false);
+    };
+    Ok(client.api(&resource).find(&key.namespace, &key.name).await?.is_some_and(|object| !is_deleted(&object)))
 }
 
 /// Returns the spec of the Pods of a controller, of a CronJob, or of a Pod itself.
@@ -198,6 +257,21 @@ mod tests {
         let volumes = recorded(&stored);
         assert_eq!(volumes, Volumes::from([Volume::Claim("uploads".into()), Volume::StatefulSet("db".into())]));
         assert_eq!(Some(annotation(volumes.iter()).as_str()), stored.annotation(NEEDED_BY));
+    }
+
+    #[test]
+    fn a_stored_annotation_names_other_kinds_of_data() {
+        let stored = object::json::parse(include_bytes!("links-objects.fixture.json")).unwrap();
+        let volumes = recorded(&stored);
+        let keys = Vec::from_iter(volumes.iter().map(|volume| volume.key("shop").to_string()));
+        assert_eq!(
+            keys,
+            ["PersistentVolumeClaim shop/uploads", "PersistentVolume disk", "Cluster.postgresql.cnpg.io shop/main"]
+        );
+        assert_eq!(Some(annotation(volumes.iter()).as_str()), stored.annotation(NEEDED_BY));
+        for invalid in ["Cluster/", "Cluster/..", "Cluster.../main", "other/Cluster/main"] {
+            assert_eq!(Volume::parse(invalid), None, "{invalid}");
+        }
     }
 
     #[test]

@@ -12,11 +12,11 @@ pub mod links;
 mod tests;
 
 use client::{DeleteParams, Error, Patch, PatchParams};
-use object::map;
+use object::{Value, map};
 use runtime::internal::Semantics;
 
 pub(crate) use contents::contains;
-pub use contents::{Inspection, dependent_namespaces, has_contents, inspect, is_container, read_contents};
+pub use contents::{Inspection, has_contents, inspect, is_container, read_contents};
 pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Ownership, Standing};
 pub use group::{Candidate, Part, Role, decide_all};
 
@@ -103,10 +103,16 @@ pub fn decide(facts: &Facts, guard: &Guard) -> Verdict {
         Cordon::OfData => is_data,
         Cordon::OfAll => facts.content != Content::Access,
     };
+    let stays_by_mark = match facts.content {
+        Content::Data => facts.is_marked,
+        // A tenant's credentials do not stay in a namespace that has left it.
+        Content::Plain | Content::Access => facts.is_marked && facts.standing == Standing::Own,
+        Content::Parent => false,
+    };
     if facts.ownership == Ownership::None {
         return Verdict::Leave;
     }
-    if facts.standing == Standing::Foreign || is_stranded || facts.is_kept || facts.is_marked && is_data {
+    if facts.standing == Standing::Foreign || is_stranded || facts.is_kept || stays_by_mark {
         return Verdict::Orphan;
     }
     match (facts.cause, facts.choice, facts.heir) {
@@ -137,7 +143,8 @@ fn spare(facts: &Facts, guard: &Guard) -> Option<Verdict> {
     let is_strict = rules.is_enabled && rules.semantics >= Semantics::V0_5;
     let is_data = facts.bears_data();
     let has_claims = facts.need == Need::RemainingClaims;
-    let has_other_data = rules.is_enabled && matches!(facts.contents, Contents::Managed | Contents::Unmanaged);
+    let has_other_data = facts.contents == Contents::Forbidden
+        || rules.is_enabled && matches!(facts.contents, Contents::Managed | Contents::Unmanaged);
     if facts.is_promised || facts.has_two_families && is_data || facts.need == Need::ReleasedData {
         return Some(Verdict::Orphan);
     }
@@ -145,7 +152,7 @@ fn spare(facts: &Facts, guard: &Guard) -> Option<Verdict> {
         // A hold could not be approved once the parent is gone.
         Cause::Requested => {
             let is_in_use = match facts.contents {
-                Contents::Staying => true,
+                Contents::Staying | Contents::Forbidden => true,
                 Contents::Managed => rules.is_enabled,
                 Contents::Unmanaged => is_strict,
                 Contents::Nothing | Contents::Unknown => false,
@@ -198,4 +205,33 @@ pub async fn delete(
         cluster.patch(id, &Patch::Merge(map! { "metadata" => metadata }.into()), &patching).await?;
     }
     cluster.delete(id, &params.with_uid(uid)).await
+}
+
+/// Applies only the identity of an object, which removes all fields that `manager` alone owns. It never creates an object.
+/// `version` is a precondition.
+///
+/// # Errors
+///
+/// A request fails.
+pub async fn withdraw(
+    cluster: &dyn Cluster,
+    id: &Identity,
+    live: &Value,
+    manager: &str,
+    version: Option<&str>,
+    params: &PatchParams,
+) -> Result<Value, Error> {
+    let mut object = id.to_object();
+    object.set_at(&["metadata", "uid"], live.meta_str("uid").into());
+    if let Some(version) = version {
+        object.set_at(&["metadata", "resourceVersion"], version.into());
+    }
+    let apply = |object| Patch::Apply { object, manager: manager.to_owned(), force: false };
+    let response = cluster.patch(id, &apply(object.clone()), params).await;
+    // A forced apply can make the parent the only owner of a binding's role, without which its subjects could not be removed.
+    let Some(role) = live.get("roleRef").filter(|_| response.as_ref().is_err_and(Error::is_invalid)) else {
+        return response;
+    };
+    object.set_at(&["roleRef"], role.clone());
+    cluster.patch(id, &apply(object), params).await
 }

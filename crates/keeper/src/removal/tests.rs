@@ -45,7 +45,14 @@ fn every_fact(content: Content, cause: Cause) -> Vec<Facts> {
         &[Need::None, Need::RemainingClaims, Need::WaitingData, Need::HeldData, Need::ReleasedData],
         |it, value| it.need = value,
     );
-    let contents = [Contents::Nothing, Contents::Unmanaged, Contents::Managed, Contents::Unknown, Contents::Staying];
+    let contents = [
+        Contents::Nothing,
+        Contents::Unmanaged,
+        Contents::Managed,
+        Contents::Forbidden,
+        Contents::Unknown,
+        Contents::Staying,
+    ];
     vary(all, &contents, |it, value| it.contents = value)
 }
 
@@ -63,7 +70,7 @@ fn no_combination_of_facts_deletes_data_in_doubt() {
                 let is_own = facts.ownership == Ownership::Created && facts.standing == Standing::Own;
                 let is_kept = facts.is_kept || facts.is_marked || facts.is_promised || facts.has_two_families;
                 let is_free = facts.heir == Heir::None && facts.cordon == Cordon::None && !is_kept;
-                let is_known = !matches!(facts.contents, Contents::Unknown | Contents::Staying);
+                let is_known = !matches!(facts.contents, Contents::Forbidden | Contents::Unknown | Contents::Staying);
                 let is_intended = match cause {
                     Cause::Requested => true,
                     Cause::Held(_) => facts.choice == Some(Choice::Approve),
@@ -117,7 +124,11 @@ fn each_row_of_the_manual_has_its_verdict() {
         (Facts { is_marked: true, ..requested }, "Orphan", "Orphan"),
         (Facts { has_two_families: true, ..data }, "Orphan", "Orphan"),
         (Facts { has_two_families: true, ..plain }, "Delete", "Delete"),
-        (Facts { is_marked: true, ..plain }, "Delete", "Delete"),
+        (Facts { is_marked: true, ..plain }, "Orphan", "Orphan"),
+        (Facts { is_marked: true, standing: Standing::Departed, ..plain }, "Delete", "Delete"),
+        (Facts { contents: Contents::Forbidden, ..requested }, "Orphan", "Orphan"),
+        (Facts { contents: Contents::Forbidden, ..data }, "InUse", "InUse"),
+        (Facts { contents: Contents::Forbidden, cause: Cause::Held(Reason::InUse), ..approved }, "Delete", "Delete"),
         (Facts::new(Content::Parent, Cause::Unexplained), "NotRemovedByEdit", "NotRemovedByEdit"),
         (Facts { is_redeclared: true, ..moved }, "HandOver", "HandOver"),
         (Facts { heir: Heir::Awaited, is_promised: true, ..data }, "Wait(Heir)", "Wait(Heir)"),
@@ -139,6 +150,24 @@ fn each_row_of_the_manual_has_its_verdict() {
     ] {
         let verdicts = [Semantics::V0_4, Semantics::V0_5].map(|it| name(decide(&facts, &guard(true, it))));
         assert_eq!(verdicts, [released, strict], "{facts:?}");
+    }
+}
+
+#[test]
+fn besides_data_only_a_secret_or_a_config_map_with_its_own_mark_is_kept() {
+    let marked = parent("@keep: 'true'");
+    let mut temporary = marked.clone();
+    temporary.set_at(&["metadata", "labels", crate::prune::ENDS_WITH_PERMIT], "true".into());
+    let rules = Rules { keeps_data: true, ..Rules::default() };
+    for (text, object, expected) in [
+        ("Secret/n/a", &marked, "Orphan"),
+        ("ConfigMap/n/a", &marked, "Orphan"),
+        ("Secret/n/a", &Value::Null, "Delete"),
+        ("Secret/n/a", &temporary, "Delete"),
+        ("RoleBinding.rbac.authorization.k8s.io/n/a", &marked, "Delete"),
+    ] {
+        let facts = Facts::of(&rules, &key(text), object, Cause::Requested);
+        assert_eq!(name(decide(&facts, &Guard::default())), expected, "{text} {object:?}");
     }
 }
 

@@ -2,13 +2,12 @@
 
 use super::manifest::Manifest;
 use jiff::Timestamp;
+pub(super) use keeper::internal::prune::ORIGINAL_POLICY;
 use object::{Map, Value, map};
 use std::time::Duration;
 
 /// The label of each volume that has a record.
 pub(super) const MANAGED: &str = "retention.stanchion.dev/managed";
-/// The annotation with the reclaim policy that applies after the retention. A volume without it has no record.
-pub(super) const ORIGINAL_POLICY: &str = "retention.stanchion.dev/original-policy";
 /// The annotation with which an administrator exempts a bound volume.
 pub(super) const DISABLED: &str = "retention.stanchion.dev/disabled";
 const DURATION: &str = "retention.stanchion.dev/duration";

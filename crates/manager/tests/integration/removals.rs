@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use client::DeleteParams;
+use client::{Client, DeleteParams};
+use keeper::internal::prune::Rules;
 use object::Value;
 use runtime::internal::Semantics;
 
@@ -582,4 +583,105 @@ async fn a_subject_leaves_a_binding_whose_role_a_replication_has_taken_over() {
     f.until(GTR, "", "g", |it| it.is_none()).await;
     let released = f.find(BINDING, "solar-b", "team").await.unwrap();
     assert!(!object::json::to_string(&released).contains("guest"));
+}
+
+/// Returns a client whose requests for one PersistentVolume are sent as a user without permissions.
+fn without_volumes(client: Client) -> Client {
+    test_kit::intercept(&client, |inner, mut request| async move {
+        if request.uri().path().starts_with("/api/v1/persistentvolumes/") {
+            request.headers_mut().insert("impersonate-user", "nobody".parse().unwrap());
+        }
+        inner.send(request).await
+    })
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_stays_if_the_manager_is_forbidden_to_read_its_volume() {
+    for (kind, namespace) in [(APPLICATION, "default"), (GTR, "")] {
+        let f = Fixture::with(manager::Admission::default(), without_volumes).await;
+        let (volume, claim) = bound_pair("Delete");
+        f.apply(&volume).await;
+        f.merge(VOLUME, "", "disk", KEEP).await;
+        let claim = claim.replace("name: data", "name: data, namespace: default");
+        match kind {
+            GTR => replicate(&f, "app", &format!("scope: None\n{}", block("", &claim))).await,
+            _ => deploy(&f, &claim, "").await,
+        }
+        f.delete(kind, namespace, "app").await;
+        f.until(kind, namespace, "app", |it| it.is_none()).await;
+        assert!(is_intact(&f, "PersistentVolumeClaim", "default", "data").await, "{kind}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_permit_leaves_an_adopted_object_that_its_owner_has_created_again() {
+    let f = Fixture::new().await;
+    let notes = in_second_namespace(NOTES);
+    f.apply(&notes).await;
+    activate(&f, "creation: Merge, force: true, protect: false", &notes.replace("first", "second")).await;
+    f.delete("ConfigMap", "solar-b", "notes").await;
+    settle().await;
+    f.apply(&notes).await;
+    f.until("ConfigMap", "solar-b", "notes", |it| it.is_some_and(|it| data(it, "text") == Some("second"))).await;
+    move_to(&f, "p", "{phase: Expired}").await;
+    settle().await;
+    assert_eq!(data(&f.there("solar-b", "notes").await, "text"), Some("first"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_generated_password_stays_with_any_kind_of_data_that_remains() {
+    let listed = "{apiVersion: v1, kind: LimitRange, metadata: {name: db, namespace: solar-b}}".to_owned();
+    for object in [listed, bound_pair("Retain").0] {
+        for (deletion, leaves_earlier) in [("Orphan", false), ("Orphan", true), ("Remove", false)] {
+            let rules = Rules { data_kinds: vec!["LimitRange".to_owned()], ..Rules::default() };
+            let f = Fixture::with(manager::Admission::default().with_prune_rules(rules), |client| client).await;
+            let password = password("").replace("name: password}", "name: password, namespace: solar-b}");
+            let storage = format!("{{policy: {{deletion: {deletion}}}, rawItems: [{object}]}}");
+            replicate(&f, "g", &format!("scope: None\nresources: [{storage}, {password}]")).await;
+            if leaves_earlier {
+                replicate(&f, "g", &format!("scope: None\nresources: [{password}]")).await;
+            }
+            f.delete(GTR, "", "g").await;
+            settle().await;
+            let stays = f.find("Secret", "solar-b", "password").await.is_some();
+            assert_eq!(stays, deletion == "Orphan", "{storage} {leaves_earlier}");
+        }
+    }
+}
+
+const MARKED_SECRET: &str =
+    "{apiVersion: v1, kind: Secret, metadata: {name: key, annotations: {prune.stanchion.dev/keep: 'true'}}}";
+
+#[tokio::test(start_paused = true)]
+async fn a_marked_secret_outlives_its_parent_but_not_a_move_to_another_tenant() {
+    let f = Fixture::new().await;
+    deploy(&f, MARKED_SECRET, "").await;
+    delete_application(&f).await;
+    assert!(is_intact(&f, "Secret", "default", "key").await);
+
+    f.merge(TENANT, "", "solar", "{metadata: {labels: {team: solar}}}").await;
+    replicate(&f, "g", &format!("tenantSelector: {{matchLabels: {{team: solar}}}}\n{}", block("", MARKED_SECRET)))
+        .await;
+    let secret = f.until("Secret", "solar-b", "key", |it| it.is_some()).await;
+    assert_eq!(secret.at(&["metadata", "ownerReferences"]), None);
+    f.namespace("solar-b", "wind").await;
+    f.until("Secret", "solar-b", "key", |it| it.is_none()).await;
+    f.delete(GTR, "", "g").await;
+    f.until(GTR, "", "g", |it| it.is_none()).await;
+    assert!(is_intact(&f, "Secret", "solar-a", "key").await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_copies_of_a_marked_secret_are_withdrawn() {
+    let f = Fixture::new().await;
+    f.apply(&MARKED_SECRET.replace("name: key", "name: key, namespace: default")).await;
+    replicate(
+        &f,
+        "g",
+        "resources: [{namespacedItems: [{apiVersion: v1, kind: Secret, namespace: default, name: key}]}]",
+    )
+    .await;
+    f.until("Secret", "solar-b", "key", |it| it.is_some()).await;
+    f.delete(GTR, "", "g").await;
+    f.until("Secret", "solar-b", "key", |it| it.is_none()).await;
 }

@@ -1,5 +1,7 @@
 //! Well-known labels, annotations and finalizers.
 
+pub use keeper::internal::prune::ENDS_WITH_PERMIT;
+
 /// Names the tenant of an object in a tenant namespace, or of a TenantOwner.
 pub const TENANT: &str = "projectcapsule.dev/tenant";
 /// The labels that name the tenant on every object in its namespaces.
@@ -51,9 +53,6 @@ pub const HAS_TENANT: &str = "tenancy.stanchion.dev/has-tenant";
 pub const MOVED: &str = "tenancy.stanchion.dev/moved";
 /// The annotations of a namespace that only the manager and admission set.
 pub const BOOKKEEPING: [&str; 3] = [UNRECORDED, RELABEL, HAS_TENANT];
-/// The label of an object that a permit deletes when it ends, which the objects of such a parent inherit. A backup has no
-/// other record of that.
-pub const ENDS_WITH_PERMIT: &str = "permit.stanchion.dev/deleted-at-expiry";
 /// The annotation of a permit with the manager's signature of its snapshot.
 pub const SIGNATURE: &str = "permit.stanchion.dev/signature";
 

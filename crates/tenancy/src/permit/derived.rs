@@ -11,7 +11,7 @@ use crate::replication::recovery::{applier, parse_manager};
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
-use client::{Cache, DeleteParams, Patch, PatchParams, Queue, Resource};
+use client::{Cache, DeleteParams, PatchParams, Queue, Resource};
 use keeper::internal::prune::{Guard, is_parent};
 use keeper::internal::removal::{self, Cause, Content, Facts, Heir, Ownership, Verdict};
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
@@ -24,8 +24,6 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 const APPLICATIONS: Resource = Resource::known("core.oam.dev", "v1beta1", "applications", "Application", true);
-/// The field that a binding cannot lose. A forced apply may have made a replication its only owner.
-const ROLE_REF: &str = "roleRef";
 const ENDED: &str = "the access has ended, because the parent that a permit created is gone";
 
 /// The controller for one kind.
@@ -88,7 +86,9 @@ impl Controller for Derived {
                 let manager =
                     abandoned(shared, &id, &live).find(|it| is_listed || !managed::owns_provenance(&live, it));
                 if let Some(manager) = manager {
-                    withdraw(handle, &id, &live, manager).await?;
+                    let version = Some(live.meta_str("resourceVersion"));
+                    removal::withdraw(handle.api().client(), &id, &live, manager, version, &PatchParams::default())
+                        .await?;
                     shared.warn(&live, "PermitMissing", ENDED);
                     return Ok(Some(Duration::ZERO));
                 }
@@ -106,20 +106,6 @@ fn abandoned<'a>(shared: &'a Shared, id: &'a Identity, live: &'a Value) -> impl 
             && label_appliers(live, MANAGED_BY).any(|other| other == *manager)
             && applier(shared, id, manager).is_none()
     })
-}
-
-/// Removes the fields of a field manager, which include its labels.
-async fn withdraw(handle: &Handle, id: &Identity, live: &Value, manager: &str) -> Result<(), Error> {
-    let Metadata { uid, resource_version, .. } = Metadata::of(live);
-    let mut object = id.to_object();
-    object.set_at(&["metadata", "uid"], uid.into());
-    object.set_at(&["metadata", "resourceVersion"], resource_version.into());
-    if let Some(role) = live.get(ROLE_REF) {
-        object.set_at(&[ROLE_REF], role.clone());
-    }
-    let apply = Patch::Apply { object, manager: manager.to_owned(), force: false };
-    handle.api().patch(&id.namespace, &id.name, &apply, &PatchParams::default()).await?;
-    Ok(())
 }
 
 /// Returns the namespace and the name of the Application in this cluster that manages an object.

@@ -43,7 +43,7 @@ impl Surroundings for Neighbourhood<'_> {
             let is_data = matches!(facts.content, Content::Data | Content::Parent);
             let is_at_stake = facts.ownership == Ownership::Created && facts.heir != Heir::Ready;
             // No rule about the namespace spares any other object, and a permit's access must end whatever the caches show.
-            let needs_namespace = is_data || self.acts_for_tenant();
+            let needs_namespace = is_data || facts.is_marked || self.acts_for_tenant();
             let versions = self.versions(item);
             if needs_namespace && let Some(name) = self.find_outdated(item, is_data).await? {
                 return Ok(unknown(facts, &name));
@@ -145,10 +145,8 @@ impl<'a> Neighbourhood<'a> {
 
     async fn contents(&self, key: &ObjectKey, live: &Value) -> Result<Contents, Error> {
         let Shared { client, keeper, .. } = self.shared;
-        read_contents(client, key, live, &keeper.guard(self.object).rules, &|content| {
-            keeper.is_removed_by(content, &self.parent.key)
-        })
-        .await
+        let is_own = |content: &ObjectKey| keeper.is_removed_by(content, &self.parent.key);
+        read_contents(client, key, live, &keeper.guard(self.object).rules, &is_own, false).await
     }
 
     /// Returns whether the parent is a replication that has been edited since this run read it. The run would otherwise

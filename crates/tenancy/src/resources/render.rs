@@ -1,8 +1,9 @@
 //! Renders blocks to objects, as pure functions of the loaded data.
 
 use super::block::{Block, Generator, Reference};
+use keeper::Identity;
 use keeper::internal::is_pruning_key;
-use keeper::internal::prune::GENERATED;
+use keeper::internal::prune::{GENERATED, KEEP, holds_values};
 use object::{Map, Value};
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
@@ -108,6 +109,10 @@ pub fn copy(source: &Value, reference: &Reference) -> Value {
         object.remove_at(&["metadata", "labels", &key]);
     }
     object.remove_at(&["metadata", "annotations", LAST_APPLIED]);
+    // The wish to keep a credential must not prevent the withdrawal of its copies.
+    if Identity::of(source).is_some_and(|id| holds_values(&id.object())) {
+        object.remove_at(&["metadata", "annotations", KEEP]);
+    }
     object
 }
 

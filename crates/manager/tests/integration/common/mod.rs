@@ -72,9 +72,13 @@ impl Fixture {
     }
 
     pub async fn with_semantics(semantics: Semantics) -> Self {
+        Fixture::with(manager::Admission::default().with_semantics(semantics), |client| client).await
+    }
+
+    /// Like [`Fixture::new`]. `connect` can wrap the client of the manager.
+    pub async fn with(admission: manager::Admission, connect: impl FnOnce(Client) -> Client) -> Self {
         let store = test_kit::store();
         let authorizer = apiserver::rbac::Rbac::open(store.clone()).await.unwrap();
-        let admission = manager::Admission::default().with_semantics(semantics);
         let gate = Arc::new(Gate { is_open: watch::Sender::new(true), held: Mutex::default() });
         let managed: Arc<dyn apiserver::admission::Admission> = Arc::new(managed(&admission).with(Slow(gate.clone())));
         let options = apiserver::Options { authorizer, admission: managed, ..apiserver::Options::default() };
@@ -82,7 +86,7 @@ impl Fixture {
         let client = Client::new(Arc::new(InProcess::controller_manager(server.clone())));
         manager::kinds::install(&client).await.unwrap();
         let options = manager::Options { admission: admission.clone(), ..manager::Options::default() };
-        let own = test_kit::superuser(&server, &options.user);
+        let own = connect(test_kit::superuser(&server, &options.user));
         let manager = tokio::spawn(manager::Manager::open(own, options).await.unwrap().run());
         let fixture = Fixture { client, admission, manager, gate };
         for (tenant, namespaces) in [("solar", &["solar-a", "solar-b"][..]), ("wind", &["wind-a"])] {
