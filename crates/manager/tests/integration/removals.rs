@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use client::{Client, DeleteParams};
 use keeper::internal::prune::Rules;
+use keeper::internal::removal::{Contents, read_contents};
 use object::Value;
 use runtime::internal::Semantics;
 
@@ -610,6 +611,20 @@ async fn a_claim_stays_if_the_manager_is_forbidden_to_read_its_volume() {
         f.delete(kind, namespace, "app").await;
         f.until(kind, namespace, "app", |it| it.is_none()).await;
         assert!(is_intact(&f, "PersistentVolumeClaim", "default", "data").await, "{kind}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_missing_permissions_of_a_user_do_not_keep_an_object_in_a_preview() {
+    let f = Fixture::new().await;
+    let user = f.client.acting_as("nobody", &["system:authenticated"]);
+    let claim = object::yaml::parse(in_second_namespace(&bound_pair("Delete").1).as_bytes()).unwrap();
+    for object in [claim, f.find("Namespace", "", "solar-b").await.unwrap()] {
+        let key = keeper::Identity::of(&object).unwrap().object();
+        for (is_preview, expected) in [(false, Contents::Forbidden), (true, Contents::Nothing)] {
+            let contents = read_contents(&user, &key, &object, &Rules::default(), &|_| false, is_preview).await;
+            assert_eq!(contents.unwrap(), expected, "{key}");
+        }
     }
 }
 
