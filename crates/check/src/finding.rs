@@ -64,6 +64,8 @@ pub(crate) enum Cause {
     Update,
     /// The update is rejected, and the object is created again.
     Recreated,
+    /// The server rejects the update, but not for a fault that the object has by itself.
+    RejectedUpdate,
 }
 
 impl Cause {

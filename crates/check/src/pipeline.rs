@@ -217,8 +217,7 @@ impl<'a> Run<'a> {
 
     /// Creates an object, or updates it if it is built in or appears twice.
     fn store(&self, object: &Value, previous: Option<&Previous>, request: Request) -> Verdict {
-        let verdict =
-            unknown::validate(object, Mode::Store, |object, mode| self.validate(object, previous, request, mode));
+        let verdict = self.validate_unknown(object, previous, request, Mode::Store);
         let is_taken = verdict.already_exists && request.update != Update::Skip;
         let Some(resource) = self.sandbox.resource(object).filter(|_| is_taken) else { return verdict };
         let update = self.sandbox.patch(&resource, object, Mode::Store);
@@ -227,8 +226,13 @@ impl<'a> Run<'a> {
     }
 
     fn submit(&self, object: &'a Value, request: Request, mode: Mode) -> Verdict {
-        let previous = self.previous_of(object);
-        unknown::validate(object, mode, |object, mode| self.validate(object, previous, request, mode))
+        self.validate_unknown(object, self.previous_of(object), request, mode)
+    }
+
+    /// Like [`Run::validate`], for an object that may have unknown values.
+    fn validate_unknown(&self, object: &Value, previous: Option<&Previous>, request: Request, mode: Mode) -> Verdict {
+        let old = previous.and_then(|previous| previous.as_ref().ok().copied());
+        unknown::validate(object, old, mode, |object, mode| self.validate(object, previous, request, mode))
     }
 
     /// Validates an object on the server, or else against a JSON schema.
@@ -292,8 +296,16 @@ impl<'a> Run<'a> {
         let mut verdict = self.send(resource, object, Some(old), request.method, mode);
         verdict.diagnostics.iter_mut().for_each(|diagnostic| upgrade::name_changes(diagnostic, old, object));
         let recreates = request.update == Update::Accepted || request.update == Update::Force && verdict.is_invalid;
-        let Some(rejection) = verdict.error().filter(|_| recreates).cloned() else { return verdict };
+        let Some(rejection) = verdict.error().cloned() else { return verdict };
         let created = self.sandbox.create(resource, object, Mode::DryRun).diagnostics;
+        if !recreates {
+            let is_of_update = |it: &&mut Diagnostic| {
+                let is_own_fault = created.iter().any(|own| own.severity == Severity::Error && own.field == it.field);
+                verdict.is_invalid && it.severity == Severity::Error && it.cause == Cause::Other && !is_own_fault
+            };
+            verdict.diagnostics.iter_mut().filter(is_of_update).for_each(|it| it.cause = Cause::RejectedUpdate);
+            return verdict;
+        }
         verdict.diagnostics.retain(|it| it.severity != Severity::Error || it.message.starts_with(apply::TYPE_FAULT));
         verdict.diagnostics.extend(created.into_iter().filter(|it| it.severity == Severity::Error));
         if verdict.error().is_none() {

@@ -59,7 +59,7 @@ impl Secrets {
         keys.remove("");
         values.extend(keys.iter().cloned());
         values.retain(|value| value.len() >= MIN_VALUE_LENGTH && !crate::unknown::is_placeholder(value));
-        let encoded = Vec::from_iter(values.iter().map(|value| STANDARD.encode(value)));
+        let encoded = Vec::from_iter(values.iter().flat_map(|value| encodings(value)));
         let escaped = Vec::from_iter(values.iter().map(|value| escape(value)));
         values.extend(encoded.into_iter().chain(escaped));
         Secrets { values, keys, runs: OnceLock::new() }
@@ -121,6 +121,16 @@ impl Secrets {
         }
         masked
     }
+}
+
+/// Returns a value in base64, for each of the three offsets that it can have in a longer text.
+fn encodings(value: &str) -> [String; 3] {
+    [0, 1, 2].map(|offset| {
+        let mut encoded = STANDARD.encode([&[0; 2][..offset], value.as_bytes()].concat());
+        // These characters have bits of the preceding bytes.
+        encoded.drain(..(offset * 8).div_ceil(6));
+        encoded
+    })
 }
 
 /// Returns the runs of a text. Indentation is left out, because unrelated texts have it in common.
@@ -235,6 +245,9 @@ mod tests {
             (r#"env: "PW=p@s:w!\nX=1""#, "pg://a:p@s:w!@db", true),
             (r#"file: "a:\n        b: c""#, "d:\n        b: e", false),
             ("url: 'pg://a:hunter2xyz@db'", "a hunt", false),
+            ("pw: s3cr3t", &STANDARD.encode("a:s3cr3t@db"), true),
+            ("pw: s3cr3t", &STANDARD.encode("ab:s3cr3t@db"), true),
+            ("pw: s3cr3t", &STANDARD.encode("abc:s3cr3t@db"), true),
         ] {
             assert_eq!(secrets(data).are_revealed_by(text), expected, "{data} {text}");
         }

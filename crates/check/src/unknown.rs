@@ -4,11 +4,14 @@
 //! else, [`validate`] tries other values, so that the rest of the object is still validated.
 
 use crate::field;
-use crate::finding::{Diagnostic, Severity};
+use crate::finding::{Cause, Diagnostic, Severity};
+use crate::input::origin::follow;
 use crate::input::{is_crd, path};
 use crate::sandbox::{Mode, Verdict};
 use object::Value;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
 
 const OPENING: &str = "xq";
 const CLOSING: &str = "qx";
@@ -27,6 +30,8 @@ pub(crate) struct Unknowns {
     pub is_unexpected: bool,
     /// The variables that nothing sets, in the order of their use.
     pub unset: Vec<String>,
+    /// The variables whose values are unknown, each with its encrypted or unresolved definition.
+    pub definitions: Arc<BTreeMap<String, String>>,
 }
 
 impl Unknowns {
@@ -56,6 +61,23 @@ impl Unknowns {
     /// Replaces placeholders with the original text.
     pub fn restore(&self, text: &str) -> String {
         self.originals.iter().fold(text.to_owned(), |text, (placeholder, shown)| text.replace(placeholder, shown))
+    }
+
+    /// Returns a text with the definitions of its variables. Two texts have the same value if these are equal.
+    pub fn with_definitions(&self, text: &str) -> String {
+        let written = self.restore(text);
+        let words = written.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+        let definitions = words.filter_map(|word| self.definitions.get(word));
+        definitions.fold(text.to_owned(), |text, definition| text + " " + definition)
+    }
+
+    /// Returns the unknown fields of an object with their definitions. The paths have no indexes, because those shift.
+    pub fn fields_of(&self, object: &Value) -> BTreeSet<(String, String)> {
+        let describe = |field: Field| {
+            let keys = Vec::from_iter(field.path.into_iter().filter(|step| step.parse::<usize>().is_err()));
+            (keys.join("."), self.with_definitions(&field.text))
+        };
+        if self.originals.is_empty() { BTreeSet::new() } else { fields(object).into_iter().map(describe).collect() }
     }
 
     /// Turns the note about unknown values into a warning if a variable may never get one.
@@ -89,16 +111,21 @@ pub(crate) fn rewrite(value: &mut Value, replace: &mut dyn FnMut(&str) -> Option
     }
 }
 
-/// Validates an object with `submit`. Findings that depend on an unknown value are replaced by one note.
-pub(crate) fn validate(object: &Value, mode: Mode, submit: impl Fn(&Value, Mode) -> Verdict) -> Verdict {
-    if !contains_placeholder(object) {
+/// Validates an object with `submit`, as an update if it has an `old` version. Findings that depend on an unknown value are
+/// replaced by one note.
+pub(crate) fn validate(
+    object: &Value,
+    old: Option<&Value>,
+    mode: Mode,
+    submit: impl Fn(&Value, Mode) -> Verdict,
+) -> Verdict {
+    if !contains_placeholder(object) && !old.is_some_and(contains_placeholder) {
         return submit(object, mode);
     }
-    let mut fields = Vec::new();
-    collect(object, &mut Vec::new(), "", &mut fields);
+    let (mut changed, mut fields) = (old.map(|old| changed_fields(old, object)).unwrap_or_default(), fields(object));
     let (mut attempt, mut verdict) = (object.clone(), submit(object, mode));
     for _ in 0..MAX_ATTEMPTS {
-        let faults = faults(&verdict, object);
+        let faults = faults(&verdict, object, &fields);
         let rejected = fields.iter_mut().filter(|field| faults.iter().any(|path| path.starts_with(&field.path)));
         if rejected.map(Field::advance).filter(|has_advanced| *has_advanced).count() == 0 {
             break;
@@ -109,18 +136,28 @@ pub(crate) fn validate(object: &Value, mode: Mode, submit: impl Fn(&Value, Mode)
     }
     // Text that few formats allow reveals the other fields whose value matters.
     rewrite(&mut attempt, &mut |text| has_placeholder(text).then(|| format!("${{{text}}}").into()));
-    for path in faults(&submit(&attempt, Mode::DryRun), object) {
+    for path in faults(&submit(&attempt, Mode::DryRun), object, &fields) {
         fields.iter_mut().filter(|field| field.path == path).for_each(|field| field.matters = true);
     }
     verdict.diagnostics.retain(|diagnostic| {
-        let path = subject(diagnostic, object);
-        let causes = fields.iter_mut().filter(|field| field.may_cause(&path, diagnostic));
-        causes.map(|field| field.matters = true).count() == 0
+        let path = subject(diagnostic, object, &fields);
+        let causes: Vec<&mut Field> = match diagnostic.cause {
+            // A value that is the same in both versions cannot make the step between them invalid, but its stand-ins may differ.
+            Cause::RejectedUpdate => {
+                let below = changed.iter_mut().filter(|field| field.path.starts_with(&path));
+                below.chain(fields.iter_mut().filter(|field| path.starts_with(&field.path))).collect()
+            }
+            _ => fields.iter_mut().filter(|field| field.may_cause(&path, diagnostic)).collect(),
+        };
+        causes.into_iter().map(|field| field.matters = true).count() == 0
     });
     if verdict.diagnostics.iter().all(|diagnostic| diagnostic.severity != Severity::Error || is_follow_up(diagnostic)) {
         verdict.diagnostics.retain(|diagnostic| !is_follow_up(diagnostic));
     }
-    let names: Vec<_> = fields.iter().filter(|field| field.matters).map(|field| field.name.as_str()).collect();
+    let mut names: Vec<&str> = Vec::new();
+    for field in fields.iter().chain(&changed).filter(|field| field.matters) {
+        names.extend((!names.contains(&field.name.as_str())).then_some(field.name.as_str()));
+    }
     let note = |first: &&str| Diagnostic::new(Severity::Note, first, format!("{}: {NOTE}", names.join(", ")));
     verdict.diagnostics.extend(names.first().map(note));
     verdict
@@ -132,15 +169,34 @@ pub(crate) fn is_follow_up(error: &Diagnostic) -> bool {
 }
 
 /// Returns the paths of the rejected fields.
-fn faults(verdict: &Verdict, object: &Value) -> Vec<Vec<String>> {
+fn faults(verdict: &Verdict, object: &Value, fields: &[Field]) -> Vec<Vec<String>> {
     let errors = verdict.diagnostics.iter().filter(|diagnostic| diagnostic.severity == Severity::Error);
-    errors.map(|error| subject(error, object)).collect()
+    errors.map(|error| subject(error, object, fields)).collect()
 }
 
-/// Returns the path of a diagnostic's field. An error of `oneOf` or `anyOf` has it only in the message.
-fn subject(diagnostic: &Diagnostic, object: &Value) -> Vec<String> {
+/// Returns the path of a diagnostic's field. An error of `oneOf` or `anyOf` has it only in the message. If the server has copied
+/// an unknown value to a field that the object lacks, it is the path of the closest field with that value.
+fn subject(diagnostic: &Diagnostic, object: &Value, fields: &[Field]) -> Vec<String> {
     let quoted = diagnostic.message.split_once("\" must validate ").and_then(|(before, _)| before.rsplit('"').next());
-    path::parse(quoted.unwrap_or(&diagnostic.field), is_crd(object))
+    let path = path::parse(quoted.unwrap_or(&diagnostic.field), is_crd(object));
+    if follow(object, &path).is_some() {
+        return path;
+    }
+    let copied = fields.iter().filter(|field| diagnostic.message.contains(&format!("\"{}\"", field.text)));
+    let closeness = |field: &&Field| field.path.iter().zip(&path).take_while(|(a, b)| a == b).count();
+    copied.max_by_key(closeness).map_or_else(|| path.clone(), |field| field.path.clone())
+}
+
+/// Returns the fields that are unknown in one of two versions, and that the other does not have in the same form.
+fn changed_fields(old: &Value, new: &Value) -> Vec<Field> {
+    let all = fields(old).into_iter().chain(fields(new));
+    all.filter(|field| follow(old, &field.path) != follow(new, &field.path)).collect()
+}
+
+fn fields(object: &Value) -> Vec<Field> {
+    let mut found = Vec::new();
+    collect(object, &mut Vec::new(), "", &mut found);
+    found
 }
 
 /// The substitutes for an unknown value, in the order of the attempts.
@@ -156,6 +212,8 @@ enum StandIn {
 struct Field {
     path: Vec<String>,
     name: String,
+    /// The value with the placeholder, or else the key.
+    text: String,
     stand_in: StandIn,
     /// Whether validation depends on the value.
     matters: bool,
@@ -218,9 +276,10 @@ pub(crate) fn child<'v>(value: &'v mut Value, step: &str) -> Option<&'v mut Valu
 
 /// Collects the unknown fields below `value`, which messages call `name`.
 fn collect(value: &Value, path: &mut Vec<String>, name: &str, out: &mut Vec<Field>) {
-    let is_unknown = value.as_str().is_some_and(has_placeholder) || path.last().is_some_and(|key| has_placeholder(key));
-    if is_unknown {
+    let mut texts = value.as_str().into_iter().chain(path.last().map(String::as_str));
+    if let Some(text) = texts.find(|text| has_placeholder(text)) {
         return out.push(Field {
+            text: text.to_owned(),
             path: path.clone(),
             name: name.to_owned(),
             stand_in: StandIn::Placeholder,

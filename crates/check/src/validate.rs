@@ -1,7 +1,7 @@
 //! Validates the entries of an inventory, and locates the results in its files.
 
 use crate::finding::{Cause, Diagnostic, Finding, Outcome, Severity};
-use crate::input::{Input, is_crd, is_namespaced, type_of};
+use crate::input::{Input, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::servers::{Planner, Server, defined_type};
 use crate::inventory::{self, Deployer, Entry, Extent, Inventory, Request, Site, Tool, Update};
@@ -40,7 +40,7 @@ impl Default for Options {
 /// Validates each manifest as a create, or as an update if `previous` has the same object.
 pub fn validate(input: &Input, previous: Option<&Input>, options: &Options) -> Result<Outcome, StartError> {
     let settings = Settings { options: options.clone(), ..Settings::default() };
-    let subject = |input| Subject { input, deployers: &[] };
+    let subject = |input| Subject { input, deployers: &[], skipped: &[] };
     let check = Check {
         current: subject(input),
         previous: previous.map(subject),
@@ -66,6 +66,19 @@ pub(crate) type Judged = Vec<(Diagnostic, Judgement)>;
 struct Subject<'a> {
     input: &'a Input,
     deployers: &'a [Arc<Deployer>],
+    skipped: &'a [Manifest],
+}
+
+impl<'a> Subject<'a> {
+    /// Returns the entries of all objects. Those of skipped kinds come last.
+    fn entries(self, version: Version) -> Vec<Entry<'a>> {
+        inventory::entries(self.input.manifests.iter().chain(self.skipped), version)
+    }
+
+    /// Returns the part of [`Subject::entries`] that is validated.
+    fn validated<'e>(self, entries: &'e [Entry<'a>]) -> &'e [Entry<'a>] {
+        &entries[..entries.partition_point(|entry| entry.index < self.input.manifests.len())]
+    }
 }
 
 /// The files and the settings of a check.
@@ -87,7 +100,8 @@ struct Responses {
 impl<'a> Check<'a> {
     /// Reads the schema locations.
     pub fn new(current: &'a Inventory, previous: Option<&'a Inventory>, settings: &'a Settings) -> Self {
-        let subject = |inventory: &'a Inventory| Subject { input: &inventory.input, deployers: &inventory.deployers };
+        let subject =
+            |Inventory { input, deployers, skipped, .. }: &'a Inventory| Subject { input, deployers, skipped };
         Check {
             current: subject(current),
             previous: previous.map(subject),
@@ -98,25 +112,26 @@ impl<'a> Check<'a> {
 
     /// Validates the objects that exist on one Kubernetes version.
     pub fn run<E: Send>(&self, version: Version, runner: &Runner<E>) -> Result<Report, E> {
-        let Check { current: Subject { input, deployers }, settings, .. } = *self;
-        let mut entries = inventory::entries(input, version);
-        let mut old_entries =
-            self.previous.map(|previous| inventory::entries(previous.input, version)).unwrap_or_default();
+        let Check { current: current @ Subject { input, deployers, .. }, settings, .. } = *self;
+        let mut all = current.entries(version);
+        let mut old_all = self.previous.map(|previous| previous.entries(version)).unwrap_or_default();
         let old_deployers = self.previous.map_or(&[][..], |previous| previous.deployers);
-        inventory::phase::select(
-            [&mut old_entries, &mut entries],
-            [old_deployers, deployers],
-            &settings.options.namespace,
-        );
-        let new = Revision { entries: &entries, deployers };
-        let old = Revision { entries: &old_entries, deployers: old_deployers };
+        inventory::phase::select([&mut old_all, &mut all], [old_deployers, deployers], &settings.options.namespace);
+        let entries = current.validated(&all);
+        let old_entries = self.previous.map_or(&[][..], |previous| previous.validated(&old_all));
+        let new = Revision { entries, deployers };
+        let old = Revision { entries: old_entries, deployers: old_deployers };
         let pairing = Pairing::new(old, new, &settings.options.namespace);
-        let mut responses = self.send(&entries, &old_entries, &pairing.previous, runner)?;
+        let mut responses = self.send(entries, old_entries, &pairing.previous, runner)?;
 
         let is_recreated =
             |position: &usize| responses.entries[*position].0.iter().any(|it| it.cause == Cause::Recreated);
         let recreated = (0..entries.len()).filter(is_recreated).collect();
-        let review = Review { old, new, pairing: &pairing, recreated, settings };
+        let (whole_old, whole_new) = (Revision { entries: &old_all, ..old }, Revision { entries: &all, ..new });
+        let has_skipped = entries.len() < all.len() || old_entries.len() < old_all.len();
+        let whole_pairing = has_skipped.then(|| Pairing::new(whole_old, whole_new, &settings.options.namespace));
+        let reviewed = whole_pairing.as_ref().unwrap_or(&pairing);
+        let review = Review { old: whole_old, new: whole_new, pairing: reviewed, recreated, settings };
         let effects = if self.previous.is_some() { review.effects() } else { Effects::default() };
         let mut findings =
             [&input.findings[..], &self.sources.findings, &std::mem::take(&mut responses.sources)].concat();
@@ -131,7 +146,7 @@ impl<'a> Check<'a> {
             if settings.reviews && judged.iter().any(|diagnostics| !diagnostics.is_empty()) {
                 // The deployers keep applying the previous revision to itself.
                 let unchanged: Vec<_> = (0..old_entries.len()).map(Some).collect();
-                let responses = self.send(&old_entries, &old_entries, &unchanged, runner)?;
+                let responses = self.send(old_entries, old_entries, &unchanged, runner)?;
                 old_unchecked = baseline::excuse_objects(
                     &mut judged,
                     &self.judge(old, responses, &[], |_| true),
@@ -150,15 +165,15 @@ impl<'a> Check<'a> {
             unused.map(|it| Finding::in_file(Severity::Warning, "--accept", 0, format!("no change is named {it}"))),
         );
 
-        let failing = self.failing(&entries, &judged, &old_unchecked);
+        let failing = self.failing(entries, &judged, &old_unchecked);
         let old_keys = pairing.previous.iter().map(|position| {
             position.is_some_and(|it| settings.reviews && old_entries[it].manifest.has_duplicate_keys())
         });
         let old_keys: HashSet<usize> =
             entries.iter().zip(old_keys).filter(|(_, is_old)| *is_old).map(|(entry, _)| entry.index).collect();
-        findings.extend(locate(&entries, judged, &old_keys));
+        findings.extend(locate(entries, judged, &old_keys));
         if !findings.is_empty() {
-            Secrets::of(entries.iter().chain(&old_entries).map(|entry| entry.manifest)).redact(&mut findings);
+            Secrets::of(all.iter().chain(&old_all).map(|entry| entry.manifest)).redact(&mut findings);
         }
         let definitions = input.manifests.iter().filter(|manifest| is_crd(&manifest.value)).count();
         let outcome = Outcome {

@@ -16,7 +16,7 @@ use std::process::{Command, ExitStatus, Stdio};
 
 const SEVERITIES: [Severity; 5] =
     [Severity::Unreadable, Severity::Error, Severity::Warning, Severity::Unchecked, Severity::Note];
-const CAUSES: [Cause; 11] = [
+const CAUSES: [Cause; 12] = [
     Cause::Other,
     Cause::UnknownField,
     Cause::UndeclaredField,
@@ -28,6 +28,7 @@ const CAUSES: [Cause; 11] = [
     Cause::Reference,
     Cause::Update,
     Cause::Recreated,
+    Cause::RejectedUpdate,
 ];
 const METHODS: [Method; 3] = [Method::Create, Method::ClientSide, Method::ServerSide];
 const UPDATES: [Update; 4] = [Update::Patch, Update::Force, Update::Accepted, Update::Skip];

@@ -288,7 +288,8 @@ impl Deployer {
     /// Returns whether it deletes one of its objects for a reason.
     pub fn deletes(&self, object: &Value, removal: Removal) -> bool {
         let is_kept_by_helm = object.annotation("helm.sh/resource-policy") == Some("keep");
-        let is_prevented = |option| self.has_sync_option(option) || has_argo_option(object, option);
+        // Only recent versions of Argo CD also read these options from the Application.
+        let is_prevented = |option| has_argo_option(object, option);
         match (self.tool, removal) {
             (Tool::User, _) | (Tool::ArgoSet, Removal::Cascade) => true,
             (Tool::Flux, _) if self.ignores(object) || has_flux_option(object, "prune", "disabled") => false,

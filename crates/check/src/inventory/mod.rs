@@ -27,6 +27,8 @@ pub struct Inventory {
     pub coverage: Coverage,
     /// The deployers that were followed, including those without objects. Directories of plain files are not listed.
     pub(crate) deployers: Vec<Arc<Deployer>>,
+    /// The objects that are not validated because of their kind. They are still deployed, so they are reviewed and masked.
+    pub(crate) skipped: Vec<Manifest>,
 }
 
 /// The objects of one deployer, for display.
@@ -56,7 +58,7 @@ impl Inventory {
     /// Returns the findings of reading and building the objects, without the values of Secrets.
     pub fn findings(&self) -> Vec<Finding> {
         let mut findings = self.input.findings.clone();
-        Secrets::of(self.input.manifests.iter()).redact(&mut findings);
+        Secrets::of(self.input.manifests.iter().chain(&self.skipped)).redact(&mut findings);
         findings
     }
 
@@ -79,16 +81,16 @@ impl Inventory {
 /// One object as one deployer applies it. An object that several clusters share has an entry for each.
 #[derive(Clone, Copy)]
 pub(crate) struct Entry<'a> {
-    /// The position in [`Input::manifests`].
+    /// The position in [`Input::manifests`], or a later one if its kind is skipped.
     pub index: usize,
     pub manifest: &'a Manifest,
     pub deployer: &'a Deployer,
 }
 
 /// Returns the entries of the objects that exist on a Kubernetes version, in input order.
-pub(crate) fn entries(input: &Input, version: Version) -> Vec<Entry<'_>> {
-    let mut entries = Vec::with_capacity(input.manifests.len());
-    for (index, manifest) in input.manifests.iter().enumerate().filter(|(_, manifest)| manifest.exists_in(version)) {
+pub(crate) fn entries<'a>(manifests: impl Iterator<Item = &'a Manifest>, version: Version) -> Vec<Entry<'a>> {
+    let mut entries = Vec::with_capacity(manifests.size_hint().0);
+    for (index, manifest) in manifests.enumerate().filter(|(_, manifest)| manifest.exists_in(version)) {
         entries.extend(manifest.deployers.iter().map(|deployer| Entry { index, manifest, deployer }));
     }
     entries

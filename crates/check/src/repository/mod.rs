@@ -188,7 +188,7 @@ pub fn read(sources: &Sources) -> Inventory {
         let gaps = input.findings.iter_mut().filter(|finding| build.gaps.contains_key(&build::key(finding)));
         gaps.for_each(|finding| finding.severity = Severity::Error);
     }
-    skip_kinds(&mut input, &sources.skip_kinds);
+    let skipped = skip_kinds(&mut input, &sources.skip_kinds);
     let mut gaps = BTreeMap::new();
     build.gaps.into_values().for_each(|gap| *gaps.entry(gap).or_default() += 1);
     let clusters =
@@ -208,7 +208,7 @@ pub fn read(sources: &Sources) -> Inventory {
         let name = unevaluated.files.first().map(|file| file.display().to_string()).unwrap_or_default();
         deployers.push(Arc::new(Deployer { opaque: [unevaluated.digest()].into(), ..Deployer::root(&name) }));
     }
-    Inventory { input, coverage, deployers }
+    Inventory { input, coverage, deployers, skipped }
 }
 
 /// Like [`read`], for another copy of the repository at `paths`.
@@ -309,8 +309,9 @@ fn prepare_file(context: &Context<'_>, manifests: &mut [Manifest]) {
     }
 }
 
-/// Removes the objects of the given kinds, and adds a note for each kind that had any.
-fn skip_kinds(input: &mut Input, kinds: &[String]) {
+/// Removes and returns the objects of the given kinds, and adds a note for each kind that had any.
+fn skip_kinds(input: &mut Input, kinds: &[String]) -> Vec<Manifest> {
+    let mut all = Vec::new();
     for kind in kinds {
         let is_skipped = |manifest: &mut Manifest| match kind.rsplit_once('/') {
             Some((version, kind)) => manifest.kind() == kind && manifest.value.str_at(&["apiVersion"]) == Some(version),
@@ -322,5 +323,7 @@ fn skip_kinds(input: &mut Input, kinds: &[String]) {
             let message = format!("skipped: all objects of kind {kind} ({})", skipped.len());
             input.findings.push(Finding::in_file(Severity::Note, first.file(), first.line(""), message));
         }
+        all.extend(skipped);
     }
+    all
 }

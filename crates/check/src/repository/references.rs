@@ -69,12 +69,18 @@ impl References {
         ranked.into_iter().filter(|(_, rank)| Some(*rank) == best).map(|(copy, _)| copy).collect()
     }
 
-    /// Returns the content of the closest copies of an object. That of a Secret includes its SealedSecret.
-    pub fn content(&self, wanted @ [kind, namespace, name]: Reference<'_>, user: &Manifest) -> Vec<Value> {
+    /// Like [`References::closest`], and for a Secret also returns its SealedSecret.
+    pub fn copies(&self, wanted @ [kind, namespace, name]: Reference<'_>, user: &Manifest) -> Vec<&Manifest> {
         let mut copies = self.closest(wanted, user);
         if kind == "Secret" {
             copies.extend(self.closest(["SealedSecret", namespace, name], user));
         }
+        copies
+    }
+
+    /// Returns the content of the [`References::copies`] of an object.
+    pub fn content(&self, wanted: Reference<'_>, user: &Manifest) -> Vec<Value> {
+        let copies = self.copies(wanted, user);
         let fields = copies.iter().flat_map(|copy| ["spec", "data", "stringData"].map(|key| copy.value.get(key)));
         let mut content: Vec<Value> = fields.flatten().cloned().collect();
         content.dedup();
@@ -133,6 +139,9 @@ impl References {
         match copies.first().zip(texts.first()).filter(|_| texts.windows(2).all(|pair| pair[0] == pair[1])) {
             Some((copy, Some((_, Some(text))))) => {
                 release.unknowns.inherit(&copy.unknowns);
+                for line in text.lines().filter(|line| unknown::has_placeholder(line)) {
+                    build.opaque(Opaque::Values, vec![copy.unknowns.with_definitions(line.trim()).into()], Vec::new());
+                }
                 // A finding quotes its line, so it must not point into a Secret.
                 let place =
                     if kind == "Secret" { owner.place(&source.field) } else { copy.place.child("data").child(key) };

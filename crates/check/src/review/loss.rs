@@ -4,6 +4,7 @@ use crate::input::{qualified_name, type_of};
 use crate::inventory::pairing::Revision;
 use crate::repository::fields::{list, text};
 use crate::repository::is_generator;
+use crate::unknown::has_placeholder;
 use crate::{parallel, platform};
 use keeper::ObjectKey;
 use keeper::prune::{Rules, has_claims};
@@ -83,6 +84,20 @@ impl<'a> Losses<'a> {
     }
 }
 
+/// Returns whether another value of a field can destroy data. `deploys` is whether the object deploys and deletes others, and
+/// `is_forced` whether it is recreated if its update is rejected.
+pub(super) fn may_depend_on(object: &Value, field: &str, deploys: bool, is_forced: bool) -> bool {
+    let is_parent = deploys || may_create_data(object) || platform::is_application(object);
+    let is_data = data_in(object).is_some();
+    match field {
+        "metadata.name" | "metadata.namespace" => is_parent || is_data,
+        _ if !field.starts_with("spec.") => false,
+        _ if is_parent || is_data && is_forced => true,
+        "spec.replicas" | "spec.ordinals.start" => has_claims(&key(object), object) && may_delete_when_scaled(object),
+        _ => false,
+    }
+}
+
 /// Returns whether a controller creates objects from an object, which are unknown and may be data.
 fn may_create_data(object: &Value) -> bool {
     let replicates_data = |resource: &Value| {
@@ -141,8 +156,13 @@ fn scales_claims_away(old: &Value, new: &Value) -> bool {
         let start = object.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
         start..start.saturating_add(object.at(&["spec", "replicas"]).and_then(Value::as_int).unwrap_or(1))
     });
-    text(new, &["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"]) == "Delete"
+    may_delete_when_scaled(new)
         && has_claims(&key(old), old)
         && !before.is_empty()
         && (after.start > before.start || after.end < before.end)
+}
+
+fn may_delete_when_scaled(object: &Value) -> bool {
+    let policy = text(object, &["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"]);
+    policy == "Delete" || has_placeholder(policy)
 }

@@ -10,7 +10,7 @@ pub use diff::FieldChange;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::{Manifest, is_crd};
 use crate::inventory::pairing::{Pairing, Revision};
-use crate::inventory::{Deployer, Entry, Extent, Identity, Site, Tool, Update, identity};
+use crate::inventory::{Deployer, Entry, Extent, Identity, Opaque, Site, Tool, Update, identity};
 use crate::secrets::Secrets;
 use crate::settings::Settings;
 use fate::{Fate, Successors, Trigger};
@@ -109,7 +109,7 @@ pub(crate) struct Effects<'a> {
     pub changes: Vec<Change>,
     /// The warnings about data, and about what was not compared.
     pub findings: Vec<Finding>,
-    /// The previous entries that are deleted for good, with their current sites.
+    /// The previous entries that are deleted for good, with their current sites. Accepted deletions are left out.
     pub deleted: Vec<(&'a Site, Entry<'a>)>,
 }
 
@@ -128,6 +128,7 @@ impl<'a> Review<'a> {
         };
         comparison.compare_deployers();
         comparison.compare_current_objects();
+        comparison.compare_unknown_values();
         comparison.compare_removed_objects();
         let mut effects = comparison.effects;
         effects.changes.sort_by(|a, b| (&a.cluster, a.action, &a.object).cmp(&(&b.cluster, b.action, &b.object)));
@@ -242,6 +243,27 @@ impl<'a> Comparison<'a, '_> {
         }
     }
 
+    /// Reports the objects in which an unknown value changes, if data depends on that value.
+    fn compare_unknown_values(&mut self) {
+        let review = self.review;
+        let deleting = review.new.deployers.iter().filter(|deployer| deployer.may_delete());
+        let deleting: HashSet<&str> = deleting.map(|deployer| deployer.name.as_str()).collect();
+        for (position, Entry { manifest, deployer, .. }) in review.new.entries.iter().enumerate() {
+            let Some(before) = review.previous(position).filter(|_| !is_unused(deployer)) else { continue };
+            let [old, new] = [before.manifest, manifest].map(|it| it.unknowns.fields_of(&it.value));
+            if old == new {
+                continue;
+            }
+            let name = manifest.qualified_name();
+            let (deploys, is_forced) = (deleting.contains(&*name), deployer.request(manifest).update == Update::Force);
+            let mut fields = old.symmetric_difference(&new).map(|(field, _)| field);
+            if fields.any(|field| loss::may_depend_on(&manifest.value, field, deploys, is_forced)) {
+                let Uncompared { severity, reason } = Uncompared::input(Opaque::Values.description(), true);
+                self.report_uncompared(name, &deployer.site, manifest.place.finding(severity, reason));
+            }
+        }
+    }
+
     /// Returns the deployers that have something to do, because they gain, change or lose an object.
     fn synced_deployers(&self) -> HashSet<DeployerKey<'a>> {
         let review = self.review;
@@ -311,7 +333,8 @@ impl<'a> Comparison<'a, '_> {
                 Fate::Unknown | Fate::Kept => continue,
             };
             self.record(entry, site, action, Vec::new(), self.losses.of_deletion(&manifest.value, &cause));
-            self.effects.deleted.extend((action == Action::Delete).then_some((site, *entry)));
+            let is_reported = action == Action::Delete && !is_accepted(review.settings, manifest, site);
+            self.effects.deleted.extend(is_reported.then_some((site, *entry)));
         }
     }
 

@@ -41,12 +41,16 @@ fn repository(files: &Files) -> TempDir {
 
 /// Returns the JSON report of a review.
 fn compare(old: &Path, new: &Path) -> String {
+    compare_without(&[], old, new)
+}
+
+fn compare_without(kinds: &[&str], old: &Path, new: &Path) -> String {
     let [old, new] = [old, new].map(|root| {
         read_repository(&Sources {
             paths: vec![root.to_owned()],
             exclude: Vec::new(),
             reserved: Vec::new(),
-            skip_kinds: Vec::new(),
+            skip_kinds: kinds.iter().map(|kind| (*kind).to_owned()).collect(),
             variables: Default::default(),
             charts: Vec::new(),
             values: Vec::new(),
@@ -203,5 +207,112 @@ fn values_are_masked_if_they_may_end_in_a_secret() {
         let template = object.replace('@', &pipeline.replace("fail", "len | toString | fail"));
         let report = review(&[CHART, (TEMPLATE, &template), ("release.yaml", &old)], &[("release.yaml", &new)]);
         expect(&report, "barracuda", is_shown);
+    }
+}
+
+const FLUX: &str = "apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata: {name: apps, namespace: shop}
+spec:
+  path: ./apps
+  prune: true
+  targetNamespace: shop
+  decryption: {provider: sops}
+  sourceRef: {kind: GitRepository, name: flux-system}
+  postBuild: {substituteFrom: [{kind: Secret, name: vars}]}
+";
+const VARIABLES: &str = "apiVersion: v1
+kind: Secret
+metadata: {name: vars, namespace: shop}
+stringData: {V: 'ENC[AES256_GCM,data:used]', W: 'ENC[AES256_GCM,data:other]'}
+sops: {mac: x}
+";
+const STATEFUL_SET: &str = "apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db}
+spec:
+  replicas: ${V}
+  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}
+  selector: {matchLabels: {a: b}}
+  template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: db}]}}
+  volumeClaimTemplates: [{metadata: {name: d}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]
+";
+
+/// Returns the files of a Kustomization that substitutes encrypted variables in some objects.
+fn with_variables(objects: &str) -> [(&str, &str); 3] {
+    [("flux.yaml", FLUX), ("apps/vars.yaml", VARIABLES), ("apps/a.yaml", objects)]
+}
+
+fn claim_of_class(class: &str) -> String {
+    CLAIM.replace("spec: {", &format!("spec: {{storageClassName: '{class}', "))
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_encrypted_variable_is_not_compared_where_data_depends_on_it() {
+    let forced = "name: data, annotations: {kustomize.toolkit.fluxcd.io/force: enabled}";
+    let values = format!("{CONFIG_MAP}data: {{values.yaml: 'keep: ${{V}}'}}\n");
+    for (objects, is_reported) in [
+        (format!("{RELEASE}  values: {{keep: '${{V}}'}}"), true),
+        (format!("{RELEASE}  targetNamespace: ${{V}}"), true),
+        (format!("{values}---\n{RELEASE}  valuesFrom: [{{kind: ConfigMap, name: settings}}]"), true),
+        (claim_of_class("${V}").replace("name: data", forced), true),
+        (CLAIM.replace("name: data", "name: '${V}'"), true),
+        (STATEFUL_SET.to_owned(), true),
+        (STATEFUL_SET.replace("Delete", "Retain"), false),
+        (claim_of_class("${V}"), false),
+        (values.clone(), false),
+    ] {
+        let files = [&with_variables(&objects)[..], &[CHART, (TEMPLATE, CONFIG_MAP)]].concat();
+        for (changed, is_used) in [("used", true), ("other", false)] {
+            let report = review(&files, &[("apps/vars.yaml", &VARIABLES.replace(changed, "new"))]);
+            assert_eq!(report.contains("not compared"), is_reported && is_used, "{changed} {objects}: {report}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_unknown_value_excuses_a_rejected_update_only_if_it_changes() {
+    let sized = |class| claim_of_class(class).replace("1Gi", "'${V}'");
+    for (old, new, is_rejected) in [
+        (STATEFUL_SET.to_owned(), STATEFUL_SET.replace("1Gi", "2Gi"), true),
+        (STATEFUL_SET.to_owned(), STATEFUL_SET.replace("image: db", "image: db2"), false),
+        (sized("fast"), sized("slow"), true),
+        (claim_of_class("${V}"), claim_of_class("${W}"), false),
+        (claim_of_class("${V}"), claim_of_class("fast"), false),
+    ] {
+        expect(&review(&with_variables(&old), &[("apps/a.yaml", &new)]), r#""severity":"error""#, is_rejected);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_unknown_value_is_no_error_in_a_field_that_the_server_copies_it_to() {
+    let service =
+        "{apiVersion: v1, kind: Service, metadata: {name: s}, spec: {clusterIP: '${V}', ports: [{port: 53}]}}";
+    for (service, is_rejected) in [(service, false), (&service.replace("53", "70000"), true)] {
+        expect(&review(&with_variables(CONFIG_MAP), &[("apps/s.yaml", service)]), r#""severity":"error""#, is_rejected);
+    }
+}
+
+#[test]
+fn the_objects_of_a_skipped_kind_are_masked_and_reviewed() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {password: swordfish}}";
+    let copy = format!("{CONFIG_MAP}data: {{url: 'pg://a:swordfish@db'}}");
+    let old = repository(&[("shop.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP), ("apps/b.yaml", CLAIM)]);
+    let new = repository(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &copy), ("apps/b.yaml", secret)]);
+    let report = compare_without(&["Secret", "PersistentVolumeClaim"], old.path(), new.path());
+    expect(&report, "swordfish", false);
+    expect(&report, "data loss in the cluster prod", true);
+}
+
+#[test]
+fn only_the_annotation_of_an_object_is_known_to_prevent_pruning() {
+    let application = APPLICATION.replace("syncPolicy: {", "syncPolicy: {syncOptions: [Prune=false], ");
+    let marked = CLAIM.replace("name: data", "name: data, annotations: {argocd.argoproj.io/sync-options: Prune=false}");
+    for (claim, is_lost) in [(CLAIM, true), (&marked, false)] {
+        let files = [("shop.yaml", application.as_str()), ("apps/a.yaml", claim)];
+        expect(&review(&files, &[("apps/a.yaml", CONFIG_MAP)]), "data loss", is_lost);
     }
 }

@@ -12,10 +12,8 @@ use crate::repository::fields::{is_true, list};
 use crate::repository::helm::Owner;
 use crate::repository::references::{References, reference};
 use crate::repository::variables::{self, PostBuild, is_variable_name};
-use crate::review::loss::is_data;
-use crate::unknown::has_placeholder;
-use object::Value;
 use std::collections::HashSet;
+use std::sync::Arc;
 
 /// A variable that no source had set when an object was built.
 pub(in crate::repository) struct Unset {
@@ -45,7 +43,7 @@ pub(in crate::repository) fn finish(
             *known = known.take().or(value.clone());
         }
     }
-    let mut failed = Vec::new();
+    let (mut failed, definitions) = (Vec::new(), Arc::new(flux.definitions(references)));
     build.manifests.retain_mut(|manifest| {
         if is_encrypted_secret(manifest) && flux.manifest.value.at(&["spec", "decryption"]).is_none() {
             let message = "the Secret is SOPS encrypted, but the Kustomization has no spec.decryption";
@@ -54,6 +52,7 @@ pub(in crate::repository) fn finish(
         manifest.unknowns.hide_encrypted(&mut manifest.value);
         flux.add_metadata(&mut manifest.value);
         manifest.unknowns.inherit(&flux.manifest.unknowns);
+        manifest.unknowns.definitions = definitions.clone();
         let Some(post_build) = &post_build else {
             variables::substitute_cautiously(manifest, own);
             return true;
@@ -79,11 +78,6 @@ pub(in crate::repository) fn finish(
         }
     });
     failed.into_iter().for_each(|object| build.opaque(Opaque::Build, vec![object], Vec::new()));
-    // A new value of an encrypted variable would replace such an object.
-    let has_unknown_name = |object: &Value| has_placeholder(object.name()) || has_placeholder(object.namespace());
-    if build.manifests.iter().any(|manifest| has_unknown_name(&manifest.value) && is_data(&manifest.value)) {
-        build.opaque(Opaque::Values, references.content_used_by(&flux.manifest), Vec::new());
-    }
     unset
 }
 
