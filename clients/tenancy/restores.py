@@ -68,10 +68,8 @@ def back_up(c: Cluster, kind: str) -> list[Json]:
 
 
 def restore(c: Cluster, obj: Json) -> None:
-    """Creates an object, and overwrites the values of one that a controller has generated in the meantime."""
+    """Creates an object, unless a controller has created it in the meantime."""
     response = c.create(obj)
-    if response.code == 409 and obj["kind"] == "Secret":
-        response = c.patch("Secret", f"{obj['metadata']['namespace']}/{obj['metadata']['name']}", {"data": obj["data"]})
     # A permit whose template is still missing is rejected, which ends its access as well.
     assert response.ok or response.code == 409 or obj["kind"] == "ResourcePermit", response
 
@@ -92,13 +90,9 @@ def check_restores(semantics: str) -> None:
         populate(c)
         expected = state(c)
         expected["allowed"] = [request for request in expected["allowed"] if request[0] != "guest"]
-        first, others, applications = ([obj for kind in kinds for obj in back_up(c, kind)] for kinds in (FIRST, OTHERS, ["Application"]))
+        first, others = ([obj for kind in kinds for obj in back_up(c, kind)] for kinds in (FIRST, [*OTHERS, "Application"]))
     for seed in range(base := int(os.environ.get("STANCHION_SEED", "0")), base + ORDERS):
         order = random.Random(seed).sample(others, len(others))
-        # An Application needs its revisions, but not its trackers, which Velero restores after it.
-        position = 1 + max(i for i, obj in enumerate(order) if obj["kind"] == "ApplicationRevision")
-        trackers = [obj for obj in order if obj["kind"] == "ResourceTracker" and seed % 2]
-        order = [obj for obj in order[:position] + applications + order[position:] if obj not in trackers] + trackers
         with Cluster() as c:
             start(c, semantics)
             for obj in first + order:

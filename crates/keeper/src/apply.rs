@@ -299,6 +299,13 @@ impl Work<'_> {
                 self.failed(item.clone(), "the adopted object was deleted; waiting for its owner to create it again"),
             );
         }
+        if let Some(end) = self.restored_by
+            && live.is_none()
+            && is_generated(&item.identity.object(), &desired.object)
+        {
+            let message = format!("waiting until {end} for the generated values to be restored");
+            return Some(Done { retry_after: Some(SOON), ..self.failed(item.clone(), &message) });
+        }
         live?.at(&["metadata", "deletionTimestamp"])?;
         if (item.identity.kind.group.as_str(), item.identity.kind.kind.as_str()) == ("", "Namespace") {
             return Some(Done::dropped(0));

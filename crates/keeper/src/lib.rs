@@ -56,6 +56,8 @@ pub mod prune;
 mod release;
 #[doc(hidden)]
 pub mod removal;
+#[doc(hidden)]
+pub mod restore;
 mod resync;
 mod run;
 mod secrets;
@@ -85,5 +87,5 @@ pub mod internal {
     pub use crate::promise::Declarer;
     pub use crate::slice::{Remainder, Slice};
     pub use crate::surroundings::{Location, Surroundings, Survey, Territory, namespace_of};
-    pub use crate::{prune, removal};
+    pub use crate::{prune, removal, restore};
 }

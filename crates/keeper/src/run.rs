@@ -72,7 +72,8 @@ impl Keeper {
 
         let mut outcome = Outcome::default();
         let (parent, verify, privileged) = (run.parent, run.verify, slice.map(|slice| slice.manager));
-        let work = Work { keeper: self, cluster, parent, dry_run, verify, needs_proof: false, privileged };
+        let restored_by = slice.and_then(|slice| slice.restored_by);
+        let work = Work { keeper: self, cluster, parent, dry_run, verify, needs_proof: false, privileged, restored_by };
         let (width, work, mut inherited) = (self.shared.options.width.max(1), &work, false);
         let apply = |group: Vec<(Item, Desired)>| async move {
             let mut done = Vec::with_capacity(group.len());
@@ -248,6 +249,8 @@ pub(crate) struct Work<'a> {
     pub needs_proof: bool,
     /// The client that passes the protection of other parents.
     pub privileged: Option<&'a Client>,
+    /// See [`Slice::restored_by`].
+    pub restored_by: Option<jiff::Timestamp>,
 }
 
 /// The result for one target.

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::sync::LazyLock;
 
 use client::{Client, Error};
+use jiff::Timestamp;
 
 use crate::cluster::Cluster;
 use crate::hold::Holds;
@@ -40,6 +41,8 @@ pub struct Slice<'a> {
     /// The client with the manager's identity. It removes the parent's fields from an object that an heir protects, links
     /// generated values to volumes, and reads the objects that the parent could neither read nor write.
     pub manager: &'a Client,
+    /// The time until which a missing object with generated values is expected from a backup, and is not created.
+    pub restored_by: Option<Timestamp>,
 }
 
 impl<'a> Slice<'a> {
@@ -47,7 +50,18 @@ impl<'a> Slice<'a> {
     pub fn releasing(guard: &'a Guard, surroundings: &'a dyn Surroundings, manager: &'a Client) -> Self {
         static NO_HOLDS: LazyLock<Holds> = LazyLock::new(Holds::new);
         let (cause, holds) = (Cause::Requested, &*NO_HOLDS);
-        Slice { is_retained: &|_| false, guard, cause, holds, surroundings, total: 0, room: 0, releaser: None, manager }
+        Slice {
+            is_retained: &|_| false,
+            guard,
+            cause,
+            holds,
+            surroundings,
+            total: 0,
+            room: 0,
+            releaser: None,
+            manager,
+            restored_by: None,
+        }
     }
 }
 

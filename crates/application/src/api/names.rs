@@ -89,6 +89,10 @@ pub(crate) const VALUES_APPLIED: &str = "app.stanchion.dev/values-applied";
 pub(crate) const VALUES_REVISION: &str = "app.stanchion.dev/values-revision";
 /// Annotation of an Application: the highest number of its revisions, if that is above 1.
 pub(crate) const LAST_REVISION: &str = "app.stanchion.dev/last-revision";
+/// Annotation of an Application: its name and UID, and the revision and the trackers that it waits for after a restore.
+pub(crate) const RECORDS: &str = "app.stanchion.dev/records";
+/// The annotations that only the manager writes to an Application. They are no edit, and no part of a version.
+pub(crate) const BOOKKEEPING: [&str; 2] = [LAST_REVISION, RECORDS];
 /// Annotation of an Application: when its pause ends.
 pub(crate) const PAUSED_UNTIL: &str = "app.stanchion.dev/paused-until";
 /// Annotation of a revision: its latest rollouts as a JSON list, oldest first.

@@ -5,7 +5,7 @@ use runtime::internal::controller::{Error, Handle};
 
 use crate::api::names;
 
-/// Returns whether an Application has changed in more than its status, its finalizers and the number of its last revision.
+/// Returns whether an Application has changed in more than its status, its finalizers and the manager's bookkeeping.
 pub(super) fn is_edited(before: &Value, after: &Value) -> bool {
     let differs = |key: &&str| before.at(&["metadata", key]) != after.at(&["metadata", key]);
     ["generation", "deletionTimestamp", "labels"].iter().any(differs)
@@ -14,7 +14,7 @@ pub(super) fn is_edited(before: &Value, after: &Value) -> bool {
 
 fn declared_annotations(application: &Value) -> impl Iterator<Item = (&str, &Value)> {
     let annotations = application.at(&["metadata", "annotations"]).and_then(Value::as_object);
-    annotations.into_iter().flat_map(Map::iter).filter(|(key, _)| *key != names::LAST_REVISION)
+    annotations.into_iter().flat_map(Map::iter).filter(|(key, _)| !names::BOOKKEEPING.contains(key))
 }
 
 /// Sends a merge patch unless the Application was edited after `seen`. The edit causes another reconciliation, which decides again.

@@ -23,6 +23,7 @@ mod releases;
 mod repair;
 mod resolve;
 mod restart;
+mod restored;
 mod rollouts;
 mod schedule;
 mod sealing;

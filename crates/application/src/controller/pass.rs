@@ -18,7 +18,7 @@ use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::view::StatusView;
 
-use crate::api::status::{Status, run_id};
+use crate::api::status::{AppPhase, Status, run_id};
 use crate::workflow::{Run, backoff, control};
 
 /// The state of an Application that the controller retains between reconciliations.
@@ -68,6 +68,8 @@ pub(super) struct Reported {
     pub run_id: Option<String>,
     /// The name, number and hash of the latest revision.
     pub revision: Option<Revision>,
+    /// Whether the phase is the result of a run, and claims to describe the current generation.
+    pub has_result: bool,
     /// Whether objects have been applied.
     pub has_applied: bool,
     /// The clusters that label selectors matched when the workflow last started.
@@ -81,7 +83,10 @@ impl Reported {
             map! { "name" => latest("name"), "labels" => map! { names::REVISION_HASH => latest("revisionHash") } };
         let status = StatusView::of(application);
         let workflow = status.run.source;
+        let is_in_progress =
+            matches!(status.phase, None | Some(AppPhase::Starting | AppPhase::Rendering | AppPhase::RunningWorkflow));
         Reported {
+            has_result: !is_in_progress && status.observed_generation == Some(generation(application)),
             run: workflow.map(Run::read).unwrap_or_default(),
             run_id: run_id(workflow).map(str::to_owned),
             revision: Revision::read(map! { "metadata" => metadata }.into()),
@@ -134,6 +139,13 @@ impl<'a> Pass<'a> {
     pub fn retry(&mut self, longest: u64) {
         let delay = self.state.backoff(self.application, longest);
         self.next.poll(delay);
+    }
+
+    /// Removes the result of the last run from the status. The next reconciliation starts a new run once that is stored.
+    pub fn withdraw_result(&mut self) {
+        self.status.drop_conditions(&["Workflow", "Ready"]);
+        self.status.phase(AppPhase::RunningWorkflow);
+        self.next.wait(Duration::ZERO);
     }
 
     /// Writes the status. If a user has controlled the workflow in the meantime, that is applied to the same run only.

@@ -91,6 +91,11 @@ impl Controller {
             selected: self.selection(&declared.version.application),
             now,
         });
+        // Pins, holds and Helm values do not change the generation, so clients would take that result for the new run's.
+        if decision.rollout.is_new() && !decision.discards_run && pass.reported.has_result {
+            pass.withdraw_result();
+            return Ok(());
+        }
         if decision.rollout == Rollout::Restore {
             Box::pin(dispatcher.check_served()).await.map_err(Stopped::at("Render"))?;
         }
@@ -102,9 +107,7 @@ impl Controller {
         self.report_hidden_edit(pass, &declared.revision);
         if decision.discards_run {
             pass.status.fields.remove("workflow");
-            pass.status.drop_conditions(&["Workflow", "Ready"]);
-            pass.status.phase(AppPhase::RunningWorkflow);
-            pass.next.wait(Duration::ZERO);
+            pass.withdraw_result();
             return Ok(());
         }
         self.store_policy_metadata(pass, &declared).await;
@@ -186,6 +189,9 @@ impl Controller {
         // The status may report a result or applied objects only if the version has a tracker.
         if run.is_over() || dispatcher.trackers.root.as_ref().is_some_and(|root| !root.entries.is_empty()) {
             dispatcher.store_current().await?;
+        }
+        if rollout != Rollout::Finished {
+            pass.name_records(&declared.revision, &dispatcher.trackers).await?;
         }
         record_selection(selected, &mut pass.status, dispatcher).await?;
         self.report_deselected(application, &deselected, &dispatcher.trackers);

@@ -56,7 +56,11 @@ impl Controller {
         self.grant(&application).await?;
         self.adopt_revisions(object).await?;
         let mut pass = Pass::new(object, &application, state, self.options.resync, self.now());
-        self.deploy(&mut pass, listed).await?;
+        if self.await_records(&mut pass) {
+            pass.write_status().await?;
+        } else {
+            self.deploy(&mut pass, listed).await?;
+        }
         Ok(Some(pass.next.delay()))
     }
 

@@ -176,8 +176,7 @@ impl Step<'_, '_, '_> {
         let Some((command, mut progress)) = work else { return self.accept(history, wanted).await };
         // A forced operation replaces whole objects.
         if !self.request.options.force {
-            let failed = self.read_trusted(leftovers::unfinished(&history.secrets)).await?;
-            progress.leftovers = Leftovers::new(failed.iter().flat_map(Record::objects).flatten().collect());
+            progress.leftovers = self.read_leftovers(&history).await?;
         }
         if action == Action::Upgrade && !self.request.options.skip_hooks {
             self.check_skipped_hooks(&history, &inputs).await?;
@@ -260,6 +259,20 @@ impl Step<'_, '_, '_> {
         }
         let work = if action == Action::Keep { None } else { Some(self.deployment(action, chart, values).await) };
         Ok(Plan { action, wanted, work })
+    }
+
+    /// Returns the objects of the revisions that did not finish. A damaged one must not block the upgrade that replaces it.
+    async fn read_leftovers(&self, history: &History) -> Result<Leftovers> {
+        let mut objects = Vec::new();
+        for record in self.read_trusted(leftovers::unfinished(&history.secrets)).await? {
+            match record.objects() {
+                Ok(declared) => objects.extend(declared),
+                Err(error) => {
+                    self.warn(&format!("fields that revision {} has set may remain: {error}", record.number()))
+                }
+            }
+        }
+        Ok(Leftovers::new(objects))
     }
 
     /// Returns the revisions that can be read and executed, given the metadata of their Secrets.

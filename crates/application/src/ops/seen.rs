@@ -53,11 +53,10 @@ impl Aspect {
         let at = |path: &[&str]| application.at(path).cloned().unwrap_or_default();
         let fields = match self {
             Aspect::Declaration => {
-                // The manager writes the first four. The last one has the spec, for which the generation stands.
-                let ignored =
-                    [APPROVE, RELEASE, names::ROLLBACK_TO, names::LAST_REVISION, super::mask::KUBECTL_LAST_APPLIED];
+                // The manager writes the first three. The last one has the spec, for which the generation stands.
+                let ignored = [APPROVE, RELEASE, names::ROLLBACK_TO, super::mask::KUBECTL_LAST_APPLIED];
                 let mut annotations = at(&["metadata", "annotations"]).as_object().cloned().unwrap_or_default();
-                annotations.retain(|key, _| !ignored.contains(&key));
+                annotations.retain(|key, _| !ignored.contains(&key) && !names::BOOKKEEPING.contains(&key));
                 let metadata = ["generation", "labels", "deletionTimestamp"].map(|key| at(&["metadata", key]));
                 [&metadata[..], &[annotations.into(), at(&["status", "latestRevision", "name"])]].concat()
             }

@@ -83,7 +83,7 @@ impl Version {
         }
         AutoRollback::of(application).map_err(Stopped::at("Parsed"))?;
         let mut source = application.clone();
-        for key in [names::ROLLBACK_TO, names::HOLD, names::LAST_REVISION] {
+        for key in [names::ROLLBACK_TO, names::HOLD].into_iter().chain(names::BOOKKEEPING) {
             source.remove_at(&["metadata", "annotations", key]);
         }
         let mut definitions = Known::default();

@@ -264,6 +264,23 @@ async fn the_values_of_a_member_are_marked_on_the_object() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_restored_replication_waits_for_its_passwords_and_then_generates_the_missing_ones() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    replicate(&old, "g", &format!("resources: [{}]", password(""))).await;
+    let saved = old.find("Secret", "solar-a", "password").await.unwrap();
+    restore(&new, &old.find(GTR, "", "g").await.unwrap()).await;
+    settle().await;
+    restore_with_managers(&new, &saved).await;
+    assert_eq!(new.find("Secret", "solar-b", "password").await, None);
+    for _ in 0..3 {
+        settle().await;
+    }
+    new.ready(GTR, "", "g", "True", "").await;
+    assert_eq!(new.find("Secret", "solar-a", "password").await.unwrap().get("data"), saved.get("data"));
+    assert!(new.find("Secret", "solar-b", "password").await.is_some());
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_administrator_can_put_a_saved_password_back() {
     let f = Fixture::new().await;
     replicate(&f, "g", &format!("resources: [{}]", password(""))).await;

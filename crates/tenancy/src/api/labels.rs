@@ -89,3 +89,5 @@ pub const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
 /// Annotation of a namespace with the label [`FORMER_TENANT`]: its UID when its TrustRecord existed. With another UID, the
 /// namespace was restored, and a missing record does not mean that an administrator has released it.
 pub(crate) const RECORDED_UID: &str = "tenancy.stanchion.dev/recorded-uid";
+/// Annotation of a replication that has generated values: its name and UID at that time. See [`keeper::restore`].
+pub(crate) const GENERATED_AS: &str = "tenancy.stanchion.dev/generated-as";

@@ -435,7 +435,10 @@ impl Job<'_> {
                 shared.enqueue(&key);
             }
         }
-        let Totals { outcome, rejected, missing_namespaces, is_newly_granted } = &pass.totals;
+        let Totals { outcome, rejected, missing_namespaces, is_newly_granted, has_generated } = &pass.totals;
+        if *has_generated {
+            recovery::mark_generator(&self.handle).await?;
+        }
         let overflow = (*rejected > 0).then(|| match obstacle {
             Some(reason) => format!("{rejected} new resources were not applied: {reason}"),
             None => {

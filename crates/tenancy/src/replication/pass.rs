@@ -9,6 +9,7 @@ use super::record::Store;
 use super::surroundings::Neighbourhood;
 use super::targets::{Collector, MOST_BYTES, MOST_TARGETS};
 use super::{Replication, Scope, is_global, spare};
+use crate::api::labels::GENERATED_AS;
 use crate::api::metadata::Uid;
 use crate::api::replication::Stored;
 use crate::resources::boundary::declares;
@@ -17,8 +18,9 @@ use crate::resources::principal::{Principal, client_of, releaser_of};
 use crate::shared::{REPLICATION_PREFIX, Shared};
 use crate::tenant::identity;
 use client::Client;
+use keeper::internal::prune::GENERATED;
 use keeper::internal::removal::Cause;
-use keeper::internal::{Remainder, Slice, namespace_of};
+use keeper::internal::{Remainder, Slice, namespace_of, restore};
 use keeper::{Desired, Extent, Identity, Item, Kind, Outcome, Parent, Run, tracking};
 use object::{Map, Value, json};
 use runtime::internal::controller::Error;
@@ -85,6 +87,8 @@ pub struct Totals {
     pub missing_namespaces: BTreeSet<String>,
     /// Whether the tenant's user received RoleBindings, which the API server may not honor yet.
     pub is_newly_granted: bool,
+    /// Whether a target has generated values.
+    pub has_generated: bool,
 }
 
 /// The state of a pass.
@@ -268,6 +272,7 @@ impl<'a> Pass<'a> {
             let is_above = |key: &str| is_global(key) || !key.starts_with(REPLICATION_PREFIX);
             desired.iter_mut().for_each(|target| spare(&shared.keeper, target, is_above));
         }
+        self.totals.has_generated |= desired.iter().any(|target| target.object.annotation(GENERATED).is_some());
         let (journal, guard, collector) = (store.journal(&items), shared.keeper.guard(object), &self.collector);
         let inventory = without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
         let releaser = releaser_of(principal, &shared.client, false);
@@ -282,6 +287,7 @@ impl<'a> Pass<'a> {
             room,
             releaser: releaser.as_deref(),
             manager: &shared.client,
+            restored_by: restore::pending(object, GENERATED_AS, shared.now()).map(|restore| restore.until),
         };
         let run = Run { parent, inventory, desired, extent, verify };
         let (outcome, Remainder { unwanted, rejected, homeless, holds }) =

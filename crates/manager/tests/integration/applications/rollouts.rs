@@ -14,6 +14,8 @@ use super::fixture::{Fixture, component, condition, spec, with};
 use super::safety::{finish_job, job};
 
 const AUTOMATIC: &str = "{app.stanchion.dev/auto-rollback: 1m, app.stanchion.dev/auto-rollback-period: 10m}";
+/// The seconds after which a restored Application continues without its trackers.
+const WAIT_FOR_TRACKERS: u64 = 120;
 const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
 
@@ -223,7 +225,7 @@ async fn restore(from: &Hub, to: &Hub, resource: &client::Resource, name: &str) 
     let mut saved = from.f.get(resource, name).await.unwrap();
     saved.remove_at(&["status"]);
     saved.object_entry("metadata").retain(|key, _| ["name", "namespace", "labels", "annotations"].contains(&key));
-    to.f.client.api(resource).create("default", &saved).await.unwrap();
+    to.f.client.api(resource).create(saved.namespace(), &saved).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -237,8 +239,45 @@ async fn a_restored_version_does_not_run_its_job_again_whatever_the_time_is() {
     restore(&old, &new, &kinds::REVISIONS, "app-v1").await;
     new.f.quiet().await;
     restore(&old, &new, &kinds::APPLICATIONS, "app").await;
+    pass(WAIT_FOR_TRACKERS).await;
     expect_rollouts(&new, &["app-v1 edit succeeded", "app-v1 repetition succeeded"]).await;
     assert_eq!(new.f.get(&JOBS, "migrate").await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_application_waits_for_the_revision_and_the_tracker_of_its_job() {
+    let (old, new) = (Hub::new(&[], Rules::default()).await, Hub::new(&[], Rules::default()).await);
+    let steps = "workflow: {steps: [{name: migrate, type: apply-component, properties: {component: job}},
+        {name: approve, type: suspend}]}";
+    old.f.apply("app", "{}", &with(&[job("migrate")], steps)).await;
+    old.f.until("the Job exists", async |f: &Fixture| f.get(&JOBS, "migrate").await).await;
+    finish_job(&old.f, "migrate", true).await;
+    old.f.phase("app", "workflowSuspending").await;
+    restore(&old, &new, &kinds::APPLICATIONS, "app").await;
+    for (resource, name) in [(kinds::REVISIONS, "app-v1"), (kinds::TRACKERS, "app-v1-default")] {
+        pass(WAIT_FOR_TRACKERS / 3).await;
+        assert!(condition(&new.app().await, "Ready").1.contains(&format!("{name} to be restored")));
+        restore(&old, &new, &resource, name).await;
+    }
+    new.f.phase("app", "workflowSuspending").await;
+    assert_eq!(new.f.get(&JOBS, "migrate").await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_result_leaves_the_status_before_a_run_of_the_same_generation_changes_an_object() {
+    let hub = first_version(Semantics::V0_4, "{app.oam.dev/publishVersion: one}").await;
+    hub.deploy("{app.oam.dev/publishVersion: two}", &spec(&[settings(2)])).await;
+    hub.f.quiet().await;
+    let pin = "{metadata: {annotations: {app.oam.dev/publishVersion: one}}}";
+    hub.f.edit(&kinds::APPLICATIONS, "app", pin).await;
+    hub.f.data_is("a", r#"{"value":"1"}"#).await;
+
+    let changed = hub.f.get(&CONFIG_MAPS, "a").await.unwrap();
+    let path = "/apis/core.oam.dev/v1beta1/namespaces/default/applications";
+    let then = format!("{path}?resourceVersion={}&resourceVersionMatch=Exact", changed.meta_str("resourceVersion"));
+    let listed = hub.f.client.get_path(&then).await.unwrap();
+    let application = &listed.get("items").and_then(Value::as_array).unwrap()[0];
+    assert_eq!(application.str_at(&["status", "status"]), Some("runningWorkflow"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -269,6 +308,24 @@ async fn a_terminated_workflow_stays_terminated_after_a_restore() {
     new.f.phase("app", "workflowTerminated").await;
     workflow::restart(&new.f.client, "default", "app").await.unwrap();
     new.f.phase("app", "workflowSuspending").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hold_outlasts_a_restore_of_the_application_before_its_revisions() {
+    let (old, new) = (first_version(Semantics::V0_4, "{}").await, Hub::new(&[], Rules::default()).await);
+    old.deploy("{}", &spec(&[settings(2)])).await;
+    let request = RollbackRequest { holds: true, ..RollbackRequest::default() };
+    operations(&old).rollback("default", "app", request).await.unwrap();
+    old.f.data_is("a", r#"{"value":"1"}"#).await;
+    old.f.quiet().await;
+    restore(&old, &new, &kinds::APPLICATIONS, "app").await;
+    pass(WAIT_FOR_TRACKERS / 2).await;
+    assert_eq!(new.f.get(&CONFIG_MAPS, "a").await, None);
+    restore(&old, &new, &kinds::REVISIONS, "app-v1").await;
+    for tracker in old.f.client.api(&kinds::TRACKERS).list("", &Default::default()).await.unwrap().items {
+        restore(&old, &new, &kinds::TRACKERS, tracker.name()).await;
+    }
+    new.f.data_is("a", r#"{"value":"1"}"#).await;
 }
 
 async fn restore_with_revisions(from: &Hub, to: &Hub) {
