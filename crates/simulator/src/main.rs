@@ -28,7 +28,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use sweep::{Selection, Sweep};
 
-#[cfg(not(target_env = "msvc"))]
+#[cfg(target_os = "linux")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

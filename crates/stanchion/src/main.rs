@@ -32,9 +32,9 @@ mod volume;
 use clap::{CommandFactory, Parser, Subcommand};
 use std::process::ExitCode;
 
-/// Requests are begun on one thread and ended on another: the system's allocator has its threads wait for each other
-/// then, which costs a fifth of the server's writes.
-#[cfg(not(target_env = "msvc"))]
+/// A request starts on one thread and ends on another. glibc's allocator then blocks, which costs a fifth of the
+/// server's writes. jemalloc's background threads are not supported on macOS.
+#[cfg(target_os = "linux")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

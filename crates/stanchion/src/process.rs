@@ -10,7 +10,14 @@ pub const STACK: usize = 16 << 20;
 /// Must be called inside a runtime.
 pub fn prepare() -> std::io::Result<()> {
     let limit = getrlimit(Resource::Nofile);
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
+    let raised = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
+    // macOS reports an unlimited maximum, but may reject a limit above OPEN_MAX. Its default is only 256.
+    #[cfg(target_os = "macos")]
+    let raised = raised.or_else(|_| {
+        const OPEN_MAX: u64 = 10_240;
+        setrlimit(Resource::Nofile, Rlimit { current: limit.current.map(|current| current.max(OPEN_MAX)), ..limit })
+    });
+    if let Err(error) = raised {
         tracing::debug!(%error, "failed to raise the limit on open files");
     }
     // The handler stays installed after the stream is dropped.

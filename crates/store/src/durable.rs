@@ -1,4 +1,7 @@
 //! File system operations that survive a power failure.
+//!
+//! Sync only with [`File::sync_all`] or [`File::sync_data`]. On macOS they use `F_FULLFSYNC`, whereas `fsync` leaves
+//! the data in the drive's cache.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::hash::{BuildHasher, RandomState};

@@ -6,7 +6,7 @@
 use crate::test_servers::Registry;
 use std::fs::{File, OpenOptions};
 use std::io::{IsTerminal, Write};
-use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{FileTypeExt, OpenOptionsExt};
 use std::os::unix::process::parent_id;
 
 /// Reports why the server failed, once for all of envtest's attempts, and keeps it for `stanchion envtest list`.
@@ -34,8 +34,8 @@ pub fn warn(message: &str) {
 
 fn is_discarded() -> bool {
     let own = rustix::fs::fstat(std::io::stderr()).ok();
-    let null = std::fs::metadata("/dev/null").ok();
-    own.zip(null).is_some_and(|(own, null)| own.st_rdev == null.rdev())
+    let null = rustix::fs::stat("/dev/null").ok();
+    own.zip(null).is_some_and(|(own, null)| own.st_rdev == null.st_rdev)
 }
 
 fn write(message: &str) {
