@@ -11,11 +11,12 @@ const LAYOUT: &str = "code-layout.txt";
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed={LAYOUT}");
     let variable = |name| env::var(name).unwrap_or_default();
-    // Other linkers than the default one may not support the script.
+    // The default linker and that of cargo-zigbuild support the script. Others may not.
     let flags = variable("CARGO_ENCODED_RUSTFLAGS");
-    let is_default_linker =
-        variable("RUSTC_LINKER").is_empty() && !flags.contains("linker") && !flags.contains("fuse-ld");
-    if variable("OPT_LEVEL") != "3" || variable("CARGO_CFG_TARGET_OS") != "linux" || !is_default_linker {
+    let linker = variable("RUSTC_LINKER");
+    let is_known_linker =
+        (linker.is_empty() || linker.contains("zigcc")) && !flags.contains("linker") && !flags.contains("fuse-ld");
+    if variable("OPT_LEVEL") != "3" || variable("CARGO_CFG_TARGET_OS") != "linux" || !is_known_linker {
         return Ok(());
     }
     let sections = |name| format!(".text.{name}* .text.unlikely.{name}*\n");

@@ -18,7 +18,8 @@ from .workspace import Crate, Workspace, closure
 # Files that no test reads. Some have a linter.
 UNTESTED = (
     *("*.md", "LICENSE", "justfile", ".dockerignore", ".gitignore", ".pre-commit-hooks.yaml", "clippy.toml", "deny.toml", "rustfmt.toml"),
-    *("bench/*", "fuzz/*", "crates/*/examples/*", "packaging/Containerfile", "packaging/build", "docs/*.svg", "docs/*.png", "docs/book.toml"),
+    *("bench/*", "fuzz/*", "crates/*/examples/*", "docs/*.svg", "docs/*.png", "docs/book.toml"),
+    *(".github/*", "packaging/cross", "packaging/requirements.txt", "packaging/try", "packaging/try-image"),
     *("scripts/check-features", "scripts/code-layout", "scripts/lint*", "scripts/record-api", "scripts/server", "scripts/unlinted"),
 )
 # A fenced or an indented example in a doc comment, or documentation from elsewhere.
@@ -92,6 +93,7 @@ class Catalog:
             "dependencies": manifests | tree.require("deny.toml", "scripts/check-features"),
             "shell": scripts | tree.matching("*.sh"),
             "python": scripts | tree.matching("*.py", "scripts/lint-requirements.txt"),
+            "workflows": tree.require(".github/workflows"),
             "console": tree.require("clients/console") | tree.matching("crates/console/assets/*", "crates/console/*.json", "bench/*.mjs"),
         }
         for part, files in parts.items():
@@ -166,6 +168,8 @@ class Catalog:
     def clients(self) -> Iterator[Job]:
         venv = f"{CLIENTS} python3-venv"
         yield self.client("go/client", "clients/go/run", "clients/go", SERVER, "go")
+        packaging = f"packaging/test packaging/build packaging/assemble packaging/Containerfile {SHELL_FIXTURE}"
+        yield self.client("packages", "packaging/test", packaging, needs=f"{CLIENTS} dpkg-shlibdeps readelf")
         yield self.client("kube-rs", "clients/kube-rs/run", "clients/kube-rs", SERVER)
         yield self.client("node/client", "clients/node/run", "clients/node", SERVER, "node npm")
         yield self.client("python/client", "clients/python/run", "clients/python", SERVER, venv)

@@ -8,6 +8,12 @@ source scripts/lib/cache.sh
 tools=$STANCHION_DEV_CACHE/tools
 export PATH=$tools/test/bin:$tools/debian/bin:$PATH
 
+# The oldest version of glibc that the portable binaries run on.
+export OLDEST_GLIBC=2.17
+
+# machine_of ARCH: prints the name that Rust and QEMU use for amd64 or arm64.
+machine_of() { if [ "$1" = amd64 ]; then echo x86_64; else echo aarch64; fi; }
+
 # has NEED: returns whether a prerequisite is available. Any name that is not listed here is a program.
 has() {
     case $1 in
