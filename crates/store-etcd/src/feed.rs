@@ -69,7 +69,8 @@ async fn follow(inner: &Inner, reload: &mut Option<Reload>) -> Result<(), Error>
         let wake = inner.replica.next_wake().map_or_else(|| Instant::now() + UPKEEP, Instant::from_std);
         tokio::select! {
             biased;
-            _ = epochs.changed() => break,
+            // A hanging etcd breaks no stream; only the requests that time out reveal it.
+            _ = epochs.changed() => return Err(Error::Broken("lost contact with etcd".to_owned())),
             () = inner.reload_wanted.notified() => *reload = Some("unreadable objects can be decrypted now"),
             () = sleep_until(wake) => inner.replica.wake_due(),
             message = messages.next() => {

@@ -134,6 +134,30 @@ async fn a_watch_goes_on_after_etcd_was_killed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs etcd"]
+async fn a_hanging_etcd_is_reported() {
+    let server = etcd::Etcd::require(&[]);
+    let _ready = open(options(&server)).await;
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let endpoints = vec![listener.local_addr().unwrap().to_string()];
+    let connect =
+        async { (listener.accept().await.unwrap().0, tokio::net::TcpStream::connect(&server.endpoint).await.unwrap()) };
+    let mut opening = Box::pin(open(Options { endpoints, patience: Duration::from_secs(2), ..options(&server) }));
+    let (mut near, mut far) = tokio::select! {
+        sockets = connect => sockets,
+        _ = &mut opening => panic!("opened without etcd"),
+    };
+    // Once the store is open, the sockets stay open, but nothing is forwarded.
+    let store = tokio::select! {
+        store = opening => store,
+        _ = tokio::io::copy_bidirectional(&mut near, &mut far) => panic!("the connection ended"),
+    };
+    store.write(Write::put("a", Expect::Any, "x")).await.unwrap_err();
+    store.get("a", None).await.unwrap_err();
+    assert!(store.trouble().is_some());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn requests_give_up_in_time() {
     let mut server = etcd::Etcd::require(&[]);
     let store = open(Options { patience: Duration::from_secs(2), ..options(&server) }).await;

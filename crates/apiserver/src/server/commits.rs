@@ -13,6 +13,8 @@ use tokio::time::Instant;
 const NOTICEABLE: Duration = Duration::from_secs(1);
 /// The wait for a commit after which the server is unhealthy.
 const STUCK: Duration = Duration::from_secs(10);
+/// How long an outage lasts after the last write has given up, unless another write follows.
+const RETRY: Duration = Duration::from_secs(5);
 
 /// A store whose writes are timed.
 pub(super) struct Timed {
@@ -23,33 +25,59 @@ pub(super) struct Timed {
 #[derive(Debug)]
 struct Progress {
     waiting: usize,
-    /// When a write last completed, or the first one began to wait.
+    /// When the storage last responded to a write, or the first one began to wait.
     since: Instant,
+    /// When a write of the current outage last ended without a response.
+    gave_up: Option<Instant>,
     /// The length of the outages that have ended.
     lost: Duration,
 }
 
 /// A write that has not completed.
-struct Waiting<'t>(&'t Mutex<Progress>);
+struct Waiting<'t> {
+    progress: &'t Mutex<Progress>,
+    has_response: bool,
+}
 
 impl Progress {
-    /// Returns the length of the current outage.
+    /// Returns whether a write is waiting, or has just given up.
+    fn is_pending(&self) -> bool {
+        self.waiting > 0 || self.gave_up.is_some_and(|time| time.elapsed() < RETRY)
+    }
+
+    /// Returns the length of the outage that `lost` does not include yet.
     fn outage(&self) -> Duration {
-        Some(self.since.elapsed()).filter(|wait| self.waiting > 0 && *wait >= NOTICEABLE).unwrap_or_default()
+        let end = if self.waiting > 0 { Some(Instant::now()) } else { self.gave_up };
+        end.map(|end| end.duration_since(self.since)).filter(|wait| *wait >= NOTICEABLE).unwrap_or_default()
+    }
+
+    fn end_outage(&mut self) {
+        self.lost += self.outage();
+        self.since = Instant::now();
+        self.gave_up = None;
     }
 }
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        let mut progress = self.0.lock();
-        *progress =
-            Progress { waiting: progress.waiting - 1, since: Instant::now(), lost: progress.lost + progress.outage() };
+        let mut progress = self.progress.lock();
+        if self.has_response {
+            progress.end_outage();
+        } else if !progress.outage().is_zero() {
+            progress.gave_up = Some(Instant::now());
+        }
+        progress.waiting -= 1;
     }
+}
+
+fn is_unavailable(result: &Result<Revision, WriteError>) -> bool {
+    matches!(result, Err(WriteError::Unavailable(_) | WriteError::Uncertain(_)))
 }
 
 impl Timed {
     pub fn new(store: Arc<dyn Store>) -> Self {
-        Timed { store, progress: Mutex::new(Progress { waiting: 0, since: Instant::now(), lost: Duration::ZERO }) }
+        let progress = Progress { waiting: 0, since: Instant::now(), gave_up: None, lost: Duration::ZERO };
+        Timed { store, progress: Mutex::new(progress) }
     }
 
     /// Returns the total length of all outages, including the current one.
@@ -58,36 +86,41 @@ impl Timed {
         progress.lost + progress.outage()
     }
 
-    fn time<'t, T: 't>(&'t self, write: BoxFuture<'t, T>) -> BoxFuture<'t, T> {
+    fn time<'t, T: 't>(&'t self, write: BoxFuture<'t, T>, has_failed: fn(&T) -> bool) -> BoxFuture<'t, T> {
         Box::pin(async move {
-            let _waiting = {
+            let started = Instant::now();
+            let mut waiting = {
                 let mut progress = self.progress.lock();
-                if progress.waiting == 0 {
-                    progress.since = Instant::now();
+                if !progress.is_pending() {
+                    progress.end_outage();
                 }
                 progress.waiting += 1;
-                Waiting(&self.progress)
+                Waiting { progress: &self.progress, has_response: false }
             };
-            write.await
+            let outcome = write.await;
+            // A prompt failure is a rejection, for example by a full etcd.
+            waiting.has_response = !has_failed(&outcome) || started.elapsed() < NOTICEABLE;
+            drop(waiting);
+            outcome
         })
     }
 }
 
 impl Store for Timed {
     fn write(&self, write: Write) -> BoxFuture<'_, Result<Revision, WriteError>> {
-        self.time(self.store.write(write))
+        self.time(self.store.write(write), is_unavailable)
     }
 
     fn write_all(&self, writes: Vec<Write>) -> BoxFuture<'_, Vec<Result<Revision, WriteError>>> {
-        self.time(self.store.write_all(writes))
+        self.time(self.store.write_all(writes), |results| results.iter().any(is_unavailable))
     }
 
     fn write_claimed(&self, write: Write, claim: Option<Claim>) -> BoxFuture<'_, Result<Revision, WriteError>> {
-        self.time(self.store.write_claimed(write, claim))
+        self.time(self.store.write_claimed(write, claim), is_unavailable)
     }
 
     fn trouble(&self) -> Option<String> {
-        let outage = self.progress.lock().outage();
+        let outage = Some(self.progress.lock()).filter(|it| it.is_pending()).map(|it| it.outage()).unwrap_or_default();
         self.store
             .trouble()
             .or_else(|| (outage >= STUCK).then(|| format!("no write has been committed for {}s", outage.as_secs())))
@@ -155,14 +188,30 @@ mod tests {
     async fn only_a_long_wait_for_a_commit_is_an_outage() {
         let timed = Timed::new(Arc::new(store::Embedded::in_memory_on_runtime(store::Options::default())));
         sleep(Duration::from_secs(60)).await;
-        timed.time(Box::pin(sleep(Duration::from_millis(500)))).await;
+        timed.time(Box::pin(sleep(Duration::from_millis(500))), |()| false).await;
         assert_eq!((timed.lost_time(), timed.trouble()), (Duration::ZERO, None));
         let during = async {
             sleep(Duration::from_secs(12)).await;
             (timed.lost_time().as_secs(), timed.trouble())
         };
-        let ((), during) = tokio::join!(timed.time(Box::pin(sleep(Duration::from_secs(20)))), during);
+        let ((), during) = tokio::join!(timed.time(Box::pin(sleep(Duration::from_secs(20))), |()| false), during);
         assert_eq!(during, (12, Some("no write has been committed for 12s".to_owned())));
         assert_eq!((timed.lost_time().as_secs(), timed.trouble()), (20, None));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn writes_that_time_out_continue_an_outage() {
+        let timed = Timed::new(Arc::new(store::Embedded::in_memory_on_runtime(store::Options::default())));
+        let fail_after = |seconds| timed.time(Box::pin(sleep(Duration::from_secs(seconds))), |()| true);
+        fail_after(7).await;
+        assert_eq!(timed.trouble(), None);
+        fail_after(7).await;
+        assert_eq!(timed.trouble().as_deref(), Some("no write has been committed for 14s"));
+        // A server that receives no more writes must become ready again.
+        tokio::time::advance(RETRY).await;
+        assert_eq!((timed.lost_time().as_secs(), timed.trouble()), (14, None));
+        fail_after(11).await;
+        fail_after(0).await;
+        assert_eq!((timed.lost_time().as_secs(), timed.trouble()), (25, None));
     }
 }
