@@ -114,6 +114,9 @@ impl Tokens {
     /// Returns the user of a token, or why it is invalid. Empty `audiences` mean the server's own.
     pub async fn authenticate(&self, token: &str, audiences: &[String]) -> Result<Found, String> {
         let wanted = if audiences.is_empty() { &self.audiences } else { audiences };
+        // Static tokens, bootstrap tokens and those of JWT issuers are valid only for the server.
+        let shared = self.shared(wanted);
+        let is_for_server = wanted.is_empty() || !shared.is_empty();
         let mut user = self.fixed.find(token);
         if user.is_none()
             && let Some(store) = self.fixed.bootstrap_store()
@@ -124,12 +127,7 @@ impl Tokens {
             user = found.inspect_err(|why| log_rejection(&format!("bootstrap token {id}: {why}"))).ok();
         }
         if let Some(user) = user {
-            // Static and bootstrap tokens are valid only for the server.
-            let audiences = self.shared(wanted);
-            if audiences.is_empty() && !wanted.is_empty() {
-                return Err(INVALID.to_owned());
-            }
-            return Ok(Found { user, audiences });
+            return if is_for_server { Ok(Found { user, audiences: shared }) } else { Err(INVALID.to_owned()) };
         }
         let mut errors = vec![INVALID.to_owned()];
         if let Some(accounts) = &self.accounts {
@@ -139,17 +137,17 @@ impl Tokens {
                 None => {}
             }
         }
-        if let Some(oidc) = &self.oidc {
+        if let Some(oidc) = self.oidc.as_ref().filter(|_| is_for_server) {
             // Boxed to keep the future of other requests small.
             match Box::pin(oidc.authenticate(token)).await {
-                Some(Ok(user)) => return Ok(Found { user, audiences: self.shared(wanted) }),
+                Some(Ok(user)) => return Ok(Found { user, audiences: shared }),
                 Some(Err(why)) => errors.push(why),
                 None => {}
             }
         }
-        if let Some(configuration) = self.fixed.configuration() {
+        if let Some(configuration) = self.fixed.configuration().filter(|_| is_for_server) {
             match Box::pin(configuration.authenticate(token)).await {
-                Some(Ok(user)) => return Ok(Found { user, audiences: self.shared(wanted) }),
+                Some(Ok(user)) => return Ok(Found { user, audiences: shared }),
                 Some(Err(why)) => errors.push(why),
                 None => {}
             }

@@ -369,6 +369,17 @@ mod tests {
         assert_eq!(user.extra["authentication.kubernetes.io/credential-id"], ["JTI=j"]);
     }
 
+    #[tokio::test]
+    async fn a_review_accepts_a_token_only_for_the_servers_audiences() {
+        let issuer = Issuer::new();
+        let oidc = Some(oidc(&issuer, OidcOptions::default()).await);
+        let tokens = crate::auth::Tokens { oidc, audiences: vec!["server".to_owned()], ..Default::default() };
+        let token = issuer.sign("ES256", &claims(""));
+        for (audience, expected) in [("server", true), ("vault", false), ("me", false)] {
+            assert_eq!(tokens.authenticate(&token, &[audience.to_owned()]).await.is_ok(), expected, "{audience}");
+        }
+    }
+
     fn claims(more: &str) -> String {
         format!(r#"{{"iss":"{ISSUER}","aud":["me","you"],"exp":2000,"sub":"s"{more}}}"#)
     }

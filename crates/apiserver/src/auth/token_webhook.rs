@@ -6,7 +6,8 @@ use super::{Found, UserInfo};
 use kinds::read::Read;
 use object::{Value, json, map};
 use parking_lot::Mutex;
-use std::collections::HashMap;
+use serde::Deserialize;
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -60,22 +61,38 @@ impl TokenWebhook {
     }
 }
 
+/// The status of a TokenReview. As upstream, a field of another type makes the response invalid.
+#[derive(Default, Deserialize)]
+struct Status {
+    authenticated: Option<bool>,
+    audiences: Option<Vec<String>>,
+    error: Option<String>,
+    user: Option<User>,
+}
+
+#[derive(Default, Deserialize)]
+struct User {
+    username: Option<String>,
+    uid: Option<String>,
+    groups: Option<Vec<String>>,
+    extra: Option<BTreeMap<String, Option<Vec<String>>>>,
+}
+
 fn interpret(status: &Value, wanted: &[String], own: &[String]) -> Result<Option<Found>, String> {
+    let status = serde_json::from_slice::<Option<Status>>(&json::to_vec(status));
+    let status = status.map_err(|error| format!("invalid response: {error}"))?.unwrap_or_default();
     // A webhook that names no audience vouches for the server's own.
-    let named = status.strings("audiences");
-    let is_valid =
-        |audience: &&String| if named.is_empty() { own.contains(audience) } else { named.contains(&audience.as_str()) };
-    let audiences: Vec<String> = wanted.iter().filter(is_valid).cloned().collect();
-    if !status.flag("authenticated") {
-        return if status.text("error").is_empty() { Ok(None) } else { Err(status.text("error").to_owned()) };
+    let valid = status.audiences.as_deref().filter(|named| !named.is_empty()).unwrap_or(own);
+    let audiences: Vec<String> = wanted.iter().filter(|audience| valid.contains(audience)).cloned().collect();
+    if status.authenticated != Some(true) {
+        return status.error.filter(|error| !error.is_empty()).map_or(Ok(None), Err);
     }
-    let user = status.sub("user");
-    let owned = |parent: &Value, key: &str| parent.strings(key).into_iter().map(str::to_owned).collect();
+    let user = status.user.unwrap_or_default();
     let user = UserInfo {
-        name: user.text("username").to_owned(),
-        uid: user.text("uid").to_owned(),
-        groups: owned(user, "groups"),
-        extra: user.members("extra").keys().map(|key| (key.to_owned(), owned(user.sub("extra"), key))).collect(),
+        name: user.username.unwrap_or_default(),
+        uid: user.uid.unwrap_or_default(),
+        groups: user.groups.unwrap_or_default(),
+        extra: user.extra.into_iter().flatten().map(|(key, values)| (key, values.unwrap_or_default())).collect(),
     };
     Ok((wanted.is_empty() || !audiences.is_empty()).then_some(Found { user, audiences }))
 }
@@ -102,6 +119,14 @@ mod tests {
             let name =
                 found.as_ref().map(|found| found.as_ref().map(|it| it.user.name.as_str())).map_err(String::as_str);
             assert_eq!(name, expected, "{status} for {wanted}");
+        }
+    }
+
+    #[test]
+    fn a_field_of_another_type_makes_a_response_invalid() {
+        for field in ["audiences: vault", "audiences: [1]", "user: {username: a, groups: b}"] {
+            let status = object::yaml::parse(format!("{{authenticated: true, {field}}}").as_bytes()).unwrap();
+            assert!(interpret(&status, &[], &[]).is_err(), "{field}");
         }
     }
 }

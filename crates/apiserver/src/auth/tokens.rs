@@ -1,7 +1,7 @@
 //! The static token file: lines of `token,user,uid[,"group1,group2"]`.
 
 use super::UserInfo;
-use super::configuration::Configuration;
+use super::configuration::{Configuration, Invalid};
 use super::token_webhook::TokenWebhook;
 use arc_swap::{ArcSwap, ArcSwapOption};
 use std::collections::HashMap;
@@ -75,8 +75,12 @@ impl StaticTokens {
 
     /// Applies an authentication configuration instead of the previous one.
     #[doc(hidden)]
-    pub fn configure(&self, configuration: Configuration) {
+    pub fn configure(&self, mut configuration: Configuration) -> Result<(), Invalid> {
+        if let Some(previous) = self.configuration() {
+            configuration.take_over(&previous)?;
+        }
         self.configuration.store(Some(Arc::new(AssertUnwindSafe(Arc::new(configuration)))));
+        Ok(())
     }
 
     /// Sends the tokens that nothing else accepts to a webhook. Only the first call has an effect.

@@ -79,20 +79,14 @@ impl super::Args {
 impl ConfigFile {
     /// Loads the file. After an error, the previous configuration stays in effect.
     pub fn apply(&self, tokens: &Tokens) -> Result<(), FlagError> {
-        let configuration = load(CONFIG_FLAG, &self.path, |text| -> Result<_, Error> {
+        load(CONFIG_FLAG, &self.path, |text| -> Result<_, Error> {
             let file: AuthenticationFile =
                 decode_kind(&parse_yaml(text)?, "apiserver.config.k8s.io", "AuthenticationConfiguration")?;
             if file.has_anonymous() && self.has_anonymous_flag {
                 return Err("anonymous: this field cannot be combined with --anonymous-auth".into());
             }
-            Ok(AuthenticationConfiguration::new(
-                file,
-                &self.reserved,
-                &self.client,
-                &apiserver::Options::default().clock,
-            )?)
-        })?;
-        tokens.fixed.configure(configuration);
-        Ok(())
+            let clock = apiserver::Options::default().clock;
+            Ok(tokens.fixed.configure(AuthenticationConfiguration::new(file, &self.reserved, &self.client, &clock)?)?)
+        })
     }
 }

@@ -43,7 +43,7 @@ pub(super) struct Jwt {
 }
 
 /// Where keys come from, and whom tokens must be for.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 pub(super) struct Issuer {
     pub(super) url: String,

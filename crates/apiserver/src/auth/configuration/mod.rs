@@ -15,8 +15,16 @@ use std::sync::Arc;
 
 /// A validated configuration.
 pub struct Configuration {
-    issuers: Vec<(Oidc, Mapping)>,
+    issuers: Vec<Entry>,
     anonymous: Option<Anonymous>,
+}
+
+/// An entry of `jwt`.
+struct Entry {
+    /// The issuer and the groups claim, which determine the verifier.
+    source: (Issuer, String),
+    verifier: Arc<Oidc>,
+    mapping: Mapping,
 }
 
 /// An error in a configuration.
@@ -57,15 +65,30 @@ impl Configuration {
                 )));
             }
             let mapping = Mapping::new(&jwt).map_err(at)?;
+            let source = (jwt.issuer.clone(), jwt.claim_mappings.groups.claim.clone());
             let verifier = verifier(jwt.issuer, jwt.claim_mappings.groups.claim, client, clock);
-            issuers.push((verifier.map_err(|error| at(error.within("issuer")))?, mapping));
+            let verifier = Arc::new(verifier.map_err(|error| at(error.within("issuer")))?);
+            issuers.push(Entry { source, verifier, mapping });
         }
         Ok(Configuration { issuers, anonymous: file.anonymous })
     }
 
+    /// Prepares to replace `previous`. An unchanged issuer keeps its cached keys, because it may be unreachable now.
+    pub(super) fn take_over(&mut self, previous: &Configuration) -> Result<(), Invalid> {
+        if previous.anonymous.is_some() && self.anonymous.is_none() {
+            return Err(Invalid::new("anonymous", "removing this field requires a restart"));
+        }
+        for entry in &mut self.issuers {
+            if let Some(known) = previous.issuers.iter().find(|known| known.source == entry.source) {
+                entry.verifier = known.verifier.clone();
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the user of a token or why it is rejected; `None` if the token is from none of the issuers.
     pub(super) async fn authenticate(&self, token: &str) -> Option<Result<UserInfo, String>> {
-        for (verifier, mapping) in &self.issuers {
+        for Entry { verifier, mapping, .. } in &self.issuers {
             if let Some(claims) = verifier.claims(token).await {
                 return Some(claims.and_then(|claims| mapping.user(&claims)));
             }
@@ -124,4 +147,30 @@ fn check_url(field: &str, text: &str) -> Result<(), Invalid> {
     valid
         .map(drop)
         .ok_or_else(|| Invalid::new(field, "must be an https URL without credentials, a query or a fragment"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn configuration(audience: &str, anonymous: Option<bool>) -> Configuration {
+        let issuer = json!({"url": "https://id.example.com", "audiences": [audience]});
+        let jwt = json!({"issuer": issuer, "claimMappings": {"username": {"claim": "sub", "prefix": ""}}});
+        let file = json!({"jwt": [jwt], "anonymous": anonymous.map(|enabled| json!({"enabled": enabled}))});
+        let client = Arc::new(WebhookClient::new(Arc::new(store::Embedded::in_memory(store::Options::default()))));
+        let clock: Clock = Arc::new(|| jiff::Timestamp::UNIX_EPOCH);
+        Configuration::new(serde_json::from_value(file).unwrap(), &[], &client, &clock).unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_reload_keeps_cached_keys_and_the_limits_of_anonymous_requests() {
+        let previous = configuration("a", Some(false));
+        assert!(configuration("a", None).take_over(&previous).is_err());
+        for (audience, keeps_keys) in [("a", true), ("b", false)] {
+            let mut next = configuration(audience, Some(true));
+            next.take_over(&previous).unwrap();
+            assert_eq!(Arc::ptr_eq(&next.issuers[0].verifier, &previous.issuers[0].verifier), keeps_keys);
+        }
+    }
 }
