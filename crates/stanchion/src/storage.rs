@@ -103,6 +103,15 @@ impl Args {
         self.storage.is_some()
     }
 
+    pub fn has_encryption(&self) -> bool {
+        self.encryption_provider_config.is_some()
+    }
+
+    /// Returns the URL of etcd and the prefix of the keys, if the data is there.
+    pub fn etcd_address(&self) -> Option<(&str, &str)> {
+        Some((self.storage.as_deref()?, self.etcd_prefix.as_str()))
+    }
+
     fn keys(&self) -> Result<Keys, Error> {
         Keys::load(self.encryption_provider_config.as_deref())
     }
@@ -158,6 +167,10 @@ impl Args {
 }
 
 impl ServerArgs {
+    pub fn common(&self) -> &Args {
+        &self.common
+    }
+
     /// Returns whether other servers may use the same store.
     pub fn is_shared(&self) -> bool {
         self.common.is_etcd()

@@ -76,7 +76,12 @@ struct BootstrapObject {
 }
 
 /// Creates the missing objects, restores the changed ones and deletes the obsolete ones, in one round trip.
-pub(super) async fn ensure(registry: &Registry, client_ca: &str, proxy: &FrontProxy) -> Result<(), Failure> {
+pub(super) async fn ensure(
+    registry: &Registry,
+    client_ca: &str,
+    proxy: &FrontProxy,
+    retired_cas: &[String],
+) -> Result<(), Failure> {
     let catalogue = registry.catalogue();
     let (mut writes, mut keys) = (Vec::new(), HashSet::new());
     for BootstrapObject { group, plural, mut object, status, manager } in
@@ -100,7 +105,7 @@ pub(super) async fn ensure(registry: &Registry, client_ca: &str, proxy: &FrontPr
             }
             Some(entry) => {
                 let live = registry::stored(&entry)?.value(0);
-                let Some(corrected) = reconciled(group, live, &object) else { continue };
+                let Some(corrected) = reconciled(group, live, &object, retired_cas) else { continue };
                 object = corrected;
                 Expect::Revision(entry.mod_revision)
             }
@@ -136,7 +141,7 @@ fn is_servers_own(group: &str, object: &Value) -> bool {
 }
 
 /// Returns the corrected object, or `None` if it is correct or managed by a user.
-fn reconciled(group: &str, live: Value, wanted: &Value) -> Option<Value> {
+fn reconciled(group: &str, live: Value, wanted: &Value, retired_cas: &[String]) -> Option<Value> {
     let mut live = live;
     match group {
         FLOW => {
@@ -156,9 +161,18 @@ fn reconciled(group: &str, live: Value, wanted: &Value) -> Option<Value> {
         }
         "" => {
             let before = live.clone();
+            for (key, held) in before.members("data").iter().filter(|(key, _)| key.ends_with("-ca-file")) {
+                let (held, own) = (held.as_str().unwrap_or_default(), wanted.sub("data").text(key));
+                let withdrawn =
+                    retired_cas.iter().filter(|ca| held.contains(ca.as_str()) && !own.contains(ca.as_str()));
+                let remove = |text: String, ca: &String| text.replace(&format!("{ca}\n"), "").replace(ca.as_str(), "");
+                let remaining = withdrawn.fold(held.to_owned(), remove);
+                live.set_at(&["data", key], remaining.into());
+            }
+            let current = live.clone();
             // The start date of token tracking is written once.
             for (key, own) in wanted.members("data").iter().filter(|(key, _)| *key != "since") {
-                let (own, held) = (own.as_str().unwrap_or_default(), before.sub("data").text(key).trim_end());
+                let (own, held) = (own.as_str().unwrap_or_default(), current.sub("data").text(key).trim_end());
                 if held.is_empty() || !key.ends_with("-ca-file") {
                     live.set_at(&["data", key], own.into());
                 } else if !held.contains(own.trim()) {
@@ -294,7 +308,18 @@ mod tests {
             ("", Some("B\n")),
             ("A\nB", None),
         ] {
-            let corrected = reconciled("", with(held), &with("B\n"));
+            let corrected = reconciled("", with(held), &with("B\n"), &[]);
+            assert_eq!(corrected.as_ref().and_then(|m| m.str_at(&["data", "client-ca-file"])), expected, "{held:?}");
+        }
+    }
+
+    #[test]
+    fn retired_authorities_are_removed_unless_the_server_uses_them() {
+        let with = |authorities: &str| Value::Object(map! { "data" => map! { "client-ca-file" => authorities } });
+        for (held, own, expected) in
+            [("A\nC\nA\nB\n", "B\n", Some("C\nB\n")), ("A", "B\n", Some("B\n")), ("B\nA\n", "B\nA\n", None)]
+        {
+            let corrected = reconciled("", with(held), &with(own), &["A".to_owned()]);
             assert_eq!(corrected.as_ref().and_then(|m| m.str_at(&["data", "client-ca-file"])), expected, "{held:?}");
         }
     }

@@ -45,6 +45,7 @@ pub(crate) struct RestOptions {
     pub service_cidrs: ServiceCidrs,
     pub node_ports: PortRange,
     pub front_proxy: FrontProxy,
+    pub retired_cas: Vec<String>,
     pub kubelets: Option<Kubelets>,
     pub role_aggregation: bool,
     pub routing: Arc<Routing>,
@@ -62,6 +63,7 @@ pub(crate) struct Rest {
     kubelets: Option<Kubelets>,
     services: Arc<service::Services>,
     cluster_roles: rbac::ClusterRoles,
+    retired_cas: Vec<String>,
 }
 
 impl Rest {
@@ -71,6 +73,7 @@ impl Rest {
             service_cidrs,
             node_ports,
             front_proxy,
+            retired_cas,
             kubelets,
             role_aggregation,
             routing,
@@ -87,6 +90,7 @@ impl Rest {
             admission,
             tokens,
             kubelets,
+            retired_cas,
         }
     }
 
@@ -130,6 +134,6 @@ impl Rest {
         let kubelet_client = self.kubelets.as_ref().filter(|it| it.options.binds_user).map(|_| Kubelets::USER);
         self.cluster_roles.bootstrap(&self.registry, kubelet_client).await?;
         service::bootstrap(&self.services, advertised).await?;
-        bootstrap::ensure(&self.registry, client_ca, &self.backends.front_proxy).await
+        bootstrap::ensure(&self.registry, client_ca, &self.backends.front_proxy, &self.retired_cas).await
     }
 }

@@ -22,6 +22,9 @@ pub struct Settings {
     pub node_ports: PortRange,
     /// How this server authenticates to extension API servers.
     pub front_proxy: FrontProxy,
+    /// The PEM blocks to remove from the CAs that are published for extension API servers.
+    #[doc(hidden)]
+    pub retired_cas: Vec<String>,
     /// How long Events are retained, if not for one hour. Zero retains them indefinitely.
     pub event_ttl: Option<Duration>,
     /// The `host:port` published in discovery documents, if it differs from the advertised address.

@@ -102,6 +102,7 @@ impl Server {
             service_cidrs: settings.service_cidrs,
             node_ports: settings.node_ports,
             front_proxy: settings.front_proxy,
+            retired_cas: settings.retired_cas,
             kubelets: settings.kubelets,
             role_aggregation: options.role_aggregation,
             routing: settings.routing,

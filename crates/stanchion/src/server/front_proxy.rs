@@ -2,7 +2,7 @@
 
 use super::Error;
 use super::flag_values::{FlagError, load, load_identity};
-use super::pki::{Certificate, Pki};
+use super::pki::{self, Certificate, Pki};
 use apiserver::settings::FrontProxy;
 use kinds::read::Read;
 use rustls::sign::CertifiedKey;
@@ -11,6 +11,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use store::Store;
 use time::OffsetDateTime;
+
+/// The ConfigMap from which extension API servers read their CAs.
+const PUBLISHED: &str = "configmaps/kube-system/extension-apiserver-authentication";
 
 /// The front proxy flags.
 #[derive(Debug, clap::Args)]
@@ -107,9 +110,15 @@ impl Args {
             ca => ca?,
         };
         // Other servers on the same store may have CAs of their own.
-        let published = super::real::read(store, "configmaps/kube-system/extension-apiserver-authentication").await;
+        let published = super::real::read(store, PUBLISHED).await;
         let mut bundle =
             Certificate::all(published.unwrap_or_default().sub("data").text("requestheader-client-ca-file"));
+        // During a rotation, the file also has the next or the previous CA.
+        let mut own = Certificate::all(&pki::read(&pki.file("front-proxy-ca.crt"))?);
+        own.retain(|certificate| !bundle.contains(certificate));
+        bundle.extend(own);
+        let retired = pki.retired()?;
+        bundle.retain(|other| !retired.contains(&other.key_id()));
         bundle.retain(|other| {
             other.not_after > OffsetDateTime::now_utc() && (*other == ca.certificate || !other.is_of(&ca.key))
         });
@@ -133,6 +142,13 @@ impl Args {
         };
         load_identity(("proxy-client-cert-file", certificate), ("proxy-client-key-file", key)).map(Some)
     }
+}
+
+/// Returns the retired CAs that extension API servers still trust.
+pub async fn retired_cas(pki: &Pki, store: &dyn Store) -> Result<Vec<String>, Error> {
+    let published = super::real::read(store, PUBLISHED).await.unwrap_or_default();
+    let bundles = ["client-ca-file", "requestheader-client-ca-file"].map(|key| published.sub("data").text(key));
+    Ok(pki.retired_in(&bundles.join("\n"))?)
 }
 
 /// Returns only the certificates of a PEM file, which may also contain the CA's private key.

@@ -9,11 +9,18 @@ use apiserver::registry::Stored;
 use kinds::read::Read;
 use object::map;
 use serde::{Deserialize, Serialize};
-use store::{Expect, Store, Write, WriteError};
+use std::path::Path;
+use store::{Entry, Expect, Store, Write, WriteError};
 
 /// No built-in resource has this name, and the key of a custom resource starts with a group that contains a dot.
 pub const KEY: &str = "/registry/clusteridentity/data";
 const MARKER: &str = "cluster.json";
+/// The bundle that Pods trust.
+const ROOT_CA: &str = "/registry/configmaps/kube-system/kube-root-ca.crt";
+/// An empty file in `pki`, which exists if the last start had an encryption configuration.
+const ENCRYPTED: &str = "encrypted-at-rest";
+/// An empty file in the data directory, which exists if the last start used etcd instead of the store beside it.
+const MOVED: &str = "store/moved-to-etcd";
 
 /// Where the data is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,11 +101,53 @@ fn decide(marker: Option<&Marker>, record: Option<&Record>, location: Location, 
     }
 }
 
-/// Fails if a server could not start with saved keys and the data that has `record`. Returns whether they include the
-/// key of the tokens, which can also be in the file of a flag.
-pub fn check_saved(pki: &Pki, record: Option<bytes::Bytes>) -> Result<bool, Error> {
+/// The saved objects that name the keys of their cluster.
+#[derive(Debug, Default)]
+pub struct Evidence {
+    record: Option<bytes::Bytes>,
+    root_ca: Option<bytes::Bytes>,
+}
+
+impl Evidence {
+    /// Retains an entry if it is one of those objects.
+    pub fn observe(&mut self, entry: Entry) {
+        match &entry.key[..] {
+            KEY => self.record = Some(entry.value),
+            ROOT_CA => self.root_ca = Some(entry.value),
+            _ => {}
+        }
+    }
+}
+
+/// Returns whether the server that owns `pki` last used etcd.
+pub fn has_moved(pki: &Pki) -> Result<bool, Error> {
+    let storage = Marker::read(pki)?.map(|marker| marker.storage);
+    Ok(storage == Some(Location::Etcd) || pki.folder.with_file_name(MOVED).exists())
+}
+
+/// Returns whether the server that owns `pki` last had an encryption configuration.
+pub fn is_encrypted(pki: &Pki) -> bool {
+    pki.file(ENCRYPTED).exists()
+}
+
+/// Creates or deletes an empty file, if its directory exists.
+fn set_flag(file: &Path, is_set: bool) {
+    let outcome: Result<(), Error> = match (file.exists(), is_set) {
+        (false, true) if file.parent().is_some_and(Path::exists) => pki::write(file, "", 0o644).map_err(Into::into),
+        (true, false) => std::fs::remove_file(file).map_err(Into::into),
+        _ => Ok(()),
+    };
+    if let Err(error) = outcome {
+        tracing::warn!(%error, file = %file.display(), "failed to record the storage settings for backups");
+    }
+}
+
+/// Fails if a server could not start with saved keys and saved data. Returns whether the keys include that of the tokens,
+/// which can also be in the file of a flag.
+pub fn check_saved(pki: &Pki, Evidence { record, root_ca }: Evidence) -> Result<bool, Error> {
     let keys = Keys::read(pki, &super::service_accounts::key_set_of(pki)?)?;
-    let record = record.map_or_else(|| Some(Record::default()), Record::decode).ok_or(format!("{KEY} is damaged"))?;
+    let record = record.map_or_else(|| Some(Record::of_root_ca(root_ca, &keys)), Record::decode);
+    let record = record.ok_or(format!("{KEY} is damaged"))?;
     let marker = Marker::read(pki)?;
     match decide(marker.as_ref(), Some(&record), marker.as_ref().map(|it| it.storage).unwrap_or_default(), &keys) {
         Ok(()) => Ok(true),
@@ -111,6 +160,7 @@ pub fn check_saved(pki: &Pki, record: Option<bytes::Bytes>) -> Result<bool, Erro
 pub(super) struct Identity<'a> {
     pub pki: &'a Pki,
     pub location: Location,
+    pub storage: &'a crate::storage::Args,
     /// Whether a cluster without a record gets one. One that has a record is always checked.
     pub is_required: bool,
     /// The value of `--accept-identity-change`.
@@ -138,13 +188,15 @@ impl Identity<'_> {
 
     /// Records the keys in the data, and then the cluster in `pki`. A full disk postpones that until the next start.
     pub async fn commit(&self, store: &dyn Store, tokens: &Tokens) -> Result<(), Error> {
+        set_flag(&self.pki.file(ENCRYPTED), self.storage.has_encryption());
+        set_flag(&self.pki.folder.with_file_name(MOVED), self.location == Location::Etcd);
         while let Some(Update { record, marker, expect }) = self.plan(store, tokens).await? {
             let written = match expect {
                 Some(expect) => store.write(Write::put(KEY, expect, record.encode())).await.map(drop),
                 None => Ok(()),
             };
             let failure = match written {
-                Ok(()) => marker.write(self.pki).err().map(|error| error.to_string()),
+                Ok(()) => self.replace_marker(&marker).err().map(|error| error.to_string()),
                 // Another server was faster, so its keys decide.
                 Err(WriteError::Conflict { .. }) => continue,
                 Err(error) => Some(error.to_string()),
@@ -157,9 +209,15 @@ impl Identity<'_> {
         Ok(())
     }
 
+    /// Writes the marker. The CAs that have left the bundle since the last start are retired.
+    fn replace_marker(&self, marker: &Marker) -> Result<(), Error> {
+        self.pki.retire(Marker::read(self.pki)?.unwrap_or_default().trusted_cas)?;
+        marker.write(self.pki)
+    }
+
     async fn plan(&self, store: &dyn Store, tokens: &Tokens) -> Result<Option<Update>, Error> {
         let (marker, entry) = (Marker::read(self.pki)?, store.get(KEY, None).await?);
-        if !(self.is_required || marker.is_some() || entry.is_some() || self.pki.is_rotating()) {
+        if !(self.is_required || marker.is_some() || entry.is_some() || self.pki.is_rotating()?) {
             return Ok(None);
         }
         let key_set = tokens.accounts.as_ref().map(|accounts| accounts.key_set()).unwrap_or_default();
@@ -192,7 +250,8 @@ impl Identity<'_> {
             Mismatch::NoData | Mismatch::Moved => format!("{marker:?}"),
             _ => format!("{marker:?} {record:?} {keys:?}"),
         };
-        let code = format!("{:08x}", crc32fast::hash(subject.as_bytes()));
+        let change = format!("{mismatch:?} {:?} {subject}", self.storage.etcd_address());
+        let code = format!("{:08x}", crc32fast::hash(change.as_bytes()));
         if self.accepted == Some(&code) {
             return Ok(());
         }
@@ -228,11 +287,16 @@ impl Record {
     /// Derives a record from the bundle that Pods trust. Returns `None` if the store has no cluster yet.
     async fn of_earlier_release(store: &dyn Store, keys: &Keys) -> Option<Record> {
         store.get("/registry/namespaces/kube-system", None).await.ok()??;
-        let published = super::real::read(store, "configmaps/kube-system/kube-root-ca.crt").await.unwrap_or_default();
+        let root_ca = store.get(ROOT_CA, None).await.ok().flatten();
+        Some(Record::of_root_ca(root_ca.map(|entry| entry.value), keys))
+    }
+
+    fn of_root_ca(stored: Option<bytes::Bytes>, keys: &Keys) -> Record {
+        let published = stored.and_then(Stored::read).map(|stored| stored.value(0)).unwrap_or_default();
         let cas: Vec<String> =
             Certificate::all(published.sub("data").text("ca.crt")).iter().map(Certificate::key_id).collect();
         let signer = cas.iter().find(|id| keys.cas.contains(id)).or(cas.first());
-        Some(Record { signing_ca: signer.cloned().unwrap_or_default(), ..Record::default() })
+        Record { signing_ca: signer.cloned().unwrap_or_default(), ..Record::default() }
     }
 }
 
@@ -296,5 +360,64 @@ mod tests {
         assert_eq!(decide(Some(&marker), Some(&record), Etcd, &keys), Ok(()));
         assert_eq!((marker.storage, &marker.signing_ca), (Etcd, &record.signing_ca));
         assert_eq!(record.encode(), Stored::new(fixture.sub("record"), 1).raw());
+    }
+
+    fn storage(flags: &[&str]) -> crate::storage::Args {
+        use clap::{Args, FromArgMatches};
+        let command = crate::storage::Args::augment_args(clap::Command::new("test").no_binary_name(true));
+        crate::storage::Args::from_arg_matches(&command.get_matches_from(flags)).unwrap()
+    }
+
+    #[test]
+    fn each_change_has_its_own_code() {
+        let pki = Pki { folder: "unused".into() };
+        let marker = Marker { storage: Etcd, ..Marker::default() };
+        let keys = Keys { cas: Vec::new(), token_keys: Vec::new() };
+        let code = |location, flags: &[&str]| {
+            let storage = storage(flags);
+            let identity = Identity { pki: &pki, location, storage: &storage, is_required: true, accepted: None };
+            let error = identity.confirm(Some(&marker), None, &keys).unwrap_err().to_string();
+            error.rsplit('=').next().unwrap().to_owned()
+        };
+        let codes = std::collections::HashSet::from([
+            code(Directory, &[]),
+            code(Etcd, &["--storage=etcd://a"]),
+            code(Etcd, &["--storage=etcd://a", "--etcd-prefix=/new"]),
+        ]);
+        assert_eq!(codes.len(), 3);
+    }
+
+    #[tokio::test]
+    async fn a_start_without_a_record_still_notes_its_storage() {
+        let dir = tempfile::tempdir().unwrap();
+        let pki = Pki { folder: dir.path().join("pki") };
+        pki.ensure(&[]).unwrap();
+        std::fs::create_dir(dir.path().join("store")).unwrap();
+        let store = store::Embedded::in_memory(store::Options::default());
+        for (location, flags) in [(Etcd, vec!["--encryption-provider-config=file"]), (Directory, vec![])] {
+            let storage = storage(&flags);
+            let identity = Identity { pki: &pki, location, storage: &storage, is_required: false, accepted: None };
+            identity.commit(&store, &Tokens::default()).await.unwrap();
+            let files = ["store/moved-to-etcd", "pki/encrypted-at-rest"].map(|name| dir.path().join(name).exists());
+            assert_eq!(files, [location == Etcd; 2]);
+            assert_eq!([has_moved(&pki).unwrap(), is_encrypted(&pki)], files);
+        }
+    }
+
+    #[tokio::test]
+    async fn saved_data_without_a_record_rejects_foreign_keys() {
+        let dir = tempfile::tempdir().unwrap();
+        let [own, foreign] = ["own", "foreign"].map(|name| Pki { folder: dir.path().join(name) });
+        own.ensure(&[]).unwrap();
+        foreign.ensure(&[]).unwrap();
+        let bundle = pki::read(&own.file("ca.crt")).unwrap();
+        let published = map! {
+            "apiVersion" => "v1", "kind" => "ConfigMap", "metadata" => map! { "name" => "kube-root-ca.crt" },
+            "data" => map! { "ca.crt" => bundle },
+        };
+        let stored = Stored::new(&published.into(), 1).raw().clone();
+        let evidence = || Evidence { record: None, root_ca: Some(stored.clone()) };
+        assert!(check_saved(&own, evidence()).unwrap());
+        assert!(check_saved(&foreign, evidence()).unwrap_err().to_string().contains("lacks the CA"));
     }
 }

@@ -1,6 +1,6 @@
 //! The administrator's kubeconfig.
 
-use super::pki::{Pki, PkiError, read, write};
+use super::pki::{Certificate, Pki, PkiError, read, write};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use std::path::Path;
@@ -11,13 +11,14 @@ pub fn write_admin(path: &Path, url: &str, pki: &Pki, serving: &Path) -> Result<
     let (authority, certificate) = (authority_data(pki, serving)?, STANDARD.encode(read(&pki.file("admin.crt"))?));
     let key = read(&pki.file("admin.key"))?;
     let key = STANDARD.encode(to_sec1(&key).unwrap_or(key));
+    let name = server_name(url, serving)?.map(|name| format!("\n    tls-server-name: {name:?}")).unwrap_or_default();
     let text = format!(
         "apiVersion: v1
 kind: Config
 clusters:
 - name: stanchion
   cluster:
-    server: {url}
+    server: {url}{name}
     certificate-authority-data: {authority}
 users:
 - name: kubernetes-admin
@@ -43,6 +44,14 @@ pub fn authority_data(pki: &Pki, serving: &Path) -> Result<String, PkiError> {
         trusted.extend(first_certificate(&read(serving)?).map(|pem| format!("{pem}\n")));
     }
     Ok(STANDARD.encode(trusted))
+}
+
+/// Returns the `tls-server-name` that clients need if the certificate in `serving` does not cover the address in `url`.
+pub fn server_name(url: &str, serving: &Path) -> Result<Option<String>, PkiError> {
+    let names = Certificate::all(&read(serving)?).first().map(Certificate::names).unwrap_or_default();
+    let address = url.trim_start_matches("https://").parse::<std::net::SocketAddr>();
+    let is_uncovered = address.is_ok_and(|address| !names.contains(&address.ip().to_string()));
+    Ok(names.first().filter(|_| is_uncovered).map(|name| name.replacen('*', "stanchion", 1)))
 }
 
 /// Like [`write_admin`], but on a full disk it succeeds, and writes the file once there is space.
@@ -90,7 +99,7 @@ fn replace(path: &Path, text: &str) -> Result<(), PkiError> {
         if existing == text {
             return Ok(());
         }
-        let is_fixed = |line: &&str| !line.contains("-data: ") && !line.contains("server: ");
+        let is_fixed = |line: &&str| !["-data: ", "server: ", "tls-server-name: "].iter().any(|key| line.contains(key));
         if !existing.lines().filter(is_fixed).eq(text.lines().filter(is_fixed)) {
             let copy = path.with_extension(format!("kubeconfig.{:08x}", crc32fast::hash(existing.as_bytes())));
             write(&copy, &existing, 0o600)?;
@@ -127,6 +136,19 @@ mod tests {
                 (read(&path).unwrap().as_str(), dir.path().read_dir().unwrap().count()),
                 ("server: new\n", files)
             );
+        }
+    }
+
+    #[test]
+    fn a_certificate_for_other_names_is_verified_by_one_of_them() {
+        let dir = tempfile::tempdir().unwrap();
+        let (pki, path) = (Pki { folder: dir.path().join("pki") }, dir.path().join("admin.kubeconfig"));
+        for (name, expected) in
+            [("127.0.0.1", ""), ("api.example.com", "api.example.com"), ("*.example.com", "stanchion.example.com")]
+        {
+            pki.ensure(&[name.to_owned()]).unwrap();
+            write_admin(&path, "https://127.0.0.1:6443", &pki, &pki.file("server.crt")).unwrap();
+            assert_eq!(crate::cluster::Kubeconfig::read(&path, None).unwrap().tls_server_name, expected);
         }
     }
 }

@@ -283,7 +283,8 @@ impl Args {
     fn identity<'a>(&'a self, pki: &'a pki::Pki) -> Option<Identity<'a>> {
         let location = if self.storage.is_shared() { Location::Etcd } else { Location::Directory };
         let accepted = self.accept_identity_change.as_deref();
-        (!self.in_memory).then(|| Identity { pki, location, is_required: self.owns_cluster(), accepted })
+        let storage = self.storage.common();
+        (!self.in_memory).then(|| Identity { pki, location, storage, is_required: self.owns_cluster(), accepted })
     }
 }
 
@@ -441,6 +442,7 @@ async fn serve(
     if let Some(identity) = &identity {
         identity.commit(&*store, &tokens).await?;
     }
+    cluster.retired_cas = front_proxy::retired_cas(&pki, &*store).await?;
     let server = match apiserver::Server::with_settings(store, options, cluster).await {
         Ok(server) => server,
         Err(error) => match storage.stored_version().await {

@@ -2,6 +2,7 @@
 //! data directory and renewed before they end.
 
 mod formats;
+mod retired;
 pub mod rotation;
 
 pub use formats::Certificate;
@@ -240,9 +241,11 @@ impl Pki {
                 return Ok(ca);
             }
         }
-        let signed =
-            authority_params("front-proxy-ca", now, AUTHORITY_LIFE).self_signed(&read_or_create_key(&key_file)?);
-        write(&file, &signed.map_err(at(&file))?.pem(), 0o644)?;
+        let key = read_or_create_key(&key_file)?;
+        let signed = authority_params("front-proxy-ca", now, AUTHORITY_LIFE).self_signed(&key).map_err(at(&file))?;
+        let kept = if self.is_rotating()? && file.exists() { Certificate::all(&read(&file)?) } else { Vec::new() };
+        let others = kept.iter().filter(|other| !other.is_of(&key)).map(Certificate::pem);
+        write(&file, &others.chain([signed.pem()]).collect::<String>(), 0o644)?;
         Ca::read(file, key_file)
     }
 
@@ -286,15 +289,7 @@ impl Pki {
         is_usable
             && has_begun
             && ends - now > RENEW_BEFORE
-            && !self.retired_cas().iter().any(|ca| ca.has_issued(&certificate))
-    }
-
-    /// Returns the CAs of the bundle that do not sign.
-    fn retired_cas(&self) -> Vec<Certificate> {
-        let mut bundle = Certificate::all(&read(&self.file("ca.crt")).unwrap_or_default());
-        let signer = read_key(&self.file("ca.key"));
-        bundle.retain(|certificate| signer.as_ref().is_ok_and(|key| !certificate.is_of(key)));
-        bundle
+            && self.ca().is_ok_and(|ca| ca.certificate.has_issued(&certificate))
     }
 }
 
@@ -426,5 +421,20 @@ mod tests {
             fs::remove_file(pki.file(present)).unwrap();
             assert!(pki.renew(&[]).is_err(), "a running server never creates a CA");
         }
+    }
+
+    #[test]
+    fn the_certificates_of_a_discarded_ca_are_replaced() {
+        let dir = tempfile::tempdir().unwrap();
+        let [pki, other] = ["own", "other"].map(|name| Pki { folder: dir.path().join(name) });
+        pki.ensure(&[]).unwrap();
+        other.ensure(&[]).unwrap();
+        for name in ["ca.crt", "ca.key"] {
+            fs::copy(other.file(name), pki.file(name)).unwrap();
+        }
+        let fresh = || ["server", "admin"].map(|name| pki.is_fresh(name, OffsetDateTime::now_utc(), &[]));
+        assert_eq!(fresh(), [false; 2]);
+        pki.ensure(&[]).unwrap();
+        assert_eq!(fresh(), [true; 2]);
     }
 }

@@ -58,7 +58,7 @@ pub fn key_set_of(pki: &Pki) -> Result<object::Value, Error> {
     super::pki::read(&pki.file("sa.key"))?;
     let key = SigningKey::from_der(&PrivateKeyDer::Pkcs8(pki.service_account_key()?.into()))?;
     let mut options = TokenOptions::default();
-    for path in pki.other_token_keys() {
+    for path in pki.other_token_keys()? {
         options.verifying_keys.extend(load("service-account-key-file", &path, VerifyingKey::all_from_pem)?);
     }
     let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
@@ -91,7 +91,7 @@ impl Args {
             options.extended_audiences = self.audiences();
         }
         options.max_seconds = self.max_seconds()?;
-        for path in self.service_account_key_file.iter().cloned().chain(pki.other_token_keys()) {
+        for path in self.service_account_key_file.iter().cloned().chain(pki.other_token_keys()?) {
             options.verifying_keys.extend(load("service-account-key-file", &path, VerifyingKey::all_from_pem)?);
         }
         Ok(ServiceAccounts::with_options(store.clone(), apiserver::Options::default().clock, issuer, key, options))

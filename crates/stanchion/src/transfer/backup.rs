@@ -1,7 +1,7 @@
 //! A backup of a whole cluster: a directory with an export of the objects and a copy of `pki`.
 
 use super::{Error, ExportArgs, Location, block_on, export, import};
-use crate::server::identity::{self, Marker};
+use crate::server::identity::{self, Evidence, Marker};
 use crate::server::pki::Pki;
 use crate::storage::inherit_owner;
 use crate::terminal::note;
@@ -31,8 +31,7 @@ pub(super) struct BackupArgs {
 pub(super) fn backup(BackupArgs { location, directory }: BackupArgs) -> Result<(), Error> {
     let pki = Pki { folder: location.data_dir()?.join(PKI) };
     pki.ca()?;
-    let has_moved = Marker::read(&pki)?.is_some_and(|marker| marker.storage == identity::Location::Etcd);
-    if has_moved && !location.storage.is_etcd() {
+    if identity::has_moved(&pki)? && !location.storage.is_etcd() {
         return Err("the data of this cluster is in etcd: pass --storage".into());
     }
     if directory.exists() {
@@ -56,18 +55,22 @@ pub(super) fn check_keys(source: &Path) -> Result<(), Error> {
     if !source.is_dir() {
         return Ok(());
     }
-    let mut record = None;
-    import::read(source, |entry| {
-        if entry.key[..] == *identity::KEY {
-            record = Some(entry.value);
-        }
-    })?;
-    let checked = identity::check_saved(&Pki { folder: source.join(PKI) }, record);
+    let mut evidence = Evidence::default();
+    import::read(source, |entry| evidence.observe(entry))?;
+    let checked = identity::check_saved(&Pki { folder: source.join(PKI) }, evidence);
     if !checked.map_err(|error| format!("the keys cannot serve the objects: {error}"))? {
         note!(
             "warning: pki/sa.key does not sign this cluster's tokens; the backup is complete only with the file of \
             --service-account-signing-key-file"
         );
+    }
+    Ok(())
+}
+
+/// Fails if `source` is the backup of an encrypted cluster, and would be stored unencrypted.
+pub(super) fn check_encryption(source: &Path, location: &Location) -> Result<(), Error> {
+    if identity::is_encrypted(&Pki { folder: source.join(PKI) }) && !location.storage.has_encryption() {
+        return Err("this cluster encrypts its data at rest: pass the server's --encryption-provider-config".into());
     }
     Ok(())
 }
@@ -101,25 +104,26 @@ pub(super) fn restore_keys(source: &Path, location: &Location) -> Result<(), Err
     inherit_owner(&own.folder)
 }
 
-/// Returns whether `own` has the saved keys, or has intact ones that replaced them. Retired keys must not come back.
+/// Returns whether `own` has the saved keys, or ones that replaced them. Retired keys must not come back.
 fn keeps_own_keys(saved: &Pki, own: &Pki) -> Result<bool, Error> {
     let ca = saved.ca()?.certificate;
-    let (Ok(own_ca), Ok(_)) = (own.ca(), identity::check_saved(own, None)) else { return Ok(false) };
-    let own_ca = own_ca.certificate;
-    if own_ca.key_id() == ca.key_id() {
-        return Ok(fs::read(own.file("sa.key"))? == fs::read(saved.file("sa.key"))?);
+    if !own.supersedes(saved)? {
+        if saved.supersedes(own)? || identity::check_saved(own, Evidence::default()).is_err() {
+            return Ok(false);
+        }
+        if own.ca()?.certificate.key_id() == ca.key_id() {
+            return Ok(fs::read(own.file("sa.key"))? == fs::read(saved.file("sa.key"))?);
+        }
+        if !own.has_switched_from(&ca) {
+            return Ok(false);
+        }
     }
-    let Some((marker, own_marker)) = Marker::read(saved)?.zip(Marker::read(own)?) else { return Ok(false) };
-    let has_served = marker.id == own_marker.id && own_marker.trusted_cas.contains(&own_ca.key_id());
-    let is_later = has_served && own_ca.not_before >= ca.not_before;
-    if is_later {
-        note!(
-            "kept the keys in {}, which are newer than the backup; if the server reports that it lacks the cluster's \
-            CA, start it once with the --accept-identity-change code that it shows",
-            own.folder.display()
-        );
-    }
-    Ok(is_later)
+    note!(
+        "kept the keys in {}, which are newer than the backup; if the server reports that it lacks the cluster's \
+        CA, start it once with the --accept-identity-change code that it shows",
+        own.folder.display()
+    );
+    Ok(true)
 }
 
 /// Fills a temporary directory, and renames it to `destination`.
@@ -143,4 +147,28 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
     let mut file = AtomicFile::create(to, metadata.permissions().mode() & 0o777)?;
     file.write_all(&fs::read(from)?)?;
     file.commit()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::server::pki::rotation::tests::stages;
+
+    #[tokio::test]
+    async fn a_restore_selects_the_later_keys_of_a_rotation() {
+        let dir = tempfile::tempdir().unwrap();
+        let stages = stages(dir.path());
+        let foreign = Pki { folder: dir.path().join("foreign") };
+        foreign.ensure(&[]).unwrap();
+        for (saved_steps, saved) in stages.iter().enumerate() {
+            for (own_steps, own) in stages.iter().enumerate() {
+                // The first step changes no key that signs.
+                let expected = own_steps.max(1) >= saved_steps;
+                assert_eq!(keeps_own_keys(saved, own).unwrap(), expected, "{saved_steps} over {own_steps}");
+            }
+            assert!(!keeps_own_keys(saved, &foreign).unwrap());
+        }
+        fs::remove_file(stages[3].file("sa.key")).unwrap();
+        assert!(keeps_own_keys(&stages[0], &stages[3]).unwrap());
+    }
 }

@@ -48,6 +48,7 @@ pub(super) fn restore(args: &ImportArgs) -> Result<(), Error> {
 async fn load(args: &ImportArgs, default_revision: impl Fn(Revision) -> Revision) -> Result<(), Error> {
     let backend = args.location.backend()?;
     backup::check_keys(&args.file)?;
+    backup::check_encryption(&args.file, &args.location)?;
     let mut entries = Vec::new();
     let exported = read(&args.file, |entry| {
         let expires = expiry(&entry.key);

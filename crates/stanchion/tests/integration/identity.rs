@@ -41,6 +41,12 @@ fn a_backup_repairs_the_loss_of_either_half() {
     store("backup");
     server.kill();
 
+    let encrypted = backup.join("pki/encrypted-at-rest");
+    fs::write(&encrypted, "").unwrap();
+    let (succeeded, log) = run(&data, PROGRAM, &format!("store restore --data-dir plain {}", backup.display()));
+    assert!(!succeeded && log.contains("--encryption-provider-config") && !data.join("plain").exists(), "{log}");
+    fs::remove_file(encrypted).unwrap();
+
     fs::remove_file(data.join("pki/sa.key")).unwrap();
     assert!(refusal(&data).contains("would reject the cluster's service account tokens"));
     fs::remove_dir_all(data.join("store")).unwrap();

@@ -40,18 +40,30 @@ impl Certificate {
     }
 
     pub fn has_issued(&self, leaf: &X509Certificate<'_>) -> bool {
-        X509Certificate::from_der(&self.der).is_ok_and(|(_, own)| leaf.verify_signature(Some(own.public_key())).is_ok())
+        X509Certificate::from_der(&self.der).is_ok_and(|(_, own)| {
+            leaf.issuer().as_raw() == own.subject().as_raw() && leaf.verify_signature(Some(own.public_key())).is_ok()
+        })
+    }
+
+    /// Returns the DNS names and IP addresses.
+    pub fn names(&self) -> Vec<String> {
+        X509Certificate::from_der(&self.der).map(|(_, own)| manager::certificates::names_of(&own)).unwrap_or_default()
     }
 
     /// Returns a digest of the public key, which stays the same when the certificate is renewed.
     pub fn key_id(&self) -> String {
-        STANDARD.encode(ring::digest::digest(&ring::digest::SHA256, &self.public_key))
+        key_id(&self.public_key)
     }
 
     pub fn pem(&self) -> String {
         let lines: String = self.der.chunks(48).map(|line| STANDARD.encode(line) + "\n").collect();
         format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n")
     }
+}
+
+/// Returns the digest that identifies a public key.
+pub fn key_id(public_key: &[u8]) -> String {
+    STANDARD.encode(ring::digest::digest(&ring::digest::SHA256, public_key))
 }
 
 /// Parses a PEM key in the PKCS #8, PKCS #1 or SEC 1 format.

@@ -1,5 +1,6 @@
 //! `stanchion pki`: replaces the CA and the key of service account tokens in three steps.
 
+use super::formats::key_id;
 use super::{AUTHORITY_LIFE, Certificate, Pki, PkiError, at, io_at, read, read_key, read_or_create_key, write};
 use crate::server::Error;
 use crate::server::identity::Marker;
@@ -8,8 +9,10 @@ use manager::certificates::authority_params;
 use std::path::PathBuf;
 use time::OffsetDateTime;
 
-/// The names of the keys that a rotation replaces.
-const KEYS: [&str; 2] = ["sa", "ca"];
+/// The names of the keys that a rotation replaces. The CA is last, because its files show that a step is complete.
+const KEYS: [&str; 3] = ["sa", "front-proxy-ca", "ca"];
+/// The keys that exist beside the current one during a rotation.
+const GENERATIONS: [&str; 2] = ["next", "previous"];
 
 /// The arguments of `stanchion pki`.
 #[derive(Debug, clap::Args)]
@@ -69,32 +72,64 @@ pub fn run(Args { command: Command::Rotate { step, data_dir } }: Args) -> Result
 
 impl Pki {
     /// Returns whether a rotation is in progress.
-    pub fn is_rotating(&self) -> bool {
-        self.has("next") || self.has("previous")
+    pub fn is_rotating(&self) -> Result<bool, PkiError> {
+        Ok(self.has("next")? || self.has("previous")?)
     }
 
     /// Returns the files of the keys that verify service account tokens during a rotation, but sign none.
-    pub fn other_token_keys(&self) -> impl Iterator<Item = PathBuf> {
-        ["sa.next.key", "sa.previous.key"].map(|name| self.file(name)).into_iter().filter(|file| file.exists())
+    pub fn other_token_keys(&self) -> Result<Vec<PathBuf>, PkiError> {
+        GENERATIONS.iter().filter_map(|generation| self.other_key("sa", generation).transpose()).collect()
     }
 
-    fn has(&self, generation: &str) -> bool {
-        KEYS.iter().any(|name| self.file(&format!("{name}.{generation}.key")).exists())
+    /// Returns whether the rotation in progress has replaced `ca` as the signer.
+    pub fn has_switched_from(&self, ca: &Certificate) -> bool {
+        read_key(&self.file("ca.previous.key")).is_ok_and(|key| ca.is_of(&key))
+    }
+
+    /// Returns the file of a next or previous key. A copy over an older `pki` leaves files whose keys have since become
+    /// current or retired, and those do not count.
+    fn other_key(&self, name: &str, generation: &str) -> Result<Option<PathBuf>, PkiError> {
+        let file = self.file(&format!("{name}.{generation}.key"));
+        if !file.exists() {
+            return Ok(None);
+        }
+        let id = key_id(read_key(&file)?.public_key_raw());
+        let current = read_key(&self.file(&format!("{name}.key")));
+        let is_current = current.is_ok_and(|key| key_id(key.public_key_raw()) == id);
+        Ok((!is_current && !self.retired()?.contains(&id)).then_some(file))
+    }
+
+    fn has(&self, generation: &str) -> Result<bool, PkiError> {
+        KEYS.iter().try_fold(false, |found, name| Ok(found || self.other_key(name, generation)?.is_some()))
+    }
+
+    /// Deletes the files of next and previous keys that do not count.
+    fn remove_leftovers(&self) -> Result<(), PkiError> {
+        for name in KEYS {
+            for generation in GENERATIONS {
+                let file = self.file(&format!("{name}.{generation}.key"));
+                if file.exists() && self.other_key(name, generation)?.is_none() {
+                    std::fs::remove_file(&file).map_err(io_at(&file))?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Performs a step, and returns instructions for the next one. An interrupted step can be repeated.
     fn rotate(&self, step: Step) -> Result<&'static str, Error> {
         let (signer, applied) = (self.ca()?.certificate, Marker::read(self)?.unwrap_or_default());
         let bundle = Certificate::all(&read(&self.file("ca.crt"))?);
+        self.remove_leftovers()?;
         match step {
-            Step::Prepare if self.has("previous") => Err(Premature::Unfinished.into()),
+            Step::Prepare if self.has("previous")? => Err(Premature::Unfinished.into()),
             Step::Prepare => {
-                self.prepare(&bundle)?;
+                self.prepare()?;
                 Ok(
                     "Created new keys. Restart the server, and give pki/ca.crt to every node and client. Then run `stanchion pki rotate switch`.",
                 )
             }
-            Step::Switch if !self.has("next") => Err(Premature::Unprepared.into()),
+            Step::Switch if !self.has("next")? => Err(Premature::Unprepared.into()),
             Step::Switch => {
                 let key = read_key(&self.file("ca.next.key"))?;
                 let next = bundle.iter().find(|it| it.is_of(&key)).ok_or(Premature::Unprepared)?;
@@ -106,33 +141,56 @@ impl Pki {
                     "Selected the new keys. Restart the server, and renew the certificates and tokens of nodes and clients. Then run `stanchion pki rotate finish`.",
                 )
             }
-            Step::Finish if self.has("next") => Err(Premature::Unswitched.into()),
-            Step::Finish if !self.has("previous") => Err(Premature::Idle.into()),
+            Step::Finish if self.has("next")? => Err(Premature::Unswitched.into()),
+            Step::Finish if !self.has("previous")? => Err(Premature::Idle.into()),
             Step::Finish if applied.signing_ca != signer.key_id() => Err(Premature::Unapplied.into()),
             Step::Finish => {
-                let old = read_key(&self.file("ca.previous.key"))?;
-                let remaining: String = bundle.iter().filter(|it| !it.is_of(&old)).map(Certificate::pem).collect();
-                write(&self.file("ca.crt"), &remaining, 0o644)?;
-                for file in KEYS.map(|name| self.file(&format!("{name}.previous.key"))).iter().filter(|it| it.exists())
-                {
-                    std::fs::remove_file(file).map_err(io_at(file))?;
-                }
+                self.finish()?;
                 Ok("Deleted the old keys. Restart the server, give pki/ca.crt to every node, and take a new backup.")
             }
         }
     }
 
-    fn prepare(&self, bundle: &[Certificate]) -> Result<(), PkiError> {
+    fn prepare(&self) -> Result<(), PkiError> {
+        // A key that was put back must leave the list, or it would count as retired as soon as it stops signing.
+        self.retire([])?;
         read_or_create_key(&self.file("sa.next.key"))?;
-        let (key, file, now) =
-            (read_or_create_key(&self.file("ca.next.key"))?, self.file("ca.crt"), OffsetDateTime::now_utc());
+        if self.file("front-proxy-ca.key").exists() && self.file("front-proxy-ca.crt").exists() {
+            self.prepare_ca("front-proxy-ca", "front-proxy-ca")?;
+        }
+        self.prepare_ca("ca", "stanchion-ca")
+    }
+
+    fn prepare_ca(&self, name: &str, common_name: &str) -> Result<(), PkiError> {
+        let key = read_or_create_key(&self.file(&format!("{name}.next.key")))?;
+        let file = self.file(&format!("{name}.crt"));
+        let bundle = Certificate::all(&read(&file)?);
         if bundle.iter().any(|certificate| certificate.is_of(&key)) {
             return Ok(());
         }
+        let now = OffsetDateTime::now_utc();
         // Some clients try only the first CA that has the issuer's name.
-        let params = authority_params(&format!("stanchion-ca-{}", now.unix_timestamp()), now, AUTHORITY_LIFE);
+        let params = authority_params(&format!("{common_name}-{}", now.unix_timestamp()), now, AUTHORITY_LIFE);
         let next = params.self_signed(&key).map_err(at(&file))?.pem();
         write(&file, &bundle.iter().map(Certificate::pem).chain([next]).collect::<String>(), 0o644)
+    }
+
+    /// Removes the previous keys from the bundles, retires them, and deletes them.
+    fn finish(&self) -> Result<(), PkiError> {
+        let mut ids = Vec::new();
+        for name in KEYS {
+            let Some(previous) = self.other_key(name, "previous")? else { continue };
+            let old = read_key(&previous)?;
+            let file = self.file(&format!("{name}.crt"));
+            if file.exists() {
+                let bundle = Certificate::all(&read(&file)?);
+                let remaining: String = bundle.iter().filter(|it| !it.is_of(&old)).map(Certificate::pem).collect();
+                write(&file, &remaining, 0o644)?;
+            }
+            ids.push(key_id(old.public_key_raw()));
+        }
+        self.retire(ids)?;
+        self.remove_leftovers()
     }
 
     /// Makes the next key of a name the current one, unless that has happened.
@@ -143,5 +201,62 @@ impl Pki {
         }
         write(&previous, &read(&current)?, 0o600)?;
         std::fs::rename(&next, &current).and_then(|()| store::durable::sync_dir(&self.folder)).map_err(io_at(&current))
+    }
+}
+
+#[cfg(test)]
+pub mod tests {
+    use super::*;
+    use std::path::Path;
+
+    /// Returns a copy of a new `pki`, and one after each step of a rotation.
+    pub fn stages(dir: &Path) -> Vec<Pki> {
+        let pki = Pki { folder: dir.join("pki") };
+        pki.ensure(&[]).unwrap();
+        pki.front_proxy_ca().unwrap();
+        let mut stages = vec![copy(&pki, &dir.join("new"))];
+        for step in [Step::Prepare, Step::Switch, Step::Finish] {
+            let bundle = Certificate::all(&read(&pki.file("ca.crt")).unwrap());
+            let signing_ca = pki.ca().unwrap().certificate.key_id();
+            let trusted_cas = bundle.iter().map(Certificate::key_id).collect();
+            Marker { signing_ca, trusted_cas, ..Marker::default() }.write(&pki).unwrap();
+            pki.rotate(step).unwrap();
+            stages.push(copy(&pki, &dir.join(format!("{step:?}"))));
+        }
+        stages
+    }
+
+    fn copy(from: &Pki, to: &Path) -> Pki {
+        std::fs::create_dir_all(to).unwrap();
+        for entry in from.folder.read_dir().unwrap().map(Result::unwrap) {
+            std::fs::copy(entry.path(), to.join(entry.file_name())).unwrap();
+        }
+        Pki { folder: to.to_owned() }
+    }
+
+    #[test]
+    fn a_copy_over_an_older_pki_trusts_the_same_keys() {
+        let dir = tempfile::tempdir().unwrap();
+        let second = dir.path().join("second");
+        for (stage, expected) in stages(dir.path()).iter().zip([0, 1, 1, 0]) {
+            let copied = copy(stage, &second);
+            assert_eq!(copied.other_token_keys().unwrap().len(), expected);
+            assert_eq!(copied.is_rotating().unwrap(), expected > 0);
+        }
+        let copied = Pki { folder: second };
+        copied.rotate(Step::Prepare).unwrap();
+        assert_eq!(copied.other_token_keys().unwrap(), [copied.file("sa.next.key")]);
+    }
+
+    #[test]
+    fn a_rotation_retires_both_cas() {
+        let dir = tempfile::tempdir().unwrap();
+        let stages = stages(dir.path());
+        for name in ["ca.crt", "front-proxy-ca.crt"] {
+            let [old, both, new] = [0, 1, 3].map(|index| read(&stages[index].file(name)).unwrap());
+            assert_eq!(both, format!("{old}{new}"));
+            assert!(stages[2].retired_in(&both).unwrap().is_empty());
+            assert_eq!(stages[3].retired_in(&both).unwrap(), [old.trim()]);
+        }
     }
 }

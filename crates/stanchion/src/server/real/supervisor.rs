@@ -109,10 +109,11 @@ impl Program {
     fn write_kubeconfig(&self, Access { url, pki, serving }: &Access) -> Result<PathBuf, PkiError> {
         let name = self.name;
         pki.ensure_component(name)?;
+        let server_name = kubeconfig::server_name(url, serving)?.unwrap_or_default();
         let text = format!(
             "apiVersion: v1
 kind: Config
-clusters: [{{name: stanchion, cluster: {{server: '{url}', certificate-authority-data: {}}}}}]
+clusters: [{{name: stanchion, cluster: {{server: '{url}', tls-server-name: {server_name:?}, certificate-authority-data: {}}}}}]
 users: [{{name: {name}, user: {{client-certificate: {name}.crt, client-key: {name}.key}}}}]
 contexts: [{{name: stanchion, context: {{cluster: stanchion, user: {name}}}}}]
 current-context: stanchion
