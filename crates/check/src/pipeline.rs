@@ -51,8 +51,15 @@ pub(crate) fn diagnose_rendered(sandbox: &Sandbox, job: &Job, renderings: &[Rend
     let values: Vec<&Value> = all.iter().map(|(object, _)| *object).collect();
     platform::install_crds(sandbox, &values, &job.old);
     let (schemas, parameters) = (JsonSchemas::new(job.templates), parameter_kinds(values.iter().copied()));
-    let mut run =
-        Run { sandbox, options: job.options, target: job.target, schemas, parameters, previous: HashMap::new() };
+    let mut run = Run {
+        sandbox,
+        options: job.options,
+        target: job.target,
+        schemas,
+        parameters,
+        has_default_class: values.iter().copied().any(upgrade::is_default_class),
+        previous: HashMap::new(),
+    };
     run.deploy_previous(&job.old, &all);
     let installed = run.install(&all, renderings);
     let has_policies = values.iter().any(|object| run.stage(object) == Stage::Policy);
@@ -152,6 +159,7 @@ struct Run<'a> {
     schemas: JsonSchemas<'a>,
     /// The groups and kinds that policies use as parameters.
     parameters: HashSet<(&'a str, &'a str)>,
+    has_default_class: bool,
     previous: HashMap<Identity<'a>, Previous<'a>>,
 }
 
@@ -287,7 +295,8 @@ impl<'a> Run<'a> {
         let method = if matches!(previous, Some(Ok(_))) { Method::Create } else { request.method };
         let mut verdict = self.send(resource, object, None, method, mode);
         let message = format!("not checked as an update: {obstacle}");
-        verdict.diagnostics.push(Diagnostic::new(Severity::Warning, "", message).caused_by(Cause::Update));
+        let severity = if request.update == Update::Accepted { Severity::Note } else { Severity::Warning };
+        verdict.diagnostics.push(Diagnostic::new(severity, "", message).caused_by(Cause::Update));
         verdict
     }
 
@@ -296,7 +305,20 @@ impl<'a> Run<'a> {
         let mut verdict = self.send(resource, object, Some(old), request.method, mode);
         verdict.diagnostics.iter_mut().for_each(|diagnostic| upgrade::name_changes(diagnostic, old, object));
         let recreates = request.update == Update::Accepted || request.update == Update::Force && verdict.is_invalid;
-        let Some(rejection) = verdict.error().cloned() else { return verdict };
+        let Some(rejection) = verdict.error().cloned() else {
+            if let Some(field) = upgrade::unproven_binding(old, object, self.has_default_class) {
+                let message = format!("{field}: the update is rejected unless the bound claim already has this value");
+                verdict.diagnostics.push(match request.update {
+                    Update::Force | Update::Accepted => {
+                        Diagnostic::new(Severity::Note, "", message).caused_by(Cause::Recreated)
+                    }
+                    Update::Patch | Update::Skip => {
+                        Diagnostic::new(Severity::Warning, "", message).caused_by(Cause::Update)
+                    }
+                });
+            }
+            return verdict;
+        };
         let created = self.sandbox.create(resource, object, Mode::DryRun).diagnostics;
         if !recreates {
             let is_of_update = |it: &&mut Diagnostic| {

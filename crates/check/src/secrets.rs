@@ -8,7 +8,7 @@ use crate::repository::data;
 use crate::repository::fields::entries;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use object::yaml;
+use object::{Value, yaml};
 use std::collections::HashSet;
 use std::sync::OnceLock;
 
@@ -35,12 +35,14 @@ pub(crate) struct Secrets {
 type Run = [u8; MIN_VALUE_LENGTH];
 
 impl Secrets {
-    pub fn of<'a>(manifests: impl Iterator<Item = &'a Manifest>) -> Self {
+    /// Collects the values of the Secrets among `manifests`, and of `others`.
+    pub fn of<'a>(manifests: impl Iterator<Item = &'a Manifest>, others: impl IntoIterator<Item = &'a Value>) -> Self {
         let mut values = HashSet::new();
         let mut keys = HashSet::new();
-        for Manifest { value: secret, origin, .. } in manifests.filter(|manifest| manifest.kind() == "Secret") {
+        let deployed = manifests.filter(|manifest| manifest.kind() == "Secret").map(|it| (&it.value, Some(&it.origin)));
+        for (secret, origin) in deployed.chain(others.into_iter().map(|secret| (secret, None))) {
             // kustomize turns any line of an env file into a key. It has no value, or only the padding of base64.
-            let is_generated = matches!(origin, Origin::Kustomize { base, .. } if base.is_null());
+            let is_generated = matches!(origin, Some(Origin::Kustomize { base, .. }) if base.is_null());
             for (key, text) in data(secret) {
                 let is_blank = text.is_some_and(|text| text.trim_matches(['=', '"', '\'']).is_empty());
                 keys.extend((!is_valid_key(key) || is_generated && is_blank).then(|| key.to_owned()));
@@ -235,7 +237,7 @@ mod tests {
 
     fn secrets(data: &str) -> Secrets {
         let text = format!("{{apiVersion: v1, kind: Secret, metadata: {{name: s}}, stringData: {{{data}}}}}");
-        Secrets::of(crate::input::file::output("s.yaml", text.as_bytes()).unwrap().iter())
+        Secrets::of(crate::input::file::output("s.yaml", text.as_bytes()).unwrap().iter(), [])
     }
 
     #[test]

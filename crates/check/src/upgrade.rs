@@ -44,6 +44,26 @@ pub(crate) fn bind_claim(sandbox: &Sandbox, old: &Value, new: &Value) {
     sandbox.patch_status(&resource, &map! { "metadata" => metadata, "status" => status }.into());
 }
 
+/// Returns a field that an update adds to a claim, and that the cluster has already set to an unknown value. Such an update is
+/// valid only if the values are equal. `has_default_class` is whether the files declare the default StorageClass.
+pub(crate) fn unproven_binding(old: &Value, new: &Value, has_default_class: bool) -> Option<&'static str> {
+    let is_added = |key| {
+        old.at(&["spec", key]).is_none_or(Value::is_null) && new.at(&["spec", key]).is_some_and(|it| !it.is_null())
+    };
+    match type_of(new) {
+        ("", _, "PersistentVolumeClaim") if is_added("volumeName") => Some("spec.volumeName"),
+        ("", _, "PersistentVolumeClaim") if is_added("storageClassName") && !has_default_class => {
+            Some("spec.storageClassName")
+        }
+        _ => None,
+    }
+}
+
+/// Returns whether an object is the default StorageClass.
+pub(crate) fn is_default_class(object: &Value) -> bool {
+    object.annotation("storageclass.kubernetes.io/is-default-class") == Some("true")
+}
+
 /// Names the changed fields in an error about an immutable map or list, in place of the server's dump of its value.
 pub(crate) fn name_changes(error: &mut Diagnostic, old: &Value, new: &Value) {
     let steps = path::parse(&error.field, false);

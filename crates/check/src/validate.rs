@@ -40,7 +40,7 @@ impl Default for Options {
 /// Validates each manifest as a create, or as an update if `previous` has the same object.
 pub fn validate(input: &Input, previous: Option<&Input>, options: &Options) -> Result<Outcome, StartError> {
     let settings = Settings { options: options.clone(), ..Settings::default() };
-    let subject = |input| Subject { input, deployers: &[], skipped: &[] };
+    let subject = |input| Subject { input, deployers: &[], skipped: &[], secrets: &[] };
     let check = Check {
         current: subject(input),
         previous: previous.map(subject),
@@ -67,6 +67,7 @@ struct Subject<'a> {
     input: &'a Input,
     deployers: &'a [Arc<Deployer>],
     skipped: &'a [Manifest],
+    secrets: &'a [Value],
 }
 
 impl<'a> Subject<'a> {
@@ -100,8 +101,12 @@ struct Responses {
 impl<'a> Check<'a> {
     /// Reads the schema locations.
     pub fn new(current: &'a Inventory, previous: Option<&'a Inventory>, settings: &'a Settings) -> Self {
-        let subject =
-            |Inventory { input, deployers, skipped, .. }: &'a Inventory| Subject { input, deployers, skipped };
+        let subject = |Inventory { input, deployers, skipped, secrets, .. }: &'a Inventory| Subject {
+            input,
+            deployers,
+            skipped,
+            secrets,
+        };
         Check {
             current: subject(current),
             previous: previous.map(subject),
@@ -131,7 +136,11 @@ impl<'a> Check<'a> {
         let has_skipped = entries.len() < all.len() || old_entries.len() < old_all.len();
         let whole_pairing = has_skipped.then(|| Pairing::new(whole_old, whole_new, &settings.options.namespace));
         let reviewed = whole_pairing.as_ref().unwrap_or(&pairing);
-        let review = Review { old: whole_old, new: whole_new, pairing: reviewed, recreated, settings };
+        let read = current.secrets.iter().chain(self.previous.iter().flat_map(|previous| previous.secrets));
+        let secrets = &Secrets::of(all.iter().chain(&old_all).map(|entry| entry.manifest), read);
+        let validated = entries.len();
+        let review =
+            Review { old: whole_old, new: whole_new, pairing: reviewed, recreated, validated, secrets, settings };
         let effects = if self.previous.is_some() { review.effects() } else { Effects::default() };
         let mut findings =
             [&input.findings[..], &self.sources.findings, &std::mem::take(&mut responses.sources)].concat();
@@ -172,9 +181,7 @@ impl<'a> Check<'a> {
         let old_keys: HashSet<usize> =
             entries.iter().zip(old_keys).filter(|(_, is_old)| *is_old).map(|(entry, _)| entry.index).collect();
         findings.extend(locate(entries, judged, &old_keys));
-        if !findings.is_empty() {
-            Secrets::of(all.iter().chain(&old_all).map(|entry| entry.manifest)).redact(&mut findings);
-        }
+        secrets.redact(&mut findings);
         let definitions = input.manifests.iter().filter(|manifest| is_crd(&manifest.value)).count();
         let outcome = Outcome {
             files: input.files,

@@ -29,6 +29,8 @@ pub struct Inventory {
     pub(crate) deployers: Vec<Arc<Deployer>>,
     /// The objects that are not validated because of their kind. They are still deployed, so they are reviewed and masked.
     pub(crate) skipped: Vec<Manifest>,
+    /// The Secrets that builds have read, whether or not they are deployed.
+    pub(crate) secrets: Vec<Value>,
 }
 
 /// The objects of one deployer, for display.
@@ -58,7 +60,7 @@ impl Inventory {
     /// Returns the findings of reading and building the objects, without the values of Secrets.
     pub fn findings(&self) -> Vec<Finding> {
         let mut findings = self.input.findings.clone();
-        Secrets::of(self.input.manifests.iter().chain(&self.skipped)).redact(&mut findings);
+        Secrets::of(self.input.manifests.iter().chain(&self.skipped), &self.secrets).redact(&mut findings);
         findings
     }
 

@@ -37,6 +37,8 @@ pub(super) struct Build {
     pub doubt: Option<Doubt>,
     /// The inputs of the unknown objects.
     pub unevaluated: Vec<Unevaluated>,
+    /// The Secrets whose values the objects may have copied.
+    pub secrets: Vec<Value>,
 }
 
 /// The content of an [`OpaqueInput`].
@@ -103,6 +105,7 @@ impl Build {
         self.configured_charts.extend(other.configured_charts);
         self.source_paths.extend(other.source_paths);
         self.unevaluated.extend(other.unevaluated);
+        self.secrets.extend(other.secrets);
     }
 
     pub fn covers(&self, file: &File) -> bool {

@@ -31,7 +31,7 @@ pub(super) fn program() -> Option<PathBuf> {
 
 /// Builds `directory`. `place` is the kustomization or the Flux object that findings about the whole build point to.
 pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, plan: &Plan, place: &Place) -> Build {
-    let mut build = Build { covered: plan.inputs.clone(), ..Build::default() };
+    let mut build = Build { covered: plan.inputs.clone(), secrets: plan.copied_secrets(), ..Build::default() };
     if !plan.errors.is_empty() {
         plan.record_inputs(&mut build);
         return Build { findings: plan.errors.clone(), ..build };

@@ -208,7 +208,7 @@ pub fn read(sources: &Sources) -> Inventory {
         let name = unevaluated.files.first().map(|file| file.display().to_string()).unwrap_or_default();
         deployers.push(Arc::new(Deployer { opaque: [unevaluated.digest()].into(), ..Deployer::root(&name) }));
     }
-    Inventory { input, coverage, deployers, skipped }
+    Inventory { input, coverage, deployers, skipped, secrets: build.secrets }
 }
 
 /// Like [`read`], for another copy of the repository at `paths`.

@@ -4,7 +4,7 @@
 //! the entries that need the network or a plugin, and links to the files that they name.
 
 use super::Build;
-use super::fields::{given, text};
+use super::fields::{given, list, text};
 use super::inflation::Inflation;
 use super::paths::{self, Names};
 use crate::coverage::Gap;
@@ -14,6 +14,7 @@ use crate::input::origin::{Layers, Patch};
 use crate::input::place::{Fragment, Place};
 use crate::input::{file, type_of};
 use crate::inventory::Opaque;
+use crate::secrets;
 use object::{Map, Value, map, yaml};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
@@ -57,20 +58,53 @@ impl Plan {
         build.opaque(Opaque::Build, self.kustomizations.values().cloned().collect(), files);
     }
 
+    /// Returns the Secrets among the inputs, if the build can copy their values to other objects. Its output may lack them.
+    pub fn copied_secrets(&self) -> Vec<Value> {
+        let copies = |it: &Value| ["replacements", "vars", "transformers"].iter().any(|key| it.get(key).is_some());
+        if !self.kustomizations.values().any(copies) {
+            return Vec::new();
+        }
+        let texts = self.files.iter().flat_map(std::fs::read_to_string).filter(|text| secrets::declares_secret(text));
+        let documents = texts.flat_map(|text| yaml::parse_all(text.as_bytes()).unwrap_or_default());
+        let mut found = Vec::from_iter(documents.map(|(document, _)| document).filter(|it| type_of(it).2 == "Secret"));
+        for (directory, kustomization) in &self.kustomizations {
+            let generators = list(kustomization, &["secretGenerator"]).iter();
+            let values = generators.flat_map(|generator| generated_values(directory, generator));
+            found.extend(values.map(|it| map! { "kind" => "Secret", "stringData" => map! { "key" => it } }.into()));
+        }
+        found
+    }
+
     /// Returns the text of the kustomizations and their files, as one stream of documents.
     pub fn text(&self) -> String {
         let files = self.files.iter().flat_map(std::fs::read_to_string);
         let mut documents: Vec<_> = self.kustomizations.values().map(yaml::to_string_unfolded).chain(files).collect();
         for (directory, kustomization) in &self.kustomizations {
-            for generator in super::fields::list(kustomization, &["secretGenerator"]) {
-                let names = super::fields::list(generator, &["envs"]).iter().chain(generator.get("env"));
+            for generator in list(kustomization, &["secretGenerator"]) {
+                let names = list(generator, &["envs"]).iter().chain(generator.get("env"));
                 let paths = names.filter_map(Value::as_str).map(|name| directory.join(name));
                 let contents = paths.filter(|path| path.is_file()).flat_map(std::fs::read);
-                documents.extend(contents.map(|bytes| crate::secrets::env_document(&String::from_utf8_lossy(&bytes))));
+                documents.extend(contents.map(|bytes| secrets::env_document(&String::from_utf8_lossy(&bytes))));
             }
         }
         documents.join("\n---\n")
     }
+}
+
+/// Returns the values of a generator's literals, env files and other files.
+fn generated_values(directory: &Path, generator: &Value) -> Vec<String> {
+    let strings = |key: &str| list(generator, &[key]).iter().filter_map(Value::as_str);
+    let value_of = |entry: &str| entry.split_once('=').map_or(entry, |(_, value)| value).to_owned();
+    let read = |name: &str| {
+        let path = Some(directory.join(name)).filter(|path| path.is_file());
+        path.and_then(|path| std::fs::read_to_string(path).ok()).unwrap_or_default()
+    };
+    let mut values = Vec::from_iter(strings("literals").map(value_of));
+    values.extend(strings("files").map(|entry| read(&value_of(entry))));
+    for text in strings("envs").chain(generator.str_at(&["env"])).map(read) {
+        values.extend(text.lines().filter(|line| !line.starts_with('#')).map(value_of));
+    }
+    values
 }
 
 /// Returns the kustomization file of a directory.

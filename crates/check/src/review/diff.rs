@@ -104,11 +104,12 @@ pub(super) fn compare(old: &Manifest, new: &Manifest, secrets: &Secrets, masks_i
     differences("", &old.value, &new.value).into_iter().map(change).collect()
 }
 
-/// Returns whether a field of a Flux or Argo CD object holds values, variables or patches.
+/// Returns whether a field of a deploying object, or of a ConfigMap that it reads, holds values, variables or patches.
 fn is_build_input(field: &str) -> bool {
-    const INPUTS: [&str; 8] =
-        ["values", "valuesObject", "parameters", "substitute", "patches", "plugin", "jsonnet", "elements"];
-    field.split(['.', '[']).any(|key| INPUTS.contains(&key))
+    const VALUES: [&str; 7] =
+        ["data", "defaultValues", "set", "values", "valuesContent", "valuesObject", "valuesTemplate"];
+    const OTHERS: [&str; 7] = ["elements", "inputs", "jsonnet", "parameters", "patches", "plugin", "substitute"];
+    field.split(['.', '[']).any(|key| VALUES.contains(&key) || OTHERS.contains(&key))
 }
 
 /// Returns two texts without the lines that they have in common at the start and at the end.

@@ -11,6 +11,8 @@ use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::{Manifest, is_crd};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::{Deployer, Entry, Extent, Identity, Opaque, Site, Tool, Update, identity};
+use crate::repository::fields::{list, text};
+use crate::repository::is_generator;
 use crate::secrets::Secrets;
 use crate::settings::Settings;
 use fate::{Fate, Successors, Trigger};
@@ -100,6 +102,9 @@ pub(crate) struct Review<'a> {
     pub pairing: &'a Pairing<'a>,
     /// The positions of the current entries whose update the server rejects, and which are therefore recreated.
     pub recreated: HashSet<usize>,
+    /// The number of current entries that were validated. The others are of skipped kinds.
+    pub validated: usize,
+    pub secrets: &'a Secrets,
     pub settings: &'a Settings,
 }
 
@@ -185,10 +190,9 @@ impl<'a> Comparison<'a, '_> {
     /// Lists the objects that are added, changed or recreated.
     fn compare_current_objects(&mut self) {
         let review = self.review;
-        let secrets = Secrets::of(review.old.entries.iter().chain(review.new.entries).map(|entry| entry.manifest));
         let applied: HashSet<_> = review.new.entries.iter().map(|it| (key(it.deployer), review.identity(it))).collect();
         let synced = self.synced_deployers();
-        let confidential = self.confidential_deployers();
+        let confidential = self.confidential_inputs();
         // Their objects may have been in the previous input that could not be built.
         let failed = review.old.deployers.iter().filter(|old| old.extent == Extent::Failed);
         let repaired = failed.filter(|old| !self.successors.lost_inputs(old).is_empty());
@@ -233,12 +237,17 @@ impl<'a> Comparison<'a, '_> {
                 _ if is_sent => entry.deployer.recreation(old, new),
                 _ => None,
             };
-            let masks_inputs = confidential.contains(entry.manifest.qualified_name().as_str());
-            let fields = diff::compare(before.manifest, entry.manifest, &secrets, masks_inputs);
+            let masks_inputs = confidential.contains(&entry.manifest.qualified_name()) || is_generator(new);
+            let fields = diff::compare(before.manifest, entry.manifest, review.secrets, masks_inputs);
             if let Some(cause) = recreation {
                 self.record(entry, site, Action::Recreate, fields, self.losses.of_deletion(old, cause));
             } else if is_sent && !fields.is_empty() {
-                self.record(entry, site, Action::Change, fields, self.losses.of_update(old, new));
+                let is_forced = entry.deployer.request(entry.manifest).update == Update::Force;
+                let loss = match position >= review.validated && is_forced && old.get("spec") != new.get("spec") {
+                    true => self.losses.of_deletion(old, "its kind is skipped, and a rejected update recreates it"),
+                    false => None,
+                };
+                self.record(entry, site, Action::Change, fields, loss.or_else(|| self.losses.of_update(old, new)));
             }
         }
     }
@@ -276,8 +285,9 @@ impl<'a> Comparison<'a, '_> {
         changed.chain(self.removed_entries().iter().map(|entry| review.key_of_previous(entry.deployer))).collect()
     }
 
-    /// Returns the names of the deployers whose changed inputs may end in a Secret in any encoding, and of their parents.
-    fn confidential_deployers(&self) -> HashSet<&'a str> {
+    /// Returns the names of the deployers whose changed inputs may end in a Secret in any encoding, of their parents, and of the
+    /// ConfigMaps with their Helm values.
+    fn confidential_inputs(&self) -> HashSet<String> {
         let review = self.review;
         let is_changed = |(position, entry): &(usize, &Entry<'a>)| {
             review.previous(*position).is_none_or(|before| before.manifest.value != entry.manifest.value)
@@ -286,7 +296,14 @@ impl<'a> Comparison<'a, '_> {
         let of_secrets = changed.chain(self.removed_entries()).filter(|entry| entry.manifest.kind() == "Secret");
         let unknown = review.old.deployers.iter().chain(review.new.deployers).filter(|it| it.extent != Extent::Whole);
         let direct = of_secrets.map(|entry| entry.deployer).chain(unknown.map(AsRef::as_ref));
-        direct.flat_map(|it| std::iter::successors(Some(it), |it| it.parent.as_deref())).map(|it| &*it.name).collect()
+        let mut names = HashSet::new();
+        for deployer in direct.flat_map(|it| std::iter::successors(Some(it), |it| it.parent.as_deref())) {
+            if names.insert(deployer.name.clone()) {
+                let sources = list(&deployer.object, &["spec", "valuesFrom"]).iter().map(|it| text(it, &["name"]));
+                names.extend(sources.map(|name| format!("ConfigMap/{}/{name}", deployer.object.namespace())));
+            }
+        }
+        names
     }
 
     fn removed_entries(&self) -> Vec<&'a Entry<'a>> {

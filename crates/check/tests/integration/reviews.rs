@@ -316,3 +316,72 @@ fn only_the_annotation_of_an_object_is_known_to_prevent_pruning() {
         expect(&review(&files, &[("apps/a.yaml", CONFIG_MAP)]), "data loss", is_lost);
     }
 }
+
+#[test]
+fn a_claim_that_gains_a_volume_or_a_class_may_be_rejected_or_recreated() {
+    let default = "{apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: a.example/b,
+        metadata: {name: fast, annotations: {storageclass.kubernetes.io/is-default-class: 'true'}}}";
+    let forcing = APPLICATION.replace("syncPolicy: {", "syncPolicy: {syncOptions: [Force=true], ");
+    for (field, other, is_doubtful) in [
+        ("volumeName: restored", default, true),
+        ("storageClassName: fast", CONFIG_MAP, true),
+        ("storageClassName: fast", default, false),
+    ] {
+        let changed = CLAIM.replace("spec: {", &format!("spec: {{{field}, "));
+        for (application, is_forced) in [(APPLICATION, false), (&forcing, true)] {
+            let files = [("shop.yaml", application), ("apps/a.yaml", CLAIM), ("apps/b.yaml", other)];
+            let report = review(&files, &[("apps/a.yaml", &changed)]);
+            expect(&report, "unless the bound claim already has this value", is_doubtful);
+            expect(&report, "data loss", is_doubtful && is_forced);
+        }
+    }
+}
+
+#[test]
+fn a_forced_update_of_a_skipped_claim_may_lose_data() {
+    let forcing = APPLICATION.replace("syncPolicy: {", "syncPolicy: {syncOptions: [Force=true], ");
+    let [old, new] =
+        ["fast", "slow"].map(|class| repository(&[("shop.yaml", &forcing), ("apps/a.yaml", &claim_of_class(class))]));
+    expect(&compare_without(&["PersistentVolumeClaim"], old.path(), new.path()), "data loss", true);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_secret_is_masked_even_if_the_build_only_copies_it() {
+    let local = "annotations: {config.kubernetes.io/local-config: 'true'}";
+    let secret = format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: s, {local}}}\nstringData: {{k: VALUE}}");
+    let generator = format!("secretGenerator: [{{name: s, envs: [input], options: {{{local}}}}}]\nresources: [a.yaml]");
+    let map = format!("{CONFIG_MAP}data: {{k: none}}");
+    for (declaration, field, input, shown) in [
+        ("resources: [a.yaml, input]", "stringData.k", secret.as_str(), "barracuda"),
+        (&generator, "data.k", "k=VALUE", "YmFycmFjdWRh"),
+    ] {
+        let source = format!("{{kind: Secret, name: s, fieldPath: {field}}}");
+        let targets = "[{select: {kind: ConfigMap}, fieldPaths: [data.k]}]";
+        let kustomization = format!("{declaration}\nreplacements: [{{source: {source}, targets: {targets}}}]");
+        let [old, new] = ["swordfish", "barracuda"].map(|value| input.replace("VALUE", value));
+        let files = [("kustomization.yaml", kustomization.as_str()), ("a.yaml", &map), ("input", &old)];
+        let report = review(&files, &[("input", &new)]);
+        expect(&report, "(masked)", true);
+        expect(&report, shown, false);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_inputs_of_objects_that_were_not_rendered_are_masked() {
+    for objects in [
+        "{apiVersion: fluxcd.controlplane.io/v1, kind: ResourceSet, metadata: {name: a}, spec: {inputs: [{a: VALUE}]}}"
+            .to_owned(),
+        "{apiVersion: helm.cattle.io/v1, kind: HelmChart, metadata: {name: a}, spec: {valuesContent: 'a: VALUE'}}"
+            .to_owned(),
+        format!(
+            "{CONFIG_MAP}data: {{values.yaml: 'a: VALUE'}}\n---\n{RELEASE}  valuesFrom: [{{kind: ConfigMap, name: settings}}]"
+        ),
+    ] {
+        let [old, new] = ["swordfish", "barracuda"].map(|value| objects.replace("VALUE", value));
+        let report = review(&with_variables(&old), &[("apps/a.yaml", &new)]);
+        expect(&report, "(masked)", true);
+        expect(&report, "barracuda", false);
+    }
+}
