@@ -3,7 +3,7 @@
 use super::declarations::is_ready;
 use super::{Facts, Invariant};
 use crate::id::{Id, items, text};
-use crate::scenario::Operation;
+use crate::scenario::{Operation, Semantics};
 use crate::state::Commit;
 use crate::user::Accepted;
 use serde_json::Value;
@@ -54,10 +54,12 @@ impl Invariant for Previews {
         }
     }
 
-    fn recovered(&mut self, &Facts { state, report, .. }: &Facts) {
+    fn recovered(&mut self, &Facts { state, ledger, report, .. }: &Facts) {
         let Some(preview) = self.latest.take_if(|preview| preview.is_performed) else { return };
         let application = preview.operation.id();
-        if !is_ready(state, &application) || state.is_cordoned(&application.namespace) {
+        // Pruning then waits for health, which includes drift that is not corrected.
+        let awaits_health = ledger.semantics == Semantics::V0_5 && state.living(&application).is_some_and(has_drift);
+        if !is_ready(state, &application) || awaits_health || state.is_cordoned(&application.namespace) {
             return;
         }
         report.count("checked preview");
@@ -68,6 +70,10 @@ impl Invariant for Previews {
             }
         }
     }
+}
+
+fn has_drift(application: &Value) -> bool {
+    items(application, "/status/conditions").iter().any(|it| it["type"] == "StateKeep" && it["status"] == "False")
 }
 
 fn actions(preview: &Value) -> BTreeMap<Id, String> {
