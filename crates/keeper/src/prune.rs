@@ -6,7 +6,7 @@ use std::fmt;
 use object::{Value, map};
 use runtime::internal::Semantics;
 
-use crate::identity::ObjectKey;
+use crate::identity::{Identity, ObjectKey};
 use crate::item::Item;
 use crate::names::MANAGED_BY;
 use crate::removal::Choice;
@@ -310,6 +310,15 @@ pub fn holds_values(key: &ObjectKey) -> bool {
 /// Returns whether an object is a Secret or a ConfigMap that its own annotation [`KEEP`] keeps. That does not prolong a permit.
 pub(crate) fn has_marked_values(key: &ObjectKey, object: &Value) -> bool {
     holds_values(key) && is_marked(object) && object.label(ENDS_WITH_PERMIT).is_none()
+}
+
+/// Removes the marks that make a Secret or a ConfigMap data from a copy of it. The source has the values, and the wish to keep a
+/// credential must not prevent the withdrawal of its copies.
+pub fn unmark_copy(copy: &mut Value) {
+    if Identity::of(copy).is_some_and(|id| holds_values(&id.object())) {
+        copy.remove_at(&["metadata", "annotations", KEEP]);
+        copy.remove_at(&["metadata", "annotations", GENERATED]);
+    }
 }
 
 /// Returns whether an object has values that were generated once.

@@ -73,7 +73,7 @@ impl Writer<'_> {
             let own: HashSet<ObjectKey> = collected.map(|other| other.identity.object()).collect();
             let is_own = |other: &ObjectKey| own.contains(other);
             let client = self.fleet.client_as(&entry.cluster, None).map_err(Error::Cluster)?;
-            let is_preview = self.fleet.listener.get().is_none();
+            let is_preview = self.fleet.is_preview();
             let contents = removal::read_contents(&client, &key, live, &guard.rules, &is_own, is_preview).await;
             facts.contents = contents.map_err(|error| Error::request(&entry.identity, error))?;
         }

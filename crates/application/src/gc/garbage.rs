@@ -111,8 +111,7 @@ impl Item {
                 let is_own = |object: &ObjectKey| {
                     inventory.contains(&ResourceKey { cluster: entry.cluster.clone(), object: object.clone() })
                 };
-                let is_preview = writer.fleet.listener.get().is_none();
-                let found = inspect(&client, &key, &live, rules, &is_own, is_preview).await;
+                let found = inspect(&client, &key, &live, rules, &is_own, writer.fleet.is_preview()).await;
                 let found = found.map_err(|error| Error::request(&entry.identity, error))?;
                 facts.contents = found.contents;
                 part.contents = found.own;

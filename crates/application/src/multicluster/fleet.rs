@@ -201,6 +201,11 @@ impl Fleet {
         }
     }
 
+    /// Returns whether no controller uses the fleet, so that it has a user's permissions and writes nothing.
+    pub(crate) fn is_preview(&self) -> bool {
+        self.listener.get().is_none()
+    }
+
     /// Returns a cluster by name. The empty name and `local` stand for the local cluster.
     ///
     /// # Errors

@@ -53,6 +53,7 @@ pub(crate) async fn referred(
     }
     let source = |live: &Value| {
         let mut object = portable(live);
+        keeper::internal::prune::unmark_copy(&mut object);
         if let Some(boundary) = &fleet.limits().boundary {
             boundary.mark_copy(live, &mut object);
         }

@@ -1,9 +1,8 @@
 //! Renders blocks to objects, as pure functions of the loaded data.
 
 use super::block::{Block, Generator, Reference};
-use keeper::Identity;
 use keeper::internal::is_pruning_key;
-use keeper::internal::prune::{GENERATED, KEEP, holds_values};
+use keeper::internal::prune::unmark_copy;
 use object::{Map, Value};
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
@@ -99,8 +98,8 @@ pub fn copy(source: &Value, reference: &Reference) -> Value {
     metadata.insert("name", source.name());
     for key in ["labels", "annotations"] {
         if let Some(mut entries) = source.at(&["metadata", key]).and_then(Value::as_object).cloned() {
-            // A GitOps tool would prune the copy, and the source has the generated values.
-            entries.retain(|key, _| !is_pruning_key(key) && key != GENERATED);
+            // A GitOps tool would prune the copy.
+            entries.retain(|key, _| !is_pruning_key(key));
             metadata.insert(key, entries);
         }
     }
@@ -109,10 +108,7 @@ pub fn copy(source: &Value, reference: &Reference) -> Value {
         object.remove_at(&["metadata", "labels", &key]);
     }
     object.remove_at(&["metadata", "annotations", LAST_APPLIED]);
-    // The wish to keep a credential must not prevent the withdrawal of its copies.
-    if Identity::of(source).is_some_and(|id| holds_values(&id.object())) {
-        object.remove_at(&["metadata", "annotations", KEEP]);
-    }
+    unmark_copy(&mut object);
     object
 }
 
@@ -191,7 +187,7 @@ mod tests {
     #[test]
     fn a_copy_is_an_object_of_its_own() {
         let source = yaml::parse(
-            b"{apiVersion: v1, kind: Secret, data: {a: b}, status: {x: 1}, metadata: {name: s, namespace: src, uid: u, resourceVersion: '1', ownerReferences: [{}], labels: {copy: 'yes', keep: me}, annotations: {kubectl.kubernetes.io/last-applied-configuration: x, keep: me}}}",
+            b"{apiVersion: v1, kind: Secret, data: {a: b}, status: {x: 1}, metadata: {name: s, namespace: src, uid: u, resourceVersion: '1', ownerReferences: [{}], labels: {copy: 'yes', keep: me}, annotations: {kubectl.kubernetes.io/last-applied-configuration: x, keep: me, prune.stanchion.dev/keep: 'true', prune.stanchion.dev/generated: 'true'}}}",
         )
         .unwrap();
         let reference =
