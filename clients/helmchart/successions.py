@@ -3,10 +3,11 @@
 import json
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import Json, eventually, new, pod
+from cluster import Cluster, Json, eventually, new, pod
 from fixture import Environment, Release, hook
 from operations import INVALID, as_hook
 from previews import app
+from released import everything, restore
 from releases import CLAIM, is_intact
 from repository import archive
 
@@ -182,3 +183,18 @@ def test_a_failed_hook_does_not_fail_the_next_version(e: Environment) -> None:
     app(release, "up", "--wait", files=[release.manifest()])
     assert e.cluster.send("GET", "/apis/batch/v1/namespaces/migrated/jobs/migrate").ok
     assert "waiting" not in json.dumps(release.application()["status"]["services"]).lower()
+
+
+def test_a_restored_version_keeps_its_chart(e: Environment) -> None:
+    chart = e.allowed.publish("floating", "1.0.0") | {"version": "1.x"}
+    with Cluster() as old, Cluster() as restored:
+        clusters = [cluster.start_server("--in-memory", "--manager", *e.flags()) for cluster in (old, restored)]
+        eventually(lambda: all(cluster.get("ClusterRole", "stanchion-application-editor") for cluster in clusters))
+        before, after = Release(old, "floating", chart), Release(restored, "floating", chart)
+        before.deploy()
+        e.allowed.publish("floating", "1.1.0")
+        for collection, obj in everything(old):
+            if "floating" in obj["metadata"].get("namespace", obj["metadata"]["name"]):
+                restore(restored, collection, obj)
+        after.wait()
+        assert (after.settings()["version"], after.password()) == ("1.0.0", before.password())

@@ -9,7 +9,7 @@ from typing import Any
 
 from cluster import Cluster, Json, eventually, stanchion
 
-RELEASES = sorted((pathlib.Path(__file__).parents[2] / "compat/releases").iterdir())
+RELEASES = sorted((pathlib.Path(__file__).resolve().parents[2] / "compat/releases").iterdir())
 ORDERS = 2
 FLAGS = ("--workloads=simulated", "--workflow-egress-allow=none")
 # Nothing else can be created without these.

@@ -34,7 +34,15 @@ pub fn is_sole(live: &Value, manager: &str) -> bool {
 /// Returns whether `manager` or another parent created the object, as far as the object shows: `manager`'s entry is as old
 /// as the object, or no foreign entry is. Times have a resolution of one second, and subresources create nothing.
 pub fn came_first(live: &Value, manager: &str) -> bool {
-    applied(live, manager).is_some_and(|entry| is_first(live, entry)) || came_first_without(live, manager, manager)
+    has_oldest_apply(live, manager) || came_first_without(live, manager, manager)
+}
+
+/// Returns whether the apply of `manager` is at least as old as the object. It is older after a restore from a backup.
+fn has_oldest_apply(live: &Value, manager: &str) -> bool {
+    let created = live.str_at(&["metadata", "creationTimestamp"]);
+    // Both are in UTC, with whole seconds, so their texts are in order.
+    applied(live, manager).is_some_and(|entry| is_first(live, entry))
+        || last_apply(live, manager).zip(created).is_some_and(|(applied, created)| applied < created)
 }
 
 /// Whether `heir` is known by the object alone as the one whose it is once `leaving`, who made it, has nothing of it any more.
@@ -46,8 +54,7 @@ pub fn inherits(live: &Value, heir: &str, leaving: &str) -> bool {
 /// the creation looks like the creator, and an apply that changed nothing has no time.
 pub(crate) fn is_origin_final(live: &Value, manager: &str, now: jiff::Timestamp) -> bool {
     let created = live.meta_str("creationTimestamp").parse::<jiff::Timestamp>();
-    applied(live, manager).is_some_and(|entry| is_first(live, entry))
-        || created.is_ok_and(|created| now.duration_since(created).as_secs() > 1)
+    has_oldest_apply(live, manager) || created.is_ok_and(|created| now.duration_since(created).as_secs() > 1)
 }
 
 fn came_first_without(live: &Value, manager: &str, leaving: &str) -> bool {
@@ -151,4 +158,19 @@ fn has_subresource(entry: &Value) -> bool {
 
 fn entries(live: &Value) -> &[Value] {
     live.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_write_in_the_second_of_a_restore_does_not_create_the_object() {
+        for (applied, expected) in [("09:00:00", true), ("10:00:00", true), ("10:00:01", false)] {
+            let live = format!(
+                "metadata: {{creationTimestamp: '2026-01-01T10:00:00Z', managedFields: [
+                    {{manager: own, operation: Apply, time: '2026-01-01T{applied}Z'}},
+                    {{manager: binder, operation: Update, time: '2026-01-01T10:00:00Z'}}]}}"
+            );
+            assert_eq!(super::came_first(&object::yaml::parse(live.as_bytes()).unwrap(), "own"), expected, "{applied}");
+        }
+    }
 }

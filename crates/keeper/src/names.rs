@@ -36,13 +36,16 @@ pub const LIFECYCLE_MANAGER: &str = "projectcapsule.dev/resource/controller";
 /// The longest name of a field manager, in bytes.
 pub const MANAGER_LENGTH: usize = 128;
 
-/// The beginnings of the labels and annotations by which kubectl, Argo CD and Flux find the objects that they prune.
-const PRUNING_KEYS: [&str; 5] = [
+/// The beginnings of the labels and annotations by which kubectl, Argo CD and Flux find the objects that they prune, and by
+/// which Velero's users find the objects of a restore.
+const PRUNING_KEYS: [&str; 7] = [
     "applyset.kubernetes.io/",
     "argocd.argoproj.io/instance",
     "argocd.argoproj.io/tracking-id",
     "helm.toolkit.fluxcd.io/name",
     "kustomize.toolkit.fluxcd.io/name",
+    "velero.io/backup-name",
+    "velero.io/restore-name",
 ];
 
 /// Returns whether a label or annotation would make a GitOps tool, a replication or a permit take an object for its own, and

@@ -51,8 +51,12 @@ impl Controller {
             Rollout::Start => {
                 // Under the pin of a rollback, any other run would restore the recorded values again.
                 let has_new_values = !is_held && status::condition(application, VALUES_CHANGED).is_some();
-                let start = match StatusView::of(application).run.key {
+                let status = StatusView::of(application);
+                // A backup has the revision, but no status.
+                let is_restored = status.revision.is_empty() && self.with_metadata(application, revision).is_restored();
+                let start = match status.run.key {
                     _ if is_restart => Start::Restart,
+                    _ if is_restored => Start::Repetition,
                     previous if previous == run_key(revision) && is_named && has_new_values => Start::Restart,
                     previous if previous == run_key(revision) => Start::Repetition,
                     _ if is_pinned => Start::Selection,

@@ -57,7 +57,7 @@ pub(crate) enum Start {
     /// The user has selected a version by its name.
     Selection,
     Restart,
-    /// The clusters or the values have changed, but not the version.
+    /// The clusters or the values have changed, or a backup was restored, but the version is the same.
     Repetition,
 }
 

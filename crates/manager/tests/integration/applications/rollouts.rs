@@ -328,6 +328,19 @@ async fn a_hold_outlasts_a_restore_of_the_application_before_its_revisions() {
     new.f.data_is("a", r#"{"value":"1"}"#).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_labels_of_a_restore_do_not_apply_an_object_once_more() {
+    let hub = Hub::new(&[], Rules::default()).await;
+    hub.deploy("{}", &with(&[settings(1)], "policies: [{name: o, type: apply-once, properties: {enable: true}}]"))
+        .await;
+    hub.f.edit(&CONFIG_MAPS, "a", "{data: {value: rotated}}").await;
+    let labels = "{metadata: {labels: {velero.io/backup-name: b, velero.io/restore-name: r}}}";
+    hub.f.edit(&kinds::APPLICATIONS, "app", labels).await;
+    application::ops::workflow::restart(&hub.f.client, "default", "app").await.unwrap();
+    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v1 restart succeeded"]).await;
+    assert_eq!(hub.f.data("a").await, r#"{"value":"rotated"}"#);
+}
+
 async fn restore_with_revisions(from: &Hub, to: &Hub) {
     for name in ["app-v1", "app-v2"] {
         restore(from, to, &kinds::REVISIONS, name).await;
