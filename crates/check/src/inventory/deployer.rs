@@ -169,6 +169,11 @@ impl Deployer {
         }
     }
 
+    /// Returns whether it records one of its objects, so that it can prune it. Helm does not record the files in `crds`.
+    pub fn tracks(&self, manifest: &Manifest) -> bool {
+        !manifest.is_chart_crd || self.tool != Tool::Helm && self.updates_chart_crds()
+    }
+
     /// Returns the request that it sends for one of its objects.
     pub fn request(&self, manifest: &Manifest) -> Request {
         if self.ignores(&manifest.value) || manifest.is_chart_crd && !self.updates_chart_crds() {

@@ -40,7 +40,7 @@ impl Opaque {
             Opaque::OtherTool => "the input of another tool",
             Opaque::Values => "values that are secret, encrypted or not in the repository",
             Opaque::Upgrade => "a Helm release that could not be rendered as an upgrade",
-            Opaque::Revision => "the URL or the revision of its source",
+            Opaque::Revision => "the URL, the revision or the files of its source",
         }
     }
 }

@@ -10,12 +10,13 @@ use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::files;
 use crate::inventory::Opaque;
+use object::Value;
 use object::internal::spelling::nearest;
 use std::collections::HashSet;
 use std::path::Path;
 
 /// A repository at a revision.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq)]
 pub(super) struct GitSource {
     /// The normalized URL, or the name of a Flux source.
     pub name: String,
@@ -29,6 +30,8 @@ pub(super) struct GitSource {
     pub is_remote: bool,
     /// Why its files probably differ from those of the checkout.
     pub mismatch: Option<&'static str>,
+    /// The other settings that can add files to it or remove some.
+    pub settings: Vec<Value>,
 }
 
 /// A path that an object expects in a source.
@@ -71,6 +74,7 @@ impl GitSource {
             is_own,
             is_remote: is_own,
             mismatch,
+            settings: Vec::new(),
         }
     }
 
@@ -96,11 +100,8 @@ pub(super) fn normalize(url: &str) -> String {
 pub(super) fn report(build: &mut Build, all: &[SourcePath], names: &Names) {
     for SourcePath { source, path, missing } in &std::mem::take(&mut build.source_paths) {
         let Some(finding) = missing else {
-            build.opaque(
-                Opaque::Revision,
-                vec![source.url.as_str().into(), source.revision.as_str().into()],
-                Vec::new(),
-            );
+            let location = [source.url.as_str().into(), source.revision.as_str().into()];
+            build.opaque(Opaque::Revision, [&location, &source.settings[..]].concat(), Vec::new());
             continue;
         };
         let [found, absent] = [false, true].map(|is_missing| {

@@ -52,7 +52,7 @@ pub(crate) fn differences<'a>(path: &str, old: &'a Value, new: &'a Value) -> Vec
 
 /// Returns whether a value is a Secret, or a patch of Secrets.
 fn is_secret(value: &Value) -> bool {
-    type_of(value).2 == "Secret" || value.str_at(&["target", "kind"]) == Some("Secret")
+    type_of(value).2.eq_ignore_ascii_case("Secret") || value.str_at(&["target", "kind"]) == Some("Secret")
 }
 
 type Sides<'a> = [Option<&'a Value>; 2];

@@ -207,6 +207,12 @@ impl<'a> Comparison<'a, '_> {
                 continue;
             };
             let (old, new) = (&before.manifest.value, &entry.manifest.value);
+            let is_untracked = before.deployer.tracks(before.manifest) && !entry.deployer.tracks(entry.manifest);
+            if is_untracked && matches!(self.fate(before, false), Fate::Deleted(_)) {
+                let cause = format!("it leaves the manifest of {}, which deletes it", before.deployer.name);
+                self.record(entry, site, Action::Delete, Vec::new(), self.losses.of_deletion(old, &cause));
+                continue;
+            }
             let is_retained = fate::is_same(before.deployer, entry.deployer)
                 || applied.contains(&(review.key_of_previous(before.deployer), review.identity(before)));
             let fate = self.fate(before, is_retained);
@@ -357,8 +363,7 @@ impl<'a> Comparison<'a, '_> {
 
     fn fate(&self, old: &Entry<'a>, is_retained: bool) -> Fate {
         match self.successors.fate(old.deployer, &old.manifest.value, is_retained) {
-            // Helm never deletes the files of a chart's `crds` directory.
-            Fate::Deleted(_) if old.manifest.is_chart_crd && old.deployer.tool == Tool::Helm => Fate::Orphaned,
+            Fate::Deleted(_) if !old.deployer.tracks(old.manifest) => Fate::Orphaned,
             fate => fate,
         }
     }

@@ -385,3 +385,42 @@ fn the_inputs_of_objects_that_were_not_rendered_are_masked() {
         expect(&report, "barracuda", false);
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_crd_that_leaves_the_manifest_of_its_release_is_deleted() {
+    let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ws.example.com},
+        spec: {group: example.com, scope: Namespaced, names: {plural: ws, kind: W},
+        versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}";
+    let [templated, plain] = ["chart/templates/crd.yaml", "chart/crds/crd.yaml"]
+        .map(|name| repository(&[CHART, ("release.yaml", RELEASE), (TEMPLATE, CONFIG_MAP), (name, crd)]));
+    expect(&compare(templated.path(), plain.path()), "data loss", true);
+    expect(&compare(plain.path(), templated.path()), "data loss", false);
+
+    let application = APPLICATION.replace("path: apps", "path: chart");
+    let skipping = application.replace("path: chart", "path: chart, helm: {skipCrds: true}");
+    let files = [CHART, ("shop.yaml", &application), (TEMPLATE, CONFIG_MAP), ("chart/crds/crd.yaml", crd)];
+    expect(&review(&files, &[("shop.yaml", &skipping)]), "data loss", true);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_settings_that_select_the_files_of_a_source_are_compared() {
+    let source = |spec: &str| {
+        format!(
+            "apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\nmetadata: {{name: flux-system, namespace: shop}}\nspec: {{{spec}}}"
+        )
+    };
+    let included = "include: [{repository: {name: db}, toPath: apps/db}]";
+    for (old, new, part, is_expected) in [
+        ("", "sparseCheckout: [apps/web]", "data loss", true),
+        ("", "sparseCheckout: [apps]", "data loss", false),
+        (included, "", "not compared", true),
+        (included, &format!("{included}, interval: 1m"), "not compared", false),
+    ] {
+        let old = source(old);
+        let files =
+            [("flux.yaml", FLUX), ("source.yaml", &old), ("apps/a.yaml", CLAIM), ("apps/web/a.yaml", CONFIG_MAP)];
+        expect(&review(&files, &[("source.yaml", &source(new))]), part, is_expected);
+    }
+}

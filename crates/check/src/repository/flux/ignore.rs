@@ -1,4 +1,4 @@
-//! The files that Flux leaves out of a source: `.sourceignore`, `spec.ignore` and its built-in list.
+//! The files that Flux leaves out of a source: `.sourceignore`, `spec.ignore`, `spec.sparseCheckout` and its built-in list.
 //!
 //! Unlike in Git, a later rule can include a file whose directory is excluded.
 
@@ -16,11 +16,16 @@ pub(in crate::repository) struct Ignore {
     pub root: PathBuf,
     /// The source's `spec.ignore`, which has the highest precedence.
     pub rules: String,
+    /// The directories of a sparse checkout. Empty for a whole one.
+    pub checked_out: Vec<PathBuf>,
 }
 
 impl Ignore {
     /// Returns whether a file is left out.
     pub fn excludes(&self, file: &Path) -> bool {
+        if !self.checked_out.is_empty() && !self.checked_out.iter().any(|directory| file.starts_with(directory)) {
+            return true;
+        }
         let decide = |directory: &Path, rules: &str| {
             let path: Vec<_> = file.strip_prefix(directory).ok()?.iter().filter_map(|name| name.to_str()).collect();
             rules.lines().rev().find_map(|rule| verdict(rule, &path))
@@ -81,7 +86,7 @@ mod tests {
             ("apps/**/values*", "apps/web/values.yaml", true),
             ("", "apps/.sops.yaml", true),
         ] {
-            let ignore = Ignore { root: "/source".into(), rules: rules.to_owned() };
+            let ignore = Ignore { root: "/source".into(), rules: rules.to_owned(), checked_out: Vec::new() };
             assert_eq!(ignore.excludes(&ignore.root.join(file)), expected, "{rules} {file}");
         }
     }

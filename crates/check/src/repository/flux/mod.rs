@@ -30,6 +30,9 @@ use std::path::{Path, PathBuf};
 /// The name of the source that Flux's bootstrap and its operator create for the cluster's own repository.
 pub(super) const OWN_SOURCE: &str = "flux-system";
 
+/// The fields of a source that decide which files it has, apart from its location and `ignore`.
+const SELECTING: [&str; 4] = ["include", "layerSelector", "recurseSubmodules", "sparseCheckout"];
+
 /// A Flux Kustomization.
 #[derive(Clone)]
 pub(super) struct Kustomization {
@@ -54,7 +57,12 @@ fn git_source(source_ref: &Value, user: &Manifest, references: &References, name
     let revision = precedence.iter().find_map(|key| given(source, &["spec", "ref", key])).unwrap_or_default();
     let git = GitSource::new(text(source, &["spec", "url"]), revision, user.file(), names);
     let mismatch = git.mismatch.filter(|_| name != OWN_SOURCE);
-    GitSource { name: name.to_owned(), is_own: git.is_own || name == OWN_SOURCE, mismatch, ..git }
+    let mut settings = Vec::from_iter(SELECTING.iter().filter_map(|key| source.at(&["spec", key])).cloned());
+    for included in list(source, &["spec", "include"]) {
+        let name = text(included, &["repository", "name"]);
+        settings.extend(references.content(["GitRepository", source.namespace(), name], user));
+    }
+    GitSource { name: name.to_owned(), is_own: git.is_own || name == OWN_SOURCE, mismatch, settings, ..git }
 }
 
 /// Returns the variables in the copies of a ConfigMap or Secret. Conflicting values are unknown.
@@ -135,7 +143,10 @@ impl Kustomization {
         // Every repository has a root.
         candidates.retain(|path| !path.as_os_str().is_empty() || self.source(references, names).is_own);
         let (root, directory) = names.find(self.manifest.file(), &candidates, Path::is_dir)?;
-        Some((directory, Ignore { root, rules: text(self.source_spec(references), &["ignore"]).to_owned() }))
+        let spec = self.source_spec(references);
+        let checked_out = list(spec, &["sparseCheckout"]).iter().filter_map(Value::as_str);
+        let checked_out = checked_out.map(|path| root.join(paths::within(path))).collect();
+        Some((directory, Ignore { root, rules: text(spec, &["ignore"]).to_owned(), checked_out }))
     }
 
     /// Returns the fields that Flux adds to the kustomization of `directory`.

@@ -51,12 +51,30 @@ pub(super) fn unknown_input(
     }
 }
 
-/// Masks what an error quotes from the output of a template that renders a Secret, or that is not available.
+/// Masks what an error quotes from the output of a template that renders a Secret, or that is not available. A value
+/// that the schema rejects is masked too, because no object shows whether it would have ended in a Secret.
 pub(super) fn mask_secret(chart: &Path, cause: &str) -> String {
     let position = cause.strip_prefix("YAML parse error on ").and_then(|rest| rest.split(':').next()?.split_once('/'));
     let is_secret =
         position.is_some_and(|(_, name)| template(chart, name).is_none_or(|text| secrets::declares_secret(&text)));
-    secrets::mask_quotations(cause, |_| is_secret)
+    mask_rejected_values(&secrets::mask_quotations(cause, |_| is_secret))
+}
+
+/// Masks the value in each violation of the form `at '/path': 'value' does not match`.
+fn mask_rejected_values(cause: &str) -> String {
+    const OPENING: &str = "': '";
+    let (mut masked, mut rest) = (String::new(), cause);
+    while let Some((before, value)) = rest.split_once(OPENING).filter(|(before, _)| before.contains("at '")) {
+        let mut is_escaped = false;
+        let is_end = |character: char| {
+            let was_escaped = is_escaped;
+            is_escaped = character == '\\' && !was_escaped;
+            character == '\'' && !was_escaped
+        };
+        masked += &format!("{before}{OPENING}{}", secrets::MASK);
+        rest = value.find(is_end).map_or("", |end| &value[end..]);
+    }
+    masked + rest
 }
 
 /// Returns the text of a file in a chart's directory or archive.
@@ -102,4 +120,15 @@ fn reads(chart: &Path, cause: &str, expression: &str) -> bool {
     };
     let mut positions = cause.split([' ', '(', ')']).filter(|word| word.contains("/templates/"));
     positions.any(|position| inspects(position) == Some(true))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn each_rejected_value_is_masked() {
+        let cause = r"- at '/a': 'it\'s' does not match pattern 'x' - at '/b': got 1 - at '/c': 'two' is not valid";
+        let expected =
+            "- at '/a': '(masked)' does not match pattern 'x' - at '/b': got 1 - at '/c': '(masked)' is not valid";
+        assert_eq!(super::mask_rejected_values(cause), expected);
+    }
 }
