@@ -115,7 +115,9 @@ pub struct Finding {
 }
 
 impl Finding {
-    pub(crate) fn in_file(severity: Severity, file: &str, line: usize, message: impl Into<String>) -> Self {
+    /// Returns a finding about a file, or about one of its lines.
+    #[doc(hidden)]
+    pub fn in_file(severity: Severity, file: &str, line: usize, message: impl Into<String>) -> Self {
         let (file, message) = (file.to_owned(), message.into());
         let (excerpt, kind, name, field) = Default::default();
         Finding { severity, file, line, excerpt, manifest: None, kind, name, field, message }

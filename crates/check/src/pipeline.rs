@@ -50,6 +50,7 @@ pub(crate) fn diagnose_rendered(sandbox: &Sandbox, job: &Job, renderings: &[Rend
     let all: Vec<(&Value, Request)> = job.objects.iter().copied().chain(needed).collect();
     let values: Vec<&Value> = all.iter().map(|(object, _)| *object).collect();
     platform::install_crds(sandbox, &values, &job.old);
+    let replaced = render_previous(sandbox, job);
     let (schemas, parameters) = (JsonSchemas::new(job.templates), parameter_kinds(values.iter().copied()));
     let mut run = Run {
         sandbox,
@@ -60,7 +61,10 @@ pub(crate) fn diagnose_rendered(sandbox: &Sandbox, job: &Job, renderings: &[Rend
         has_default_class: values.iter().copied().any(upgrade::is_default_class),
         previous: HashMap::new(),
     };
-    run.deploy_previous(&job.old, &all);
+    let rendered = renderings.iter().flat_map(|rendering| &rendering.objects);
+    let rendered = rendered.filter(|object| !replaced.is_empty() && run.stage(object) == Stage::Independent);
+    let successors = Vec::from_iter(rendered.map(|object| (object, Request::default())).chain(all.iter().copied()));
+    run.deploy_previous(&Vec::from_iter(job.old.iter().copied().chain(&replaced)), &successors);
     let installed = run.install(&all, renderings);
     let has_policies = values.iter().any(|object| run.stage(object) == Stage::Policy);
 
@@ -77,6 +81,15 @@ pub(crate) fn diagnose_rendered(sandbox: &Sandbox, job: &Job, renderings: &[Rend
     }
     diagnostics.append(&mut of_context);
     diagnostics
+}
+
+/// Returns the objects that the previous versions of Applications have applied.
+fn render_previous(sandbox: &Sandbox, job: &Job) -> Vec<Value> {
+    if !job.old.iter().any(|object| platform::is_application(object)) {
+        return Vec::new();
+    }
+    let renderings = platform::render(sandbox, &job.old, &job.context, &job.options.namespace);
+    renderings.into_iter().flat_map(|rendering| rendering.objects).filter(|object| !is_crd(object)).collect()
 }
 
 /// Returns the context with its positions, without the CRDs of unused groups and what the files define themselves.
@@ -389,7 +402,14 @@ impl<'a> Run<'a> {
     /// Validates an object that an Application would apply.
     fn validate_rendered(&self, application: &Value, object: &'a Value) -> Vec<Diagnostic> {
         let attribute = |Diagnostic { severity, field, message, cause }| {
-            let message = decoding::with_field(&field, &message);
+            let mut message = decoding::with_field(&field, &message);
+            let severity = match cause {
+                Cause::RejectedUpdate => {
+                    message += "; the rollout fails unless a resource-update policy recreates the object";
+                    Severity::Warning
+                }
+                _ => severity,
+            };
             let message = format!("rendered {} {}: {message}", type_of(object).2, object.name());
             Diagnostic::new(severity, &applications::origin(application, object, &field), message).caused_by(cause)
         };

@@ -8,6 +8,7 @@ use crate::inventory::{self, Deployer, Entry, Extent, Inventory, Request, Site, 
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
 use crate::proof::{self, Facts, Judgement};
+use crate::review::loss::Losses;
 use crate::review::{self, Effects, Review};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
@@ -137,7 +138,13 @@ impl<'a> Check<'a> {
         let whole_pairing = has_skipped.then(|| Pairing::new(whole_old, whole_new, &settings.options.namespace));
         let reviewed = whole_pairing.as_ref().unwrap_or(&pairing);
         let read = current.secrets.iter().chain(self.previous.iter().flat_map(|previous| previous.secrets));
-        let secrets = &Secrets::of(all.iter().chain(&old_all).map(|entry| entry.manifest), read);
+        let rendered = match self.previous {
+            Some(_) => {
+                Losses::new(whole_old, whole_new, &settings.options.namespace).rendered_secrets([whole_old, whole_new])
+            }
+            None => Vec::new(),
+        };
+        let secrets = &Secrets::of(all.iter().chain(&old_all).map(|entry| entry.manifest), read.chain(&rendered));
         let validated = entries.len();
         let review =
             Review { old: whole_old, new: whole_new, pairing: reviewed, recreated, validated, secrets, settings };

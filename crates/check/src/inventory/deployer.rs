@@ -202,6 +202,8 @@ impl Deployer {
             Tool::Argo if method == Method::Create && (is_crd(object) || type_of(object).2 == "Namespace") => {
                 Update::Patch
             }
+            // It first runs `kubectl auth reconcile`, which recreates a binding whose role has changed.
+            Tool::Argo if method != Method::Create && type_of(object).0 == "rbac.authorization.k8s.io" => Update::Force,
             Tool::Argo if has_option("Force=true") && method != Method::ServerSide => Update::Force,
             _ => Update::Patch,
         };

@@ -58,7 +58,7 @@ pub struct Sources {
     pub paths: Vec<PathBuf>,
     /// Patterns of the paths to leave out.
     pub exclude: Vec<Pattern>,
-    /// Directories to leave out, such as those with schemas.
+    /// Directories to leave out, such as those with schemas or with another revision.
     pub reserved: Vec<PathBuf>,
     /// The kinds to leave out, each as `Kind` or `apiVersion/Kind`.
     pub skip_kinds: Vec<String>,
@@ -213,7 +213,8 @@ pub fn read(sources: &Sources) -> Inventory {
 
 /// Like [`read`], for another copy of the repository at `paths`.
 pub fn read_previous(current: &Sources, paths: &[PathBuf]) -> Inventory {
-    let mut sources = Sources { paths: paths.to_vec(), ..current.clone() };
+    let reserved = [&current.reserved[..], &current.paths].concat();
+    let mut sources = Sources { paths: paths.to_vec(), reserved, ..current.clone() };
     if !current.charts.is_empty() {
         let found = files::select(paths, &current.exclude).charts;
         sources.charts = current.charts.iter().filter_map(|chart| chart.moved_to_one_of(&found)).collect();
@@ -244,7 +245,10 @@ fn select(sources: &Sources) -> Selection {
         let is_reserved =
             |path: &Path| path.canonicalize().is_ok_and(|path| reserved.iter().any(|r| path.starts_with(r)));
         selection.files.retain(|file| !file.is_optional || !is_reserved(&file.path));
-        selection.kustomizations.retain(|file| !is_reserved(file));
+        let Selection { kustomizations, charts, templates, jsonnet, .. } = &mut selection;
+        for files in [kustomizations, charts, templates, jsonnet] {
+            files.retain(|file| !is_reserved(file));
+        }
     }
     let is_configuration = |file: &File| file.is_optional && CONFIGURATION_FILES.contains(&files::name(&file.path));
     selection.files.retain(|file| !is_configuration(file));

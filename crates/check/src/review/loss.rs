@@ -19,7 +19,7 @@ pub(super) enum Loss {
 }
 
 /// The dependencies of the objects of Applications.
-pub(super) struct Losses<'a> {
+pub(crate) struct Losses<'a> {
     /// The definitions of the previous and the current revision.
     definitions: [Vec<&'a Value>; 2],
     namespace: &'a str,
@@ -35,7 +35,7 @@ impl<'a> Losses<'a> {
     }
 
     /// Returns the loss from deleting an object. `cause` says why it is deleted.
-    pub fn of_deletion(&self, object: &Value, cause: &str) -> Option<Loss> {
+    pub(super) fn of_deletion(&self, object: &Value, cause: &str) -> Option<Loss> {
         let data = match () {
             () if may_create_data(object) => return Some(Loss::Unknown),
             () if platform::is_application(object) => match self.lost_objects(object, None) {
@@ -49,10 +49,17 @@ impl<'a> Losses<'a> {
     }
 
     /// Returns the loss from an update that the server accepts.
-    pub fn of_update(&self, old: &Value, new: &Value) -> Option<Loss> {
+    pub(super) fn of_update(&self, old: &Value, new: &Value) -> Option<Loss> {
         let sentence = match () {
             () if old.get("spec") == new.get("spec") => return None,
             () if may_create_data(old) || changes_root(old, new) => return Some(Loss::Unknown),
+            // A preview does not show in which clusters an object is.
+            () if platform::is_application(old)
+                && placement(old) != placement(new)
+                && self.lost_objects(old, None).is_none_or(|data| !data.is_empty()) =>
+            {
+                return Some(Loss::Unknown);
+            }
             () if platform::is_application(old) => match self.lost_objects(old, Some(new)) {
                 Some(names) if names.is_empty() => return None,
                 Some(names) => format!("the update deletes {}", names.join(", ")),
@@ -64,6 +71,24 @@ impl<'a> Losses<'a> {
             () => return None,
         };
         Some(Loss::Data(sentence))
+    }
+
+    /// Returns the Secrets that the Applications of one revision render, unless the other revision has them unchanged.
+    pub fn rendered_secrets(&self, revisions: [Revision<'a>; 2]) -> Vec<Value> {
+        let applications = revisions.map(|revision| {
+            let objects = revision.entries.iter().map(|entry| &entry.manifest.value);
+            Vec::from_iter(objects.filter(|object| platform::is_application(object)))
+        });
+        let sides = applications.iter().zip(applications.iter().rev()).zip(&self.definitions);
+        let changed = sides.flat_map(|((own, others), known)| {
+            own.iter()
+                .filter(move |application| !others.contains(application))
+                .map(move |application| (*application, known))
+        });
+        let previews = parallel::map(&Vec::from_iter(changed), |(application, known)| {
+            platform::preview(application, known, self.namespace)
+        });
+        previews.into_iter().flatten().flatten().filter(|object| type_of(object).2 == "Secret").collect()
     }
 
     /// Returns the data that an Application has before an update or its deletion but not after it, if that is known.
@@ -110,6 +135,13 @@ fn may_create_data(object: &Value) -> bool {
         }
         _ => is_generator(object),
     }
+}
+
+/// Returns the policies and the steps of an Application that select its clusters.
+fn placement(application: &Value) -> Vec<&Value> {
+    let parts =
+        list(application, &["spec", "policies"]).iter().chain(list(application, &["spec", "workflow", "steps"]));
+    parts.filter(|part| ["topology", "env-binding", "deploy", "step-group"].contains(&text(part, &["type"]))).collect()
 }
 
 /// Returns whether an update gives Flux's operator another source or path for the whole cluster.

@@ -424,3 +424,40 @@ fn the_settings_that_select_the_files_of_a_source_are_compared() {
         expect(&review(&files, &[("source.yaml", &source(new))]), part, is_expected);
     }
 }
+
+#[test]
+fn argo_cd_recreates_a_binding_whose_role_changes() {
+    let [old, new] = ["view", "edit"].map(|role| {
+        format!("apiVersion: rbac.authorization.k8s.io/v1\nkind: RoleBinding\nmetadata: {{name: a}}\nroleRef: {{kind: ClusterRole, name: {role}}}")
+    });
+    let report = review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &old)], &[("apps/a.yaml", &new)]);
+    expect(&report, r#""action":"recreate""#, true);
+    expect(&report, r#""severity":"error""#, false);
+}
+
+#[test]
+fn the_objects_that_an_application_renders_are_reviewed() {
+    let application = "apiVersion: core.oam.dev/v1beta1
+kind: Application
+metadata: {name: shop}
+spec:
+  components:
+  - name: web
+    type: webservice
+    properties: {image: web}
+    traits:
+    - type: storage
+      properties:
+        pvc: [{name: data, mountPath: /d, storageClassName: fast}]
+        secret: [{name: login, mountPath: /s, stringData: {password: swordfish}}]
+  policies: [{name: t, type: topology, properties: {clusters: [local, us]}}]
+";
+    for (old, new, part, is_expected) in [
+        ("swordfish", "barracuda", "barracuda", false),
+        ("[local, us]", "[local]", "not compared", true),
+        ("fast", "slow", "spec is immutable", true),
+        ("image: web", "image: web2", r#""severity":"warning""#, false),
+    ] {
+        expect(&review(&[("a.yaml", application)], &[("a.yaml", &application.replace(old, new))]), part, is_expected);
+    }
+}

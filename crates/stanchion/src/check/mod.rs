@@ -202,6 +202,7 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     if !args.accept.is_empty() && args.base.is_none() && args.previous.is_empty() {
         return Ok(unusable("--accept needs --base or --previous"));
     }
+    sources.reserved.extend(args.previous.iter().cloned());
     if args.cost {
         sources.build = false;
         return print_costs(internal::read_repository(&sources), &settings, args.output);
@@ -209,11 +210,12 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     if args.inventory {
         return Ok(print_inventory(&internal::read_repository(&sources), args.output));
     }
-    let previous = match read_previous(&sources, &args.previous, args.base.as_deref(), &mut settings) {
+    let (previous, unread) = match read_previous(&sources, &args.previous, args.base.as_deref(), &mut settings) {
         Ok(previous) => previous,
         Err(error) => return Ok(unusable(&error.to_string())),
     };
-    let current = internal::read_repository(&sources);
+    let mut current = internal::read_repository(&sources);
+    current.input.findings.extend(unread.iter().map(|path| unread_submodule(path, &mut settings.accepted)));
     let report = validate(&current, previous.as_ref(), &settings, &worker_flags)?;
     let exit_code = print_report(&current, report, args.output, args.summary.as_deref());
     // The process is about to exit; freeing every object would only delay it.
@@ -222,17 +224,18 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
 }
 
 /// Reads the files of `--previous` or the revision of `--base`, and records how their names differ from the current ones.
+/// Also returns [`Revision::unread`].
 fn read_previous(
     sources: &Sources,
     paths: &[PathBuf],
     base: Option<&str>,
     settings: &mut Settings,
-) -> Result<Option<Inventory>, revision::Error> {
+) -> Result<(Option<Inventory>, Vec<String>), revision::Error> {
     let sources = Sources { require_coverage: sources.require_coverage && settings.reviews, ..sources.clone() };
     let Some(base) = base else {
         let prefixes = paths.iter().chain(&sources.paths).map(|path| path.join("").display().to_string());
         settings.path_prefixes = prefixes.collect();
-        return Ok((!paths.is_empty()).then(|| internal::read_previous(&sources, paths)));
+        return Ok(((!paths.is_empty()).then(|| internal::read_previous(&sources, paths)), Vec::new()));
     };
     let revision = Revision::check_out(&sources, base)?;
     settings.path_prefixes = revision.prefixes();
@@ -241,7 +244,15 @@ fn read_previous(
     // A change must be able to repair a file that cannot be read.
     previous.input.findings.retain(|finding| finding.severity != Severity::Unreadable);
     note!("comparing with {}", revision.commit);
-    Ok(Some(previous))
+    Ok((Some(previous), revision.unread))
+}
+
+/// Returns the finding about a submodule that could not be compared, and takes its path from the `accepted` names.
+fn unread_submodule(path: &str, accepted: &mut Vec<String>) -> Finding {
+    let is_accepted = accepted.extract_if(.., |name| name == path).count() > 0;
+    let message = "not compared: the submodule has changed, which can delete data, and its previous commit is not available; \
+                   fetch that commit, or pass this path to --accept";
+    Finding::in_file(if is_accepted { Severity::Note } else { Severity::Warning }, path, 0, message)
 }
 
 /// Prints a report, and returns the exit code.

@@ -26,6 +26,8 @@ pub enum Error {
 pub struct Revision {
     /// The commit, abbreviated.
     pub commit: String,
+    /// The paths of the submodules that have changed since, and whose earlier commits are not available.
+    pub unread: Vec<String>,
     /// The canonical top of the user's work tree.
     top: PathBuf,
     /// The top of the copy.
@@ -51,13 +53,13 @@ impl Revision {
         let directory = tempfile::Builder::new().prefix("stanchion-").tempdir()?;
         let (copy, index) = (directory.path().canonicalize()?.join("base"), directory.path().join("index"));
         std::fs::create_dir_all(copy.join(".git"))?;
-        copy_commit(&top, &commit, &copy, &index)?;
+        let unread = copy_commit(&top, &commit, &copy, &index)?;
         copy_built_dependencies(&top, &copy)?;
         // The remotes decide which sources are this repository.
         if top.join(".git/config").is_file() {
             std::fs::copy(top.join(".git/config"), copy.join(".git/config"))?;
         }
-        Ok(Revision { commit: commit.chars().take(12).collect(), top, copy, _directory: directory })
+        Ok(Revision { commit: commit.chars().take(12).collect(), unread, top, copy, _directory: directory })
     }
 
     /// Returns the starts of absolute file names in the copy and in the work tree.
@@ -98,19 +100,24 @@ impl Revision {
     }
 }
 
-/// Writes the files of a commit to `copy`, with the submodules whose commits the work tree at `top` has.
-fn copy_commit(top: &Path, commit: &str, copy: &Path, index: &Path) -> Result<(), Error> {
+/// Writes the files of a commit to `copy`, with the submodules whose commits the work tree at `top` has. Returns the paths of
+/// the other submodules, unless they are unchanged.
+fn copy_commit(top: &Path, commit: &str, copy: &Path, index: &Path) -> Result<Vec<String>, Error> {
     let run = |arguments: &[&str]| git(top, arguments, Some(index))?.map_err(Error::Git);
     run(&["read-tree", "--no-sparse-checkout", commit])?;
     run(&["checkout-index", "--all", &format!("--prefix={}/", copy.display())])?;
     let entries = run(&["ls-files", "-z", "--stage"])?;
+    let mut unread = Vec::new();
     for (commit, path) in entries.split('\0').filter_map(|entry| entry.strip_prefix("160000 ")?.split_once(" 0\t")) {
         let submodule = top.join(path);
         if submodule.join(".git").exists() && git(&submodule, &["cat-file", "-e", commit], None)?.is_ok() {
-            copy_commit(&submodule, commit, &copy.join(path), index)?;
+            let nested = copy_commit(&submodule, commit, &copy.join(path), index)?;
+            unread.extend(nested.into_iter().map(|inner| format!("{path}/{inner}")));
+        } else if git(top, &["rev-parse", "--verify", &format!(":0:{path}")], None)?.as_deref() != Ok(commit) {
+            unread.push(path.to_owned());
         }
     }
-    Ok(())
+    Ok(unread)
 }
 
 /// Copies the archives of `helm dependency build`, which Git does not track, for each chart whose dependencies are the

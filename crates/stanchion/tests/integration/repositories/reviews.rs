@@ -380,6 +380,19 @@ fn a_submodule_is_compared_at_its_recorded_commit() {
     repository.review("--strict", 0, &[]);
     std::fs::remove_file(repository.root.path().join("apps/claim.yaml")).unwrap();
     repository.review("--strict", 1, &["delete PersistentVolumeClaim/a/data (data loss)"]);
+
+    std::fs::remove_dir_all(repository.root.path().join("apps/.git")).unwrap();
+    for file in ["apps/map.yaml", ".git/index"] {
+        std::fs::remove_file(repository.root.path().join(file)).unwrap();
+    }
+    assert!(repository.review("--strict", 1, &[]).contains("not compared: the submodule has changed"));
+    repository.review("--strict --accept apps", 0, &[]);
+}
+
+#[test]
+fn a_previous_directory_is_no_part_of_the_current_files() {
+    let repository = Repository::new(&[("base/a.yaml", &claim("2Gi")), ("a.yaml", &claim("1Gi"))]);
+    repository.reports("--previous base .", &["less than"]);
 }
 
 #[test]
