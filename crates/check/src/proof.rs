@@ -3,10 +3,12 @@
 //! An error needs a proof: a root that deploys the object, known inputs, and the rejection by that cluster's server.
 
 use crate::finding::{Cause, Diagnostic, Severity};
+use crate::input::origin::follow;
+use crate::input::path;
 use crate::inventory::pairing::Revision;
 use crate::inventory::{Entry, Method};
-use crate::references;
 use crate::settings::{FieldValidation, Settings};
+use crate::{field, references};
 use object::Value;
 use runtime::internal::Semantics;
 
@@ -87,6 +89,8 @@ pub(crate) struct Facts<'a> {
     pub has_all_crds: bool,
     /// Whether it is new or differs from the previous revision.
     pub is_changed: bool,
+    /// Its previous version.
+    pub previous: Option<&'a Value>,
 }
 
 /// Returns the judgement of a diagnostic, or `None` if the user has hidden it. The first rule that applies decides.
@@ -129,6 +133,19 @@ impl Facts<'_> {
         self.settings.versions.is_empty() && (self.entry.deployer.site.is_cluster || self.entry.manifest.is_of_release)
     }
 
+    /// Returns whether an unknown Helm value can reach the cause of an error. That of a rejected update is a changed field.
+    fn may_lack_value(&self, error: &Diagnostic) -> bool {
+        let manifest = self.entry.manifest;
+        let versions = self.previous.zip(manifest.field(&error.field)).filter(|_| error.cause == Cause::RejectedUpdate);
+        let Some((old, new)) = versions else { return manifest.may_lack_value(&error.field) };
+        let mut changed = field::leaves(&error.field, new);
+        changed.retain(|(name, value)| follow(old, &path::parse(name, false)) != Some(value));
+        match changed.is_empty() {
+            true => manifest.may_lack_value(&error.field),
+            false => changed.iter().any(|(name, _)| manifest.may_lack_value(name)),
+        }
+    }
+
     /// Returns the missing part of the proof that the cluster rejects the object.
     fn doubt(&self, error: &Diagnostic) -> Option<Doubt> {
         let Entry { manifest, deployer, .. } = self.entry;
@@ -150,7 +167,7 @@ impl Facts<'_> {
         };
         let may_patch = deployer.may_patch(&manifest.value) || may_refute && may_be_completed();
         let doubts = [
-            (manifest.may_lack_value(&error.field), Doubt::UnknownValues),
+            (self.may_lack_value(error), Doubt::UnknownValues),
             (has_later_field && self.may_have_other_version(), Doubt::KubernetesVersion),
             (is_gated && deployer.site.is_cluster && !self.settings.has_feature_gates, Doubt::FeatureGate),
             (may_refute && is_out_of_range, Doubt::NodePortRange),

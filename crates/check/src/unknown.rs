@@ -77,7 +77,7 @@ impl Unknowns {
             let keys = Vec::from_iter(field.path.into_iter().filter(|step| step.parse::<usize>().is_err()));
             (keys.join("."), self.with_definitions(&field.text))
         };
-        if self.originals.is_empty() { BTreeSet::new() } else { fields(object).into_iter().map(describe).collect() }
+        if contains_placeholder(object) { fields(object).into_iter().map(describe).collect() } else { BTreeSet::new() }
     }
 
     /// Turns the note about unknown values into a warning if a variable may never get one.
@@ -303,6 +303,12 @@ fn contains_placeholder(value: &Value) -> bool {
         Value::String(text) => has_placeholder(text),
         _ => false,
     }
+}
+
+/// Returns a text with another one in place of each placeholder.
+pub(crate) fn replace_placeholders(text: &str, replacement: &str) -> String {
+    let candidates = text.match_indices(OPENING).filter_map(|(at, _)| text.get(at..at + LENGTH));
+    candidates.filter(|it| is_placeholder(it)).fold(text.to_owned(), |text, it| text.replace(it, replacement))
 }
 
 pub(crate) fn is_placeholder(text: &str) -> bool {

@@ -151,11 +151,8 @@ impl<'a> Check<'a> {
         let effects = if self.previous.is_some() { review.effects() } else { Effects::default() };
         let mut findings =
             [&input.findings[..], &self.sources.findings, &std::mem::take(&mut responses.sources)].concat();
-        let is_changed = |position: usize| {
-            let before = pairing.previous[position].map(|previous| &old_entries[previous].manifest.value);
-            self.previous.is_some() && before != Some(&entries[position].manifest.value)
-        };
-        let mut judged = self.judge(new, responses, &effects.deleted, is_changed);
+        let before = Vec::from_iter(pairing.previous.iter().map(|it| Some(&old_entries[(*it)?].manifest.value)));
+        let mut judged = self.judge(new, responses, &effects.deleted, &before);
 
         let mut old_unchecked = HashSet::new();
         if let Some(previous) = self.previous {
@@ -163,13 +160,8 @@ impl<'a> Check<'a> {
                 // The deployers keep applying the previous revision to itself.
                 let unchanged: Vec<_> = (0..old_entries.len()).map(Some).collect();
                 let responses = self.send(old_entries, old_entries, &unchanged, runner)?;
-                old_unchecked = baseline::excuse_objects(
-                    &mut judged,
-                    &self.judge(old, responses, &[], |_| true),
-                    new,
-                    old,
-                    &pairing,
-                );
+                old_unchecked =
+                    baseline::excuse_objects(&mut judged, &self.judge(old, responses, &[], &[]), new, old, &pairing);
             }
             baseline::merge_findings(&mut findings, &previous.input.findings, settings);
         }
@@ -276,13 +268,13 @@ impl<'a> Check<'a> {
         }
     }
 
-    /// Adds the diagnostics that do not come from a server, and judges all of them.
+    /// Adds the diagnostics that do not come from a server, and judges all of them. `before` has the previous versions.
     fn judge(
         &self,
         revision: Revision,
         mut responses: Responses,
         deleted: &[(&Site, Entry)],
-        is_changed: impl Fn(usize) -> bool,
+        before: &[Option<&Value>],
     ) -> Vec<Judged> {
         let Revision { entries, deployers } = revision;
         let has_unknown = |site: &Site, namespace: &str| {
@@ -302,6 +294,7 @@ impl<'a> Check<'a> {
             diagnostics.iter_mut().for_each(|diagnostic| entry.manifest.unknowns.explain(diagnostic));
             diagnostics.extend(missing_namespace(&entry, &namespaced));
             diagnostics.retain(|it| !(self.settings.reports_releases && it.message.ends_with(CHART_OMISSION)));
+            let previous = before.get(position).copied().flatten();
             let facts = Facts {
                 entry,
                 revision,
@@ -309,7 +302,8 @@ impl<'a> Check<'a> {
                 diagnostics: &diagnostics,
                 has_borrowed_crd,
                 has_all_crds,
-                is_changed: is_changed(position),
+                is_changed: self.previous.is_some() && previous != Some(&entry.manifest.value),
+                previous,
             };
             judged.push(diagnostics.iter().filter_map(|it| Some((it.clone(), proof::judge(it, &facts)?))).collect());
         }

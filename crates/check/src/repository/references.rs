@@ -1,6 +1,6 @@
 //! An index of the objects that GitOps objects refer to: ConfigMaps, Secrets and Flux's sources.
 
-use super::fields::{entries, list, text};
+use super::fields::{entries, given, list, text};
 use super::helm::{Release, Values};
 use super::{Build, paths};
 use crate::coverage::Gap;
@@ -42,6 +42,9 @@ impl References {
             let name = match type_of(&manifest.value) {
                 ("", _, "ConfigMap" | "Secret") | ("source.toolkit.fluxcd.io", ..) => manifest.name(),
                 ("bitnami.com", _, "SealedSecret") => manifest.name(),
+                ("external-secrets.io", _, "ExternalSecret") => {
+                    given(&manifest.value, &["spec", "target", "name"]).unwrap_or(manifest.name())
+                }
                 ("source.extensions.fluxcd.io", _, "ArtifactGenerator") => "",
                 _ => continue,
             };
@@ -69,11 +72,12 @@ impl References {
         ranked.into_iter().filter(|(_, rank)| Some(*rank) == best).map(|(copy, _)| copy).collect()
     }
 
-    /// Like [`References::closest`], and for a Secret also returns its SealedSecret.
+    /// Like [`References::closest`], and for a Secret also returns the objects that produce it.
     pub fn copies(&self, wanted @ [kind, namespace, name]: Reference<'_>, user: &Manifest) -> Vec<&Manifest> {
         let mut copies = self.closest(wanted, user);
         if kind == "Secret" {
-            copies.extend(self.closest(["SealedSecret", namespace, name], user));
+            let producers = ["SealedSecret", "ExternalSecret"].into_iter();
+            copies.extend(producers.flat_map(|producer| self.closest([producer, namespace, name], user)));
         }
         copies
     }
@@ -94,6 +98,13 @@ impl References {
         let values = list(spec, &["valuesFrom"]).iter().chain(list(spec, &["postBuild", "substituteFrom"]));
         let used = sources.into_iter().flatten().chain(values);
         used.flat_map(|fields| self.content(reference(fields, user.value.namespace()), user)).collect()
+    }
+
+    /// Returns the name and the labels of each Secret that registers a cluster with Argo CD.
+    pub fn argo_clusters(&self) -> impl Iterator<Item = Vec<Value>> {
+        let objects = self.0.values().flatten().map(|(manifest, _)| &manifest.value);
+        let clusters = objects.filter(|object| object.label("argocd.argoproj.io/secret-type") == Some("cluster"));
+        clusters.map(|it| vec![it.name().into(), it.at(&["metadata", "labels"]).cloned().unwrap_or_default()])
     }
 
     /// Returns the severity and a hint for a required object that is not among the files. A near miss is a warning.

@@ -174,7 +174,11 @@ impl<'a> Declared<'a> {
             }
             Tool::Argo => declared.read_application(context, files, manifest, &argo::Application::written(manifest)),
             Tool::ArgoSet => {
-                for application in argo::generate(context, manifest, &mut declared.build) {
+                let applications = argo::generate(context, manifest, &mut declared.build);
+                if applications.iter().any(|application| application.is_open) {
+                    references.argo_clusters().for_each(|it| declared.build.opaque(Opaque::Generator, it, Vec::new()));
+                }
+                for application in applications {
                     let mut generated = Declared::new(Tool::Argo, manifest, application.value.clone());
                     generated.read_application(context, files, manifest, &application);
                     declared.generated.push(generated);

@@ -461,3 +461,38 @@ spec:
         expect(&review(&[("a.yaml", application)], &[("a.yaml", &application.replace(old, new))]), part, is_expected);
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn the_files_and_the_labels_of_an_unknown_cluster_are_compared() {
+    let set = "apiVersion: argoproj.io/v1alpha1
+kind: ApplicationSet
+metadata: {name: all}
+spec:
+  generators: [{clusters: {selector: {matchLabels: {env: prod}}}}]
+  template:
+    metadata: {name: '{{name}}'}
+    spec: {source: {path: chart, helm: {valueFiles: ['/envs/{{name}}.yaml']}}, syncPolicy: {automated: {prune: true}}}
+";
+    let cluster = "{apiVersion: v1, kind: Secret, metadata: {name: east, labels: {argocd.argoproj.io/secret-type: cluster, env: prod}}}";
+    let files = [CHART, (TEMPLATE, CLAIM), ("set.yaml", set), ("cluster.yaml", cluster), ("envs/east.yaml", "a: 1")];
+    for (name, text, is_reported) in [
+        ("envs/east.yaml", "a: 2", true),
+        ("cluster.yaml", &cluster.replace("prod", "test"), true),
+        ("other.yaml", "a: 2", false),
+    ] {
+        expect(&review(&files, &[(name, text)]), "not compared", is_reported);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_external_secret_is_an_input_that_inline_values_outrank() {
+    let external = "{apiVersion: external-secrets.io/v1, kind: ExternalSecret, metadata: {name: a, namespace: shop},
+        spec: {target: {name: s, template: {data: {values.yaml: 'keep: true'}}}}}";
+    let release = format!("{RELEASE}  valuesFrom: [{{kind: Secret, name: s}}]\n  values: {{class: fast}}");
+    let template = claim_of_class("{{ .Values.class }}");
+    let files = [CHART, (TEMPLATE, &template), ("release.yaml", &release), ("s.yaml", external)];
+    expect(&review(&files, &[("s.yaml", &external.replace("true", "false"))]), "not compared: HelmRelease", true);
+    expect(&review(&files, &[("release.yaml", &release.replace("fast", "slow"))]), r#""severity":"error""#, true);
+}

@@ -46,7 +46,7 @@ pub(super) struct Directory {
 pub(super) struct Application {
     pub value: Value,
     /// Whether some parameters of its ApplicationSet are unknown.
-    is_open: bool,
+    pub is_open: bool,
     /// Why the ApplicationSet may not generate it in this form.
     pub doubt: Option<Doubt>,
     /// The labels of the clusters for which it is generated.
@@ -243,8 +243,9 @@ impl Source<'_> {
         self.application.is_open && keys.iter().any(is_templated)
     }
 
-    /// Returns the files and directories that a path with `{{parameters}}` may stand for.
+    /// Returns the files and directories that a path with `{{parameters}}` or unknown values may stand for.
     fn possible_paths(&self, written: &str) -> Vec<PathBuf> {
+        let written = &crate::unknown::replace_placeholders(written, "{{unknown}}");
         let pattern = template::fast::render(written, &|_: &str| Some("*".to_owned()));
         let top = self.context.names.top(self.owner.manifest.file());
         top.iter().flat_map(|top| paths::expand(top, &pattern)).collect()

@@ -195,7 +195,7 @@ impl Kustomization {
         };
         for source in list(value, &["spec", "postBuild", "substituteFrom"]) {
             for copy in references.copies(reference(source, value.namespace()), &self.manifest) {
-                [&["data"][..], &["stringData"], &["spec", "encryptedData"]]
+                [&["data"][..], &["stringData"], &["spec", "encryptedData"], &["spec", "target", "template", "data"]]
                     .into_iter()
                     .for_each(|it| define(copy, it));
             }
