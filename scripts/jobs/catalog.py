@@ -147,7 +147,7 @@ class Catalog:
     def controller_suites(self) -> Iterator[Job]:
         tenancy = "clients/tenancy"
         yield self.client("tenancy/webhooks", "clients/tenancy/run webhooks", tenancy, needs=f"{CLIENTS} {CONTROL_PLANE}")
-        yield self.client("tenancy/embedded", "clients/tenancy/run", tenancy, needs=CLIENTS)
+        yield self.client("tenancy/embedded", "clients/tenancy/run", f"{tenancy} compat/releases", needs=CLIENTS)
         yield self.client("tenancy/inherited", "clients/tenancy/run inherited", tenancy, needs=CLIENTS)
         yield self.client("chart", "packaging/helm/test", f"packaging/helm {SHELL_FIXTURE}", needs=f"{CLIENTS} {CONTROL_PLANE} helm curl openssl")
         yield self.client("console", "clients/console/run", "clients/console crates/console crates/inspect", needs=f"{CLIENTS} node chromium helm")
