@@ -63,8 +63,9 @@ def install(c: Cluster) -> None:
 
 def resync(c: Cluster, name: str) -> None:
     """Requests a reconciliation of a GlobalTenantResource and waits for its end."""
-    assert c.patch("GlobalTenantResource", name, {"metadata": {"annotations": {"reconcile.projectcapsule.dev/requestedAt": "now"}}}).ok
-    eventually(lambda: c.get("GlobalTenantResource", name)["metadata"].get("annotations", {}), {})
+    request = "reconcile.projectcapsule.dev/requestedAt"
+    assert c.patch("GlobalTenantResource", name, {"metadata": {"annotations": {request: "now"}}}).ok
+    eventually(lambda: request not in c.get("GlobalTenantResource", name)["metadata"].get("annotations", {}))
 
 
 def check_key_survives(c: Cluster, name: str) -> None:

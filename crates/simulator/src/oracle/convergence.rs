@@ -24,7 +24,7 @@ const HISTORICAL_KINDS: [&str; 8] = [
 const CLUSTER_KINDS: [&str; 6] =
     ["Namespace", "Tenant", "GlobalTenantResource", "GlobalResourceQuota", "GlobalCustomQuota", "ResourcePool"];
 /// Parts of the paths of fields that record history, or that the server allocates.
-const HISTORICAL_FIELDS: [&str; 19] = [
+const HISTORICAL_FIELDS: [&str; 21] = [
     "evision",
     "rollback",
     "publishVersion",
@@ -41,6 +41,8 @@ const HISTORICAL_FIELDS: [&str; 19] = [
     "pv.kubernetes.io",
     "former-tenant",
     "stanchion.dev/moved",
+    "stanchion.dev/records",
+    "stanchion.dev/generated-as",
     "annotations.note",
     "active-until",
     "template.generation",
