@@ -86,7 +86,8 @@ impl Controller for Derived {
                 let manager =
                     abandoned(shared, &id, &live).find(|it| is_listed || !managed::owns_provenance(&live, it));
                 if let Some(manager) = manager {
-                    let version = Some(live.meta_str("resourceVersion"));
+                    let Metadata { resource_version, .. } = Metadata::of(&live);
+                    let version = Some(resource_version.as_str());
                     removal::withdraw(handle.api().client(), &id, &live, manager, version, &PatchParams::default())
                         .await?;
                     shared.warn(&live, "PermitMissing", ENDED);
