@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 const RETIRED: &str = "retired-keys";
 
 impl Pki {
-    /// Returns the IDs of the retired keys. A key that the user has put back is not retired.
+    /// Returns the IDs of the retired keys. A key that the user has reinstalled is not retired.
     pub fn retired(&self) -> Result<BTreeSet<String>, PkiError> {
         Ok(&self.listed()? - &self.trusted())
     }

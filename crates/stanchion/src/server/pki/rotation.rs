@@ -152,7 +152,7 @@ impl Pki {
     }
 
     fn prepare(&self) -> Result<(), PkiError> {
-        // A key that was put back must leave the list, or it would count as retired as soon as it stops signing.
+        // A key that was reinstalled must leave the list, or it would count as retired as soon as it stops signing.
         self.retire([])?;
         read_or_create_key(&self.file("sa.next.key"))?;
         if self.file("front-proxy-ca.key").exists() && self.file("front-proxy-ca.crt").exists() {
