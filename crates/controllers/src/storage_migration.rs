@@ -8,7 +8,7 @@ use client::resources::CUSTOM_RESOURCE_DEFINITIONS;
 use client::{Api, Cache, Error, ListParams, Patch, PatchParams, Resource, Result};
 use kinds::read::Read;
 use object::{Value, map};
-use runtime::internal::controller::is_outdated;
+use runtime::internal::controller::is_race;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -139,7 +139,7 @@ async fn rewrite_all(api: &Api) -> Result<Option<String>> {
             match api.patch(object.namespace(), object.name(), &patch, &PatchParams::default()).await {
                 Ok(_) => {}
                 // Another client has rewritten or deleted the object.
-                Err(error) if is_outdated(&error) => {}
+                Err(error) if is_race(&error) => {}
                 Err(error) if is_permanent(&error) => {
                     return Ok(Some(format!("failed to rewrite {}: {error}", client::cache::key(object))));
                 }

@@ -264,7 +264,7 @@ impl Work<'_> {
             return failed("replacing immutable object failed", &error);
         }
         match self.delete(id, live, Clearance::TO_REPLACE).await {
-            Err(error) if !runtime::internal::controller::Error::from(error.clone()).is_race() => {
+            Err(error) if !runtime::internal::controller::is_race(&error) => {
                 failed("replacing immutable object failed", &error)
             }
             _ => Attempt::Again(error),
@@ -299,11 +299,10 @@ impl Work<'_> {
                 self.failed(item.clone(), "the adopted object was deleted; waiting for its owner to create it again"),
             );
         }
-        if let Some(end) = self.restored_by
-            && live.is_none()
-            && is_generated(&item.identity.object(), &desired.object)
+        if live.is_none()
+            && let Some(end) = self.restored_by.and_then(|restored_by| restored_by(&item.identity))
         {
-            let message = format!("waiting until {end} for the generated values to be restored");
+            let message = format!("waiting until {end} for the object to be restored from a backup");
             return Some(Done { retry_after: Some(SOON), ..self.failed(item.clone(), &message) });
         }
         live?.at(&["metadata", "deletionTimestamp"])?;

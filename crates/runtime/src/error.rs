@@ -70,17 +70,14 @@ impl Error {
     /// status.
     pub fn is_race(&self) -> bool {
         match self {
-            Error::Request(error) => {
-                error.is_conflict()
-                    || error.is_already_exists()
-                    || error.is_not_found()
-                    || error.is_namespace_terminating()
-            }
-            other => other.is_outdated(),
+            Error::Request(error) => is_race(error),
+            Error::Stale(_) | Error::Gone(_) => true,
+            Error::Transient { .. } | Error::Permanent(_) | Error::AfterEffect(_) => false,
         }
     }
 
-    pub(crate) fn is_outdated(&self) -> bool {
+    /// Returns whether the controller stopped by itself, because it saw that its state was out of date.
+    pub(crate) fn is_interruption(&self) -> bool {
         matches!(self, Error::Stale(_) | Error::Gone(_))
     }
 
@@ -125,10 +122,11 @@ pub fn ignore_gone<T>(outcome: Result<T, Error>) -> Result<(), Error> {
     }
 }
 
-/// Returns whether a conditional write failed because its object had been changed or deleted. The event of that change
-/// is still to come.
-pub fn is_outdated(error: &client::Error) -> bool {
-    error.is_conflict() || error.is_not_found() && !error.is_unserved()
+/// Returns whether a write failed because another client had created, changed or deleted its object or its namespace.
+/// The event of that change is still to come. No event follows if the resource is not served, so that is no race.
+pub fn is_race(error: &client::Error) -> bool {
+    let is_deleted = error.is_not_found() && !error.is_unserved() || error.is_namespace_terminating();
+    error.is_conflict() || error.is_already_exists() || is_deleted
 }
 
 /// Returns whether the same request may succeed later without any change by a user.

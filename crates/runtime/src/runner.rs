@@ -239,7 +239,7 @@ async fn reconcile<L: Logic>(logic: &L, key: &str, failures: u32, metrics: &Metr
     let result = match &outcome {
         Ok(None) => "success",
         Ok(Some(_)) => "requeue_after",
-        Err(error) if error.is_outdated() && failures < PERSISTENT_AFTER => "requeue_after",
+        Err(error) if error.is_interruption() && failures < PERSISTENT_AFTER => "requeue_after",
         Err(_) => "error",
     };
     metrics.reconciled(L::NAME, key, result, started.elapsed());
@@ -267,7 +267,7 @@ fn catch_panic(future: impl Future<Output = Outcome>) -> impl Future<Output = Ou
 
 fn report(controller: &'static str, object: &str, failures: u32, error: &Failure) {
     let is_persistent = failures >= PERSISTENT_AFTER;
-    if is_persistent || !error.is_outdated() {
+    if is_persistent || !error.is_interruption() {
         metrics::count_error(controller);
     }
     // Losing a race with another writer is routine unless it keeps happening.

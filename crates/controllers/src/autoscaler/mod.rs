@@ -17,7 +17,7 @@ use limits::History;
 use object::selector::Labels;
 use object::{Value, go};
 use parking_lot::Mutex;
-use runtime::internal::controller::is_outdated;
+use runtime::internal::controller::is_race;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -97,7 +97,7 @@ impl Controller for Autoscalers {
             let mut new = (*autoscaler).clone();
             new.set_at(&["status"], plan.status);
             match self.context.api(&AUTOSCALERS).update_status(&new).await {
-                Err(error) if !is_outdated(&error) => return Err(error),
+                Err(error) if !is_race(&error) => return Err(error),
                 _ => {}
             }
         }

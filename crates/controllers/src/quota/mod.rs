@@ -14,7 +14,7 @@ use client::{Cache, Result};
 use kinds::quantity::Quantity;
 use object::{Map, Value};
 use parking_lot::Mutex;
-use runtime::internal::controller::is_outdated;
+use runtime::internal::controller::is_race;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
@@ -89,7 +89,7 @@ impl Controller for ResourceQuotas {
             quota.set_at(&["status"], status);
             match api.update_status(&quota).await {
                 // The charge that caused a conflict has queued the quota again.
-                Err(error) if !is_outdated(&error) => return Err(error),
+                Err(error) if !is_race(&error) => return Err(error),
                 _ => {}
             }
         }

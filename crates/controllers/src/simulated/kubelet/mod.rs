@@ -21,7 +21,7 @@ use super::node_health::Health;
 use super::scheduler::DEVICE_SOURCES;
 use super::{BY_NODE, KubeletEvents, KubeletMode, enqueue_pods, index_by_node, is_simulated};
 use crate::{Context, Controller, Wiring, pods};
-use ::runtime::internal::controller::{Handle, is_outdated};
+use ::runtime::internal::controller::{Handle, is_race};
 use addresses::Addresses;
 use client::cache::Selection;
 use client::events::{EventType, Recorder, reference};
@@ -234,7 +234,7 @@ impl Kubelet {
             Some(Write::Remove) => return self.remove(pod).await.map(|()| None),
             Some(Write::Status(status)) => match self.write_status(pod, status).await {
                 // The change that caused the conflict triggers another reconciliation.
-                Err(error) if is_outdated(&error) => return Ok(None),
+                Err(error) if is_race(&error) => return Ok(None),
                 outcome => outcome?,
             },
         }

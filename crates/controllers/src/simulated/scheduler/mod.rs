@@ -19,7 +19,7 @@ use kinds::read::Read;
 use object::{Value, go, map};
 use parking_lot::Mutex;
 use placement::{Name, Placement};
-use runtime::internal::controller::is_outdated;
+use runtime::internal::controller::is_race;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -341,7 +341,7 @@ impl Scheduler {
                 Ok(None)
             }
             // Bound by somebody else, or gone.
-            Err(error) if is_outdated(&error) => Ok(None),
+            Err(error) if is_race(&error) => Ok(None),
             Err(error) => Err(error),
         }
     }
