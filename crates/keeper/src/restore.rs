@@ -29,11 +29,20 @@ pub fn mark(parent: &Value, records: &[&str]) -> String {
 
 /// Returns the restore that an annotation of a parent shows. A copy under another name has no records to wait for.
 pub fn pending<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Option<Restore<'a>> {
-    let mut words = parent.annotation(annotation)?.split(' ');
-    let (key, uid) = (words.next()?, words.next()?);
+    pending_under_any_name(parent, annotation, now).filter(|_| is_marked(parent, annotation))
+}
+
+/// Like [`pending`], for a namespace, whose contents a backup tool can restore under another name.
+pub fn pending_under_any_name<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Option<Restore<'a>> {
+    let mut words = parent.annotation(annotation)?.split(' ').skip(1);
     let until = parent.meta_str("creationTimestamp").parse::<Timestamp>().ok()?.checked_add(PATIENCE).ok()?;
-    let is_pending = key == client::cache::key(parent) && uid != parent.meta_str("uid") && now < until;
+    let is_pending = words.next()? != parent.meta_str("uid") && now < until;
     is_pending.then(|| Restore { until, left: until.duration_since(now).unsigned_abs(), records: words.collect() })
+}
+
+/// Returns whether a parent has the annotation with its own name.
+pub fn is_marked(parent: &Value, annotation: &str) -> bool {
+    parent.annotation(annotation).and_then(|mark| mark.split(' ').next()) == Some(&client::cache::key(parent))
 }
 
 #[cfg(test)]

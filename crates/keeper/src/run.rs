@@ -21,7 +21,7 @@ use crate::policy::{Deletion, Policy};
 use crate::prune::holds_values;
 use crate::release::Prune;
 use crate::removal::{Cause, is_container};
-use crate::slice::{Remainder, Slice, reject_new};
+use crate::slice::{Remainder, RestoredBy, Slice, reject_new};
 use crate::turns::in_turns;
 use crate::{plan, tracking};
 
@@ -250,7 +250,7 @@ pub(crate) struct Work<'a> {
     /// The client that passes the protection of other parents.
     pub privileged: Option<&'a Client>,
     /// See [`Slice::restored_by`].
-    pub restored_by: Option<jiff::Timestamp>,
+    pub restored_by: Option<&'a RestoredBy<'a>>,
 }
 
 /// The result for one target.

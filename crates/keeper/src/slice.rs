@@ -41,9 +41,12 @@ pub struct Slice<'a> {
     /// The client with the manager's identity. It removes the parent's fields from an object that an heir protects, links
     /// generated values to volumes, and reads the objects that the parent could neither read nor write.
     pub manager: &'a Client,
-    /// The time until which a missing object with generated values is expected from a backup, and is not created.
-    pub restored_by: Option<Timestamp>,
+    /// Returns the time until which a missing object is expected from a backup, and is not created.
+    pub restored_by: Option<&'a RestoredBy<'a>>,
 }
+
+/// See [`Slice::restored_by`].
+pub(crate) type RestoredBy<'a> = dyn Fn(&Identity) -> Option<Timestamp> + Sync + 'a;
 
 impl<'a> Slice<'a> {
     /// Returns the settings of a run that releases all its items on request, so that none is held.

@@ -77,7 +77,7 @@ pub fn is_reserved(key: &str) -> bool {
         ),
         Some(("capsule.clastix.io" | "protection.projectcapsule.dev" | "reconcile.projectcapsule.dev", _)) => true,
         _ => {
-            [NAME, MOVED].contains(&key)
+            [NAME, MOVED, GENERATED_AS].contains(&key)
                 || BOOKKEEPING.contains(&key)
                 || key == PROMOTE_OWNER
                 || [COUNT_QUOTA, COUNT_USED].iter().any(|prefix| key.starts_with(prefix.trim_end_matches('/')))
@@ -89,5 +89,6 @@ pub const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
 /// Annotation of a namespace with the label [`FORMER_TENANT`]: its UID when its TrustRecord existed. With another UID, the
 /// namespace was restored, and a missing record does not mean that an administrator has released it.
 pub(crate) const RECORDED_UID: &str = "tenancy.stanchion.dev/recorded-uid";
-/// Annotation of a replication that has generated values: its name and UID at that time. See [`keeper::restore`].
+/// Annotation of a replication that has applied data, such as generated values, and of each namespace with that data: its name and
+/// UID at that time. See [`keeper::restore`].
 pub(crate) const GENERATED_AS: &str = "tenancy.stanchion.dev/generated-as";

@@ -7,7 +7,7 @@ use super::inventory::{Inventory, Limits, key};
 use super::pass::{Inputs, Pass, Stop, Totals};
 use super::record::{PARENTS_AT_ONCE, Store, is_current, read_inventory, set_finalizer, write_status};
 use super::surroundings::Neighbourhood;
-use super::{Replication, Scope, dependencies, held, recovery, targets};
+use super::{Replication, Scope, dependencies, held, recovery, restores, targets};
 use crate::api::replication::Stored;
 use crate::api::resources::{Metadata, condition};
 use crate::api::subject::split_account;
@@ -201,9 +201,6 @@ impl Replications {
         if is_deleted(handle.seen()) {
             return self.clean_up(job).await;
         }
-        if !stored.is_observed() {
-            write_status(handle, job.conditions(&[Condition::reconciling()])).await?;
-        }
         let mut declared = match Replication::compile(stored) {
             Ok(declared) => declared,
             Err(error) => {
@@ -212,7 +209,8 @@ impl Replications {
             }
         };
         if declared.cordoned {
-            write_status(handle, job.conditions(&[Condition::cordoned(true)])).await?;
+            let conditions = Vec::from_iter(job.progress().into_iter().chain([Condition::cordoned(true)]));
+            write_status(handle, job.conditions(&conditions)).await?;
             return Box::pin(self.only_withdraw(job)).await;
         }
         declared.account = shared.defaults().resolve(declared.account.as_ref(), &metadata.namespace);
@@ -312,8 +310,10 @@ impl Replications {
     async fn work(&self, job: &Job<'_>, declared: &Replication, request: Request) -> Result<Option<Duration>, Error> {
         let (shared, handle, object) = (job.shared, &job.handle, job.handle.seen());
         let principal = principal_of(object, declared.account.clone(), &shared.tenancy);
+        let mut status = job.progress().map(|progress| job.conditions(&[progress])).unwrap_or_default();
         // Admission in other replicas lets only a recorded account write protected objects.
-        write_status(handle, map! { "serviceAccount" => account_value(shared, &principal) }).await?;
+        status.insert("serviceAccount", account_value(shared, &principal));
+        write_status(handle, status).await?;
         let inventory = self.inventory(job, request.is_whole).await?;
         let selected =
             if declared.namespace.is_empty() { shared.tenancy.select(&declared.tenants) } else { Vec::new() };
@@ -435,9 +435,9 @@ impl Job<'_> {
                 shared.enqueue(&key);
             }
         }
-        let Totals { outcome, rejected, missing_namespaces, is_newly_granted, has_generated } = &pass.totals;
-        if *has_generated {
-            recovery::mark_generator(&self.handle).await?;
+        let Totals { outcome, rejected, missing_namespaces, is_newly_granted, has_data } = &pass.totals;
+        if *has_data {
+            restores::mark_parent(&self.handle).await?;
         }
         let overflow = (*rejected > 0).then(|| match obstacle {
             Some(reason) => format!("{rejected} new resources were not applied: {reason}"),
@@ -545,6 +545,11 @@ impl Job<'_> {
             shared.keeper.reconcile_slice(&client_of(principal, &shared.client), run, &journal, &slice).await?;
         journal.replace(&outcome.items, &remainder.holds);
         Ok(outcome)
+    }
+
+    /// Returns the condition that replaces the result of an earlier spec, unless this one has been observed.
+    fn progress(&self) -> Option<Condition> {
+        (!self.stored.is_observed()).then(Condition::reconciling)
     }
 
     fn conditions(&self, changed: &[Condition]) -> Map {

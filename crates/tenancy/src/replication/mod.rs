@@ -9,6 +9,7 @@ pub(crate) mod inventory;
 mod pass;
 pub(crate) mod record;
 pub(crate) mod recovery;
+mod restores;
 pub(crate) mod successors;
 pub(crate) mod surroundings;
 pub mod targets;

@@ -6,10 +6,10 @@
 use super::failures::Unrenderable;
 use super::inventory::key;
 use super::record::Store;
+use super::restores::Data;
 use super::surroundings::Neighbourhood;
 use super::targets::{Collector, MOST_BYTES, MOST_TARGETS};
 use super::{Replication, Scope, is_global, spare};
-use crate::api::labels::GENERATED_AS;
 use crate::api::metadata::Uid;
 use crate::api::replication::Stored;
 use crate::resources::boundary::declares;
@@ -18,9 +18,8 @@ use crate::resources::principal::{Principal, client_of, releaser_of};
 use crate::shared::{REPLICATION_PREFIX, Shared};
 use crate::tenant::identity;
 use client::Client;
-use keeper::internal::prune::GENERATED;
 use keeper::internal::removal::Cause;
-use keeper::internal::{Remainder, Slice, namespace_of, restore};
+use keeper::internal::{Remainder, Slice, namespace_of};
 use keeper::{Desired, Extent, Identity, Item, Kind, Outcome, Parent, Run, tracking};
 use object::{Map, Value, json};
 use runtime::internal::controller::Error;
@@ -87,8 +86,8 @@ pub struct Totals {
     pub missing_namespaces: BTreeSet<String>,
     /// Whether the tenant's user received RoleBindings, which the API server may not honor yet.
     pub is_newly_granted: bool,
-    /// Whether a target has generated values.
-    pub has_generated: bool,
+    /// Whether a target has data that only a backup can bring back.
+    pub has_data: bool,
 }
 
 /// The state of a pass.
@@ -272,11 +271,13 @@ impl<'a> Pass<'a> {
             let is_above = |key: &str| is_global(key) || !key.starts_with(REPLICATION_PREFIX);
             desired.iter_mut().for_each(|target| spare(&shared.keeper, target, is_above));
         }
-        self.totals.has_generated |= desired.iter().any(|target| target.object.annotation(GENERATED).is_some());
         let (journal, guard, collector) = (store.journal(&items), shared.keeper.guard(object), &self.collector);
+        let data = Box::pin(Data::among(shared, object, &guard.rules, &desired)).await?;
+        self.totals.has_data |= !data.is_empty();
         let inventory = without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
         let releaser = releaser_of(principal, &shared.client, false);
         let room = capacity.saturating_sub(store.inventory.lock().len());
+        let restored_by = |id: &Identity| data.restored_by(id);
         let slice = Slice {
             is_retained: &|item: &Item| collector.retains(item, &guard.rules),
             guard: &guard,
@@ -287,12 +288,13 @@ impl<'a> Pass<'a> {
             room,
             releaser: releaser.as_deref(),
             manager: &shared.client,
-            restored_by: restore::pending(object, GENERATED_AS, shared.now()).map(|restore| restore.until),
+            restored_by: Some(&restored_by),
         };
         let run = Run { parent, inventory, desired, extent, verify };
         let (outcome, Remainder { unwanted, rejected, homeless, holds }) =
             shared.keeper.reconcile_slice(&self.client, run, &journal, &slice).await?;
         journal.replace(&outcome.items, &holds);
+        Box::pin(data.mark_namespaces(shared, &outcome.items)).await;
         self.totals.rejected += rejected;
         // With the scope Namespace, only a namespace that has just gone is missing.
         if declared.scope != Scope::Namespace {

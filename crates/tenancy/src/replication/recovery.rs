@@ -6,7 +6,7 @@
 
 use super::inventory::{Inventory, key};
 use crate::api::TENANT_OWNERS;
-use crate::api::labels::{FINALIZER, GENERATED_AS};
+use crate::api::labels::FINALIZER;
 use crate::api::metadata::label_appliers;
 use crate::api::replication::{Spec, Stored};
 use crate::api::subject::RBAC;
@@ -17,10 +17,9 @@ use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
 use client::{Cache, Queue, Resource};
-use keeper::internal::restore;
 use keeper::tracking::MANAGED_BY;
 use keeper::{Deletion, Desired, Family, Identity, Item, Naming, Policy, State};
-use object::{Value, map};
+use object::Value;
 use runtime::internal::controller::{self, Controller, Error, Handle};
 use runtime::internal::typed;
 use runtime::status::is_deleted;
@@ -130,17 +129,6 @@ fn with_policy(mut item: Item, spec: &Spec) -> Item {
 fn unproven(identity: &Identity, policy: Policy) -> State {
     let policy = Some(Policy { protect: false, ..policy });
     State { cluster_scoped: identity.namespace.is_empty(), policy, ..State::default() }
-}
-
-/// Marks a replication that has generated values, so that it waits for them after a restore. The mark of an earlier UID serves as
-/// well, and replacing it would fight a GitOps tool that declares it.
-pub(super) async fn mark_generator(parent: &Handle) -> Result<(), Error> {
-    let patch = |latest: &Value| {
-        let annotations = map! { GENERATED_AS => restore::mark(latest, &[]) };
-        let is_unmarked = latest.annotation(GENERATED_AS).is_none();
-        is_unmarked.then(|| map! { "metadata" => map! { "annotations" => annotations } }.into())
-    };
-    parent.patch(patch).await
 }
 
 /// Returns whether a replication may have targets that nothing is going to record. Its finalizer shows that it has had some.

@@ -61,7 +61,7 @@ pub fn apply_to_namespace(tenant: &Tenant, rules: &[&Rendered], declared: &Metad
         let ruled = defaults(rules.iter().copied(), NAMESPACE).with(managed(rules.iter().copied(), NAMESPACE));
         for field in Field::ALL {
             let is_kept = |key: &str| {
-                [TENANT_LABEL, labels::NAME].contains(&key)
+                [TENANT_LABEL, labels::NAME, labels::GENERATED_AS].contains(&key)
                     || labels::BOOKKEEPING.contains(&key)
                     || keeper::tracking::is_tracking_label(key)
                     || ruled.value(field, key).is_some()

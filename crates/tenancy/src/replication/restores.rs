@@ -1,0 +1,108 @@
+//! Keeps a replication from creating data that a backup tool is about to restore.
+//!
+//! The tool skips an object that exists, so a new password or an empty claim would take the place of the saved one. The
+//! replication and the namespaces of its data are therefore marked, and the restore of either one delays the creation.
+
+use crate::api::labels::GENERATED_AS;
+use crate::index::is_terminating;
+use crate::shared::Shared;
+use client::resources::NAMESPACES;
+use jiff::Timestamp;
+use keeper::internal::prune::{Rules, is_generated, is_parent};
+use keeper::internal::removal::Content;
+use keeper::internal::removal::links::Volume;
+use keeper::internal::restore;
+use keeper::{Desired, Identity, Item, ObjectKey};
+use object::{Value, map};
+use runtime::internal::controller::{Error, Handle, Live, ignore_gone};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
+
+/// The targets of one run that no rendering brings back.
+pub(super) struct Data {
+    objects: HashSet<ObjectKey>,
+    /// The end of the replication's own restore.
+    parent: Option<Timestamp>,
+    /// The end of the restore of each namespace of the objects.
+    namespaces: BTreeMap<String, Option<Timestamp>>,
+}
+
+impl Data {
+    /// Finds the data among the targets of a replication, and the restores that may still bring it.
+    pub async fn among(shared: &Shared, parent: &Value, rules: &Rules, targets: &[Desired]) -> Result<Self, Error> {
+        let key_of_data = |Desired { object, .. }: &Desired| {
+            Identity::of(object).map(|id| id.object()).filter(|key| is_irreplaceable(rules, key, object))
+        };
+        let objects: HashSet<ObjectKey> = targets.iter().filter_map(key_of_data).collect();
+        let names: BTreeSet<&str> = objects.iter().map(|key| key.namespace.as_str()).collect();
+        let mut namespaces = BTreeMap::new();
+        for name in names {
+            let end = current_namespace(shared, name).await?.and_then(|namespace| {
+                restore::pending_under_any_name(&namespace, GENERATED_AS, shared.now()).map(|restore| restore.until)
+            });
+            namespaces.insert(name.to_owned(), end);
+        }
+        let parent = restore::pending(parent, GENERATED_AS, shared.now()).map(|restore| restore.until);
+        Ok(Data { objects, parent, namespaces })
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.objects.is_empty()
+    }
+
+    /// Returns the time until which an object is expected from a backup.
+    pub fn restored_by(&self, id: &Identity) -> Option<Timestamp> {
+        let namespace = self.namespaces.get(id.namespace.as_str()).copied().flatten();
+        self.parent.max(namespace).filter(|_| self.objects.contains(&id.object()))
+    }
+
+    /// Marks the namespaces in which data has been applied. An admission policy may forbid that, which must not stop the
+    /// replication, so the next pass tries again.
+    pub async fn mark_namespaces(&self, shared: &Shared, items: &[Item]) {
+        let is_applied =
+            |item: &&Item| item.state.last_apply.is_some() && self.objects.contains(&item.identity.object());
+        let names: BTreeSet<&str> = items.iter().filter(is_applied).map(|it| it.identity.namespace.as_str()).collect();
+        let is_unmarked =
+            |namespace: &Value| namespace.annotation(GENERATED_AS).is_none() && !is_terminating(namespace);
+        for name in names {
+            let Some(namespace) = shared.tenancy.namespace(name) else { continue };
+            let namespace = Handle::new(&shared.client.api(&NAMESPACES), namespace);
+            if let Err(error) =
+                ignore_gone(namespace.patch(|latest| is_unmarked(latest).then(|| marking(latest))).await)
+            {
+                tracing::warn!(%error, namespace = name, "failed to mark a namespace that has replicated data");
+            }
+        }
+    }
+}
+
+/// Marks a replication that has data. The mark of an earlier UID serves as well, and replacing it would fight a GitOps tool that
+/// declares it.
+pub(super) async fn mark_parent(parent: &Handle) -> Result<(), Error> {
+    parent.patch(|latest| (!restore::is_marked(latest, GENERATED_AS)).then(|| marking(latest))).await
+}
+
+fn marking(object: &Value) -> Value {
+    map! { "metadata" => map! { "annotations" => map! { GENERATED_AS => restore::mark(object, &[]) } } }.into()
+}
+
+/// Returns whether a target is data, or would create some. A Namespace or a CRD is not, because it only contains data.
+fn is_irreplaceable(rules: &Rules, key: &ObjectKey, object: &Value) -> bool {
+    is_generated(key, object)
+        || is_parent(key)
+        || Volume::of(key, object).is_some()
+        || Content::of(rules, key, object).needs_secrets(key)
+}
+
+/// Returns a namespace. It is read from the server if it may have been restored since the cache saw it leave.
+async fn current_namespace(shared: &Shared, name: &str) -> Result<Option<Arc<Value>>, Error> {
+    if let Some(cached) = shared.tenancy.namespace(name).filter(|it| !is_terminating(it)) {
+        return Ok(Some(cached));
+    }
+    // A cluster-scoped target has no namespace, and the keeper reports an invalid name for the one target that has it.
+    if !object::names::dns1123_label(name).is_empty() {
+        return Ok(None);
+    }
+    let live = Live::read(&shared.client.api(&NAMESPACES), "", name).await?;
+    Ok(live.map(|live| Arc::new(live.into_value())))
+}
