@@ -6,6 +6,7 @@ mod confinement;
 pub mod conflict;
 mod controller;
 pub mod crds;
+mod decisions;
 mod error;
 pub mod expression;
 mod handle;
@@ -36,9 +37,13 @@ pub mod internal {
     pub mod controller {
         pub use crate::conflict::{WriteError, retry_on_conflict};
         pub use crate::controller::{Controller, is_declared_change, start};
-        pub use crate::error::{Error, ignore_gone, is_outdated, is_transient};
+        pub use crate::error::{Error, ignore_gone, is_race, is_transient};
         pub use crate::handle::Handle;
         pub use crate::live::Live;
+    }
+    /// The log of the rows of decision tables that have applied.
+    pub mod decisions {
+        pub use crate::decisions::{TARGET, note};
     }
     /// The identity with which a parent acts.
     pub mod principal {

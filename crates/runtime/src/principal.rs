@@ -42,14 +42,30 @@ pub struct Claims {
 }
 
 impl Principal {
+    /// The names of the table's rows, in their order.
+    pub const ROWS: [&str; 5] = ["Account", "Tenant", "Nobody", "Author", "Manager"];
+
     /// Returns the principal of a parent. The first rule that applies decides.
     pub fn resolve(claims: Claims) -> Self {
-        match claims {
+        let principal = match claims {
             Claims { account: Some((namespace, name)), .. } => Principal::Account { namespace, name },
             Claims { is_confined: true, tenant: Some(tenant), .. } => Principal::Tenant(tenant),
             Claims { is_confined: true, tenant: None, .. } => Principal::Nobody,
             Claims { author: Some((name, groups)), .. } => Principal::Author { name, groups },
             Claims { account: None, is_confined: false, author: None, .. } => Principal::Manager,
+        };
+        crate::decisions::note("identity", format_args!("{}", principal.row()));
+        principal
+    }
+
+    fn row(&self) -> &'static str {
+        let [account, tenant, nobody, author, manager] = Self::ROWS;
+        match self {
+            Principal::Account { .. } => account,
+            Principal::Tenant(_) => tenant,
+            Principal::Nobody => nobody,
+            Principal::Author { .. } => author,
+            Principal::Manager => manager,
         }
     }
 

@@ -110,7 +110,7 @@ impl Generated {
         self.cache.synced().await;
         let (namespace, name) = (desired.namespace(), desired.name());
         match self.write_over(self.cache.get(namespace, name), desired).await {
-            Err(error) if is_lost_race(&error) => {
+            Err(error) if controller::is_race(&error) => {
                 self.write_over(self.api()?.find(namespace, name).await?.map(Arc::new), desired).await
             }
             written => written,
@@ -223,11 +223,6 @@ pub async fn delete_unchanged(api: &Api, object: &Value) -> Result<(), Error> {
         Err(error) if !error.is_not_found() => Err(error),
         _ => Ok(()),
     }
-}
-
-/// Returns whether another writer has created, changed or deleted the object of a request first.
-pub fn is_lost_race(error: &Error) -> bool {
-    controller::Error::from(error.clone()).is_race()
 }
 
 /// Treats a request as successful if its object or namespace is gone or terminating.

@@ -117,11 +117,6 @@ impl From<Error> for String {
     }
 }
 
-/// Returns whether a write failed because the object was created, changed or deleted after it was read.
-pub(crate) fn is_overtaken(error: &client::Error) -> bool {
-    error.is_already_exists() || error.is_conflict() || error.is_not_found()
-}
-
 /// Returns `Kind namespace/name`.
 pub(crate) fn described(id: &Identity) -> String {
     match id.namespace.as_str() {

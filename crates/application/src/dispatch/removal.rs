@@ -12,13 +12,13 @@ use runtime::status::is_deleted;
 
 use super::write::{Writer, exactly, patching};
 use super::{Error, described};
-use crate::api::error::is_overtaken;
 use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
 use crate::api::names;
 use crate::merge::three_way;
 use crate::policy::Propagation;
 use crate::tracker::{Entry, Tracker, load};
+use runtime::internal::controller::is_race;
 
 impl Writer<'_> {
     /// Returns the facts that need no request, for a requested deletion of an object in its live or recorded state.
@@ -151,7 +151,7 @@ impl Writer<'_> {
         match outcome {
             Err(error) if error.is_not_found() => Ok(true),
             // The object has changed since it was read, so the next reconciliation decides again.
-            Err(error) if is_overtaken(&error) => Ok(false),
+            Err(error) if is_race(&error) => Ok(false),
             outcome => outcome.map_err(|error| Error::request(id, error)),
         }
     }

@@ -4,7 +4,6 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use super::{Error, described, drift, dropped, run_once};
-use crate::api::error::is_overtaken;
 use crate::api::metadata::Object;
 use crate::api::{digest, names};
 use crate::merge::placeholders;
@@ -18,7 +17,7 @@ use keeper::guard::delete_if_unchanged;
 use keeper::internal::removal;
 use keeper::{Cluster, Identity, Kind, Scope};
 use object::{Value, map};
-use runtime::internal::controller::{WriteError, retry_on_conflict};
+use runtime::internal::controller::{WriteError, is_race, retry_on_conflict};
 use runtime::status::is_deleted;
 
 pub use crate::api::names::MANAGER;
@@ -207,7 +206,7 @@ impl Writer<'_> {
     ) -> Result<(Applied, Option<Value>), WriteError<Error>> {
         let id = &entry.identity;
         let failed = |error: client::Error| {
-            let is_moved = is_overtaken(&error);
+            let is_moved = is_race(&error);
             let why = Error::request(id, error);
             if is_moved { WriteError::Conflict(why) } else { WriteError::Other(why) }
         };

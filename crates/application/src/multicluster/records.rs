@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, HashSet};
 
 use client::{Api, Client, Error, ListParams};
 use object::Value;
-use runtime::internal::controller::{WriteError, retry_on_conflict};
+use runtime::internal::controller::{WriteError, is_race, retry_on_conflict};
 
-use crate::api::error::is_overtaken;
 use crate::api::kinds::TRACKERS;
 use crate::merge::three_way;
 use crate::tracker::parts::{self, Split};
@@ -70,7 +69,7 @@ pub async fn rewrite(client: &Client, cluster: &str, to: Option<&str>) -> Result
             let split = Split::of(&tracker)?;
             split.store_parts(api).await?;
             match api.update(&split.tracker).await {
-                Err(error) if is_overtaken(&error) => return Err(WriteError::Conflict(error)),
+                Err(error) if is_race(&error) => return Err(WriteError::Conflict(error)),
                 updated => updated?,
             };
             split.delete_replaced(api).await;

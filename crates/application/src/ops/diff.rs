@@ -347,7 +347,7 @@ async fn simulate(writer: Writer<'_>, entry: &Entry, live: Option<Value>, stage:
         }
     };
     let after = match tried {
-        Err(error) if error.is_forbidden() || crate::api::error::is_overtaken(&error) => local,
+        Err(error) if error.is_forbidden() || runtime::internal::controller::is_race(&error) => local,
         tried => tried.map_err(|error| error.to_string())?,
     };
     Ok(Some((Action::Update, Some(normalize::stored(live)), Some(normalize::stored(after)))))

@@ -5,8 +5,8 @@ use client::{Api, DeleteParams, Error, Patch, PatchParams};
 use object::{Map, Value, map};
 
 use super::Tracker;
-use crate::api::error::is_overtaken;
 use crate::api::metadata::Object;
+use runtime::internal::controller::is_race;
 
 impl Tracker {
     /// Deletes the tracker.
@@ -31,7 +31,7 @@ impl Tracker {
     async fn unless_gone(&self, api: &Api, outcome: Result<Value, Error>) -> Result<Option<Value>, Error> {
         match outcome {
             Err(error) if error.is_not_found() => Ok(None),
-            Err(error) if is_overtaken(&error) || error.is_invalid() => match api.find("", self.name()).await? {
+            Err(error) if is_race(&error) || error.is_invalid() => match api.find("", self.name()).await? {
                 Some(live) if live.uid() == self.text(&["uid"]) => Err(error),
                 _ => Ok(None),
             },

@@ -8,22 +8,23 @@ mod contents;
 mod facts;
 mod group;
 pub mod links;
+mod table;
 #[cfg(test)]
 mod tests;
 
 use client::{DeleteParams, Error, Patch, PatchParams};
 use object::{Value, map};
-use runtime::internal::Semantics;
 
 pub(crate) use contents::contains;
 pub use contents::{Inspection, has_contents, inspect, is_container, read_contents};
 pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Ownership, Standing};
 pub use group::{Candidate, Part, Role, decide_all};
+pub use table::{Row, decide};
 
 use crate::cluster::{Cluster, Deleted};
 use crate::identity::Identity;
 use crate::names::LIFECYCLE_MANAGER;
-use crate::prune::{Guard, KEEP, Reason};
+use crate::prune::{KEEP, Reason};
 use crate::surroundings::namespace_of;
 
 /// The message of [`Obstacle::Heir`].
@@ -89,96 +90,6 @@ impl Obstacle {
             Obstacle::Unknown => "waiting until the manager can tell whether the object may be deleted".to_owned(),
         }
     }
-}
-
-/// Returns the verdict about an object. The first rule that applies decides.
-pub fn decide(facts: &Facts, guard: &Guard) -> Verdict {
-    let is_data = facts.content == Content::Data;
-    let follows_namespace = facts.is_redeclared && facts.heir != Heir::None;
-    let is_stranded = facts.standing == Standing::Departed && is_data && !follows_namespace;
-    let is_unknown =
-        facts.standing == Standing::Unknown || facts.contents == Contents::Unknown || facts.need == Need::WaitingData;
-    let is_cordoned = match facts.cordon {
-        Cordon::None => false,
-        Cordon::OfData => is_data,
-        Cordon::OfAll => facts.content != Content::Access,
-    };
-    let stays_by_mark = match facts.content {
-        Content::Data => facts.is_marked,
-        // A tenant's credentials do not stay in a namespace that has left it.
-        Content::Plain | Content::Access => facts.is_marked && facts.standing == Standing::Own,
-        Content::Parent => false,
-    };
-    if facts.ownership == Ownership::None {
-        return Verdict::Leave;
-    }
-    if facts.standing == Standing::Foreign || is_stranded || facts.is_kept || stays_by_mark {
-        return Verdict::Orphan;
-    }
-    match (facts.cause, facts.choice, facts.heir) {
-        (Cause::Held(_), Some(Choice::Release), _) => return Verdict::Orphan,
-        (_, _, Heir::Ready) => return Verdict::HandOver,
-        (Cause::Held(reason), None, _) => return Verdict::Hold(reason),
-        (_, _, Heir::Awaited) => return Verdict::Wait(Obstacle::Heir),
-        (_, _, Heir::Unknown) => return Verdict::Wait(Obstacle::Unknown),
-        (_, _, Heir::None) => {}
-    }
-    if let Some(verdict) = spare(facts, guard).filter(|_| facts.ownership == Ownership::Created) {
-        return verdict;
-    }
-    match facts.ownership {
-        _ if is_unknown => Verdict::Wait(Obstacle::Unknown),
-        _ if is_cordoned => Verdict::Wait(Obstacle::Cordon),
-        Ownership::Created => {
-            let keeps_data = facts.is_marked || facts.standing == Standing::Departed;
-            Verdict::Delete(Clearance { keeps_data: keeps_data && facts.content == Content::Parent })
-        }
-        Ownership::Adopted | Ownership::None => Verdict::Withdraw,
-    }
-}
-
-/// Returns the verdict about an object that its parent created and that has no heir, unless nothing keeps it.
-fn spare(facts: &Facts, guard: &Guard) -> Option<Verdict> {
-    let rules = &guard.rules;
-    let is_strict = rules.is_enabled && rules.semantics >= Semantics::V0_5;
-    let is_data = facts.bears_data();
-    let has_claims = facts.need == Need::RemainingClaims;
-    let has_other_data = facts.contents == Contents::Forbidden
-        || rules.is_enabled && matches!(facts.contents, Contents::Managed | Contents::Unmanaged);
-    if facts.is_promised || facts.has_two_families && is_data || facts.need == Need::ReleasedData {
-        return Some(Verdict::Orphan);
-    }
-    let reason = match facts.cause {
-        // A hold could not be approved once the parent is gone.
-        Cause::Requested => {
-            let is_in_use = match facts.contents {
-                Contents::Staying | Contents::Forbidden => true,
-                Contents::Managed => rules.is_enabled,
-                Contents::Unmanaged => is_strict,
-                Contents::Nothing | Contents::Unknown => false,
-            };
-            let is_needed = has_claims && (is_strict || rules.keeps_data || rules.is_enabled && is_data);
-            return (is_in_use || is_needed).then_some(Verdict::Orphan);
-        }
-        Cause::Held(_) if facts.need == Need::HeldData => Reason::NeededByData,
-        Cause::Held(_) if facts.contents == Contents::Staying => Reason::InUse,
-        // An approval covers the data of others only if its reason has named them.
-        Cause::Held(reason) if reason != Reason::InUse && has_other_data => Reason::InUse,
-        Cause::Held(_) => return None,
-        _ if has_other_data => Reason::InUse,
-        Cause::Moved if rules.is_enabled => Reason::Moved,
-        Cause::Unexplained if rules.is_enabled && (is_data || has_claims) => Reason::NotRemovedByEdit,
-        Cause::Rollback if is_strict && is_data => Reason::NotRemovedByEdit,
-        Cause::Edit if is_strict && is_data && guard.is_managed => Reason::NotRemovedByEdit,
-        _ if rules.is_enabled && has_claims => Reason::ClaimsRemain,
-        _ if guard.is_invalid => Reason::InvalidSetting,
-        _ if rules.confirm && is_data => Reason::NeedsConfirmation,
-        _ if facts.is_over_limit => Reason::LimitExceeded,
-        _ if facts.need == Need::HeldData => Reason::NeededByData,
-        _ if facts.contents == Contents::Staying => Reason::InUse,
-        _ => return None,
-    };
-    Some(Verdict::Hold(reason))
 }
 
 /// Deletes the object with a UID, and no later one of its name.

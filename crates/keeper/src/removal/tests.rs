@@ -1,8 +1,9 @@
 use object::Value;
+use runtime::internal::Semantics;
 
 use super::*;
-use crate::prune::Rules;
 use crate::prune::tests::{key, parent};
+use crate::prune::{Guard, Rules};
 
 const HELD: Cause = Cause::Held(Reason::Moved);
 

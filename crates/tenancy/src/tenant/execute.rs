@@ -4,7 +4,7 @@ use super::plan::{Applied, Configuration, Kinds, Observed, Step};
 use crate::api::labels::{FINALIZER, NAME, RELABEL, UNRECORDED};
 use crate::api::metadata::Uid;
 use crate::api::tenant::Tenant;
-use crate::generated::{ignore_gone, is_lost_race};
+use crate::generated::ignore_gone;
 use crate::index::{TENANT_LABEL, is_owned_by, is_terminating, without_former_owners};
 use crate::shared::Shared;
 use client::resources::NAMESPACES;
@@ -13,7 +13,7 @@ use keeper::internal::prune::Guard;
 use keeper::internal::removal::{self, Cause, Clearance, Content, Facts, Ownership, Verdict};
 use keeper::{Identity, Kind};
 use object::{Value, map};
-use runtime::internal::controller::{Error, Handle, Live};
+use runtime::internal::controller::{Error, Handle, Live, is_race};
 use runtime::status::{generation, is_deleted};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -72,7 +72,7 @@ impl<'a> Execution<'a> {
         let patch = map! { "metadata" => map! { "annotations" => map! { UNRECORDED => Value::Null } } };
         for namespace in &self.annotated {
             match self.patch_unchanged(namespace, &patch.clone().into()).await {
-                Err(error) if !is_lost_race(&error) => return Err(error.into()),
+                Err(error) if !is_race(&error) => return Err(error.into()),
                 _ => {}
             }
         }

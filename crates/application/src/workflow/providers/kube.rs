@@ -6,13 +6,13 @@ use client::{Api, DeleteParams, ListParams, Patch, PatchParams};
 use object::{Map, Value, map};
 
 use super::{Result, Session, field, string};
-use crate::api::error::is_overtaken;
 use crate::api::metadata::Object;
 use crate::api::names::MANAGER;
 use crate::api::{digest, names};
 use crate::cue_template::{Call, patch};
 use crate::dispatch::try_dispatch;
 use crate::tracker::Entry;
+use runtime::internal::controller::is_race;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -132,7 +132,7 @@ impl Session<'_, '_, '_> {
         let params = DeleteParams::background().with_uid(object.uid());
         match limited(api.delete(namespace, name(object)?, &params)).await {
             Err(super::Error::Cluster(error)) if error.is_not_found() => {}
-            Err(super::Error::Cluster(error)) if is_overtaken(&error) => return Ok(()),
+            Err(super::Error::Cluster(error)) if is_race(&error) => return Ok(()),
             result => drop(result?),
         }
         let mut entry = Entry::of(object).ok_or("apiVersion and kind are required")?;
