@@ -6,6 +6,7 @@ use runtime::admission::{Request, rule};
 
 use super::Checks;
 use crate::api::kinds::{APPLICATIONS, DEFINITION_REVISIONS};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::definition::kind::DefinitionKind;
 use crate::definition::{revisions, validation, workload};
@@ -58,8 +59,7 @@ pub async fn mutate(client: &Client, request: &Request<'_>, object: &mut Value) 
 /// The reason for rejecting the write. A compilation error has its line.
 pub async fn validate(client: &Client, request: &Request<'_>, object: &Value, checks: Checks) -> Result<(), String> {
     let version = object.annotation(names::DEFINITION_REVISION);
-    let is_same =
-        |old: &Value| old.get("spec") == object.get("spec") && old.annotation(names::DEFINITION_REVISION) == version;
+    let is_same = |old: &Value| old.spec() == object.spec() && old.annotation(names::DEFINITION_REVISION) == version;
     let Some(of) = kind_of(request).filter(|_| !request.old.is_some_and(is_same)) else { return Ok(()) };
     let definition = object.clone();
     let compiled = runtime::runner::offload(move || {

@@ -1,5 +1,6 @@
 //! As whom an Application is carried out: written down when somebody declares it.
 
+use crate::api::metadata::Object;
 use crate::api::names::{GROUP, SERVICE_ACCOUNT, USERNAME};
 use client::Client;
 use object::{Value, map};
@@ -16,7 +17,7 @@ pub fn mutate(request: &Request<'_>, object: &mut Value) -> Result<bool, String>
         return Err(format!("the annotation {SERVICE_ACCOUNT} is not permitted where Applications are authenticated"));
     }
     let before = object.at(&["metadata", "annotations"]).cloned();
-    let kept = request.old.filter(|old| old.get("spec") == object.get("spec"));
+    let kept = request.old.filter(|old| old.spec() == object.spec());
     // Groups are written as a list with commas: one with a comma would become others.
     let groups = request.groups.iter().filter(|group| !group.contains(',')).map(String::as_str);
     let written = match kept {

@@ -7,6 +7,7 @@ use runtime::status::is_deleted;
 
 use super::{Checks, is_application};
 use crate::api::error::Error;
+use crate::api::metadata::Object;
 use crate::api::revision::Revision;
 use crate::api::semantics::{self, Semantics};
 use crate::api::{names, status};
@@ -51,6 +52,15 @@ pub async fn validate_with_warnings(
         }
         return Ok(Vec::new());
     }
+    // Only the manager adds its finalizer, so the Application comes from a backup. What it refers to may be restored after it.
+    if request.old.is_none() && object.finalizers().contains(&names::FINALIZER) {
+        return match check(client, &application, None, &[], checks).await {
+            Err(error) if !error.is_retried() => {
+                Ok(vec![format!("the restored Application cannot be deployed yet: {error}")])
+            }
+            checked => checked,
+        };
+    }
     let mut pinned = None;
     if request.old.is_some() {
         let revisions = Revision::list(client, &application).await.map_err(unreadable)?;
@@ -58,7 +68,7 @@ pub async fn validate_with_warnings(
     }
     let Some(pinned) = pinned else { return check(client, &application, None, &[], checks).await };
     // A rollback uses the recorded definitions, which may no longer exist in the cluster.
-    if request.old.is_some_and(|old| old.get("spec") == object.get("spec")) || version::has_spec_of(object, &pinned) {
+    if request.old.is_some_and(|old| old.spec() == object.spec()) || version::has_spec_of(object, &pinned) {
         return check(client, &application, Some(&pinned), &[], checks).await;
     }
     // The edit has no effect before the next publish version, which is validated again. Until then, it may still refer
@@ -98,7 +108,7 @@ async fn check(
 }
 
 fn is_same_version(old: &Value, new: &Value) -> bool {
-    old.get("spec") == new.get("spec")
+    old.spec() == new.spec()
         && [names::PUBLISH_VERSION, names::AUTO_UPDATE, names::AUTO_ROLLBACK, names::AUTO_ROLLBACK_PERIOD]
             .iter()
             .all(|key| old.annotation(key) == new.annotation(key))

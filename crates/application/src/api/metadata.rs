@@ -1,8 +1,8 @@
 //! The fields that every Kubernetes object has.
 
-use object::Value;
+use object::{Map, Value};
 
-/// Accessors for the type and the metadata of an object. A missing field is empty.
+/// Accessors for the type, the metadata and the spec of an object. A missing field is empty.
 pub(crate) trait Object {
     fn api_version(&self) -> &str;
     fn kind(&self) -> &str;
@@ -10,6 +10,11 @@ pub(crate) trait Object {
     fn resource_version(&self) -> &str;
     fn creation_timestamp(&self) -> &str;
     fn finalizers(&self) -> Vec<&str>;
+    fn labels(&self) -> Option<&Map>;
+    fn annotations(&self) -> Option<&Map>;
+    fn spec(&self) -> Option<&Value>;
+    /// Returns `status.phase`, which Pods, claims and Namespaces have.
+    fn phase(&self) -> Option<&str>;
 }
 
 impl Object for Value {
@@ -35,5 +40,21 @@ impl Object for Value {
 
     fn finalizers(&self) -> Vec<&str> {
         self.meta_list("finalizers")
+    }
+
+    fn labels(&self) -> Option<&Map> {
+        self.at(&["metadata", "labels"])?.as_object()
+    }
+
+    fn annotations(&self) -> Option<&Map> {
+        self.at(&["metadata", "annotations"])?.as_object()
+    }
+
+    fn spec(&self) -> Option<&Value> {
+        self.get("spec")
+    }
+
+    fn phase(&self) -> Option<&str> {
+        self.str_at(&["status", "phase"])
     }
 }

@@ -12,6 +12,7 @@ pub mod kinds;
 mod long_window;
 pub(crate) mod metadata;
 pub mod names;
+pub(crate) mod pod;
 pub mod revision;
 pub(crate) mod roles;
 pub(crate) mod rollouts;

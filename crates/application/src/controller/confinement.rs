@@ -108,7 +108,7 @@ impl Controller {
         let Some(boundary) = self.fleet.limits().boundary.as_ref().filter(|_| !stored.uid().is_empty()) else {
             return Ok(None);
         };
-        let is_meant = |resource: &Resource| stored.str_at(&["kind"]) == Some(&resource.kind);
+        let is_meant = |resource: &Resource| stored.kind() == resource.kind;
         let resource = match source.at(&HELD_BY) {
             Some(_) => DEFINITION_REVISIONS,
             None => executed_kinds().into_iter().find(is_meant).ok_or_else(|| format!("unknown kind {kind}"))?,

@@ -3,6 +3,7 @@
 use object::{Map, Value, map};
 use runtime::internal::controller::{Error, Handle};
 
+use crate::api::metadata::Object;
 use crate::api::names;
 
 /// Returns whether an Application has changed in more than its status, its finalizers and the manager's bookkeeping.
@@ -13,7 +14,7 @@ pub(super) fn is_edited(before: &Value, after: &Value) -> bool {
 }
 
 fn declared_annotations(application: &Value) -> impl Iterator<Item = (&str, &Value)> {
-    let annotations = application.at(&["metadata", "annotations"]).and_then(Value::as_object);
+    let annotations = application.annotations();
     annotations.into_iter().flat_map(Map::iter).filter(|(key, _)| !names::BOOKKEEPING.contains(key))
 }
 

@@ -12,6 +12,7 @@ use super::pass::{Pass, State};
 use super::{Controller, is_edited};
 use crate::api::error::Error;
 use crate::api::kinds::{REVISIONS, TRACKERS};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::depends;
@@ -68,14 +69,14 @@ impl Controller {
         state: &mut State,
     ) -> Result<Option<Duration>, controller::Error> {
         let own = [names::FINALIZER, names::ORPHAN_FINALIZER];
-        if !object.seen().meta_list("finalizers").iter().any(|finalizer| own.contains(finalizer)) {
+        if !object.seen().finalizers().iter().any(|finalizer| own.contains(finalizer)) {
             return Ok(None);
         }
         let revisions = Revision::list(&self.client, object.seen()).await?;
         // The revisions may be a successor's, and the cache may lack a request to orphan the objects.
         let application = object.confirm().await?;
         // A request to orphan shows in the finalizers and then in the revisions. If it has moved on since the list, neither has it.
-        let has_moved_on = object.seen().meta_list("finalizers") != application.meta_list("finalizers");
+        let has_moved_on = object.seen().finalizers() != application.finalizers();
         if has_moved_on || is_edited(object.seen(), &application) {
             return Err(controller::Error::Stale(object.describe()));
         }
@@ -85,7 +86,7 @@ impl Controller {
             Ok(None) => {
                 self.fleet.forget(&object.key());
                 let release = |latest: &Value| {
-                    let mut finalizers = latest.meta_list("finalizers");
+                    let mut finalizers = latest.finalizers();
                     finalizers.retain(|finalizer| !own.contains(finalizer));
                     Some(map! { "metadata" => map! { "finalizers" => finalizers } }.into())
                 };
@@ -165,7 +166,7 @@ impl Controller {
 
     /// Deletes a revision, but no later one of its name. Returns whether it is gone.
     async fn delete_revision(&self, Revision { name, object, .. }: &Revision) -> Result<bool, Error> {
-        let params = DeleteParams::default().with_uid(object.meta_str("uid"));
+        let params = DeleteParams::default().with_uid(object.uid());
         match self.client.api(&REVISIONS).delete(object.namespace(), name, &params).await {
             Err(error) if error.is_not_found() => Ok(true),
             deleted => Ok(!runtime::status::is_deleted(&deleted?)),

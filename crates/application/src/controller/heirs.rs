@@ -7,6 +7,7 @@ use runtime::status::{is_deleted, is_observed};
 use super::{Controller, is_ignored};
 use crate::api::confinement::is_confined;
 use crate::api::error::Error;
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::spec;
 use crate::api::spec::list;
@@ -41,7 +42,7 @@ impl Controller {
         let decided = garbage.items.iter_mut().zip(verdicts);
         let mut doomed =
             Vec::from_iter(decided.filter(|(item, it)| it.is_deletion() && is_shared(item)).map(|it| it.0));
-        let is_other = |other: &Value| other.meta_str("uid") != application.meta_str("uid");
+        let is_other = |other: &Value| other.uid() != application.uid();
         for other in self.applications.list().into_iter().filter(|it| is_other(it) && may_share(it)) {
             let is_awaited = |item: &Item| is_worth_awaiting(&other, item) && self.may_join(&other, &item.entry);
             let awaited = Vec::from_iter(doomed.iter_mut().filter(|item| item.heir.is_none() && is_awaited(item)));

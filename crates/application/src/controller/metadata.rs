@@ -8,6 +8,7 @@ use super::pass::Pass;
 use super::resolve::Declared;
 use super::{Controller, is_edited};
 use crate::api::error::Error;
+use crate::api::metadata::Object;
 use crate::version::Version;
 
 impl Controller {
@@ -59,6 +60,6 @@ fn is_reserved(key: &str) -> bool {
 }
 
 fn is_protected(application: &Value) -> bool {
-    let labels = application.at(&["metadata", "labels"]).and_then(Value::as_object);
+    let labels = application.labels();
     labels.into_iter().flat_map(Map::keys).any(|key| key == PROTECTED_BY || key.starts_with(PROTECTION_PREFIX))
 }

@@ -118,6 +118,12 @@ impl Controller {
             }
         });
         self.catalogue.follow_outside(&listener);
+        let (affected, controller) = (applications.clone(), Arc::downgrade(self));
+        self.catalogue.follow_revisions(move || {
+            if let Some(controller) = controller.upgrade() {
+                controller.requeue(&affected, follows_definitions);
+            }
+        });
         for of in DefinitionKind::ALL {
             let (definitions, affected) = (queue.clone(), applications.clone());
             let controller = Arc::downgrade(self);

@@ -18,6 +18,8 @@ use cue::{Budget, Program};
 use object::{Map, Value};
 use parking_lot::Mutex;
 
+use crate::api::metadata::Object;
+
 pub use calls::Call;
 pub use error::Error;
 
@@ -55,7 +57,7 @@ pub struct Template {
 impl Template {
     /// Returns the compiled `spec.schematic.cue.template` of a definition, or `None` if it has none.
     pub fn of(definition: &Value) -> Option<Result<Arc<Self>, Error>> {
-        let is_step = definition.str_at(&["kind"]) == Some("WorkflowStepDefinition");
+        let is_step = definition.kind() == "WorkflowStepDefinition";
         Some(Self::compile(definition.name(), source(definition)?, if is_step { Role::Step } else { Role::Resource }))
     }
 

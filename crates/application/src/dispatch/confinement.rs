@@ -15,6 +15,7 @@ use tokio::sync::Mutex;
 
 use super::write::{Applied, MANAGER, Writer};
 use super::{Dispatcher, Error};
+use crate::api::metadata::Object;
 use crate::multicluster::actor::Actor;
 use crate::tracker::{Entry, ResourceKey};
 
@@ -85,7 +86,7 @@ impl Writer<'_> {
 
     /// Returns whether clean-up must leave an object alone, because the tenancy controllers have protected it since.
     pub(crate) fn is_off_limits(&self, live: &Value) -> bool {
-        let labels = live.at(&["metadata", "labels"]).and_then(Value::as_object);
+        let labels = live.labels();
         let mut keys = labels.into_iter().flat_map(Map::keys);
         self.is_confined()
             && (live.label(MANAGED_BY) == Some(OF_ANOTHER)

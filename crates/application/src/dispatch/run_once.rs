@@ -15,6 +15,7 @@ use super::write::{MANAGER, Writer};
 use super::{Dispatcher, Error};
 use crate::api::metadata::Object;
 use crate::api::names;
+use crate::api::pod::has_ended;
 use crate::api::revision::Revision;
 use crate::api::rollouts::Cause;
 use crate::merge::normalize::is_core;
@@ -52,8 +53,7 @@ fn outcome(live: &Value) -> Option<Value> {
     };
     if !is_job(live) {
         // A Pod also ends in one of these phases when it is deleted while running.
-        let is_finished = matches!(live.str_at(&["status", "phase"]), Some("Succeeded" | "Failed"));
-        return (applies_to(live) && is_finished && !is_deleted(live))
+        return (applies_to(live) && has_ended(live) && !is_deleted(live))
             .then(|| map! { "status" => pick("status", &["phase"]) }.into());
     }
     let conditions = live.at(&["status", "conditions"])?.as_array()?;

@@ -18,6 +18,7 @@ use runtime::status::is_deleted;
 
 use super::needs::{self, Remainder};
 use super::{GcDecision, Occasion, executors, fate, links, own};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::dispatch::write::Writer;
 use crate::dispatch::{Error, located, side_by_side};
@@ -157,7 +158,7 @@ impl Item {
     /// Returns the UID, or an empty string if it is unknown.
     pub fn uid(&self) -> &str {
         match &self.found {
-            Found::Present(live) => live.meta_str("uid"),
+            Found::Present(live) => live.uid(),
             _ => &self.held_uid,
         }
     }

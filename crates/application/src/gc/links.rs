@@ -13,6 +13,7 @@ use runtime::internal::Semantics;
 
 use super::garbage::{Found, Garbage, Item};
 use super::needs::Remainder;
+use crate::api::metadata::Object;
 use crate::api::spec;
 use crate::dispatch::Error;
 use crate::dispatch::write::{Writer, patching};
@@ -124,7 +125,7 @@ impl Link<'_> {
         let Some(annotation) = links::extended(&client, &live, &self.volumes).await.map_err(failed)? else {
             return Ok(());
         };
-        let metadata = map! { "uid" => live.meta_str("uid"), "annotations" => map! { NEEDED_BY => annotation } };
+        let metadata = map! { "uid" => live.uid(), "annotations" => map! { NEEDED_BY => annotation } };
         let patch = Patch::Merge(map! { "metadata" => metadata }.into());
         let cluster = writer.finalizer_cluster(cluster).map_err(Error::Cluster)?;
         cluster.patch(identity, &patch, &patching(false)).await.map(drop).map_err(failed)

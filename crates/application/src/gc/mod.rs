@@ -9,6 +9,7 @@ use std::collections::{HashMap, HashSet};
 
 use object::Value;
 
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::{Revision, is_ownerless};
 use crate::policy::GarbageCollect;
@@ -121,7 +122,7 @@ pub fn surplus<'a>(revisions: &'a [String], limit: usize, in_use: &HashSet<&str>
 /// Kubernetes removes its own finalizer as soon as it has removed the owner references of the revisions, which may be
 /// before the manager sees it. Revisions without an owner therefore count as the same request.
 pub(crate) fn leaves_objects(application: &Value, revisions: &[Revision]) -> bool {
-    application.meta_list("finalizers").iter().any(|it| [names::ORPHAN_FINALIZER, CASCADE_ORPHAN].contains(it))
+    application.finalizers().iter().any(|it| [names::ORPHAN_FINALIZER, CASCADE_ORPHAN].contains(it))
         || !revisions.is_empty() && revisions.iter().all(|revision| is_ownerless(&revision.object))
 }
 

@@ -11,6 +11,7 @@ use runtime::internal::Semantics;
 
 use super::garbage::{Found, Item};
 use super::links;
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::tracker::{Entry, ResourceKey};
 
@@ -102,7 +103,7 @@ fn leaves_data(item: &Item) -> bool {
     let (key, object) = (item.entry.identity.object(), item.object());
     match item.found {
         Found::Gone if matches!(item.cause, Cause::Held(_)) => false,
-        Found::Gone if object.get("spec").is_none() => key.kind == "StatefulSet",
+        Found::Gone if object.spec().is_none() => key.kind == "StatefulSet",
         Found::Gone => has_claims(&key, object),
         _ if item.facts.content.needs_secrets(&key) => item.is_protected() || item.facts.contents != Contents::Nothing,
         _ => has_claims(&key, object),

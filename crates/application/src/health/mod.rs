@@ -102,12 +102,12 @@ pub(crate) fn of_declared(manifest: &Value, live: &Value) -> Health {
         ("batch", "Job") => job(live),
         ("", "Pod") => pod(live),
         ("", "PersistentVolumeClaim") => {
-            let phase = live.str_at(&["status", "phase"]).unwrap_or("Pending");
+            let phase = live.phase().unwrap_or("Pending");
             // A pending claim may be waiting for its first consumer, which a later step creates.
             Health::when(phase != "Lost", if phase == "Bound" { String::new() } else { format!("claim is {phase}") })
         }
         ("", "Service") => service(live),
-        ("", "Namespace") => Health::when(live.str_at(&["status", "phase"]) != Some("Terminating"), ""),
+        ("", "Namespace") => Health::when(live.phase() != Some("Terminating"), ""),
         ("core.oam.dev", "Application") => application(live),
         _ => by_conditions(live),
     }
@@ -115,7 +115,7 @@ pub(crate) fn of_declared(manifest: &Value, live: &Value) -> Health {
 
 /// Returns whether a new object can take time to become healthy: a workload, a load balancer or a custom resource.
 pub(crate) fn takes_time(manifest: &Value) -> bool {
-    let group = manifest.str_at(&["apiVersion"]).and_then(|it| it.split_once('/')).map_or("", |(group, _)| group);
+    let group = manifest.api_version().split_once('/').map_or("", |(group, _)| group);
     let takes_time = match (group, manifest.kind()) {
         ("apps", _) | ("batch", "Job") | ("", "Pod") => true,
         ("", "Service") => manifest.str_at(&["spec", "type"]) == Some("LoadBalancer"),
@@ -187,7 +187,7 @@ fn job(live: &Value) -> Health {
 }
 
 fn pod(live: &Value) -> Health {
-    match live.str_at(&["status", "phase"]).unwrap_or("Pending") {
+    match live.phase().unwrap_or("Pending") {
         "Succeeded" => Health::good(),
         "Running" if condition(live, "Ready").is_some_and(|ready| ready.get("status") == Some(&"True".into())) => {
             Health::good()

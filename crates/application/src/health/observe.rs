@@ -346,7 +346,7 @@ pub(crate) fn is_awaited(component_type: &str, index: usize, object: &Value, sem
     match object.annotation(names::WAIT_FOR_HEALTH) {
         Some(requested) => requested == "true",
         None if semantics == Semantics::V0_2 => true,
-        None => (index, bare(component_type), object.str_at(&["kind"])) == (0, "ref-objects", Some("Deployment")),
+        None => (index, bare(component_type), object.kind()) == (0, "ref-objects", "Deployment"),
     }
 }
 

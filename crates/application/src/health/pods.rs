@@ -6,12 +6,11 @@ use runtime::status::is_deleted;
 
 use super::diagnosis::{Diagnosis, State};
 use crate::api::metadata::Object;
+use crate::api::pod::{Container, Exit, containers};
 use crate::api::spec::{list, text};
 
 /// The most Pods that are read for one workload.
 pub(crate) const MAX_READ: u32 = 500;
-/// The reasons for which a container waits during a normal start.
-pub(crate) const STARTING: [&str; 2] = ["ContainerCreating", "PodInitializing"];
 
 /// Returns the request that lists at least the Pods of an object, or `None` if it is not a workload.
 pub(crate) fn selection(workload: &Value) -> Option<ListParams> {
@@ -21,11 +20,6 @@ pub(crate) fn selection(workload: &Value) -> Option<ListParams> {
 /// Returns the diagnosis of the least healthy Pod. It does not depend on the order of the Pods.
 pub(crate) fn worst<'a>(pods: impl IntoIterator<Item = &'a Value>) -> Option<Diagnosis> {
     pods.into_iter().map(diagnose).max_by(|a, b| (a.state, &a.reason).cmp(&(b.state, &b.reason)))
-}
-
-/// Returns the statuses of the init containers and the containers of a Pod.
-pub(crate) fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
-    ["initContainerStatuses", "containerStatuses"].into_iter().flat_map(|key| list(pod, &["status", key]))
 }
 
 /// Returns a label selector that matches at least the Pods of a workload.
@@ -49,9 +43,9 @@ pub(crate) fn belongs_to(pod: &Value, workload: &Value) -> bool {
     list(pod, &["metadata", "ownerReferences"]).iter().any(|owner| {
         let name = text(owner, "name");
         let is_named_after = name.rsplit_once('-').is_some_and(|(prefix, _)| prefix == workload.name());
-        let intermediate = match workload.str_at(&["kind"]) {
-            Some("CronJob") => "Job",
-            Some("ReplicaSet" | "StatefulSet" | "DaemonSet" | "Job") => "",
+        let intermediate = match workload.kind() {
+            "CronJob" => "Job",
+            "ReplicaSet" | "StatefulSet" | "DaemonSet" | "Job" => "",
             _ => "ReplicaSet",
         };
         text(owner, "uid") == workload.uid() || is_named_after && text(owner, "kind") == intermediate
@@ -64,7 +58,7 @@ pub(crate) fn diagnose(pod: &Value) -> Diagnosis {
     let condition = |kind: &str| list(status, &["conditions"]).iter().find(|it| text(it, "type") == kind);
     let unmet = |kind: &str| condition(kind).filter(|it| text(it, "status") == "False");
     let failure = containers(pod).find_map(container_failure);
-    match status.str_at(&["phase"]) {
+    match pod.phase() {
         _ if is_deleted(pod) => Diagnosis::new(State::Progressing, "Terminating", ""),
         Some("Succeeded") => Diagnosis::new(State::Healthy, "Completed", ""),
         Some("Failed") if status.get("reason").is_some() => Diagnosis::from_fields(State::Unhealthy, status),
@@ -77,30 +71,24 @@ pub(crate) fn diagnose(pod: &Value) -> Diagnosis {
                 let is_gated = text(it, "reason") == "SchedulingGated";
                 Diagnosis::from_fields(if is_gated { State::Progressing } else { State::Unhealthy }, it)
             });
-            let waiting = containers(pod).find_map(|it| it.at(&["state", "waiting"])).or(unmet("Ready"));
-            let waiting = waiting.map(|it| Diagnosis::from_fields(State::Progressing, it));
+            let waiting = containers(pod)
+                .find_map(|container| container.waiting)
+                .map(|waiting| Diagnosis::new(State::Progressing, waiting.reason, waiting.message))
+                .or_else(|| unmet("Ready").map(|condition| Diagnosis::from_fields(State::Progressing, condition)));
             unscheduled.or(failure).or(waiting).unwrap_or_else(|| Diagnosis::new(State::Progressing, "Pending", ""))
         }
     }
 }
 
-/// Returns why a container cannot start or has crashed, given its status.
-pub(crate) fn container_failure(container: &Value) -> Option<Diagnosis> {
-    let exit_code = |state: &Value| state.get("exitCode").and_then(Value::as_int).filter(|code| *code != 0);
-    let waiting = container
-        .at(&["state", "waiting"])
-        .filter(|it| it.str_at(&["reason"]).is_some_and(|it| !STARTING.contains(&it)));
-    let terminated = container.at(&["state", "terminated"]).filter(|it| exit_code(it).is_some());
-    // A container in a crash loop runs for a moment after each restart.
-    let is_ready = container.get("ready") == Some(&Value::Bool(true));
-    let crashed = container.at(&["lastState", "terminated"]).filter(|it| !is_ready && exit_code(it).is_some());
-    let state = waiting.or(terminated).or(crashed)?;
-    let exit = terminated.or(container.at(&["lastState", "terminated"]));
-    let exit = exit
-        .and_then(|it| Some(format!("exit code {} ({})", exit_code(it)?, it.str_at(&["reason"]).unwrap_or("Error"))));
-    let details = [Some(format!("container {}", text(container, "name"))), exit, waiting.map(|it| text(it, "message"))];
-    let message = details.into_iter().flatten().filter(|it| !it.is_empty()).collect::<Vec<_>>().join(": ");
-    Some(Diagnosis::new(State::Unhealthy, state.str_at(&["reason"]).unwrap_or("Error"), message))
+/// Returns why a container cannot start or has crashed.
+pub(crate) fn container_failure(container: Container<'_>) -> Option<Diagnosis> {
+    let obstacle = container.obstacle();
+    let reason = obstacle.map(|waiting| waiting.reason).or(container.crash().map(|exit| exit.reason))?;
+    let exit = container.exit.into_iter().chain(container.last_exit).find(Exit::is_failure);
+    let mut details = vec![format!("container {}", container.name)];
+    details.extend(exit.map(|exit| format!("exit code {} ({})", exit.code, exit.reason)));
+    details.extend(obstacle.map(|waiting| waiting.message.to_owned()).filter(|message| !message.is_empty()));
+    Some(Diagnosis::new(State::Unhealthy, reason, details.join(": ")))
 }
 
 #[cfg(test)]

@@ -16,13 +16,10 @@ pub(crate) const FAILED_CREATE: &str = "FailedCreate";
 pub(crate) fn lacks_pods(workload: &Value, own: &[Value]) -> bool {
     let has_fewer =
         |wanted: Option<i64>| wanted.and_then(|it| usize::try_from(it).ok()).is_some_and(|it| own.len() < it);
-    let is_short = match workload.str_at(&["kind"]) {
-        Some("StatefulSet") => has_fewer(number(workload, "spec", "replicas")),
-        Some("DaemonSet") => own.is_empty() || has_fewer(number(workload, "status", "desiredNumberScheduled")),
-        Some("Job") => {
-            super::condition(workload, "Failed").is_none()
-                && own.iter().all(|it| it.str_at(&["status", "phase"]) == Some("Succeeded"))
-        }
+    let is_short = match workload.kind() {
+        "StatefulSet" => has_fewer(number(workload, "spec", "replicas")),
+        "DaemonSet" => own.is_empty() || has_fewer(number(workload, "status", "desiredNumberScheduled")),
+        "Job" => super::condition(workload, "Failed").is_none() && own.iter().all(|it| it.phase() == Some("Succeeded")),
         _ => false,
     };
     is_short && !super::of(workload).healthy && pods::worst(own).is_none_or(|it| it.state == State::Healthy)
@@ -47,7 +44,7 @@ pub(crate) async fn or_worst_pod(client: &Client, workload: &Value, own: &[Value
 
 /// Returns whether the kubelet has accepted a Pod, but has not prepared its sandbox and volumes yet.
 fn awaits_volumes(pod: &Value) -> bool {
-    pods::STARTING.contains(&pods::diagnose(pod).reason.as_str())
+    crate::api::pod::STARTING.contains(&pods::diagnose(pod).reason.as_str())
         && super::condition(pod, "PodReadyToStartContainers").is_some_and(|it| text(it, "status") == "False")
 }
 

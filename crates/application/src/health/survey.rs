@@ -15,6 +15,7 @@ use super::diagnosis::{
 use super::observe::has_status;
 use super::{Basis, pods, rejection};
 use crate::api::metadata::Object;
+use crate::api::pod::has_ended;
 use crate::api::spec::{list, text};
 use crate::api::status::Status;
 use crate::dispatch::write::Writer;
@@ -146,7 +147,7 @@ async fn list_pods(writer: Writer<'_>, entry: &Entry, workload: &Value) -> Optio
 }
 
 fn unsettled_since(workload: &Value, pods: &[Value]) -> Option<Timestamp> {
-    let active = pods.iter().filter(|pod| !matches!(pod.str_at(&["status", "phase"]), Some("Succeeded" | "Failed")));
+    let active = pods.iter().filter(|pod| !has_ended(pod));
     let mut times: Vec<&str> = active.map(|pod| pod.creation_timestamp()).collect();
     if rejection::lacks_pods(workload, pods) {
         times.push(workload.creation_timestamp());

@@ -4,9 +4,8 @@ use object::Value;
 use runtime::status::is_deleted;
 
 use crate::api::names;
-use crate::api::spec::text;
+use crate::api::pod::containers;
 use crate::dispatch::named;
-use crate::health::pods::{STARTING, containers};
 use crate::health::survey;
 use crate::tracker::Entry;
 
@@ -33,14 +32,11 @@ pub(crate) fn unready_workloads<'a>(objects: &[survey::Unready<'a>]) -> Vec<Unre
 
 /// Returns why a container of a Pod cannot start or has crashed.
 fn failure(pod: &Value) -> Option<String> {
-    let mut unready = containers(pod).filter(|it| !is_deleted(pod) && it.get("ready") != Some(&Value::Bool(true)));
+    let mut unready = containers(pod).filter(|container| !is_deleted(pod) && !container.is_ready);
     unready.find_map(|container| {
-        let waiting = container.str_at(&["state", "waiting", "reason"]).filter(|it| !STARTING.contains(it));
-        let has_crashed = |state: &str| {
-            container.at(&[state, "terminated", "exitCode"]).and_then(Value::as_int).is_some_and(|it| it != 0)
-        };
-        let reason = waiting.or((has_crashed("state") || has_crashed("lastState")).then_some("CrashLoopBackOff"))?;
-        Some(format!("container {} is in {reason}", text(container, "name")))
+        let obstacle = container.obstacle().map(|waiting| waiting.reason);
+        let reason = obstacle.or(container.crash().map(|_| "CrashLoopBackOff"))?;
+        Some(format!("container {} is in {reason}", container.name))
     })
 }
 

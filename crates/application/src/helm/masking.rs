@@ -33,7 +33,7 @@ impl ValuesMask {
         let mut sources = trackers.iter().flat_map(|tracker| Release::all(tracker)).flat_map(|it| it.sources);
         let is_needed = redactor.has_read_secret() || sources.any(|source| source.is_secret);
         let mut mask = ValuesMask { redactor, is_needed, declared: Vec::new(), releases: BTreeMap::new() };
-        applications.iter().filter_map(|it| it.get("spec")).for_each(|spec| mask.note_spec(spec));
+        applications.iter().filter_map(|it| it.spec()).for_each(|spec| mask.note_spec(spec));
         mask
     }
 

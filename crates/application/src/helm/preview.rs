@@ -112,7 +112,8 @@ impl Charts {
         let id = &entry.identity;
         let releases = self.rendered().filter(|rendered| rendered.target.cluster == entry.cluster);
         releases.flat_map(|rendered| &rendered.replaced).find(|it| {
-            (it.str_at(&["kind"]), it.name()) == (Some(id.kind.kind.as_str()), id.name.as_str())
+            it.kind() == id.kind.kind
+                && it.name() == id.name
                 && (id.namespace.is_empty() || it.namespace() == id.namespace.as_str())
         })
     }

@@ -2,6 +2,8 @@
 
 use object::{Map, Value, json};
 
+use crate::api::metadata::Object;
+
 /// The API server's limit for all annotations of an object, less some room for the keys that are added later.
 const LIMIT: usize = (256 << 10) - 1024;
 /// Strings above this length are neither merge keys nor names.
@@ -12,7 +14,7 @@ const LONG: usize = 512;
 /// The record only determines which fields are removed later, so a manifest that does not fit loses its long strings,
 /// and then the contents of the objects in its lists.
 pub(super) fn encode(mut manifest: Value) -> Option<String> {
-    let annotations = manifest.at(&["metadata", "annotations"]).and_then(Value::as_object).into_iter();
+    let annotations = manifest.annotations().into_iter();
     let used = annotations.flat_map(Map::iter).map(|(key, value)| key.len() + value.as_str().map_or(0, str::len));
     let room = LIMIT.saturating_sub(used.sum());
     let encoded = |manifest: &Value| Some(json::to_string(manifest)).filter(|text| text.len() <= room);

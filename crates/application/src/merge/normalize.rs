@@ -27,7 +27,7 @@ pub(crate) fn built_in(object: &Value) -> Option<&'static kinds::Version> {
 
 /// Returns whether an object has the given kind of the core group.
 pub(crate) fn is_core(object: &Value, kind: &str) -> bool {
-    object.api_version() == "v1" && object.str_at(&["kind"]) == Some(kind)
+    object.api_version() == "v1" && object.kind() == kind
 }
 
 /// Returns a manifest without the fields that clients cannot set, and with `stringData` folded into `data`.

@@ -15,6 +15,7 @@ use super::seen::Seen;
 use super::workflow::{self, Control};
 use super::{Error, OperationError, diff, get, held, history, pod, resources, status};
 use crate::api::kinds::APPLICATIONS;
+use crate::api::metadata::Object;
 use crate::api::revision::Revision;
 use crate::api::suggestion::did_you_mean;
 use crate::helm;
@@ -147,7 +148,7 @@ impl Applications {
             for revision in &compared {
                 rendered.extend(Rendered::of(&self.client, revision, &directory).await.ok());
             }
-            let spec = application.get("spec").cloned().unwrap_or_default();
+            let spec = application.spec().cloned().unwrap_or_default();
             let spec = compare::specs(spec, target.spec(), &compared, &rendered).await;
             preview.set_at(&["spec"], spec);
             preview.set_at(&["rival"], rollback::rival_warning(&application).unwrap_or_default().into());

@@ -4,6 +4,7 @@ use object::Value;
 
 use super::Error;
 use crate::api::kinds;
+use crate::api::metadata::Object;
 use crate::api::spec::{list, text};
 use crate::definition::catalog::Catalogue;
 use crate::helm::Previewer;
@@ -78,7 +79,7 @@ pub(super) fn check_structure(application: &Value) -> Result<(), Error> {
         list(crd, &["spec", "versions"]).first()?.at(&["schema", "openAPIV3Schema", "properties", "spec"])
     });
     application
-        .get("spec")
+        .spec()
         .zip(schema)
         .map_or(Ok(()), |(spec, schema)| check_field("spec", spec, schema))
         .map_err(Error::Rejected)

@@ -91,7 +91,7 @@ pub async fn get(client: &Client, namespace: &str, name: &str) -> Result<Value, 
 
 /// Returns whether an object is an Application.
 pub fn is_application(object: &Value) -> bool {
-    object.kind() == "Application" && object.str_at(&["apiVersion"]) == Some(&APPLICATIONS.api_version())
+    object.kind() == "Application" && object.api_version() == APPLICATIONS.api_version()
 }
 
 /// Runs an update on the latest state of an Application, again if it conflicts with another write.

@@ -13,6 +13,7 @@ use super::clusters::Placements;
 use super::compare::Rendered;
 use super::{Error, history, rollback};
 use crate::api::kinds::{POLICIES, POLICY_DEFINITIONS, WORKFLOWS};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::text;
@@ -157,7 +158,7 @@ pub(super) async fn catalogue(
     let mut objects = files.to_vec();
     for resource in DefinitionKind::ALL.map(DefinitionKind::resource).into_iter().chain([POLICIES, WORKFLOWS]) {
         let mut stored = client.api(&resource).list(namespace, &ListParams::default()).await?.items;
-        stored.retain(|it| !files.iter().any(|file| file.name() == it.name() && file.get("kind") == it.get("kind")));
+        stored.retain(|it| !files.iter().any(|file| file.name() == it.name() && file.kind() == it.kind()));
         objects.extend(stored);
     }
     let warning = format!(

@@ -9,8 +9,9 @@ use object::{Value, json, map};
 
 use super::clusters::{Unreadable, in_time, part};
 use crate::api::metadata::Object;
+use crate::api::pod::{Container, containers};
 use crate::api::spec::text;
-use crate::health::pods::{container_failure, containers};
+use crate::health::pods::container_failure;
 use crate::health::rejection::last_seen;
 
 const MAX_EVENTS: usize = 20;
@@ -21,22 +22,15 @@ const MAX_LOG_BYTES: usize = 256 << 10;
 /// Returns the Events of a Pod, and the logs of its containers that have run, those that fail first.
 pub(super) async fn read(client: &Client, namespace: &str, name: &str) -> client::Result<Value> {
     let pod = client.api(&PODS).get(namespace, name).await?;
-    let mut started: Vec<&Value> = containers(&pod).filter(|it| !is_waiting(it) || has_restarted(it)).collect();
-    started.sort_by_key(|it| (container_failure(it).is_none(), it.get("ready") == Some(&Value::Bool(true))));
+    let has_started = |container: &Container<'_>| container.waiting.is_none() || container.last_exit.is_some();
+    let mut started: Vec<Container<'_>> = containers(&pod).filter(has_started).collect();
+    started.sort_by_key(|container| (container_failure(*container).is_none(), container.is_ready));
     let mut logs = Vec::new();
     for container in started.into_iter().take(MAX_CONTAINERS) {
         logs.push(log(client, &pod, container));
     }
     let (events, logs) = join(in_time(events(client, &pod)), join_all(logs)).await;
     Ok(map! { "events" => part(events), "logs" => logs }.into())
-}
-
-fn is_waiting(container: &Value) -> bool {
-    container.at(&["state", "waiting"]).is_some()
-}
-
-fn has_restarted(container: &Value) -> bool {
-    container.at(&["lastState", "terminated"]).is_some()
 }
 
 /// Returns the latest Events, newest first.
@@ -56,15 +50,14 @@ async fn events(client: &Client, pod: &Value) -> Result<Vec<Value>, Unreadable> 
 }
 
 /// Returns the end of a container's log. After a crash, that is the log of the run that crashed.
-async fn log(client: &Client, pod: &Value, container: &Value) -> Value {
-    let has_exited = container.at(&["state", "terminated"]).is_some();
-    let is_previous =
-        has_restarted(container) && !has_exited && (is_waiting(container) || container_failure(container).is_some());
-    let name = text(container, "name");
+async fn log(client: &Client, pod: &Value, container: Container<'_>) -> Value {
+    let is_failing = container.waiting.is_some() || container_failure(container).is_some();
+    let is_previous = container.last_exit.is_some() && container.exit.is_none() && is_failing;
+    let name = container.name;
     let target = format!(
         "{}?container={}&previous={is_previous}&tailLines={LOG_LINES}&limitBytes={MAX_LOG_BYTES}",
         PODS.path(pod.namespace(), pod.name(), "log"),
-        percent_encoding::utf8_percent_encode(&name, percent_encoding::NON_ALPHANUMERIC),
+        percent_encoding::utf8_percent_encode(name, percent_encoding::NON_ALPHANUMERIC),
     );
     let lines = part(in_time(read_lines(client, target)).await);
     map! { "container" => name, "previous" => is_previous, "lines" => lines }.into()

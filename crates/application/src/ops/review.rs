@@ -12,6 +12,7 @@ use object::Value;
 use super::dry_run::{self, Preview};
 use super::{Error, namespaced};
 use crate::api::kinds::APPLICATIONS;
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::semantics::with_default_of;
 use crate::api::spec::{bare, list};
@@ -117,8 +118,7 @@ impl Usage<'_> {
             return None;
         }
         let kind = self.kind.resource().kind;
-        let native =
-            || NATIVE.iter().find(|it| it.name() == name && it.str_at(&["kind"]) == Some(&kind)).cloned().map(Arc::new);
+        let native = || NATIVE.iter().find(|it| it.name() == name && it.kind() == kind).cloned().map(Arc::new);
         catalogue.find(self.kind, namespace, self.name, true).await.ok()?.or_else(native)
     }
 
@@ -134,7 +134,7 @@ impl Usage<'_> {
 
 /// Returns everything in an Application that has a type and properties.
 fn usages(application: &Value) -> Vec<Usage<'_>> {
-    let spec = application.get("spec").map(|spec| (vec![key("spec")], spec));
+    let spec = application.spec().map(|spec| (vec![key("spec")], spec));
     let within = |keys| spec.iter().flat_map(move |spec| items(spec, keys)).collect::<Vec<_>>();
     let (mut components, policies) = (within(&["components"]), within(&["policies"]));
     let overrides = policies.iter().filter(|(_, policy)| bare(type_of(policy)) == "override");

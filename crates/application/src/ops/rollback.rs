@@ -240,7 +240,7 @@ fn pinned_to(mut application: Value, target: &Revision) -> Value {
 async fn declare(client: &Client, application: Value) -> Result<Value, client::Error> {
     let mut metadata = application.metadata().cloned().unwrap_or_default();
     metadata.retain(|key, _| ["name", "namespace", "resourceVersion", "labels", "annotations"].contains(&key));
-    let object = map! { "apiVersion" => APPLICATIONS.api_version(), "kind" => "Application", "metadata" => metadata, "spec" => application.get("spec").cloned() };
+    let object = map! { "apiVersion" => APPLICATIONS.api_version(), "kind" => "Application", "metadata" => metadata, "spec" => application.spec().cloned() };
     // Applying lets the next `up` remove what its file lacks, but it does not remove the fields of other managers.
     let apply = Patch::Apply { object: object.into(), manager: FIELD_MANAGER.to_owned(), force: true };
     let (api, namespace, name) = (client.api(&APPLICATIONS), application.namespace(), application.name());

@@ -317,7 +317,7 @@ fn is_superseded(applied: &Value, application: &Value) -> bool {
     fn version(application: &Value) -> Option<&str> {
         application.annotation(names::PUBLISH_VERSION).filter(|it| !it.is_empty())
     }
-    let is_edited = applied.get("spec") != application.get("spec");
+    let is_edited = applied.spec() != application.spec();
     // The manager removes the publish version of a rollback when it sees an edit, which may be the applied one.
     let is_unpinned = applied.annotation(names::ROLLBACK_TO).is_some() && version(application).is_none();
     applied.uid() != application.uid()

@@ -16,6 +16,7 @@ use crate::api::auto_rollback::AutoRollback;
 use crate::api::error::Error;
 use crate::api::hold::Hold;
 use crate::api::kinds::WORKFLOWS;
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::{self, Revision};
 use crate::api::semantics::{self, Semantics};
@@ -262,7 +263,7 @@ pub(crate) fn auto_updates(application: &Value) -> bool {
 
 /// Returns whether an Application has the spec that a decoded revision recorded.
 pub(crate) fn has_spec_of(application: &Value, revision: &Revision) -> bool {
-    application.get("spec").zip(revision.application().get("spec")).is_some_and(|(a, b)| spec::equivalent(a, b))
+    application.spec().zip(revision.application().spec()).is_some_and(|(a, b)| spec::equivalent(a, b))
 }
 
 /// Returns the revision that pins an Application: that of a hold or of its publish version, or the target of a rollback.

@@ -4,6 +4,7 @@ use client::resources::PODS;
 use object::{Value, map};
 
 use crate::api::metadata::Object;
+use crate::api::pod::containers;
 use crate::api::spec::list;
 use crate::health::diagnosis::Diagnosis;
 use crate::health::pods::{MAX_READ, belongs_to, diagnose, selection};
@@ -56,18 +57,16 @@ pub(super) async fn of(clusters: Clusters<'_>, entry: &Entry, workload: &Value) 
 
 fn describe(workload: &Entry, pod: &Value, diagnosis: &Diagnosis) -> Value {
     let identity = keeper::Identity::of(pod).unwrap_or_default();
-    let containers = list(pod, &["status", "containerStatuses"]);
-    let ready = containers.iter().filter(|it| it.get("ready") == Some(&Value::Bool(true))).count();
-    let restarts = containers.iter().chain(list(pod, &["status", "initContainerStatuses"]));
+    let ready = containers(pod).filter(|container| container.is_ready && !container.is_init).count();
     map! {
         "key" => key(&Entry { identity, cluster: workload.cluster.clone(), ..Entry::default() }),
         "uid" => pod.uid(),
         "health" => diagnosis.state,
-        "phase" => pod.str_at(&["status", "phase"]).unwrap_or_default(),
+        "phase" => pod.phase().unwrap_or_default(),
         "reason" => diagnosis.reason.as_str(),
         "message" => diagnosis.message.as_str(),
         "ready" => format!("{ready}/{}", list(pod, &["spec", "containers"]).len()),
-        "restarts" => restarts.filter_map(|it| it.get("restartCount")?.as_int()).fold(0, i64::saturating_add),
+        "restarts" => containers(pod).map(|container| container.restarts).fold(0, i64::saturating_add),
         "node" => pod.str_at(&["spec", "nodeName"]).unwrap_or_default(),
         "created" => pod.creation_timestamp(),
     }
