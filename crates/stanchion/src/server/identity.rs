@@ -9,6 +9,7 @@ use apiserver::registry::Stored;
 use kinds::read::Read;
 use object::map;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::path::Path;
 use store::{Entry, Expect, Store, Write, WriteError};
 
@@ -41,6 +42,9 @@ pub struct Marker {
     pub signing_ca: String,
     #[serde(rename = "trustedCAs")]
     pub trusted_cas: Vec<String>,
+    /// The IDs of all keys in `pki` that the cluster trusts. One that is missing at the next start is retired.
+    #[serde(default)]
+    pub keys: BTreeSet<String>,
 }
 
 /// The cluster identity in the data. Data of an earlier release has neither an ID nor a token key.
@@ -209,9 +213,9 @@ impl Identity<'_> {
         Ok(())
     }
 
-    /// Writes the marker. The CAs that have left the bundle since the last start are retired.
+    /// Writes the marker. The keys that have left `pki` since the last start are retired, also if a user has replaced them.
     fn replace_marker(&self, marker: &Marker) -> Result<(), Error> {
-        self.pki.retire(Marker::read(self.pki)?.unwrap_or_default().trusted_cas)?;
+        self.pki.retire(Marker::read(self.pki)?.unwrap_or_default().keys)?;
         marker.write(self.pki)
     }
 
@@ -239,7 +243,13 @@ impl Identity<'_> {
         let first = |ids: &[String]| ids.first().cloned().unwrap_or_default();
         let record = Record { id: id.clone(), signing_ca: first(&keys.cas), token_key: first(&keys.token_keys) };
         let expect = entry.map_or(Expect::Absent, |entry| Expect::Revision(entry.mod_revision));
-        let marker = Marker { id, storage: self.location, signing_ca: first(&keys.cas), trusted_cas: keys.cas };
+        let marker = Marker {
+            id,
+            storage: self.location,
+            signing_ca: first(&keys.cas),
+            trusted_cas: keys.cas,
+            keys: self.pki.trusted(),
+        };
         Ok(Some(Update { expect: (stored.as_ref() != Some(&record)).then_some(expect), record, marker }))
     }
 
@@ -359,6 +369,7 @@ mod tests {
         };
         assert_eq!(decide(Some(&marker), Some(&record), Etcd, &keys), Ok(()));
         assert_eq!((marker.storage, &marker.signing_ca), (Etcd, &record.signing_ca));
+        assert_eq!(marker.keys.len(), 2);
         assert_eq!(record.encode(), Stored::new(fixture.sub("record"), 1).raw());
     }
 
@@ -402,6 +413,26 @@ mod tests {
             assert_eq!(files, [location == Etcd; 2]);
             assert_eq!([has_moved(&pki).unwrap(), is_encrypted(&pki)], files);
         }
+    }
+
+    #[tokio::test]
+    async fn a_key_that_is_replaced_by_hand_is_retired() {
+        let dir = tempfile::tempdir().unwrap();
+        let [pki, saved, other] = ["pki", "saved", "other"].map(|name| Pki { folder: dir.path().join(name) });
+        pki.ensure(&[]).unwrap();
+        other.ensure(&[]).unwrap();
+        std::fs::create_dir(&saved.folder).unwrap();
+        std::fs::copy(pki.file("sa.key"), saved.file("sa.key")).unwrap();
+        let store = store::Embedded::in_memory(store::Options::default());
+        let storage = storage(&[]);
+        let identity =
+            Identity { pki: &pki, location: Directory, storage: &storage, is_required: true, accepted: None };
+        identity.commit(&store, &Tokens::default()).await.unwrap();
+        assert!(!pki.supersedes(&saved).unwrap());
+
+        std::fs::copy(other.file("sa.key"), pki.file("sa.key")).unwrap();
+        identity.commit(&store, &Tokens::default()).await.unwrap();
+        assert!(pki.supersedes(&saved).unwrap());
     }
 
     #[tokio::test]

@@ -44,7 +44,7 @@ impl Pki {
     }
 
     /// Returns the IDs of the CAs in the bundles, and of the key that signs tokens.
-    fn trusted(&self) -> BTreeSet<String> {
+    pub fn trusted(&self) -> BTreeSet<String> {
         let bundles = ["ca.crt", "front-proxy-ca.crt"].map(|name| read(&self.file(name)).unwrap_or_default());
         let token_key = read_key(&self.file("sa.key")).ok().map(|key| key_id(key.public_key_raw()));
         bundles.iter().flat_map(|bundle| Certificate::all(bundle)).map(|ca| ca.key_id()).chain(token_key).collect()
