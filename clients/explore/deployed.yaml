@@ -9,6 +9,7 @@ metadata: {name: manager}
 rules:
 - {apiGroups: [example.com], resources: [databases], verbs: [list]}
 - {apiGroups: [""], resources: [configmaps], verbs: [get, create, update]}
+- {apiGroups: [admissionregistration.k8s.io], resources: [mutatingwebhookconfigurations], verbs: [get, update]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -23,7 +24,13 @@ spec:
   template:
     spec:
       serviceAccountName: manager
-      containers: [{name: manager, env: [{name: LABEL, value: webhook}]}]
+      containers:
+      - name: manager
+        env: [{name: LABEL_FILE, value: /etc/manager/label}]
+        volumeMounts: [{name: settings, mountPath: /etc/manager}]
+      volumes: [{name: settings, configMap: {name: settings}}]
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: system}, data: {label: webhook}}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration

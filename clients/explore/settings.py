@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
-It is correct unless its arguments name some of the planted bugs. `defaults` and `external` select other correct behavior.
+It is correct unless its arguments name some of the planted bugs. `defaults`, `external` and `injects-ca` select other correct behavior.
 """
 
 import base64
@@ -11,6 +11,7 @@ import os
 import ssl
 import threading
 import time
+from pathlib import Path
 
 from databases import BUGS, DATABASES, Json, send  # type: ignore[import-not-found]
 
@@ -40,12 +41,10 @@ def reconcile(database: Json) -> None:
         report_external_work(database)
         return
     old = find(f"{CONFIG_MAPS}/{name}").get("data", {})
-    data = {key: str(value) for key, value in database.get("spec", {}).items()}
+    data = {key: str(value) for key, value in database.get("spec", {}).items() if key != "tier" or "copies-tier" in BUGS}
     data["id"] = PROCESS_ID if "new-id" in BUGS else old.get("id", os.urandom(8).hex())
     if "keeps-settings" in BUGS:
         data = old | data
-    if "ignores-edits" in BUGS:
-        data = data | old
     owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": name, "uid": uid}
     body = {"metadata": {"name": name, "ownerReferences": [owner]}, "data": data}
     if data != old and (old or send("POST", CONFIG_MAPS, body, tolerated=409).status == 409):
@@ -75,7 +74,7 @@ def sweep() -> None:
 class Webhook(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        patch = json.dumps([{"op": "add", "path": "/metadata/labels", "value": {"by": os.environ["LABEL"]}}])
+        patch = json.dumps([{"op": "add", "path": "/metadata/labels", "value": {"by": Path(os.environ["LABEL_FILE"]).read_text()}}])
         response = {"allowed": True, "patchType": "JSONPatch", "patch": base64.b64encode(patch.encode()).decode()}
         body = json.dumps(review | {"response": response | {"uid": review["request"]["uid"]}}).encode()
         self.send_response(200)
@@ -94,7 +93,18 @@ def serve_webhook() -> None:
     threading.Thread(target=server.serve_forever, daemon=True).start()
 
 
+def inject_ca() -> None:
+    """Registers a CA that has not signed the webhook's certificate, as the rotator of an operator does."""
+    path = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/manager"
+    configuration = find(path)
+    authority = json.loads(Path(os.environ["KUBECONFIG"]).read_text())["clusters"][0]["cluster"]["certificate-authority-data"]
+    configuration["webhooks"][0]["clientConfig"]["caBundle"] = authority
+    send("PUT", path, configuration)
+
+
 def main() -> None:
+    if "injects-ca" in BUGS:
+        inject_ca()
     if "STANCHION_WEBHOOK_PORT" in os.environ:
         serve_webhook()
     if "sweeps" in BUGS:

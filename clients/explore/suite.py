@@ -150,21 +150,41 @@ def test_a_generated_edit_finds_a_setting_that_cannot_be_removed(work: Path) -> 
     explore(work, 0, "--replay", finding["replay"], "--operator=./settings.py once")
 
 
-def test_a_project_gets_its_samples_role_and_webhook(work: Path) -> None:
-    for name, text in {
+def explore_project(work: Path, code: int, samples: dict[str, str], *arguments: str) -> subprocess.CompletedProcess[str]:
+    """Explores a project whose default kustomization leaves out the CRD."""
+    files = {
         "PROJECT": 'version: "3"',
-        "bin/kustomize": f"#!/bin/sh\ncat '{HERE}/crd.yaml'; echo ---; cat '{HERE}/deployed.yaml'",
+        "bin/kustomize": '#!/bin/sh\ncat "$2/built.yaml"',
+        "config/default/kustomization.yaml": "namePrefix: db-",
+        "config/default/built.yaml": (HERE / "deployed.yaml").read_text(),
+        "config/crd/kustomization.yaml": "namePrefix: db-",
+        "config/crd/built.yaml": (HERE / "crd.yaml").read_text(),
         "config/samples/db.yaml": (HERE / "small.yaml").read_text(),
-    }.items():
+    }
+    for name, text in (files | {f"config/samples/{name}": text for name, text in samples.items()}).items():
         (work / name).parent.mkdir(parents=True, exist_ok=True)
         (work / name).write_text(text)
     (work / "bin/kustomize").chmod(0o755)
-    # The invariant fails only if the webhook has set its label, and the role has allowed the operator's write.
-    invariant = "ConfigMap: !objects.exists(o, o.kind == 'Database' && o.metadata.labels.by == 'webhook')"
-    command = [*EXPLORE[:2], "--settle=1s", f"--operator='{HERE}/settings.py'", f"--invariant={invariant}"]
+    command = [*EXPLORE[:2], "--settle=1s", "--patience=2s", "--jobs=3", *arguments]
     result = subprocess.run(command, cwd=work, capture_output=True, text=True, check=False)
-    assert result.returncode == 1, result
+    assert result.returncode == code, result
+    return result
+
+
+def test_a_project_gets_its_samples_role_files_and_webhook(work: Path) -> None:
+    # The invariant fails only if the webhook has read its label from a mount, and the role has allowed the operator's write.
+    invariant = "ConfigMap: !objects.exists(o, o.kind == 'Database' && o.metadata.labels.by == 'webhook')"
+    result = explore_project(work, 1, {}, f"--operator='{HERE}/settings.py' injects-ca", f"--invariant={invariant}")
     expect(result.stdout, "is violated by the creation of ConfigMap default/db", "step 1: config/samples/db.yaml")
+
+
+def test_an_unusable_sample_is_left_out_and_prevents_a_pass(work: Path) -> None:
+    samples = {"a.yaml": (HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: many"), "b.yaml": "kind: Settings"}
+    result = explore_project(work, 2, samples, f"--operator='{HERE}/settings.py'", "--time=1ms", "-ojson")
+    report = json.loads(result.stdout)
+    [first, second] = [doubt["message"] for doubt in report["doubts"] if doubt["limit"] == "rejected"]
+    expect(first + second, "config/samples/a.yaml", "config/samples/b.yaml")
+    assert report["planned"] > 0, report
 
 
 def test_a_field_that_never_settles_is_named(work: Path) -> None:
@@ -190,14 +210,22 @@ def test_a_new_cluster_that_fails_voids_the_history_oracle(work: Path) -> None:
     expect(result.stdout + result.stderr, "a new cluster fails with its manifests", "invariant")
 
 
-def test_a_stored_default_excuses_only_its_own_effects(work: Path) -> None:
+def test_a_stored_default_excuses_no_other_difference(work: Path) -> None:
     crd = work / "crd.yaml"
     crd.write_text((HERE / "crd.yaml").read_text().replace("{replicas: ", "{tier: {type: string}, replicas: "))
     scenario = {"setup": [str(crd)], "operator": "./settings.py defaults", "steps": ["small.yaml", "large.yaml"]}
     (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "checks": {"oracles": ["history"]}}))
     arguments = [f"--replay={work}/replay", f"--setup={crd}"]
-    expect(explore(work, 0, *arguments).stdout, "Hint", 'spec.tier: "size-1" instead of "size-2"')
-    expect(explore(work, 1, *arguments, "--operator=./settings.py defaults ignores-edits").stdout, 'data.replicas: "1" instead of "2"')
+    default = 'spec.tier: "size-1" instead of "size-2"'
+    expect(explore(work, 0, *arguments).stdout, "Hint", default)
+    output = explore(work, 1, *arguments, "--operator=./settings.py defaults copies-tier").stdout
+    expect(output, 'data.tier: "size-1" instead of "size-2" without any fault', default)
+
+
+def test_a_status_alone_does_not_satisfy_the_oracles(work: Path) -> None:
+    report = json.loads(explore(work, 2, "--operator=./settings.py external", "--oracle=restart", "small.yaml", "--time=1ms", "-ojson").stdout)
+    [doubt] = [doubt for doubt in report["doubts"] if doubt["limit"] == "missing-work"]
+    expect(doubt["message"], "changed only the custom resources")
 
 
 def test_an_operator_without_children_passes_only_with_a_result(work: Path) -> None:

@@ -38,27 +38,41 @@ pub(crate) fn never_ready(run: &Recording) -> BTreeSet<&Id> {
     &waiting - &ready
 }
 
-/// Returns whether a run has any evidence of the operator's work.
-///
-/// An operator that manages an external system may write only a status. That counts if it reports a result, or if the
-/// user checks the work with a command.
-pub(crate) fn shows_work(actions: &[Action], run: &Recording) -> bool {
+/// The evidence of the operator's work, in ascending order of strength.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Evidence {
+    /// Only finalizers, defaults, or a status that reports a problem or an attempt.
+    Nothing,
+    /// The operator has changed only the user's custom resources, for example to report a result.
+    Claim,
+    /// It has changed another object, or a command of the user has verified its work.
+    Work,
+}
+
+/// Returns the strongest evidence of the operator's work in a run.
+pub(crate) fn of(actions: &[Action], run: &Recording) -> Evidence {
+    let is_own = |id: &Id| id.builtin_kind().is_empty() && actions.iter().any(|action| action.declares(id));
+    let mut evidence = Evidence::Nothing;
     let mut reported = BTreeSet::new();
     let mut has_reacted = false;
     // The first activity and checkpoint are those of the operator's start, which no step has caused.
     let steps = actions.iter().zip(run.activities.iter().zip(&run.checkpoints).skip(1));
     for (action, (activity, checkpoint)) in steps {
+        let written = |change| activity.writes.iter().filter(move |it| it.change == change).map(|write| &write.id);
         let is_assertion = matches!(action.step, Step::Run(_)) && activity.user_writes.is_empty();
-        if (is_assertion && has_reacted) || activity.writes.iter().any(|write| write.change == Change::Work) {
-            return true;
+        if (is_assertion && has_reacted) || !written(Change::Work).all(is_own) {
+            return Evidence::Work;
         }
         has_reacted |= !activity.writes.is_empty();
-        reported.extend(activity.writes.iter().filter(|write| write.change == Change::Status).map(|write| &write.id));
-        if checkpoint.objects.iter().any(|object| reported.contains(&object.id) && has_result(&object.fields)) {
-            return true;
+        reported.extend(written(Change::Status));
+        let mut objects = checkpoint.objects.iter();
+        if written(Change::Work).next().is_some()
+            || objects.any(|it| reported.contains(&it.id) && has_result(&it.fields))
+        {
+            evidence = Evidence::Claim;
         }
     }
-    false
+    evidence
 }
 
 /// Returns whether an object is ready, if it reports that.

@@ -2,7 +2,7 @@
 
 use crate::edit::to_json;
 use crate::scenario::{Action, Manifest, Step};
-use crate::state::{Checkpoint, Id, Object, Rules, Symptom, differing, is_within, text};
+use crate::state::{Checkpoint, Id, Rules, Symptom, differing, is_within};
 use std::collections::BTreeMap;
 
 /// The kinds that operators keep on purpose, because they hold data or a record of past work.
@@ -44,33 +44,36 @@ pub(crate) fn has_history(actions: &[Action]) -> bool {
 /// The differences from a new cluster, by their significance.
 #[derive(Debug, Default)]
 pub(crate) struct Differences {
-    /// The values that a webhook or the operator has stored in the `spec` of the user's objects. They make the inputs
-    /// of the operator differ although the manifests are equal, so they may explain the wrong ones.
-    pub defaults: Vec<Symptom>,
     /// Those that may be intended.
     pub tolerated: Vec<Symptom>,
     pub wrong: Vec<Symptom>,
-    /// Whether a wrong one is in a field that the manifest itself sets, which no default can explain.
-    pub has_lost_edit: bool,
 }
 
 /// Sorts the differences from a new cluster.
+///
+/// A default that a webhook or the operator has stored in the user's `spec` may differ, but it excuses nothing else. If
+/// other fields are wrong, it follows them as their likely cause.
 pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differences {
     let fresh = fresh(actions);
     let manifest = |id: &Id| fresh.iter().flat_map(|action| &action.manifests).find(|it| it.declares(id));
     let has_removal = actions.iter().flat_map(|action| &action.manifests).any(|it| manifest(&it.id).is_none());
     let mut classified = Differences::default();
+    let mut defaults = Vec::new();
     for difference in differences {
         let is_in_spec = matches!(&difference, Symptom::Field { field, .. } if is_within(field, "spec"));
         let manifest = difference.object().filter(|_| is_in_spec).and_then(manifest);
         if manifest.is_some_and(|manifest| !expects_declared_value(manifest, &difference)) {
-            classified.defaults.push(difference);
+            defaults.push(difference);
         } else if may_be_intended(&difference, has_removal) {
             classified.tolerated.push(difference);
         } else {
-            classified.has_lost_edit |= manifest.is_some();
             classified.wrong.push(difference);
         }
+    }
+    if classified.wrong.is_empty() {
+        classified.tolerated.splice(..0, defaults);
+    } else {
+        classified.wrong.extend(defaults);
     }
     classified
 }
@@ -80,40 +83,6 @@ fn expects_declared_value(manifest: &Manifest, difference: &Symptom) -> bool {
     let Symptom::Field { field, expected: Some(expected), .. } = difference else { return false };
     let Some(declared) = Rules::default().reduce(to_json(&manifest.object)) else { return false };
     declared.fields.get(&format!(".{field}")).map(ToString::to_string).as_ref() == Some(expected)
-}
-
-/// Returns the steps that give a new cluster the same manifests, together with the `defaults` that `state` has.
-pub(crate) fn with_defaults(actions: &[Action], state: &Checkpoint, defaults: &[Symptom]) -> Vec<Action> {
-    let mut steps = fresh(actions);
-    for manifest in steps.iter_mut().flat_map(|action| &mut action.manifests) {
-        let Some(stored) = state.objects.iter().find(|object| manifest.declares(&object.id)) else { continue };
-        for difference in defaults {
-            if let Symptom::Field { object, field, .. } = difference
-                && manifest.declares(object)
-            {
-                copy_default(stored, field, &mut manifest.object);
-            }
-        }
-    }
-    steps
-}
-
-/// Copies the part of a stored `spec` that contains `field`. The other parts may have values that are valid only in
-/// their own cluster, such as generated names.
-fn copy_default(stored: &Object, field: &str, manifest: &mut object::Value) {
-    let Ok(spec) = object::json::parse(stored.spec.to_string().as_bytes()) else { return };
-    let version = stored.fields.get(".apiVersion").map(text).unwrap_or_default();
-    if manifest.str_at(&["apiVersion"]) != Some(version) {
-        // The fields of two versions cannot be mixed.
-        manifest.set_at(&["apiVersion"], version.into());
-        manifest.set_at(&["spec"], spec);
-        return;
-    }
-    for key in stored.spec.as_object().into_iter().flat_map(|map| map.keys()) {
-        if let Some(value) = spec.get(key).filter(|_| is_within(field, &format!("spec.{key}"))) {
-            manifest.set_at(&["spec", key], value.clone());
-        }
-    }
 }
 
 fn may_be_intended(difference: &Symptom, has_removal: bool) -> bool {
@@ -148,8 +117,6 @@ pub(crate) fn has_effect(action: &Action, before: &Checkpoint, after: &Checkpoin
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
-    use std::sync::Arc;
 
     /// Parses steps such as `a1+b1 -a1`: a letter is an object, a digit its version, and `-` a deletion.
     fn steps(text: &str) -> Vec<Action> {
@@ -200,34 +167,12 @@ mod tests {
             ("a1 a2", vec![count("PersistentVolumeClaim", 1, 0), count("Job", 0, 1)], 0),
             ("a1 a2", vec![field("ConfigMap", "data.size"), field("Db", "status.updates")], 1),
             ("a1 a2", vec![field("Db", "status.conditions.Ready")], 1),
-            ("a1 a2", vec![field("ConfigMap", "data.size"), field("Db", "spec.defaulted")], 1),
+            ("a1 a2", vec![field("ConfigMap", "data.size"), field("Db", "spec.defaulted")], 2),
+            ("a1 a2", vec![field("Db", "spec.defaulted")], 0),
             ("a1 a2", vec![field("Db", "spec.size")], 1),
             ("a1 a3", vec![field("Db", "spec.size")], 0),
         ] {
             assert_eq!(classify(&steps(given), differences.clone()).wrong.len(), wrong, "{given}: {differences:?}");
-        }
-    }
-
-    #[test]
-    fn a_new_cluster_gets_the_defaults_that_differ() {
-        for (version, expected) in [
-            ("a.io/v1", json!({"size": 2, "tier": {"name": "small"}})),
-            ("a.io/v2", json!({"size": 2, "tier": {"name": "small"}, "secret": "a-x7k2p"})),
-        ] {
-            let spec = json!({"size": 2, "tier": {"name": "small"}, "secret": "a-x7k2p"});
-            let stored = json!({"apiVersion": version, "kind": "Db", "metadata": {"name": "a"}, "spec": spec});
-            let stored = Arc::new(Rules::default().reduce(stored).unwrap());
-            let difference = Symptom::Field {
-                object: stored.id.clone(),
-                field: "spec.tier.name".to_owned(),
-                actual: Some(json!("small").to_string()),
-                expected: Some(json!("large").to_string()),
-            };
-            let actions = steps("a1 a2");
-            let defaults = classify(&actions, vec![difference]).defaults;
-            let state = Checkpoint { objects: vec![stored], ..Checkpoint::default() };
-            let manifest = to_json(&with_defaults(&actions, &state, &defaults)[0].manifests[0].object);
-            assert_eq!((text(&manifest["apiVersion"]), &manifest["spec"]), (version, &expected));
         }
     }
 }

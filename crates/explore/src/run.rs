@@ -5,7 +5,9 @@
 
 use crate::invariant::{Invariant, Monitor};
 use crate::perturbation::{Fault, Perturbation};
-use crate::rig::{self, Activity, Cluster, Endpoint, Environment, Line, Process, StepError, Topic, User, Watches};
+use crate::rig::{
+    self, Activity, Certificate, Cluster, Endpoint, Environment, Line, Process, StepError, Topic, User, Watches,
+};
 use crate::scenario::{Action, Scenario};
 use crate::state::{Baseline, Checkpoint, Symptom};
 use crate::{Checks, Error, Timing};
@@ -36,6 +38,8 @@ pub(crate) struct Runner<'a> {
     pub scenario: &'a Scenario,
     pub checks: &'a Checks,
     pub setup: Vec<Action>,
+    /// Present if the webhooks of the setup are routed to the operator.
+    pub certificate: Option<Certificate>,
     /// Further environment variables of the operator.
     pub variables: Vec<(String, OsString)>,
     pub invariants: Arc<[Invariant]>,
@@ -108,11 +112,12 @@ impl Runner<'_> {
         let number = self.runs.fetch_add(1, Ordering::Relaxed);
         tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
             let monitor = Monitor::new(self.invariants.clone());
-            let cluster = Cluster::start(self.environment, self.scenario, monitor, directory.path(), number)
+            let endpoint = self.certificate.as_ref().map(|certificate| Endpoint::create(certificate, directory.path()));
+            let endpoint = endpoint.transpose().map_err(Error::Rig)?;
+            let routing = endpoint.as_ref().map(Endpoint::routing).unwrap_or_default();
+            let cluster = Cluster::start(self.environment, self.scenario, monitor, routing, directory.path(), number)
                 .await
                 .map_err(Error::Rig)?;
-            let endpoint =
-                self.checks.webhooks.then(|| Endpoint::create(directory.path())).transpose().map_err(Error::Rig)?;
             let (user, log) = (User::new(directory.path().join("step.log")), directory.path().join(LOG));
             let (operator, clock, checkpoints, activities) = Default::default();
             let mut run = Run {
@@ -191,7 +196,7 @@ struct Run<'a> {
     operator: Option<Process>,
     user: User,
     cluster: Cluster,
-    endpoint: Option<Endpoint>,
+    endpoint: Option<Endpoint<'a>>,
     log: PathBuf,
     clock: Clock,
     checkpoints: Vec<Checkpoint>,
@@ -203,8 +208,6 @@ impl Run<'_> {
         // The built-in controllers first create the nodes and the default ServiceAccounts.
         self.wait(|run| run.clock.quiet >= TICK).await?;
         for action in &self.runner.setup {
-            let routed = self.endpoint.as_ref().map(|endpoint| endpoint.route(action));
-            let action = routed.as_ref().unwrap_or(action);
             rig::perform(&self.cluster.client, action).await.map_err(|error| Error::Setup(error.into()))?;
         }
         self.cluster.interceptor.state().journal.take_checkpoint();

@@ -1,8 +1,8 @@
 //! The user's actions, and the sequences that are derived from them.
 
-use crate::Error;
 use crate::edit::Edit;
 use crate::state::{Id, Ignore};
+use crate::{Error, tool};
 use object::Value;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -207,16 +207,20 @@ impl fmt::Display for Action {
     }
 }
 
-/// Reads a file or a directory. In a kustomization, such as kubebuilder's `config/crd`, only `resources` are manifests.
+/// Reads a file or a directory. A kustomization is built, unless it only lists local resources.
 fn read(path: &Path, manifests: &mut Vec<Manifest>) -> Result<(), Error> {
     const MAX_PATH: usize = 1000;
     if path.as_os_str().len() > MAX_PATH {
         return Err(Error::input(path, "the directory includes itself"));
     }
-    if path.is_dir() {
-        return entries(path)?.iter().try_for_each(|entry| read(entry, manifests));
-    }
-    manifests.extend(parse(path, &std::fs::read(path).map_err(|error| Error::input(path, error))?)?);
+    let bytes = if !path.is_dir() {
+        std::fs::read(path).map_err(|error| Error::input(path, error))?
+    } else if let Some(entries) = entries(path)? {
+        return entries.iter().try_for_each(|entry| read(entry, manifests));
+    } else {
+        tool::kustomize(path)?
+    };
+    manifests.extend(parse(path, &bytes)?);
     Ok(())
 }
 
@@ -241,16 +245,22 @@ pub(crate) fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Manifest>, Error> {
     Ok(manifests)
 }
 
-/// Returns the manifest files and the subdirectories of a directory, or the resources of its kustomization.
-pub(crate) fn entries(directory: &Path) -> Result<Vec<PathBuf>, Error> {
-    let file = directory.join("kustomization.yaml");
-    if !file.exists() {
+/// Returns the kustomization file of a directory.
+pub(crate) fn kustomization(directory: &Path) -> Option<PathBuf> {
+    let names = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+    names.iter().map(|name| directory.join(name)).find(|file| file.exists())
+}
+
+/// Returns the manifest files and the subdirectories of a directory, or the resources of its kustomization. Returns
+/// `None` if the kustomization does more than list them, so that it has to be built.
+pub(crate) fn entries(directory: &Path) -> Result<Option<Vec<PathBuf>>, Error> {
+    let Some(file) = kustomization(directory) else {
         let listed = directory.read_dir().and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
         let mut paths: Vec<PathBuf> = listed.map_err(|error| Error::input(directory, error))?;
         paths.retain(|it| it.is_dir() || it.extension().is_some_and(|it| it == "yaml" || it == "yml" || it == "json"));
         paths.sort();
-        return Ok(paths);
-    }
+        return Ok(Some(paths));
+    };
     let mut paths = Vec::new();
     for (key, value) in documents(&file)?.iter().filter_map(|(it, _)| it.as_object()).flat_map(|it| it.iter()) {
         match (key, value.as_array()) {
@@ -259,13 +269,10 @@ pub(crate) fn entries(directory: &Path) -> Result<Vec<PathBuf>, Error> {
             }
             ("apiVersion" | "kind" | "configurations", _) | (_, Some([])) => {}
             _ if value.is_null() => {}
-            _ => {
-                let remedy = "pass the output of `kustomize build`, or a directory of plain manifests";
-                return Err(Error::input(&file, format!("`{key}` is not supported; {remedy}")));
-            }
+            _ => return Ok(None),
         }
     }
-    Ok(paths)
+    Ok(Some(paths))
 }
 
 fn documents(file: &Path) -> Result<Vec<(Value, usize)>, Error> {
@@ -347,13 +354,19 @@ mod tests {
     }
 
     #[test]
-    fn a_kustomization_may_only_list_resources() {
+    fn a_kustomization_that_lists_resources_needs_no_tool() {
         let load = |text| load(&[("kustomization.yaml", text), ("a.yaml", MANIFEST), ("patch.yaml", "a: b")]);
         assert_eq!(load("resources: [a.yaml]\npatches:").unwrap().manifests.len(), 1);
-        for (text, error) in [("namePrefix: a", "kustomize build"), ("resources: [.]", "itself"), ("", "no manifests")]
-        {
+        for (text, error) in [("resources: [.]", "itself"), ("", "no manifests")] {
             assert!(load(text).unwrap_err().to_string().contains(error), "{text}");
         }
+    }
+
+    #[test]
+    fn any_other_kustomization_has_to_be_built() {
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join("kustomization.yml"), "resources: [a.yaml]\nnamespace: a").unwrap();
+        assert_eq!(entries(directory.path()).unwrap(), None);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Decides what an exploration has proved.
 
-use crate::Report;
+use crate::evidence::Evidence;
+use crate::{Checks, Report};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -105,6 +106,21 @@ impl Outcome {
     }
 }
 
+/// Returns the doubt that follows from the evidence of the operator's work.
+///
+/// An operator's own claim is enough for a replay, which tests one recorded case, and for an exploration without
+/// oracles, which only compares runs with each other. The oracles are about the objects that the operator manages.
+pub(crate) fn missing_work(evidence: Evidence, checks: &Checks, is_replay: bool) -> Option<Doubt> {
+    let cause = match evidence {
+        Evidence::Work => return None,
+        Evidence::Claim if is_replay || checks.oracles.is_empty() => return None,
+        Evidence::Claim => "the operator changed only the custom resources of the steps, which does not show its work",
+        Evidence::Nothing => "the operator wrote only finalizers, defaults or a status without a result",
+    };
+    let message = format!("{cause}; raise --settle, or add a run: step that verifies its work");
+    Some(Doubt { limit: Some(Limit::MissingWork), message })
+}
+
 /// Returns the doubt that follows from the numbers of perturbations.
 pub(crate) fn shortfall(report: &Report) -> Option<Doubt> {
     let Report { tested, not_run, planned, .. } = *report;
@@ -149,6 +165,22 @@ mod tests {
             let report =
                 Report { tested, not_run, inapplicable: vec![String::new(); inapplicable], ..Report::default() };
             assert_eq!(shortfall(&report).map(|doubt| doubt.limit), expected, "{report:?}");
+        }
+    }
+
+    #[test]
+    fn the_oracles_need_more_than_the_operators_claim() {
+        for (evidence, has_oracles, is_replay, is_enough) in [
+            (Evidence::Work, true, false, true),
+            (Evidence::Claim, true, false, false),
+            (Evidence::Claim, true, true, true),
+            (Evidence::Claim, false, false, true),
+            (Evidence::Nothing, false, false, false),
+            (Evidence::Nothing, false, true, false),
+        ] {
+            let oracles = has_oracles.then_some(crate::Oracle::Restart).into_iter().collect();
+            let doubt = missing_work(evidence, &Checks { oracles, ..Checks::default() }, is_replay);
+            assert_eq!(doubt.is_none(), is_enough, "{evidence:?} {has_oracles} {is_replay}");
         }
     }
 

@@ -12,7 +12,7 @@ use apiserver::admission::policies::Policies;
 use apiserver::admission::webhooks::Webhooks;
 use apiserver::auth::{self, Authenticator, ServiceAccounts, SigningKey, StaticTokens, TokenOptions, Tokens, UserInfo};
 use apiserver::http::{Handler, Listener, Tls};
-use apiserver::internal::Tracer;
+use apiserver::internal::{Routing, Tracer};
 use apiserver::webhooks::WebhookClient;
 use apiserver::webhooks::conversion::WebhookConverter;
 use base64::Engine;
@@ -60,6 +60,7 @@ impl Cluster {
         environment: &Environment,
         scenario: &Scenario,
         monitor: Monitor,
+        routing: Routing,
         directory: &Path,
         number: usize,
     ) -> Result<Cluster, Cause> {
@@ -68,7 +69,8 @@ impl Cluster {
         store.write_all(vec![Write::put("/padding", Expect::Any, ""); number % 8 * 50]).await;
         let [operator_token, user_token] = [token()?, token()?];
         let users = format!("{operator_token},{}\n{user_token},{USER},,{}\n", identity(scenario)?, auth::MASTERS);
-        let server = new_server(environment, store.clone(), StaticTokens::parse(&users, "--service-account")?).await?;
+        let tokens = StaticTokens::parse(&users, "--service-account")?;
+        let server = new_server(environment, store.clone(), tokens, routing).await?;
         let (id, started) = (format!("run-{number}"), jiff::Timestamp::now().as_microsecond());
         let run = trace::record::Run { store: id.clone(), id, started, ..Default::default() };
         server.start_trace(Tracer::new(trace::Writer::create(directory, run, MAX_TRACE)?, Box::new(|_| false))?);
@@ -133,11 +135,12 @@ async fn new_server(
     environment: &Environment,
     store: Arc<dyn Store>,
     fixed: StaticTokens,
+    routing: Routing,
 ) -> Result<Arc<Server>, Cause> {
     let (defaults, key) = (apiserver::Options::default(), SigningKey::from_pem(environment.signing_key.as_bytes())?);
     let accounts =
         ServiceAccounts::with_options(store.clone(), defaults.clock.clone(), ISSUER, key, TokenOptions::default());
-    let webhooks = Arc::new(WebhookClient::new(store.clone()));
+    let webhooks = Arc::new(WebhookClient::new(store.clone()).with_routing(Arc::new(routing)));
     let options = apiserver::Options {
         authorizer: apiserver::rbac::Rbac::open(store.clone()).await?,
         tokens: Arc::new(Tokens { fixed, accounts: Some(accounts), oidc: None, audiences: vec![ISSUER.to_owned()] }),

@@ -13,4 +13,4 @@ pub(crate) use interceptor::Watches;
 pub(crate) use journal::{Activity, Line, Topic, Write};
 pub(crate) use process::{Load, Process, last_lines};
 pub(crate) use user::{StepError, User, delete, perform};
-pub(crate) use webhooks::{Endpoint, has_webhook};
+pub(crate) use webhooks::{Certificate, Endpoint, remove_ca_bundles};

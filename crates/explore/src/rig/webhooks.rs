@@ -1,9 +1,8 @@
-//! Assigns a port and a certificate to the operator of a run, and routes the setup's webhooks there, as envtest does.
+//! Routes the Services of the setup's webhooks to the operator of a run, which gets a port and a certificate.
 
 use crate::error::Cause;
 use crate::scenario::{Action, Manifest};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use apiserver::internal::{Destination, Route, Routing};
 use object::Value;
 use std::ffi::OsString;
 use std::fs;
@@ -14,54 +13,90 @@ use tokio::net::TcpSocket;
 /// The directory below `$TMPDIR` in which controller-runtime looks for its certificate by default.
 const CERTIFICATES: &str = "k8s-webhook-server/serving-certs";
 
+/// A serving certificate for the Services that the webhooks of a setup name.
+pub(crate) struct Certificate {
+    services: Vec<Route>,
+    pem: String,
+    key: String,
+}
+
 /// The address at which the operator of one run serves its webhooks.
-pub(crate) struct Endpoint {
+pub(crate) struct Endpoint<'a> {
     port: u16,
-    certificate: String,
+    certificate: &'a Certificate,
     /// The environment variables that describe it to the operator.
     pub variables: Vec<(String, OsString)>,
     /// Keeps the port from being assigned again. On Linux, a server can bind it too, because this socket never listens.
     _reservation: Option<TcpSocket>,
 }
 
-impl Endpoint {
-    /// Selects a free port, and writes a new certificate and its key below `directory`.
-    pub fn create(directory: &Path) -> Result<Endpoint, Cause> {
+impl Certificate {
+    /// Issues a self-signed certificate.
+    pub fn issue(setup: &[Action]) -> Result<Certificate, Cause> {
+        let mut services = Vec::new();
+        for mut manifest in setup.iter().flat_map(|action| &action.manifests).cloned() {
+            for service in client_configs(&mut manifest).iter().filter_map(|config| config.get("service")) {
+                let [namespace, name] =
+                    ["namespace", "name"].map(|key| service.str_at(&[key]).unwrap_or_default().into());
+                let route = Route { namespace, name, port: None, destination: Destination::Endpoints };
+                if !services.contains(&route) {
+                    services.push(route);
+                }
+            }
+        }
+        let names = services.iter().map(Route::host_name).chain([Ipv4Addr::LOCALHOST.to_string()]);
+        let pair = rcgen::generate_simple_self_signed(names.collect::<Vec<_>>())?;
+        Ok(Certificate { services, pem: pair.cert.pem(), key: pair.signing_key.serialize_pem() })
+    }
+
+    /// Returns whether any webhook names a Service.
+    pub fn is_needed(&self) -> bool {
+        !self.services.is_empty()
+    }
+
+    /// Returns the names and the contents of the files that a TLS Secret has.
+    pub fn files(&self) -> [(&'static str, &str); 3] {
+        [("tls.crt", &self.pem), ("tls.key", &self.key), ("ca.crt", &self.pem)]
+    }
+}
+
+impl<'a> Endpoint<'a> {
+    /// Selects a free port, and writes the certificate and its key below `directory`.
+    pub fn create(certificate: &'a Certificate, directory: &Path) -> Result<Endpoint<'a>, Cause> {
         let socket = TcpSocket::new_v4()?;
         socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
         socket.set_reuseaddr(true)?;
         let port = socket.local_addr()?.port();
-        let pair = rcgen::generate_simple_self_signed([Ipv4Addr::LOCALHOST.to_string()])?;
         let temporary = directory.join("tmp");
         let certificates = temporary.join(CERTIFICATES);
         fs::create_dir_all(&certificates)?;
-        fs::write(certificates.join("tls.crt"), pair.cert.pem())?;
-        fs::write(certificates.join("tls.key"), pair.signing_key.serialize_pem())?;
+        for (name, content) in certificate.files() {
+            fs::write(certificates.join(name), content)?;
+        }
         let variables = vec![
             ("STANCHION_WEBHOOK_PORT".to_owned(), port.to_string().into()),
             ("STANCHION_WEBHOOK_CERT_DIR".to_owned(), certificates.into()),
             ("TMPDIR".to_owned(), temporary.into()),
         ];
         let reservation = cfg!(target_os = "linux").then_some(socket);
-        Ok(Endpoint { port, certificate: pair.cert.pem(), variables, _reservation: reservation })
+        Ok(Endpoint { port, certificate, variables, _reservation: reservation })
     }
 
-    /// Returns a step in which every webhook that names a Service has the URL of this endpoint instead.
-    pub fn route(&self, action: &Action) -> Action {
-        let mut action = action.clone();
-        for config in action.manifests.iter_mut().flat_map(client_configs) {
-            let Some(service) = config.remove_at(&["service"]) else { continue };
-            let path = service.str_at(&["path"]).unwrap_or_default();
-            config.set_at(&["url"], format!("https://{}:{}{path}", Ipv4Addr::LOCALHOST, self.port).into());
-            config.set_at(&["caBundle"], STANDARD.encode(&self.certificate).into());
-        }
-        action
+    /// Returns the server's routes to this endpoint. They still work after the operator has injected a CA of its own.
+    pub fn routing(&self) -> Routing {
+        let destination = Destination::Address(Ipv4Addr::LOCALHOST.to_string(), self.port);
+        let routes =
+            self.certificate.services.iter().map(|it| Route { destination: destination.clone(), ..it.clone() });
+        Routing { routes: routes.collect(), ca: self.certificate.pem.clone(), ..Routing::default() }
     }
 }
 
-/// Returns whether a manifest has an admission or conversion webhook that names a Service.
-pub(crate) fn has_webhook(manifest: &Manifest) -> bool {
-    client_configs(&mut manifest.clone()).iter().any(|config| config.get("service").is_some())
+/// Removes the CA bundles of the webhooks that name a Service. Manifests have placeholders there, which a CRD must not.
+pub(crate) fn remove_ca_bundles(setup: &mut [Action]) {
+    let configs = setup.iter_mut().flat_map(|action| &mut action.manifests).flat_map(client_configs);
+    for config in configs.filter(|config| config.get("service").is_some()) {
+        config.remove_at(&["caBundle"]);
+    }
 }
 
 fn client_configs(manifest: &mut Manifest) -> Vec<&mut Value> {
@@ -84,21 +119,27 @@ mod tests {
     use crate::Step;
 
     #[test]
-    fn services_are_replaced_and_urls_are_kept() {
-        let directory = tempfile::tempdir().unwrap();
-        let endpoint = Endpoint::create(directory.path()).unwrap();
+    fn services_are_routed_and_urls_are_kept() {
+        let config = |name| format!("clientConfig: {{service: {{namespace: ns, name: {name}}}, caBundle: Cg==}}");
+        let (convert, mutate) = (config("convert"), config("mutate"));
+        let url = "clientConfig: {url: kept, caBundle: own}";
         let manifests = [
-            "kind: CustomResourceDefinition, spec: {conversion: {webhook: {clientConfig: {service: {path: /convert}}}}}",
-            "kind: MutatingWebhookConfiguration, webhooks: [{clientConfig: {service: {}}}, {clientConfig: {url: kept}}]",
+            format!("kind: CustomResourceDefinition, spec: {{conversion: {{webhook: {{{convert}}}}}}}"),
+            format!("kind: MutatingWebhookConfiguration, webhooks: [{{{mutate}}}, {{{mutate}}}, {{{url}}}]"),
         ];
         let manifests = manifests.map(|it| Manifest::of(&format!("{{apiVersion: v1, metadata: {{name: a}}, {it}}}")));
-        assert!(manifests.iter().all(has_webhook));
-        let mut routed =
-            endpoint.route(&Action { step: Step::Apply("a".into()), manifests: manifests.into(), edit: None });
-        assert!(!routed.manifests.iter().any(has_webhook));
-        let configs = routed.manifests.iter_mut().flat_map(client_configs);
-        let urls: Vec<_> = configs.map(|config| config.str_at(&["url"]).unwrap().to_owned()).collect();
-        let base = format!("https://127.0.0.1:{}", endpoint.port);
-        assert_eq!(urls, [format!("{base}/convert"), base, "kept".to_owned()]);
+        let mut setup = [Action::new(Step::Apply("a".into()), manifests.into())];
+
+        let directory = tempfile::tempdir().unwrap();
+        let certificate = Certificate::issue(&setup).unwrap();
+        let endpoint = Endpoint::create(&certificate, directory.path()).unwrap();
+        let expected =
+            ["convert", "mutate"].map(|name| format!("ns/{name}={}", endpoint.port).parse::<Route>().unwrap());
+        assert_eq!(endpoint.routing().routes, expected);
+
+        remove_ca_bundles(&mut setup);
+        let configs: Vec<_> = setup[0].manifests.iter_mut().flat_map(client_configs).collect();
+        let bundles: Vec<_> = configs.iter().filter_map(|config| config.str_at(&["caBundle"])).collect();
+        assert_eq!(bundles, ["own"]);
     }
 }

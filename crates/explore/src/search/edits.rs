@@ -102,10 +102,6 @@ impl History<'_> {
                     Some(_) => coverage = Coverage::Inconclusive,
                     None => self.hint(&actions[..step], &run, &tolerated),
                 },
-                Comparison::OtherDefault(default) => {
-                    self.hint(&actions[..step], &run, &[default]);
-                    coverage = Coverage::Inconclusive;
-                }
                 Comparison::Impossible(symptoms) => match symptoms.first().filter(|it| !it.is_rejected_step()) {
                     Some(symptom) => {
                         let direct = [&actions[..case.sample], &actions[step - 1..step]].concat();

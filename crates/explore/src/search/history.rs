@@ -42,8 +42,6 @@ pub(super) enum Comparison {
     },
     /// There is no new cluster to compare with. Has the symptoms of its run, if that failed.
     Impossible(Vec<Symptom>),
-    /// The states differ, but so do the stored defaults, and no new cluster works with the same ones. Has such a default.
-    OtherDefault(Symptom),
 }
 
 impl<'a> History<'a> {
@@ -96,56 +94,19 @@ impl<'a> History<'a> {
                     );
                     search.doubt(Some(Limit::MissingWork), message);
                 }
-                Comparison::OtherDefault(default) if is_enabled => {
-                    let message = format!(
-                        "the state after `{steps}` was not compared, because no new cluster works with its defaults: \
-                        {default}; set that field in the manifests"
-                    );
-                    search.doubt(Some(Limit::MissingWork), message);
-                }
-                Comparison::OtherDefault(default) if !search.checks.oracles.is_empty() => {
-                    self.hint(actions, &runs[0], &[default]);
-                }
-                Comparison::Impossible(_) | Comparison::OtherDefault(_) => {}
+                Comparison::Impossible(_) => {}
             }
         }
         Ok(None)
     }
 
     /// Compares a run's state after `actions` with that of at least `samples` new clusters.
-    ///
-    /// A stored default excuses only the differences that disappear if the new clusters get that default too.
     pub fn compare(&self, actions: &[Action], run: &Recording, samples: usize) -> Result<Comparison, Error> {
-        let Differences { defaults, tolerated, wrong, has_lost_edit } =
-            match self.differences(&inputs::fresh(actions), actions, run, samples)? {
-                Ok(differences) => differences,
-                Err(symptoms) => return Ok(Comparison::Impossible(symptoms)),
-            };
-        let Some(default) = defaults.first().filter(|_| !wrong.is_empty() && !has_lost_edit) else {
-            return Ok(Comparison::Compared { wrong, tolerated: [defaults, tolerated].concat() });
-        };
-        let steps = inputs::with_defaults(actions, &run.checkpoints[actions.len()], &defaults);
-        Ok(match self.differences(&steps, actions, run, samples)? {
-            Ok(second) if second.defaults.is_empty() || second.wrong.is_empty() => {
-                Comparison::Compared { wrong: second.wrong, tolerated: [defaults, second.tolerated].concat() }
-            }
-            _ => Comparison::OtherDefault(default.clone()),
-        })
-    }
-
-    /// Returns the differences between a run's state after `actions` and new clusters that have taken `steps`. If
-    /// those do not work, it returns their symptoms instead.
-    fn differences(
-        &self,
-        steps: &[Action],
-        actions: &[Action],
-        run: &Recording,
-        samples: usize,
-    ) -> Result<Result<Differences, Vec<Symptom>>, Error> {
-        let fresh = self.fresh.lock().entry(inputs::key(steps)).or_default().clone();
+        let steps = inputs::fresh(actions);
+        let fresh = self.fresh.lock().entry(inputs::key(&steps)).or_default().clone();
         let mut fresh = fresh.lock();
         while fresh.states.len() < samples && fresh.failure.is_none() {
-            let mut sample = self.run(steps)?;
+            let mut sample = self.run(&steps)?;
             if sample.symptoms.is_empty() && self.works(&sample) {
                 fresh.states.extend(sample.checkpoints.pop());
                 fresh.secrets = sample.secrets;
@@ -154,14 +115,15 @@ impl<'a> History<'a> {
             }
         }
         if fresh.failure.is_some() || fresh.states.len() < SAMPLES {
-            return Ok(Err(fresh.failure.clone().unwrap_or_default()));
+            return Ok(Comparison::Impossible(fresh.failure.clone().unwrap_or_default()));
         }
         let baseline = Baseline::new(&fresh.states.chunks(1).collect::<Vec<_>>(), None);
         let mut differences = baseline.differences(&run.checkpoints[actions.len()]);
         for secrets in [&run.secrets, &fresh.secrets] {
             differences.iter_mut().for_each(|symptom| symptom.redact(secrets));
         }
-        Ok(Ok(inputs::classify(actions, differences)))
+        let Differences { wrong, tolerated } = inputs::classify(actions, differences);
+        Ok(Comparison::Compared { wrong, tolerated })
     }
 
     /// Reports what may be intended about the last of some steps.

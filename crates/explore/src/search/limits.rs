@@ -1,12 +1,13 @@
 //! Reports the limits that the undisturbed runs put on testing.
 
-use super::Search;
+use super::{Search, uses_samples};
 use crate::evidence;
 use crate::perturbation::Fault;
 use crate::reference::{self, Reference};
 use crate::report::rejections;
 use crate::scenario::Step;
-use crate::{ExtraFault, Limit, Oracle, Replay};
+use crate::verdict::missing_work;
+use crate::{ExtraFault, Limit, Oracle, Replay, Scope};
 
 impl Search<'_> {
     /// Records the doubts, the warnings and the masked fields of a reference.
@@ -32,13 +33,15 @@ impl Search<'_> {
             self.warn(format!("the server rejected {requests} without any fault"));
         }
         let never_ready = evidence::never_ready(&runs[0]);
-        let shows_work = runs.iter().any(|run| evidence::shows_work(&reference.sequence.actions, run));
+        let evidence = runs.iter().map(|run| evidence::of(&reference.sequence.actions, run)).max();
         // A finding can cut the steps short, and a resource that is never ready has its own doubt.
         let is_explained = !never_ready.is_empty() || !self.outcome.lock().report.findings.is_empty();
-        if is_given && !shows_work && !is_explained {
-            let message = "the operator wrote only finalizers, defaults or a status without a result; \
-                raise --settle, or add a run: step that verifies its work";
-            self.doubt(Some(Limit::MissingWork), message.to_owned());
+        let is_replay = matches!(self.options.scope, Scope::Replay(_));
+        if let Some(doubt) = evidence.and_then(|evidence| missing_work(evidence, self.checks, is_replay))
+            && is_given
+            && !is_explained
+        {
+            self.outcome.lock().doubt(doubt, &self.checks.accept);
         }
         for id in never_ready {
             let remedy = "raise --settle, unless the operator has to talk to its Pods, which are simulated";
@@ -47,6 +50,8 @@ impl Search<'_> {
         for (action, activity) in reference.sequence.actions.iter().zip(&runs[0].activities[1..]) {
             if activity.user_writes.is_empty() && !matches!(action.step, Step::Run(_)) {
                 self.warn(format!("the step `{action}` changed nothing"));
+            } else if activity.writes.is_empty() && is_given && uses_samples(self.scenario, self.checks) {
+                self.warn(format!("the operator did not react to the sample `{action}`"));
             }
         }
         let objects = || runs[0].checkpoints.iter().flat_map(|checkpoint| checkpoint.mentioned());

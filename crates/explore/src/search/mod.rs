@@ -10,7 +10,7 @@ use crate::plan::plan;
 use crate::project::{self, Project};
 use crate::reference::{self, Reference, stuck_deletions};
 use crate::report::unusable;
-use crate::rig::has_webhook;
+use crate::rig::{Certificate, remove_ca_bundles};
 use crate::run::{Recording, Runner, Trial};
 use crate::scenario::{Action, Sequence};
 use crate::state::Symptom;
@@ -73,8 +73,11 @@ pub fn investigate(
     if checks.project {
         project::check()?;
     }
-    let steps = if checks.project && scenario.steps.is_empty() { project::samples()? } else { scenario.steps.clone() };
-    let mut actions: Vec<Action> = steps.into_iter().map(Action::load).collect::<Result<_, _>>()?;
+    let (mut actions, unreadable) = if uses_samples(scenario, checks) {
+        project::samples()?
+    } else {
+        (scenario.steps.iter().cloned().map(Action::load).collect::<Result<_, _>>()?, Vec::new())
+    };
     if let Scope::Replay(replay) = options.scope {
         replay.edit(&mut actions)?;
     }
@@ -84,27 +87,35 @@ pub fn investigate(
     if checks.seed != 0 && checks.edits == 0 {
         outcome.report.warnings.insert("--seed has no effect without generated edits".to_owned());
     }
+    for error in unreadable {
+        outcome.doubt(left_out(&error), &checks.accept);
+    }
+    let own: Vec<_> = setup.iter().chain(&actions).flat_map(|action| &action.manifests).collect();
+    let project = checks.project.then(|| Project::open(&own)).transpose()?;
+    // The user's setup comes first, because it may have the CRDs that the project's objects need.
+    setup.extend(project.as_ref().map(|project| project.setup.clone()));
+    let certificate = (checks.webhooks || checks.project).then(|| Certificate::issue(&setup));
+    let certificate = certificate.transpose().map_err(Error::Rig)?;
     let mut completed = scenario.clone();
     let mut variables = Vec::new();
-    if checks.project {
-        let mut project =
-            Project::open(&setup.iter().chain(&actions).flat_map(|it| &it.manifests).collect::<Vec<_>>())?;
-        if completed.operator.is_empty() {
-            completed.operator = project.build(&environment.directory)?;
+    if let Some(certificate) = &certificate {
+        remove_ca_bundles(&mut setup);
+        if let Some(project) = project {
+            let launch = project.launch(&scenario.operator, &setup, certificate, &environment.directory)?;
+            completed.operator = launch.command;
+            completed.service_account.get_or_insert(launch.service_account);
+            variables = launch.variables;
+            outcome.report.warnings.extend(launch.warnings);
+        } else if !certificate.is_needed() {
+            return Err(Error::Expected("a webhook that names a Service in the setup, because of --webhooks"));
         }
-        completed.service_account.get_or_insert(project.service_account);
-        // The user's setup may have the CRDs that the project's objects need.
-        setup.push(project.setup);
-        variables = project.variables;
-        outcome.report.warnings.extend(project.warnings);
-    } else if checks.webhooks && !setup.iter().flat_map(|action| &action.manifests).any(has_webhook) {
-        return Err(Error::Expected("a webhook that names a Service in the setup, because of --webhooks"));
     }
     let runner = Runner {
         environment,
         scenario: &completed,
         checks,
         setup,
+        certificate,
         variables,
         invariants,
         is_interrupted: options.is_interrupted,
@@ -114,6 +125,17 @@ pub fn investigate(
     let search =
         Search { runner, scenario, checks, options, jobs, started: Instant::now(), outcome: Mutex::new(outcome) };
     search.run(Sequence { actions, first_new: 0 })
+}
+
+/// Returns whether the steps are the samples of a project, which the user has not selected.
+fn uses_samples(scenario: &Scenario, checks: &Checks) -> bool {
+    checks.project && scenario.steps.is_empty()
+}
+
+/// Returns the doubt about a sample that cannot be used.
+fn left_out(cause: &dyn std::fmt::Display) -> Doubt {
+    let message = format!("a sample was left out: {cause}; fix it, or pass the other samples as steps");
+    Doubt { limit: Some(Limit::Rejected), message }
 }
 
 struct Search<'a> {
@@ -129,10 +151,8 @@ struct Search<'a> {
 
 impl Search<'_> {
     fn run(self, given: Sequence) -> Result<Outcome, Error> {
-        let derived = self.derive(&given);
         let mut references = Vec::from_iter(self.reference(given)?);
-        let has_given = !references.is_empty();
-        let result = if has_given { self.extend_and_perturb(&mut references, derived) } else { Ok(()) };
+        let result = if references.is_empty() { Ok(()) } else { self.extend_and_perturb(&mut references) };
         match result {
             Ok(()) => {}
             Err(Error::Interrupted) => self.doubt(None, "the exploration was interrupted".to_owned()),
@@ -170,8 +190,8 @@ impl Search<'_> {
     }
 
     /// Does everything that follows the undisturbed runs of the given steps, which are the first reference.
-    fn extend_and_perturb(&self, references: &mut Vec<Reference>, derived: Vec<Sequence>) -> Result<(), Error> {
-        for sequence in derived {
+    fn extend_and_perturb(&self, references: &mut Vec<Reference>) -> Result<(), Error> {
+        for sequence in self.derive(&references[0].sequence) {
             references.extend(self.reference(sequence)?);
         }
         let history = History::new(self, &references[0]);
@@ -194,7 +214,7 @@ impl Search<'_> {
     }
 
     /// Records the undisturbed runs of a sequence. If they fail, that is an error, a finding or a warning.
-    fn reference(&self, sequence: Sequence) -> Result<Option<Reference>, Error> {
+    fn reference(&self, mut sequence: Sequence) -> Result<Option<Reference>, Error> {
         let is_given = sequence.first_new == 0;
         if !is_given && self.is_late() {
             let message = format!("the derived steps `{sequence}` were not run, because --time was over");
@@ -224,7 +244,13 @@ impl Search<'_> {
             let replay = self.replay_without_fault(&sequence.actions, &run);
             self.outcome.lock().report.findings.push(Finding::new(replay, run));
         } else if is_given {
-            return Err(unusable(&run));
+            // A run that fails has no checkpoint for its last step, and the first checkpoint is that of the start.
+            let is_optional = uses_samples(self.scenario, self.checks) && sequence.actions.len() > 1;
+            let rejected = run.checkpoints.len().checked_sub(1).filter(|_| is_optional && symptom.is_rejected_step());
+            let Some(index) = rejected else { return Err(unusable(&run)) };
+            self.outcome.lock().doubt(left_out(symptom), &self.checks.accept);
+            sequence.actions.remove(index);
+            return self.reference(sequence);
         } else if symptom.is_rejected_step() {
             self.warn(skipped);
         } else {

@@ -93,8 +93,6 @@ pub(crate) struct Object {
     pub is_derived: bool,
     pub bears_data: bool,
     pub fields: Fields,
-    /// The unmasked `spec`, which a new cluster can get as its input. It must never be printed.
-    pub spec: Value,
     /// Digests of the values that differ between runs but not within one: the exact Pod template, and each UUID.
     pub digests: BTreeMap<String, u64>,
 }
@@ -181,7 +179,6 @@ impl Rules {
                 || INCIDENTAL_PARTS.iter().any(|part| path.contains(part))
                 || ignores.iter().any(|ignore| ignore.covers_field(path))
         };
-        let spec = value["spec"].clone();
         let digests = digests(&value, matches!(kind, "Deployment" | "StatefulSet" | "DaemonSet"), is_masked);
         normalize(&mut value, Place { exposure, generation: &metadata["generation"], in_status: false });
         let fields = flatten(&value, is_masked);
@@ -193,7 +190,6 @@ impl Rules {
             bears_data: DATA_KINDS.contains(&kind)
                 || self.data_kinds.iter().any(|it| it.eq_ignore_ascii_case(&id.kind)),
             fields,
-            spec,
             digests,
             id,
         })

@@ -1,0 +1,128 @@
+//! Builds the manager of a Go project, and composes its command line.
+
+use super::container::Container;
+use super::overlay::Overlay;
+use crate::Error;
+use crate::error::Cause;
+use crate::tool;
+use regex::Regex;
+use serde_json::json;
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The places of the manager's `main` function: those of the scaffolds, the newest first, and then any command.
+const MAIN_FILES: [&str; 4] = ["cmd/main.go", "main.go", "cmd/manager/main.go", "cmd/*/main.go"];
+/// Makes `go list` print the source files that belong to the project.
+const OWN_FILES: &str = "{{if .Module}}{{if .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}\n{{end}}{{end}}{{end}}";
+
+/// Builds the manager in `directory`, and returns the shell command that runs it.
+pub(super) fn build(container: &mut Container, directory: &Path) -> Result<String, Error> {
+    let main = main_file().ok_or(Error::Expected(
+        "cmd/main.go, main.go or a single cmd/*/main.go in the project; for another layout or language, pass --operator",
+    ))?;
+    let source = fs::read_to_string(&main).map_err(|error| Error::input(&main, error))?;
+    let package = Path::new(".").join(main.parent().unwrap_or(&main));
+    let binary = compile(&package, container, directory).map_err(Error::Setup)?;
+    let flags = flags(container, &source).map_err(Error::Setup)?;
+    Ok(format!("exec {}{flags}", quoted(&binary.to_string_lossy())))
+}
+
+fn main_file() -> Option<PathBuf> {
+    MAIN_FILES.iter().find_map(|pattern| {
+        let matches: Vec<PathBuf> = glob::glob(pattern).ok()?.flatten().collect();
+        <[PathBuf; 1]>::try_from(matches).ok().map(|[file]| file)
+    })
+}
+
+/// Builds a package with an overlay, which changes no file of the project.
+fn compile(package: &Path, container: &Container, directory: &Path) -> Result<PathBuf, Cause> {
+    let listed = tool::output(Command::new("go").args(["list", "-deps", "-f", OWN_FILES]).arg(package))?;
+    let mut overlay = Overlay::new(&container.files)?;
+    let mut replacements = serde_json::Map::new();
+    for path in String::from_utf8(listed)?.lines().filter(|line| !line.is_empty()) {
+        if let Some(adapted) = overlay.adapt(&fs::read_to_string(path)?) {
+            let copy = directory.join(format!("overlay-{}.go", replacements.len()));
+            fs::write(&copy, adapted)?;
+            replacements.insert(path.to_owned(), copy.to_string_lossy().into());
+        }
+    }
+    let index = directory.join("overlay.json");
+    fs::write(&index, json!({"Replace": replacements}).to_string())?;
+    let binary = directory.join("manager");
+    tool::output(Command::new("go").args(["build", "-o"]).arg(&binary).arg("-overlay").arg(index).arg(package))?;
+    Ok(binary)
+}
+
+/// Returns the arguments of the manager's container, adjusted so that several copies can run on this machine.
+fn flags(container: &mut Container, source: &str) -> Result<String, Cause> {
+    let definition = Regex::new(r#"(?:Var\(\s*&[\w.]+,|flag\.\w+\()\s*"([\w-]+)""#)?;
+    let defined = definition.captures_iter(source).filter_map(|captures| Some(captures.get(1)?.as_str()));
+    let mut flags = String::new();
+    let mut replaced: BTreeSet<&str> = defined.collect();
+    for argument in &container.arguments {
+        let (flag, value) = argument.split_once('=').unwrap_or((argument, ""));
+        let name = flag.trim_start_matches('-');
+        if local_value(name).is_some() {
+            replaced.insert(name);
+        } else if let Some(path) = container.files.local(value) {
+            flags += &format!(" {}", quoted(&format!("{flag}={path}")));
+        } else if value.starts_with('/') {
+            container.warnings.push(format!("the manager does not get `{argument}`, which names a file in its image"));
+        } else if !name.contains("leader-elect") {
+            flags += &format!(" {}", quoted(argument));
+        }
+    }
+    flags.extend(replaced.into_iter().filter_map(|name| Some(format!(" --{name}={}", local_value(name)?))));
+    Ok(flags)
+}
+
+/// Returns the shell word for a flag that would otherwise make copies of the manager share a port or a certificate.
+fn local_value(flag: &str) -> Option<&'static str> {
+    match flag {
+        "webhook-port" => Some("\"$STANCHION_WEBHOOK_PORT\""),
+        "webhook-cert-path" | "webhook-cert-dir" | "cert-dir" => Some("\"$STANCHION_WEBHOOK_CERT_DIR\""),
+        _ => ["bind-address", "metrics-addr", "probe-addr"].iter().any(|end| flag.ends_with(end)).then_some("0"),
+    }
+}
+
+fn quoted(word: &str) -> String {
+    format!("'{}'", word.replace('\'', r"'\''"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rig::Certificate;
+    use crate::scenario::Manifest;
+
+    const DEPLOYMENT: &str = "
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: manager}
+spec:
+  template:
+    spec:
+      containers:
+      - args: [--leader-elect, '--metrics-bind-address=:8443', --webhook-cert-path=/certs, --ca, /certs/ca.crt,
+          --config, /a.yaml, --mode, it's]
+        volumeMounts: [{name: certs, mountPath: /certs}]
+      volumes: [{name: certs, secret: {secretName: certs}}]
+";
+
+    #[test]
+    fn the_manager_gets_no_shared_port_and_no_file_of_its_image() {
+        let certificate = Certificate::issue(&[]).unwrap();
+        let mut container = Container::new(&Manifest::of(DEPLOYMENT), &[], &certificate, Path::new("/root"));
+        let source = r#"flag.StringVar(&probe, "health-probe-bind-address", ":8081", "") flag.Bool("other", true, "")"#;
+        assert_eq!(
+            flags(&mut container, source).unwrap(),
+            concat!(
+                r#" '--ca=/root/certs/ca.crt' '--mode=it'\''s' --health-probe-bind-address=0 --metrics-bind-address=0"#,
+                r#" --webhook-cert-path="$STANCHION_WEBHOOK_CERT_DIR""#
+            )
+        );
+        assert!(container.warnings.iter().any(|warning| warning.contains("--config=/a.yaml")));
+    }
+}

@@ -1,0 +1,179 @@
+//! Completes a scenario from a kubebuilder or Operator SDK project.
+
+mod container;
+mod manager;
+mod overlay;
+
+use crate::rig::Certificate;
+use crate::scenario::{self, Action, Manifest};
+use crate::{Error, Step, tool};
+use container::Container;
+use serde_json::json;
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::fs;
+use std::path::Path;
+
+const DEFAULT: &str = "config/default";
+/// The kustomizations that [`DEFAULT`] normally includes, each with the end of a kind that shows that it does.
+const PARTS: [(&str, &str); 3] =
+    [("config/manager", "Deployment"), ("config/rbac", "RoleBinding"), ("config/crd", "CustomResourceDefinition")];
+const SAMPLES: &str = "config/samples";
+
+/// The objects that the project in the working directory deploys.
+pub(crate) struct Project {
+    /// Its objects, except for the manager's Deployment and the kinds that other products define.
+    pub setup: Action,
+    deployment: Manifest,
+}
+
+/// How the manager of a project runs.
+pub(crate) struct Launch {
+    /// The shell command.
+    pub command: String,
+    /// The manager's ServiceAccount, as `NAMESPACE/NAME`.
+    pub service_account: String,
+    /// The environment of the manager's container.
+    pub variables: Vec<(String, OsString)>,
+    /// Warnings about the parts that were left out.
+    pub warnings: Vec<String>,
+}
+
+/// Returns a step for each sample of the project that can be read, and the errors of the others.
+pub(crate) fn samples() -> Result<(Vec<Action>, Vec<Error>), Error> {
+    let directory = Path::new(SAMPLES);
+    let unusable = |cause: String| Error::input(directory, format!("{cause}; pass your own manifests as steps"));
+    if !directory.is_dir() {
+        return Err(unusable("it does not exist".to_owned()));
+    }
+    let (mut actions, mut errors) = (Vec::new(), Vec::new());
+    for path in scenario::entries(directory)?.unwrap_or_else(|| vec![directory.to_owned()]) {
+        match Action::load(Step::Apply(path)) {
+            Ok(action) => actions.push(action),
+            Err(error) => errors.push(error),
+        }
+    }
+    if actions.is_empty() {
+        return Err(unusable(errors.first().map_or("it has no samples".to_owned(), Error::to_string)));
+    }
+    Ok((actions, errors))
+}
+
+/// Checks that the working directory has a project.
+pub(crate) fn check() -> Result<(), Error> {
+    let path = Path::new("PROJECT");
+    let remedy = "outside a kubebuilder or Operator SDK project, pass --operator and at least one step";
+    let bytes = fs::read(path).map_err(|error| Error::input(path, format!("{error}; {remedy}")))?;
+    let project = object::yaml::parse(&bytes).map_err(|error| Error::input(path, error))?;
+    project.get("version").map(drop).ok_or_else(|| Error::input(path, format!("it has no version; {remedy}")))
+}
+
+impl Project {
+    /// Builds the kustomizations. `others` are the manifests of the steps and of the user's setup.
+    pub fn open(others: &[&Manifest]) -> Result<Project, Error> {
+        let build = |directory: &str| {
+            let path = Path::new(directory);
+            match scenario::kustomization(path) {
+                Some(_) => scenario::parse(path, &tool::kustomize(path)?),
+                None => Ok(Vec::new()),
+            }
+        };
+        Project::new(assemble(build)?, others)
+    }
+
+    fn new(mut manifests: Vec<Manifest>, others: &[&Manifest]) -> Result<Project, Error> {
+        let deployments = manifests.iter().enumerate().filter(|(_, it)| it.id.builtin_kind() == "Deployment");
+        let Some((index, _)) = deployments.min_by_key(|(_, it)| !it.id.name.ends_with("manager")) else {
+            let remedy = "pass --operator, --setup and at least one step";
+            return Err(Error::input(Path::new(DEFAULT), format!("it has no Deployment of the manager; {remedy}")));
+        };
+        let deployment = manifests.remove(index);
+        let all: Vec<&Manifest> = manifests.iter().chain(others.iter().copied()).collect();
+        // Certificates and ServiceMonitors are for products that do not run here.
+        let is_served = |it: &&Manifest| !it.id.builtin_kind().is_empty() || all.iter().any(|crd| crd.defines(&it.id));
+        let mut setup: Vec<Manifest> = manifests.iter().filter(is_served).cloned().collect();
+        let mut namespaces: BTreeSet<&str> = all.iter().map(|it| it.id.namespace.as_str()).collect();
+        namespaces.insert(&deployment.id.namespace);
+        namespaces.retain(|name| {
+            !matches!(*name, "" | "default") && !all.iter().any(|it| it.id.kind == "Namespace" && it.id.name == *name)
+        });
+        for name in namespaces {
+            let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
+            setup.extend(scenario::parse(Path::new(DEFAULT), object.to_string().as_bytes())?);
+        }
+        Ok(Project { setup: Action::new(Step::Apply(DEFAULT.into()), setup), deployment })
+    }
+
+    /// Writes the files of the manager's container to `directory`. If `command` is empty, it builds the manager there.
+    pub fn launch(
+        &self,
+        command: &str,
+        setup: &[Action],
+        certificate: &Certificate,
+        directory: &Path,
+    ) -> Result<Launch, Error> {
+        let manifests: Vec<&Manifest> = setup.iter().flat_map(|action| &action.manifests).collect();
+        let mut container = Container::new(&self.deployment, &manifests, certificate, &directory.join("container"));
+        container.files.write()?;
+        let command = if command.is_empty() { manager::build(&mut container, directory)? } else { command.to_owned() };
+        Ok(Launch {
+            command,
+            service_account: container.service_account,
+            variables: container.variables.into_iter().map(|(name, value)| (name, value.into())).collect(),
+            warnings: container.warnings,
+        })
+    }
+}
+
+/// Returns the objects of the default kustomization, and of the parts that a project installs separately.
+fn assemble(build: impl Fn(&str) -> Result<Vec<Manifest>, Error>) -> Result<Vec<Manifest>, Error> {
+    let mut manifests = build(DEFAULT)?;
+    let is_included = PARTS.map(|(_, kind)| manifests.iter().any(|it| it.id.builtin_kind().ends_with(kind)));
+    for ((directory, _), _) in PARTS.iter().zip(is_included).filter(|(_, is_included)| !is_included) {
+        manifests.extend(build(directory)?);
+    }
+    Ok(manifests)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BUILT: &str = "
+{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: serving, namespace: system}}
+---
+{apiVersion: v1, kind: Namespace, metadata: {name: system}}
+---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: helper, namespace: system}}
+---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: db-controller-manager, namespace: system}}
+";
+
+    #[test]
+    fn the_manager_is_taken_out_of_the_setup() {
+        let sample = Manifest::of("{apiVersion: a.io/v1, kind: Db, metadata: {name: a, namespace: team}}");
+        let project = Project::new(scenario::parse(Path::new(""), BUILT.as_bytes()).unwrap(), &[&sample]).unwrap();
+        let setup: Vec<_> = project.setup.manifests.iter().map(|it| it.id.to_string()).collect();
+        assert_eq!(setup, ["Namespace system", "Namespace team", "Deployment system/helper"]);
+        assert_eq!(project.deployment.id.name, "db-controller-manager");
+    }
+
+    #[test]
+    fn only_the_parts_that_the_default_kustomization_lacks_are_added() {
+        for (default, expected) in [
+            ("Deployment RoleBinding CustomResourceDefinition", ""),
+            ("Deployment RoleBinding", "config/crd"),
+            ("", "config/manager config/rbac config/crd"),
+        ] {
+            let manifest = |kind, name: &str| {
+                Manifest::of(&format!("{{apiVersion: v1, kind: {kind}, metadata: {{name: {name}}}}}"))
+            };
+            let build = |directory: &str| match directory {
+                DEFAULT => Ok(default.split_whitespace().map(|kind| manifest(kind, "a")).collect()),
+                _ => Ok(vec![manifest("Part", directory)]),
+            };
+            let added = assemble(build).unwrap().into_iter().filter(|it| it.id.kind == "Part");
+            assert_eq!(added.map(|it| it.id.name).collect::<Vec<_>>().join(" "), expected);
+        }
+    }
+}
