@@ -87,6 +87,12 @@ pub(crate) fn name_changes(error: &mut Diagnostic, old: &Value, new: &Value) {
 pub(crate) fn patch(old: &Value, new: &Value) -> Value {
     let mut patch = new.clone();
     add_removals(old, &mut patch);
+    // This is the only field outside a list with the patch strategy `retainKeys`, which also removes the server's defaults.
+    if matches!(type_of(new), ("apps", _, "Deployment"))
+        && let Some(strategy) = patch.get_mut("spec").and_then(|spec| spec.get_mut("strategy")?.as_object_mut())
+    {
+        strategy.get_or_insert("rollingUpdate", || Value::Null);
+    }
     patch
 }
 
