@@ -193,7 +193,7 @@ fn pod_labels(workload: &Manifest) -> Option<&Map> {
 }
 
 /// Returns the object that a manifest is, or that its controller creates.
-fn name(manifest: &Manifest) -> Name<'_> {
+pub(crate) fn name(manifest: &Manifest) -> Name<'_> {
     let object = &manifest.value;
     let (kind, name) = match type_of(object) {
         ("bitnami.com", _, "SealedSecret") => ("Secret", None),

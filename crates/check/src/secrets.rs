@@ -6,6 +6,7 @@ use crate::input::Manifest;
 use crate::input::origin::{Origin, scalar_text};
 use crate::repository::data;
 use crate::repository::fields::entries;
+use crate::review::Change;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use object::{Value, yaml};
@@ -27,6 +28,8 @@ pub(crate) struct Secrets {
     values: HashSet<String>,
     /// The keys that may be misplaced values.
     keys: HashSet<String>,
+    /// The names of the variables within values. Such a name can be a part of a password.
+    variables: HashSet<String>,
     /// The runs of all values.
     runs: OnceLock<HashSet<Run>>,
 }
@@ -39,8 +42,10 @@ impl Secrets {
     pub fn of<'a>(manifests: impl Iterator<Item = &'a Manifest>, others: impl IntoIterator<Item = &'a Value>) -> Self {
         let mut values = HashSet::new();
         let mut keys = HashSet::new();
-        let deployed = manifests.filter(|manifest| manifest.kind() == "Secret").map(|it| (&it.value, Some(&it.origin)));
-        for (secret, origin) in deployed.chain(others.into_iter().map(|secret| (secret, None))) {
+        let deployed = manifests.filter(|manifest| manifest.kind() == "Secret").map(|it| (&it.value, Some(it)));
+        for (secret, manifest) in deployed.chain(others.into_iter().map(|secret| (secret, None))) {
+            let origin = manifest.map(|it| &it.origin);
+            let mut own = Vec::new();
             // kustomize turns any line of an env file into a key. It has no value, or only the padding of base64.
             let is_generated = matches!(origin, Some(Origin::Kustomize { base, .. }) if base.is_null());
             for (key, text) in data(secret) {
@@ -49,31 +54,51 @@ impl Secrets {
             }
             // A value of the wrong type or encoding is secret too.
             let written = entries(secret, &["data"]).chain(entries(secret, &["stringData"]));
-            values.extend(written.filter_map(|(_, value)| scalar_text(value)));
+            own.extend(written.filter_map(|(_, value)| scalar_text(value)));
             for text in data(secret).filter_map(|(_, text)| text) {
                 let nested = yaml::parse(text.as_bytes()).unwrap_or_default();
-                values.extend(field::leaves("", &nested).into_iter().filter_map(|(_, leaf)| scalar_text(leaf)));
-                values.insert(text.lines().map(str::trim).collect());
+                own.extend(field::leaves("", &nested).into_iter().filter_map(|(_, leaf)| scalar_text(leaf)));
+                own.push(text.lines().map(str::trim).collect());
                 // A parser quotes the value `*name` as an unknown anchor.
-                values.extend(text.lines().map(|line| line.trim().trim_start_matches('*').to_owned()));
+                own.extend(text.lines().map(|line| line.trim().trim_start_matches('*').to_owned()));
             }
+            own.retain(|value| !crate::unknown::is_placeholder(value));
+            // A report has the text that a placeholder stands for, and an excerpt has the text before any substitution.
+            values.extend(manifest.iter().flat_map(|it| own.iter().map(|value| it.unknowns.restore(value))));
+            if let Some(Origin::Kustomize { base, .. }) = origin {
+                values.extend(data(base).filter_map(|(_, text)| text).filter(|text| !is_variable(text)));
+            }
+            values.extend(own);
         }
         keys.remove("");
         values.extend(keys.iter().cloned());
         values.retain(|value| value.len() >= MIN_VALUE_LENGTH && !crate::unknown::is_placeholder(value));
+        let expressions = values.iter().flat_map(|value| value.split("${").skip(1));
+        let names = expressions.filter_map(|rest| rest.split(|c| is_separator(c) && c != '_').next());
+        let variables = names.filter(|name| name.len() >= MIN_WORD_LENGTH).map(str::to_owned).collect();
         let encoded = Vec::from_iter(values.iter().flat_map(|value| encodings(value)));
         let escaped = Vec::from_iter(values.iter().map(|value| escape(value)));
         values.extend(encoded.into_iter().chain(escaped));
-        Secrets { values, keys, runs: OnceLock::new() }
+        Secrets { values, keys, variables, runs: OnceLock::new() }
     }
 
-    /// Masks the values in findings.
-    pub fn redact(&self, findings: &mut [Finding]) {
+    /// Masks the values in a report, as the last step before it is written.
+    pub fn redact(&self, findings: &mut [Finding], changes: &mut [Change]) {
+        for Change { object, fields, .. } in changes {
+            fields.iter_mut().for_each(|it| it.field = self.mask_path(&it.field, object.starts_with("Secret/")));
+        }
         for finding in findings {
-            if finding.kind == "Secret" {
+            let is_secret = finding.kind == "Secret";
+            if is_secret {
                 finding.field = self.mask_keys(&finding.field);
                 finding.message = self.mask_keys(&finding.message);
             }
+            if is_secret || !self.variables.is_empty() && self.are_revealed_by(&finding.excerpt) {
+                finding.message = self.mask_variables(&finding.message);
+            }
+            let field = self.mask_path(&finding.field, is_secret);
+            finding.message = finding.message.replace(&finding.field, &field);
+            finding.field = field;
             // Outside its quotations, a message has ordinary words that a Secret can contain too.
             finding.message = self.mask(&finding.message, &quoted_bytes(&finding.message));
             finding.excerpt = self.mask(&finding.excerpt, &vec![true; finding.excerpt.len()]);
@@ -95,6 +120,22 @@ impl Secrets {
     /// Returns whether a text contains a Secret, or overlaps one of the values.
     pub fn are_revealed_by(&self, text: &str) -> bool {
         declares_secret(text) || runs(text).any(|run| self.has_run(run))
+    }
+
+    /// Masks the values that are keys or names in the path of a field. In the key of a ConfigMap, an overlap is enough.
+    fn mask_path(&self, path: &str, is_of_secret: bool) -> String {
+        let section = ["data", "binaryData"].into_iter().find(|it| path.starts_with(it) && !is_of_secret);
+        let is_key = Vec::from_iter((0..path.len()).map(|at| section.is_some_and(|section| at > section.len())));
+        self.mask(path, &is_key)
+    }
+
+    fn mask_variables(&self, message: &str) -> String {
+        let is_boundary = |character: char| is_separator(character) && character != '_';
+        let mask = |part: &str| match part.trim_end_matches(is_boundary) {
+            word if self.variables.contains(word) => part.replacen(word, MASK, 1),
+            _ => part.to_owned(),
+        };
+        message.split_inclusive(is_boundary).map(mask).collect()
     }
 
     fn has_run(&self, run: &[u8]) -> bool {
@@ -158,17 +199,26 @@ fn escape(text: &str) -> String {
     text.replace('\\', "\\\\").replace('"', "\\\"").replace('\t', "\\t")
 }
 
+/// Returns whether a text is one variable and nothing else.
+fn is_variable(text: &str) -> bool {
+    text.strip_prefix("${").and_then(|rest| rest.strip_suffix('}')).is_some_and(|name| !name.contains('}'))
+}
+
 fn is_valid_key(key: &str) -> bool {
     key.len() <= MAX_KEY_LENGTH && key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
 }
 
-/// Returns the values in the env file of a generator as a document for [`mask_input`]. A malformed line is a value.
-pub(crate) fn env_document(file: &str) -> String {
-    let values = file.lines().map(|line| match line.split_once('=') {
-        Some((key, value)) if is_valid_key(key) && !value.trim_matches('=').is_empty() => value,
-        _ => line,
-    });
-    values.fold("kind: Secret\ndata:".to_owned(), |document, value| document + "\n  key: " + value)
+/// Returns the value in a generator's entry of the form `KEY=VALUE`. A malformed entry is a value as a whole.
+pub(crate) fn assigned_value(entry: &str) -> String {
+    let assignment =
+        entry.split_once('=').filter(|(key, value)| is_valid_key(key) && !value.trim_matches('=').is_empty());
+    assignment.map_or(entry, |(_, value)| value).to_owned()
+}
+
+/// Returns a document with secret values, for [`mask_input`].
+pub(crate) fn document_of(values: &[String]) -> String {
+    let lines = values.iter().flat_map(|value| value.lines());
+    lines.fold("kind: Secret\ndata:".to_owned(), |document, line| document + "\n  key: " + line)
 }
 
 /// Returns whether YAML, which may be malformed or a template, has a Secret, a patch of one, or a generator of one.
@@ -263,7 +313,7 @@ mod tests {
             finding(r#"Invalid value: "é:hunter2xyz@db""#),
             Finding { kind: "Secret".to_owned(), field: "data[B: é]".to_owned(), ..about_key },
         ];
-        secrets("env: PW=hunter2xyz, note: Invalidated, 'B: é': ''").redact(&mut findings);
+        secrets("env: PW=hunter2xyz, note: Invalidated, 'B: é': ''").redact(&mut findings, &mut []);
         assert_eq!(findings[0].message, r#"Invalid value: "é:(masked)@db""#);
         assert_eq!(findings[1].message, r#"data[(masked)]: Invalid value: "(masked)""#);
         assert_eq!(findings[1].field, "data[(masked)]");

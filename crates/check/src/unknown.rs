@@ -9,9 +9,8 @@ use crate::input::origin::follow;
 use crate::input::{is_crd, path};
 use crate::sandbox::{Mode, Verdict};
 use object::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::Arc;
 
 const OPENING: &str = "xq";
 const CLOSING: &str = "qx";
@@ -30,8 +29,6 @@ pub(crate) struct Unknowns {
     pub is_unexpected: bool,
     /// The variables that nothing sets, in the order of their use.
     pub unset: Vec<String>,
-    /// The variables whose values are unknown, each with its encrypted or unresolved definition.
-    pub definitions: Arc<BTreeMap<String, String>>,
 }
 
 impl Unknowns {
@@ -63,23 +60,6 @@ impl Unknowns {
         self.originals.iter().fold(text.to_owned(), |text, (placeholder, shown)| text.replace(placeholder, shown))
     }
 
-    /// Returns a text with the definitions of its variables. Two texts have the same value if these are equal.
-    pub fn with_definitions(&self, text: &str) -> String {
-        let written = self.restore(text);
-        let words = written.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-        let definitions = words.filter_map(|word| self.definitions.get(word));
-        definitions.fold(text.to_owned(), |text, definition| text + " " + definition)
-    }
-
-    /// Returns the unknown fields of an object with their definitions. The paths have no indexes, because those shift.
-    pub fn fields_of(&self, object: &Value) -> BTreeSet<(String, String)> {
-        let describe = |field: Field| {
-            let keys = Vec::from_iter(field.path.into_iter().filter(|step| step.parse::<usize>().is_err()));
-            (keys.join("."), self.with_definitions(&field.text))
-        };
-        if contains_placeholder(object) { fields(object).into_iter().map(describe).collect() } else { BTreeSet::new() }
-    }
-
     /// Turns the note about unknown values into a warning if a variable may never get one.
     pub fn explain(&self, diagnostic: &mut Diagnostic) {
         if self.is_unexpected && diagnostic.message.contains(NOTE) {
@@ -91,6 +71,17 @@ impl Unknowns {
             diagnostic.message += &format!("; postBuild does not set {names}");
         }
     }
+}
+
+/// Returns the lines of an object that have unknown values, with their fields. The paths have no indexes, because those shift.
+pub(crate) fn lines_of(object: &Value) -> BTreeSet<(String, String)> {
+    let mut found = BTreeSet::new();
+    for field in if contains_placeholder(object) { fields(object) } else { Vec::new() } {
+        let keys = Vec::from_iter(field.path.into_iter().filter(|step| step.parse::<usize>().is_err()));
+        let lines = field.text.lines().filter(|line| has_placeholder(line));
+        found.extend(lines.map(|line| (keys.join("."), line.trim().to_owned())));
+    }
+    found
 }
 
 pub(crate) fn is_encrypted(text: &str) -> bool {

@@ -4,12 +4,11 @@ use crate::finding::{Cause, Diagnostic, Finding, Outcome, Severity};
 use crate::input::{Input, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::servers::{Planner, Server, defined_type};
-use crate::inventory::{self, Deployer, Entry, Extent, Inventory, Request, Site, Tool, Update};
+use crate::inventory::{self, Deployer, Entry, Extent, Inventory, Request, Site, Snapshot, Tool, Update};
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
 use crate::proof::{self, Facts, Judgement};
-use crate::review::loss::Losses;
-use crate::review::{self, Effects, Review};
+use crate::review::{self, Effects, Renderings, Review};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
 use crate::secrets::Secrets;
@@ -41,7 +40,8 @@ impl Default for Options {
 /// Validates each manifest as a create, or as an update if `previous` has the same object.
 pub fn validate(input: &Input, previous: Option<&Input>, options: &Options) -> Result<Outcome, StartError> {
     let settings = Settings { options: options.clone(), ..Settings::default() };
-    let subject = |input| Subject { input, deployers: &[], skipped: &[], secrets: &[] };
+    let files = &Snapshot::new();
+    let subject = |input| Subject { input, deployers: &[], skipped: &[], secrets: &[], files };
     let check = Check {
         current: subject(input),
         previous: previous.map(subject),
@@ -69,6 +69,7 @@ struct Subject<'a> {
     deployers: &'a [Arc<Deployer>],
     skipped: &'a [Manifest],
     secrets: &'a [Value],
+    files: &'a Snapshot,
 }
 
 impl<'a> Subject<'a> {
@@ -102,11 +103,12 @@ struct Responses {
 impl<'a> Check<'a> {
     /// Reads the schema locations.
     pub fn new(current: &'a Inventory, previous: Option<&'a Inventory>, settings: &'a Settings) -> Self {
-        let subject = |Inventory { input, deployers, skipped, secrets, .. }: &'a Inventory| Subject {
+        let subject = |Inventory { input, deployers, skipped, secrets, files, .. }: &'a Inventory| Subject {
             input,
             deployers,
             skipped,
             secrets,
+            files,
         };
         Check {
             current: subject(current),
@@ -138,17 +140,24 @@ impl<'a> Check<'a> {
         let whole_pairing = has_skipped.then(|| Pairing::new(whole_old, whole_new, &settings.options.namespace));
         let reviewed = whole_pairing.as_ref().unwrap_or(&pairing);
         let read = current.secrets.iter().chain(self.previous.iter().flat_map(|previous| previous.secrets));
-        let rendered = match self.previous {
-            Some(_) => {
-                Losses::new(whole_old, whole_new, &settings.options.namespace).rendered_secrets([whole_old, whole_new])
-            }
-            None => Vec::new(),
+        let renderings = &match self.previous {
+            Some(_) => Renderings::new(whole_old, whole_new, reviewed, &settings.options.namespace),
+            None => Renderings::default(),
         };
-        let secrets = &Secrets::of(all.iter().chain(&old_all).map(|entry| entry.manifest), read.chain(&rendered));
-        let validated = entries.len();
-        let review =
-            Review { old: whole_old, new: whole_new, pairing: reviewed, recreated, validated, secrets, settings };
-        let effects = if self.previous.is_some() { review.effects() } else { Effects::default() };
+        let manifests = all.iter().chain(&old_all).map(|entry| entry.manifest);
+        let secrets = &Secrets::of(manifests, read.chain(renderings.secrets()));
+        let review = |previous: Subject<'a>| Review {
+            old: whole_old,
+            new: whole_new,
+            pairing: reviewed,
+            recreated,
+            validated: entries.len(),
+            files: [previous.files, current.files],
+            renderings,
+            secrets,
+            settings,
+        };
+        let mut effects = self.previous.map(review).map_or_else(Effects::default, |review| review.effects());
         let mut findings =
             [&input.findings[..], &self.sources.findings, &std::mem::take(&mut responses.sources)].concat();
         let before = Vec::from_iter(pairing.previous.iter().map(|it| Some(&old_entries[(*it)?].manifest.value)));
@@ -180,7 +189,7 @@ impl<'a> Check<'a> {
         let old_keys: HashSet<usize> =
             entries.iter().zip(old_keys).filter(|(_, is_old)| *is_old).map(|(entry, _)| entry.index).collect();
         findings.extend(locate(entries, judged, &old_keys));
-        secrets.redact(&mut findings);
+        secrets.redact(&mut findings, &mut effects.changes);
         let definitions = input.manifests.iter().filter(|manifest| is_crd(&manifest.value)).count();
         let outcome = Outcome {
             files: input.files,

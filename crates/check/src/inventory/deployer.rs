@@ -1,6 +1,6 @@
 //! Deployers: the request that each one sends, and the objects that it deletes.
 
-use super::{Listing, OpaqueInput};
+use super::{Listing, Opaque};
 use crate::input::place::Place;
 use crate::input::{Manifest, is_crd, type_of};
 use crate::proof::Doubt;
@@ -8,6 +8,7 @@ use crate::repository::fields::{given, is_true, list, text};
 use object::Value;
 use object::selector::Labels;
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The program that applies objects.
@@ -108,8 +109,12 @@ pub(crate) struct Deployer {
     pub parent: Option<Arc<Deployer>>,
     pub doubt: Option<Doubt>,
     pub extent: Extent,
-    /// The inputs on which its unknown objects depend. They are recorded only for a review.
-    pub opaque: BTreeSet<OpaqueInput>,
+    /// Why some of its objects are unknown. Like the next two fields, it is recorded only for a review.
+    pub opaque: BTreeSet<Opaque>,
+    /// The files and directories that those objects are known to depend on, as a snapshot names them.
+    pub inputs: BTreeSet<PathBuf>,
+    /// The URL, the revision and the settings of each source that the checkout stands for.
+    pub revisions: BTreeSet<String>,
     /// The name in the `Chart.yaml` of a HelmRelease's chart, if that is available.
     pub chart: Option<String>,
     /// The labels of the clusters for which an ApplicationSet generates it.
@@ -148,6 +153,21 @@ impl Deployer {
     /// Returns the root from which it was reached.
     pub fn top(&self) -> &Deployer {
         self.parent.as_deref().map_or(self, Deployer::top)
+    }
+
+    /// Returns whether it is a file, a kustomization or a chart that nothing is known to deploy.
+    pub fn is_unused(&self) -> bool {
+        self.tool == Tool::User && self.is_unreached()
+    }
+
+    /// Returns itself, followed by its ancestors.
+    pub fn lineage(&self) -> impl Iterator<Item = &Deployer> {
+        std::iter::successors(Some(self), |deployer| deployer.parent.as_deref())
+    }
+
+    /// Returns the site that has the deploying object.
+    pub fn home(&self) -> &Site {
+        &self.parent.as_deref().unwrap_or(self).site
     }
 
     /// Returns whether an object is marked so that it is never applied.
@@ -295,8 +315,7 @@ impl Deployer {
     /// Returns whether it deletes one of its objects for a reason.
     pub fn deletes(&self, object: &Value, removal: Removal) -> bool {
         let is_kept_by_helm = object.annotation("helm.sh/resource-policy") == Some("keep");
-        // Only recent versions of Argo CD also read these options from the Application.
-        let is_prevented = |option| has_argo_option(object, option);
+        // Only recent versions of Argo CD also read the sync options from the Application.
         match (self.tool, removal) {
             (Tool::User, _) | (Tool::ArgoSet, Removal::Cascade) => true,
             (Tool::Flux, _) if self.ignores(object) || has_flux_option(object, "prune", "disabled") => false,
@@ -308,12 +327,14 @@ impl Deployer {
             },
             (Tool::Argo, Removal::Prune) => {
                 let automated = |key| self.object.at(&["spec", "syncPolicy", "automated", key])?.as_bool();
-                automated("prune") == Some(true) && automated("enabled") != Some(false) && !is_prevented("Prune=false")
+                automated("prune") == Some(true)
+                    && automated("enabled") != Some(false)
+                    && !has_argo_option(object, "Prune=false")
             }
             (Tool::Argo, Removal::Cascade) => {
                 let finalizers = self.object.meta_list("finalizers");
                 let cascades = finalizers.iter().any(|name| name.starts_with("resources-finalizer.argocd.argoproj.io"));
-                cascades && !is_prevented("Delete=false") && !is_kept_by_helm && !is_crd(object)
+                cascades && !has_argo_option(object, "Delete=false") && !is_kept_by_helm && !is_crd(object)
             }
             (Tool::ArgoSet, Removal::Prune) => !["create-only", "create-update"]
                 .contains(&text(&self.object, &["spec", "syncPolicy", "applicationsSync"])),

@@ -7,7 +7,7 @@ pub(crate) mod phase;
 pub(crate) mod servers;
 
 pub(crate) use deployer::{Deployer, Extent, Method, Removal, Request, Site, Tool, Update, has_flux_option};
-pub(crate) use opaque::{Opaque, OpaqueInput};
+pub(crate) use opaque::{FileState, Opaque, Snapshot};
 
 use crate::coverage::Coverage;
 use crate::finding::Finding;
@@ -31,6 +31,8 @@ pub struct Inventory {
     pub(crate) skipped: Vec<Manifest>,
     /// The Secrets that builds have read, whether or not they are deployed.
     pub(crate) secrets: Vec<Value>,
+    /// All files of the revision. They are listed only for a review.
+    pub(crate) files: Snapshot,
 }
 
 /// The objects of one deployer, for display.
@@ -60,7 +62,7 @@ impl Inventory {
     /// Returns the findings of reading and building the objects, without the values of Secrets.
     pub fn findings(&self) -> Vec<Finding> {
         let mut findings = self.input.findings.clone();
-        Secrets::of(self.input.manifests.iter().chain(&self.skipped), &self.secrets).redact(&mut findings);
+        Secrets::of(self.input.manifests.iter().chain(&self.skipped), &self.secrets).redact(&mut findings, &mut []);
         findings
     }
 

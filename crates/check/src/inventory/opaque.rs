@@ -1,46 +1,73 @@
-//! Inputs whose effect on the deployed objects is unknown.
-//!
-//! Every step that leaves objects unknown records their inputs. A review cannot compare those objects, but it can
-//! detect whether a change affects them.
+//! The reasons why objects are unknown, and the files that a review must account for.
 
-/// An input that was not evaluated. It is equal in two revisions if its content is.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct OpaqueInput {
-    pub kind: Opaque,
-    pub digest: String,
-}
+use crate::coverage::Gap;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 
-/// Why the effect of an input is unknown.
+/// Why some objects of a deployer are unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Opaque {
+    Ignored,
     Release,
     Build,
     Omission,
+    OtherTool,
     Source,
     Generator,
-    OtherTool,
     /// The objects are known, but these values can change them.
     Values,
     /// The objects of an installation are known, but those of an upgrade are not.
     Upgrade,
-    /// The objects were built from the checkout, which stands for the source.
-    Revision,
+    /// The objects are known, but the clusters that get them are not.
+    Clusters,
 }
 
 impl Opaque {
     pub fn description(self) -> &'static str {
         match self {
+            Opaque::Ignored => "a build that reads a file which Git ignores",
             Opaque::Release => {
                 "a Helm release that could not be rendered (`stanchion charts pull --base` fetches missing charts)"
             }
             Opaque::Build => "files that could not be built",
-            Opaque::Omission => "a remote base or a plugin that was left out of the build",
+            Opaque::Omission => "a build that lacks a remote base",
+            Opaque::OtherTool => "the input of a plugin or another tool",
             Opaque::Source => "a source that could not be followed",
             Opaque::Generator => "a generator that cannot be evaluated offline",
-            Opaque::OtherTool => "the input of another tool",
-            Opaque::Values => "values that are secret, encrypted or not in the repository",
+            Opaque::Values => "objects with values that are secret, encrypted or not in the repository",
             Opaque::Upgrade => "a Helm release that could not be rendered as an upgrade",
-            Opaque::Revision => "the URL, the revision or the files of its source",
+            Opaque::Clusters => "the clusters that a generator selects",
         }
     }
+}
+
+impl From<Gap> for Opaque {
+    fn from(gap: Gap) -> Self {
+        match gap {
+            Gap::ChartNotCached | Gap::ChartSource | Gap::KubernetesVersion => Opaque::Release,
+            Gap::UnknownValues | Gap::PartialValues | Gap::UnusedValues => Opaque::Values,
+            Gap::OtherRepository | Gap::OutsidePaths | Gap::Nesting => Opaque::Source,
+            Gap::RemoteBase => Opaque::Omission,
+            Gap::Generator => Opaque::Clusters,
+            Gap::OtherTool => Opaque::OtherTool,
+            Gap::NotBuilt => Opaque::Build,
+        }
+    }
+}
+
+/// The files of one revision, by a path that is the same in every copy of the repository.
+pub(crate) type Snapshot = BTreeMap<PathBuf, FileState>;
+
+/// A file or a symbolic link.
+#[derive(Debug)]
+pub(crate) struct FileState {
+    /// The name in findings.
+    pub name: String,
+    /// It is `None` if the file cannot be read or Git ignores it. Such a file counts as changed.
+    pub digest: Option<String>,
+    pub is_link: bool,
+    /// Whether it is within the user's paths.
+    pub is_checked: bool,
+    /// Whether a build that is deployed has read it.
+    pub is_read: bool,
 }

@@ -81,8 +81,7 @@ impl<'a> Pairing<'a> {
 
     /// Returns the current site of a previous deployer.
     pub fn site(&self, old: &'a Deployer) -> &'a Site {
-        let lineage = std::iter::successors(Some(old), |deployer| deployer.parent.as_deref());
-        let mut in_site = lineage.take_while(|deployer| deployer.site == old.site);
+        let mut in_site = old.lineage().take_while(|deployer| deployer.site == old.site);
         let respelled = in_site.find_map(|deployer| self.respelled.get(&(&deployer.site, deployer.name.as_str())));
         respelled.or(self.renamed.get(&old.site)).copied().unwrap_or(&old.site)
     }

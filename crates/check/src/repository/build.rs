@@ -1,14 +1,15 @@
 //! The result of building kustomizations and rendering charts.
 
+use super::RemoteChart;
 use super::paths::Names;
 use super::source_paths::SourcePath;
-use super::{RemoteChart, cache};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
 use crate::input::files::File;
+use crate::input::origin::Origin;
 use crate::input::place::Place;
-use crate::inventory::{Extent, Opaque, OpaqueInput};
+use crate::inventory::{Extent, Opaque};
 use crate::proof::Doubt;
 use object::Value;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -35,24 +36,14 @@ pub(super) struct Build {
     pub uses_repository: bool,
     /// The uncertainty that remains after reading a deployer's declaration.
     pub doubt: Option<Doubt>,
-    /// The inputs of the unknown objects.
-    pub unevaluated: Vec<Unevaluated>,
+    /// The unknown parts that no gap describes, each with the files and directories that it names.
+    pub unevaluated: Vec<(Opaque, Vec<PathBuf>)>,
+    /// The directories and the templates of the local charts that were rendered.
+    pub charts: HashSet<PathBuf>,
+    /// Whether the fields of one object can be copied to another.
+    pub copies_fields: bool,
     /// The Secrets whose values the objects may have copied.
     pub secrets: Vec<Value>,
-}
-
-/// The content of an [`OpaqueInput`].
-pub(super) struct Unevaluated {
-    pub kind: Opaque,
-    settings: Vec<Value>,
-    /// Files and directories. Their own paths do not count, because those differ between two copies of a repository.
-    pub files: Vec<PathBuf>,
-}
-
-impl Unevaluated {
-    pub fn digest(&self) -> OpaqueInput {
-        OpaqueInput { kind: self.kind, digest: cache::digest_inputs(&self.settings, &self.files) }
-    }
 }
 
 /// The file, the line, the object's name and the message.
@@ -69,9 +60,32 @@ impl Build {
         self.findings.push(finding);
     }
 
-    /// Records the settings and the files on which some unknown objects depend.
-    pub fn opaque(&mut self, kind: Opaque, settings: Vec<Value>, files: Vec<PathBuf>) {
-        self.unevaluated.push(Unevaluated { kind, settings, files });
+    /// Records an unknown part that no gap describes, or the files that one names but has not read.
+    pub fn opaque(&mut self, kind: Opaque, files: Vec<PathBuf>) {
+        self.unevaluated.push((kind, files));
+    }
+
+    /// Returns the files and the charts that it has read.
+    pub fn read(&self) -> impl Iterator<Item = &PathBuf> {
+        self.covered.iter().chain(&self.charts)
+    }
+
+    /// Returns why some of its objects are unknown. Every gap and every failure counts.
+    pub fn unknown_parts(&self, extent: Extent) -> BTreeSet<Opaque> {
+        let gaps = self.gaps.values().map(|gap| Opaque::from(*gap));
+        let mut kinds: BTreeSet<Opaque> = gaps.chain(self.unevaluated.iter().map(|(kind, _)| *kind)).collect();
+        if extent == Extent::Failed && kinds.iter().all(|kind| *kind >= Opaque::Values) {
+            kinds.insert(Opaque::Build);
+        }
+        kinds
+    }
+
+    /// Returns all that it reads, except the files that only define objects which are known.
+    pub fn opaque_inputs(&self) -> Vec<&PathBuf> {
+        let plain = self.manifests.iter().filter(|_| !self.copies_fields).filter_map(plain_file);
+        let plain: HashSet<PathBuf> = plain.collect();
+        let named = self.unevaluated.iter().flat_map(|(_, files)| files);
+        self.read().filter(|file| !plain.contains(*file)).chain(named).collect()
     }
 
     /// Adds the note about a file that is not validated.
@@ -105,6 +119,8 @@ impl Build {
         self.configured_charts.extend(other.configured_charts);
         self.source_paths.extend(other.source_paths);
         self.unevaluated.extend(other.unevaluated);
+        self.charts.extend(other.charts);
+        self.copies_fields |= other.copies_fields;
         self.secrets.extend(other.secrets);
     }
 
@@ -135,6 +151,15 @@ impl Build {
                 None => self.manifests.push(manifest),
             }
         }
+    }
+}
+
+/// Returns the canonical path of the file in which an object is written, unless a template or a generator has made it.
+pub(super) fn plain_file(manifest: &Manifest) -> Option<PathBuf> {
+    match &manifest.origin {
+        Origin::Kustomize { base, .. } if base.is_null() => None,
+        Origin::File | Origin::Kustomize { .. } => Path::new(manifest.file()).canonicalize().ok(),
+        Origin::Helm { .. } | Origin::Packed { .. } => None,
     }
 }
 

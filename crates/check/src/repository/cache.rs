@@ -1,9 +1,7 @@
 //! Stores the output of kustomize and Helm under a digest of everything that they were given.
 
-use super::paths::is_hidden_directory;
 use super::process::{self, RunError};
 use crate::input::files;
-use object::{Value, json};
 use ring::digest::{Context, SHA256};
 use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
@@ -71,7 +69,7 @@ impl Cache {
         for argument in command.get_args() {
             add(&mut key, argument.to_str()?.replace(inputs.to_str()?, "").as_bytes());
         }
-        add_tree(&mut key, inputs, |_| true, &mut budget)?;
+        add_tree(&mut key, inputs, &mut budget)?;
         Some(hexadecimal(key.finish().as_ref()))
     }
 
@@ -99,20 +97,6 @@ pub(super) fn digest(bytes: &[u8]) -> String {
     hexadecimal(ring::digest::digest(&SHA256, bytes).as_ref())
 }
 
-/// Returns the digest of settings, and of the content of files and directories. Hidden subdirectories, such as `.git`,
-/// are left out, because they differ between two copies of a repository.
-pub(super) fn digest_inputs(settings: &[Value], paths: &[PathBuf]) -> String {
-    let (mut key, mut budget) = (Context::new(&SHA256), MAX_INPUT);
-    settings.iter().for_each(|value| add(&mut key, &json::to_vec(value)));
-    for path in paths.iter().filter(|path| path.exists()) {
-        // Content that cannot be read counts as different in each copy of the repository.
-        if add_tree(&mut key, path, |path| !is_hidden_directory(path), &mut budget).is_none() {
-            add(&mut key, std::path::absolute(path).unwrap_or_default().as_os_str().as_encoded_bytes());
-        }
-    }
-    hexadecimal(key.finish().as_ref())
-}
-
 /// Replaces a file atomically. Only the user can read it, because it may contain Secrets.
 pub(super) fn write(path: &Path, content: &[u8]) -> io::Result<()> {
     let directory = path.parent().ok_or(io::ErrorKind::InvalidInput)?;
@@ -136,7 +120,7 @@ fn add(key: &mut Context, bytes: &[u8]) {
     key.update(bytes);
 }
 
-fn add_tree(key: &mut Context, path: &Path, is_wanted: fn(&Path) -> bool, budget: &mut u64) -> Option<()> {
+fn add_tree(key: &mut Context, path: &Path, budget: &mut u64) -> Option<()> {
     let metadata = path.metadata().ok()?;
     *budget = budget.checked_sub(metadata.len().max(BLOCK))?;
     key.update(&[metadata.is_file().into()]);
@@ -145,11 +129,10 @@ fn add_tree(key: &mut Context, path: &Path, is_wanted: fn(&Path) -> bool, budget
         return Some(());
     }
     let mut names: Vec<_> = fs::read_dir(path).ok()?.map(|it| Some(it.ok()?.file_name())).collect::<Option<_>>()?;
-    names.retain(|name| is_wanted(&path.join(name)));
     names.sort();
     for name in names {
         add(key, name.as_encoded_bytes());
-        add_tree(key, &path.join(name), is_wanted, budget)?;
+        add_tree(key, &path.join(name), budget)?;
     }
     add(key, b"");
     Some(())

@@ -1,15 +1,14 @@
 //! Decides which roots are deployed and to which cluster, and assembles the result.
 
-use super::build::Unevaluated;
 use super::deployments::{Deployments, Node, site_below};
 use super::plan::kustomization_file;
 use super::roots::Root;
 use super::sources::Written;
-use super::{Build, Context, argo, flux, source_paths};
+use super::{Build, Built, Context, argo, flux, snapshot, source_paths};
 use crate::finding::Finding;
 use crate::input::Manifest;
 use crate::input::files::{self, KUSTOMIZATIONS};
-use crate::inventory::{Deployer, Site, Tool};
+use crate::inventory::{Deployer, Opaque, Site, Tool};
 use crate::proof::{Doubt, Judgement};
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -55,7 +54,7 @@ pub(super) fn assemble(
     roots: &[Root],
     deployments: Deployments,
     mut all: Build,
-) -> (Build, Vec<Arc<Deployer>>) {
+) -> Built {
     let Deployments { nodes, declared, mut installation, .. } = deployments;
     let placements = Trees::new(context, roots, &nodes).placements(files);
     let is_live = |node: &Node| placements.contains_key(&node.root) && !node.is_superseded;
@@ -71,6 +70,7 @@ pub(super) fn assemble(
     let mut deployers: HashMap<usize, Arc<Deployer>> = HashMap::new();
     let parents: HashSet<usize> = nodes.iter().filter_map(|node| node.parent).collect();
     let mut listed = Vec::new();
+    let mut read = HashSet::new();
     let mut findings: Vec<(Finding, Option<Doubt>)> = Vec::new();
     let mut missing_sources = HashSet::new();
     for (position, mut node) in nodes.into_iter().enumerate().filter(|(_, node)| is_live(node)) {
@@ -83,11 +83,15 @@ pub(super) fn assemble(
         };
         deployer.site = site;
         deployer.doubt = deployer.doubt.max(doubt);
-        source_paths::report(&mut node.build, &paths, &context.names);
-        let unevaluated = std::mem::take(&mut node.build.unevaluated);
+        let revisions = source_paths::report(&mut node.build, &paths, &context.names);
         if context.sources.reviews {
-            deployer.opaque = unevaluated.iter().map(Unevaluated::digest).collect();
+            deployer.revisions = revisions;
+            describe_unknown_parts(context, &mut deployer, &mut node.build);
+            if !deployer.is_unused() {
+                read.extend(node.build.read().cloned());
+            }
         }
+        node.build.unevaluated.clear();
         let deployer = Arc::new(deployer);
 
         node.build
@@ -116,7 +120,19 @@ pub(super) fn assemble(
     all.deduplicate();
     let written: Vec<&Manifest> = files.iter().flat_map(Written::manifests).collect();
     all.findings.extend(flux::check_references(&all.manifests, &written, &listed, &installation));
-    (all, listed)
+    Built { build: all, deployers: listed, read }
+}
+
+/// Records why some objects of a deployer are unknown, and the files that they depend on.
+fn describe_unknown_parts(context: &Context<'_>, deployer: &mut Deployer, build: &mut Build) {
+    let ignored: Vec<PathBuf> = build.read().filter(|path| context.is_ignored(path)).cloned().collect();
+    if !ignored.is_empty() {
+        build.opaque(Opaque::Ignored, ignored);
+    }
+    deployer.opaque = build.unknown_parts(deployer.extent);
+    if !deployer.opaque.is_empty() {
+        deployer.inputs = build.opaque_inputs().into_iter().map(|path| snapshot::key(context, path)).collect();
+    }
 }
 
 /// The roots with their descendants.

@@ -9,7 +9,7 @@ use super::{Build, Context, paths};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
-use crate::inventory::{Deployer, Opaque, Site, Tool};
+use crate::inventory::{Deployer, Site, Tool};
 use crate::parallel;
 use crate::proof::Doubt;
 use std::collections::HashSet;
@@ -208,7 +208,6 @@ impl<'a> Deployments<'a> {
         if *depth >= MAX_DEPTH || self.nodes.len() >= MAX_DEPLOYERS {
             let message = "not checked: the deployers are too many, or nested too deeply";
             build.gap(Gap::Nesting, manifest.place.finding(Severity::Warning, message));
-            build.opaque(Opaque::Source, vec![manifest.value.clone()], Vec::new());
             (sources, generated) = (Vec::new(), Vec::new());
         }
         deployer.site = site_below(&above.site, deployer.tool, destination.as_deref());

@@ -18,15 +18,13 @@ pub(super) struct Inflation {
     pub home: PathBuf,
     /// The kustomization's namespace.
     pub namespace: String,
-    /// The namespaces, prefixes and suffixes that kustomize applies to its objects.
-    pub naming: Vec<Value>,
     pub entry: Fragment,
 }
 
 impl Inflation {
     /// Returns the chart's objects, or `None` if it was not rendered.
     pub fn render(&self, context: &Context<'_>, build: &mut Build) -> Option<Vec<Manifest>> {
-        let mut rendered = helm::render(context, &self.release(build)?, version::selected());
+        let mut rendered = helm::render(context, &self.release(context, build)?, version::selected());
         let manifests =
             rendered.releases.values().all(|is_rendered| *is_rendered).then(|| std::mem::take(&mut rendered.manifests));
         // The rest of the kustomization is incomplete, as it is without a remote base.
@@ -36,7 +34,7 @@ impl Inflation {
         manifests
     }
 
-    fn release(&self, build: &mut Build) -> Option<Release> {
+    fn release(&self, context: &Context<'_>, build: &mut Build) -> Option<Release> {
         let entry = &self.entry.value;
         let (name, version) = (text(entry, &["name"]), scalar(entry, &["version"]));
         let owner = Owner {
@@ -46,7 +44,8 @@ impl Inflation {
         };
         build.releases.entry(owner.identity()).or_default();
         let local = [self.home.join(format!("{name}-{version}")).join(name), self.home.join(name)];
-        let chart = match local.iter().find(|directory| directory.join("Chart.yaml").is_file()) {
+        let is_present = |it: &&PathBuf| it.join("Chart.yaml").is_file() && !context.is_ignored(&paths::canonical(it));
+        let chart = match local.iter().find(is_present) {
             Some(directory) => Location::Local(paths::canonical(directory)),
             None => Location::Remote(RemoteChart::new(text(entry, &["repo"]), name, &version)),
         };

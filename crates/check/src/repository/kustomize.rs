@@ -7,12 +7,12 @@ use super::process::{self, RunError};
 use super::{Build, Context};
 use crate::finding::{Finding, Severity};
 use crate::input::files::{self, is_excluded};
-use crate::input::origin::{Origin, Patch};
+use crate::input::origin::Origin;
 use crate::input::place::{Fragment, Place};
 use crate::input::{Manifest, file};
 use crate::inventory::Opaque;
 use crate::secrets;
-use object::{Value, json, map, yaml};
+use object::{Value, map, yaml};
 use std::collections::HashMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -32,31 +32,20 @@ pub(super) fn program() -> Option<PathBuf> {
 /// Builds `directory`. `place` is the kustomization or the Flux object that findings about the whole build point to.
 pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, plan: &Plan, place: &Place) -> Build {
     let mut build = Build { covered: plan.inputs.clone(), secrets: plan.copied_secrets(), ..Build::default() };
+    build.copies_fields = plan.copies_fields();
     if !plan.errors.is_empty() {
-        plan.record_inputs(&mut build);
         return Build { findings: plan.errors.clone(), ..build };
     }
     plan.omissions.iter().for_each(|(gap, finding)| build.gap(*gap, finding.clone()));
-    plan.omitted.iter().for_each(|settings| build.opaque(Opaque::Omission, settings.clone(), Vec::new()));
     let (mut is_partial, mut rendered) = (!plan.omissions.is_empty(), Rendered::default());
     for chart in &plan.charts {
         match chart.render(context, &mut build) {
             Some(manifests) => rendered.add(&chart.directory, manifests),
-            None => {
-                let settings = chart.naming.iter().chain([&chart.entry.value]).cloned().collect();
-                build.opaque(Opaque::Release, settings, Vec::new());
-                is_partial = true;
-            }
+            None => is_partial = true,
         }
-    }
-    if is_partial {
-        build.opaque(Opaque::Omission, removing_patches(plan), Vec::new());
     }
     let output = run(context, program, directory, plan, &rendered);
     let output = output.map(|output| file::output("the output", &output));
-    if !matches!(output, Ok(Ok(_))) {
-        plan.record_inputs(&mut build);
-    }
     let failure = |severity, cause: &str| place.finding(severity, format!("{} failed: {cause}", files::name(program)));
     match output {
         Ok(Ok(manifests)) => {
@@ -69,6 +58,7 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
                 build.manifests.push(Manifest { versions: Vec::new(), ..rendered.restore(manifest) });
             }
             for encrypted in build.manifests.extract_if(.., |manifest| crate::unknown::is_encrypted(manifest.kind())) {
+                build.unevaluated.push((Opaque::Values, Vec::new()));
                 build
                     .findings
                     .push(encrypted.place.finding(Severity::Note, "skipped: SOPS has encrypted the whole file"));
@@ -80,6 +70,7 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
             let cause = secrets::mask_input(&cause, &plan.text());
             let message = format!("not checked: the build fails without the entries that were left out: {cause}");
             build.findings.push(place.finding(Severity::Warning, message));
+            build.opaque(Opaque::Build, Vec::new());
         }
         Err(RunError::Failed(cause)) => {
             // The position of a syntax error is more useful than kustomize's message.
@@ -93,15 +84,6 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
         Err(error) => build.findings.push(failure(Severity::Unreadable, &error.to_string())),
     }
     build
-}
-
-/// Returns the patches that delete or rename objects, which may be among those that were left out.
-fn removing_patches(plan: &Plan) -> Vec<Value> {
-    let removes = |patch: &&Patch| {
-        let text = json::to_string(&patch.content.value);
-        text.contains("$patch") || text.contains("/metadata/name")
-    };
-    plan.layers.patches.iter().filter(removes).flat_map(|it| [&it.target, &it.content.value]).cloned().collect()
 }
 
 /// Applies the patches and images of a Flux post-renderer to the objects of a release.

@@ -19,6 +19,7 @@ mod process;
 mod pull;
 mod references;
 mod roots;
+mod snapshot;
 mod source_paths;
 mod sources;
 mod standalone;
@@ -38,7 +39,7 @@ use crate::finding::{Finding, Severity};
 use crate::input::files::{self, File, Selection};
 use crate::input::origin::Origin;
 use crate::input::{Input, Manifest, Pattern, file};
-use crate::inventory::{Deployer, Inventory, Opaque};
+use crate::inventory::{Deployer, Inventory, Opaque, Snapshot};
 use crate::parallel;
 use build::Build;
 use object::internal::version::Version;
@@ -86,6 +87,8 @@ pub struct Sources {
     pub require_coverage: bool,
     /// Whether the result is compared with another revision in a review.
     pub reviews: bool,
+    /// The canonical top of the work tree, if a review compares all of its files and not only those in `paths`.
+    pub work_tree: Option<PathBuf>,
 }
 
 /// A chart and the settings of one release.
@@ -113,10 +116,34 @@ struct Context<'a> {
     custom_types: [BTreeSet<String>; 2],
 }
 
+/// The result of all builds.
+#[derive(Default)]
+struct Built {
+    build: Build,
+    deployers: Vec<Arc<Deployer>>,
+    /// The files and the charts that the deployed builds have read. They are recorded only for a review.
+    read: HashSet<PathBuf>,
+}
+
 impl Context<'_> {
-    /// Returns whether the user has excluded a canonical path.
+    /// Returns whether a canonical path is left out, by the user or by Git.
     fn excludes(&self, path: &Path) -> bool {
-        !self.sources.exclude.is_empty() && files::is_excluded(Path::new(&self.names.of(path)), &self.sources.exclude)
+        let patterns = &self.sources.exclude;
+        !patterns.is_empty() && files::is_excluded(Path::new(&self.names.of(path)), patterns) || self.is_ignored(path)
+    }
+
+    /// Returns whether a review leaves out a canonical path, because no commit will have it. That does not hold for the
+    /// paths that the user names, or for the archives that a deployer gets from `helm dependency build`.
+    fn is_ignored(&self, path: &Path) -> bool {
+        let is_named = |named: &PathBuf| path.starts_with(named) && self.work_trees.ignores(named);
+        let is_dependency = || {
+            let charts = if path.extension().is_some_and(|it| it == "tgz") { path.parent() } else { Some(path) };
+            charts.is_some_and(|it| files::name(it) == "charts" && it.with_file_name("Chart.yaml").is_file())
+        };
+        self.sources.reviews
+            && self.work_trees.ignores(path)
+            && !is_dependency()
+            && !self.names.checked().iter().any(is_named)
     }
 
     /// Returns the result of any kustomization if no program can build it.
@@ -153,9 +180,9 @@ pub fn read(sources: &Sources) -> Inventory {
         kustomize: kustomize::program(),
         custom_types: Default::default(),
     };
-    let selection = select(sources);
+    let selection = select(&context);
     let parsed = parallel::map(&selection.files, file::manifests);
-    let (mut build, mut deployers) = build(&mut context, &selection, &parsed);
+    let Built { mut build, mut deployers, mut read } = build(&mut context, &selection, &parsed);
     let mut input = Input { findings: selection.findings, ..Input::default() };
     for (file, mut parsed) in selection.files.iter().zip(parsed).filter(|(file, _)| !build.covers(file)) {
         parsed.iter_mut().for_each(|manifests| prepare_file(&context, manifests));
@@ -177,8 +204,10 @@ pub fn read(sources: &Sources) -> Inventory {
     input
         .findings
         .extend(build.findings.drain(..).filter(|f| !reported.contains(&(f.file.clone(), f.message.clone()))));
-    let templates = input.findings.iter().filter(|finding| finding.message == file::TEMPLATE);
-    build.gaps.extend(templates.map(|finding| (build::key(finding), Gap::OtherTool)));
+    for template in input.findings.iter().filter(|finding| finding.message == file::TEMPLATE) {
+        build.gaps.insert(build::key(template), Gap::OtherTool);
+        build.opaque(Opaque::Build, vec![template.file.as_str().into()]);
+    }
     if let Some((directory, error)) = builds.zip(context.cache.failure.get()) {
         let message = format!("failed to write to the cache: {error}; see --cache-dir and --no-build-cache");
         input.findings.push(Finding::in_file(Severity::Note, &directory.display().to_string(), 0, message));
@@ -203,12 +232,22 @@ pub fn read(sources: &Sources) -> Inventory {
         clusters,
         unproven,
     };
-    // An input that belongs to no deployer, such as a helmfile, is a root of its own.
-    for unevaluated in build.unevaluated.iter().filter(|_| sources.reviews) {
-        let name = unevaluated.files.first().map(|file| file.display().to_string()).unwrap_or_default();
-        deployers.push(Arc::new(Deployer { opaque: [unevaluated.digest()].into(), ..Deployer::root(&name) }));
+    let mut files = Snapshot::new();
+    if sources.reviews {
+        deployers.extend(build.unevaluated.iter().map(|(kind, inputs)| opaque_root(&context, *kind, inputs)));
+        let deployed =
+            input.manifests.iter().chain(&skipped).filter(|it| !it.deployers.iter().all(|it| it.is_unused()));
+        read.extend(deployed.filter_map(build::plain_file));
+        files = snapshot::take(&context, &read);
     }
-    Inventory { input, coverage, deployers, skipped, secrets: build.secrets }
+    Inventory { input, coverage, deployers, skipped, secrets: build.secrets, files }
+}
+
+/// Returns the root of the unknown objects that belong to no deployer, such as those of a helmfile.
+fn opaque_root(context: &Context<'_>, kind: Opaque, inputs: &[PathBuf]) -> Arc<Deployer> {
+    let name = inputs.first().map(|file| file.display().to_string()).unwrap_or_default();
+    let inputs = inputs.iter().flat_map(|path| path.canonicalize()).map(|path| snapshot::key(context, &path));
+    Arc::new(Deployer { opaque: [kind].into(), inputs: inputs.collect(), ..Deployer::root(&name) })
 }
 
 /// Like [`read`], for another copy of the repository at `paths`.
@@ -235,15 +274,26 @@ impl Chart {
     }
 }
 
-fn select(sources: &Sources) -> Selection {
+fn select(context: &Context<'_>) -> Selection {
+    let sources = context.sources;
     let mut selection = files::select(&sources.paths, &sources.exclude);
     let canonical =
         |paths: &[PathBuf]| -> Vec<_> { paths.iter().filter_map(|path| path.canonicalize().ok()).collect() };
     let mut reserved = canonical(&sources.reserved);
     reserved.retain(|directory| !canonical(&sources.paths).iter().any(|named| named.starts_with(directory)));
-    if !reserved.is_empty() {
-        let is_reserved =
-            |path: &Path| path.canonicalize().is_ok_and(|path| reserved.iter().any(|r| path.starts_with(r)));
+    if sources.reviews {
+        let mut optional = selection.files.iter().filter(|file| file.is_optional);
+        if let Some(first) = optional.find(|file| context.is_ignored(&file.canonical())) {
+            let message = "skipped: this and all other files that Git ignores, because a merge does not have them";
+            selection.findings.push(Finding::in_file(Severity::Note, &first.path.display().to_string(), 0, message));
+        }
+    }
+    if !reserved.is_empty() || sources.reviews {
+        let is_reserved = |path: &Path| {
+            let is_left_out =
+                |path: PathBuf| reserved.iter().any(|it| path.starts_with(it)) || context.is_ignored(&path);
+            path.canonicalize().is_ok_and(is_left_out)
+        };
         selection.files.retain(|file| !file.is_optional || !is_reserved(&file.path));
         let Selection { kustomizations, charts, templates, jsonnet, .. } = &mut selection;
         for files in [kustomizations, charts, templates, jsonnet] {
@@ -255,11 +305,7 @@ fn select(sources: &Sources) -> Selection {
     selection
 }
 
-fn build(
-    context: &mut Context<'_>,
-    selection: &Selection,
-    parsed: &[Result<Vec<Manifest>, Finding>],
-) -> (Build, Vec<Arc<Deployer>>) {
+fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<Manifest>, Finding>]) -> Built {
     let (mut build, files) =
         (Build::default(), || selection.files.iter().zip(parsed).filter(|(file, _)| !file.is_fragment));
     let skipped = files().filter(|(file, parsed)| file.is_optional && parsed.is_err()).map(|(file, _)| &file.path);
@@ -269,10 +315,10 @@ fn build(
     let written: Vec<&Manifest> = files().flat_map(|(_, manifests)| manifests.iter().flatten()).collect();
     let may_deploy = |it: &&Manifest| flux::is_flux(it) || tool_of(it).is_some();
     if selection.charts.is_empty() && selection.kustomizations.is_empty() && !written.iter().any(may_deploy) {
-        return (build, Vec::new());
+        return Built { build, ..Built::default() };
     }
     if !context.sources.build {
-        build.opaque(Opaque::Build, Vec::new(), selection.paths());
+        build.opaque(Opaque::Build, selection.paths());
         selection
             .charts
             .iter()
@@ -282,7 +328,7 @@ fn build(
         {
             helm::Owner::new(manifest, "").skip(Gap::NotBuilt, "", "--no-build is set", &mut build);
         }
-        return (build, Vec::new());
+        return Built { build, ..Built::default() };
     }
     context.custom_types = helm::custom_types(&written);
     let files =

@@ -31,7 +31,7 @@ pub(super) fn report_generators(manifests: &[Manifest], build: &mut Build) {
 pub(super) fn report_jsonnet(files: &[PathBuf], build: &mut Build) {
     let is_program = |file: &PathBuf| file.extension().is_some_and(|it| it.eq_ignore_ascii_case("jsonnet"));
     if files.iter().any(is_program) {
-        build.opaque(Opaque::OtherTool, Vec::new(), files.to_vec());
+        build.opaque(Opaque::OtherTool, files.to_vec());
     }
     for file in files.iter().filter(|file| is_program(file)) {
         build.gap(
@@ -46,7 +46,7 @@ pub(super) fn report_helmfiles(helmfiles: &[PathBuf], build: &mut Build) {
     for file in helmfiles {
         let message = "not checked: a helmfile; run `helmfile template | stanchion check -`";
         build.gap(Gap::OtherTool, Finding::in_file(Severity::Note, &file.display().to_string(), 0, message));
-        build.opaque(Opaque::OtherTool, Vec::new(), vec![file.clone(), paths::canonical(file).with_file_name("")]);
+        build.opaque(Opaque::OtherTool, vec![file.clone(), paths::canonical(file).with_file_name("")]);
         build.covered.insert(paths::canonical(file));
         let text = std::fs::read_to_string(file).unwrap_or_default();
         let charts = text.lines().filter_map(|line| line.trim_start_matches([' ', '-']).strip_prefix("chart:"));

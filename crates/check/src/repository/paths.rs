@@ -40,6 +40,12 @@ impl Names {
         &self.checked
     }
 
+    /// Returns the closest directory that contains all of the user's paths.
+    pub fn common_directory(&self) -> &Path {
+        let contains_all = |directory: &&Path| self.roots.iter().all(|(root, _)| root.starts_with(directory));
+        self.roots.first().and_then(|(first, _)| first.ancestors().find(contains_all)).unwrap_or(Path::new("/"))
+    }
+
     /// Returns whether a file, as findings name it, is a pipe or one that the user has named.
     pub fn is_named_file(&self, file: &str) -> bool {
         let is_only_named =

@@ -3,7 +3,6 @@
 //! kustomize has no option that forbids remote bases. It therefore gets edited copies of the kustomizations, without
 //! the entries that need the network or a plugin, and links to the files that they name.
 
-use super::Build;
 use super::fields::{given, list, text};
 use super::inflation::Inflation;
 use super::paths::{self, Names};
@@ -13,7 +12,6 @@ use crate::input::files::KUSTOMIZATIONS;
 use crate::input::origin::{Layers, Patch};
 use crate::input::place::{Fragment, Place};
 use crate::input::{file, type_of};
-use crate::inventory::Opaque;
 use crate::secrets;
 use object::{Map, Value, map, yaml};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -39,8 +37,6 @@ pub(super) struct Plan {
     pub layers: Layers,
     /// The entries that were left out.
     pub omissions: Vec<(Gap, Finding)>,
-    /// The settings on which the objects of each of them depend.
-    pub omitted: Vec<Vec<Value>>,
     /// Whether one of them could have changed the other objects.
     pub lacks_transformer: bool,
     /// The charts to render first.
@@ -52,26 +48,22 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Records that all objects are unknown, because the build has failed or cannot run.
-    pub fn record_inputs(&self, build: &mut Build) {
-        let files = self.files.iter().cloned().collect();
-        build.opaque(Opaque::Build, self.kustomizations.values().cloned().collect(), files);
+    /// Returns whether the build can copy the fields of one object to another.
+    pub fn copies_fields(&self) -> bool {
+        let copies = |it: &Value| ["replacements", "vars", "transformers"].iter().any(|key| it.get(key).is_some());
+        self.kustomizations.values().any(copies)
     }
 
     /// Returns the Secrets among the inputs, if the build can copy their values to other objects. Its output may lack them.
     pub fn copied_secrets(&self) -> Vec<Value> {
-        let copies = |it: &Value| ["replacements", "vars", "transformers"].iter().any(|key| it.get(key).is_some());
-        if !self.kustomizations.values().any(copies) {
+        if !self.copies_fields() {
             return Vec::new();
         }
         let texts = self.files.iter().flat_map(std::fs::read_to_string).filter(|text| secrets::declares_secret(text));
         let documents = texts.flat_map(|text| yaml::parse_all(text.as_bytes()).unwrap_or_default());
         let mut found = Vec::from_iter(documents.map(|(document, _)| document).filter(|it| type_of(it).2 == "Secret"));
-        for (directory, kustomization) in &self.kustomizations {
-            let generators = list(kustomization, &["secretGenerator"]).iter();
-            let values = generators.flat_map(|generator| generated_values(directory, generator));
-            found.extend(values.map(|it| map! { "kind" => "Secret", "stringData" => map! { "key" => it } }.into()));
-        }
+        let generated = self.generated_values().into_iter();
+        found.extend(generated.map(|it| map! { "kind" => "Secret", "stringData" => map! { "key" => it } }.into()));
         found
     }
 
@@ -79,32 +71,30 @@ impl Plan {
     pub fn text(&self) -> String {
         let files = self.files.iter().flat_map(std::fs::read_to_string);
         let mut documents: Vec<_> = self.kustomizations.values().map(yaml::to_string_unfolded).chain(files).collect();
-        for (directory, kustomization) in &self.kustomizations {
-            for generator in list(kustomization, &["secretGenerator"]) {
-                let names = list(generator, &["envs"]).iter().chain(generator.get("env"));
-                let paths = names.filter_map(Value::as_str).map(|name| directory.join(name));
-                let contents = paths.filter(|path| path.is_file()).flat_map(std::fs::read);
-                documents.extend(contents.map(|bytes| secrets::env_document(&String::from_utf8_lossy(&bytes))));
-            }
-        }
+        documents.push(secrets::document_of(&self.generated_values()));
         documents.join("\n---\n")
     }
-}
 
-/// Returns the values of a generator's literals, env files and other files.
-fn generated_values(directory: &Path, generator: &Value) -> Vec<String> {
-    let strings = |key: &str| list(generator, &[key]).iter().filter_map(Value::as_str);
-    let value_of = |entry: &str| entry.split_once('=').map_or(entry, |(_, value)| value).to_owned();
-    let read = |name: &str| {
-        let path = Some(directory.join(name)).filter(|path| path.is_file());
-        path.and_then(|path| std::fs::read_to_string(path).ok()).unwrap_or_default()
-    };
-    let mut values = Vec::from_iter(strings("literals").map(value_of));
-    values.extend(strings("files").map(|entry| read(&value_of(entry))));
-    for text in strings("envs").chain(generator.str_at(&["env"])).map(read) {
-        values.extend(text.lines().filter(|line| !line.starts_with('#')).map(value_of));
+    /// Returns the values in the literals, the env files and the other files of all Secret generators.
+    fn generated_values(&self) -> Vec<String> {
+        let mut values = Vec::new();
+        for (directory, kustomization) in &self.kustomizations {
+            let read = |name: &str| {
+                let bytes =
+                    Some(directory.join(name)).filter(|path| path.is_file()).and_then(|it| std::fs::read(it).ok());
+                String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
+            };
+            for generator in list(kustomization, &["secretGenerator"]) {
+                let strings = |key: &str| list(generator, &[key]).iter().filter_map(Value::as_str);
+                values.extend(strings("literals").map(secrets::assigned_value));
+                values.extend(strings("files").map(|entry| read(&secrets::assigned_value(entry))));
+                for text in strings("envs").chain(generator.str_at(&["env"])).map(read) {
+                    values.extend(text.lines().filter(|line| !line.starts_with('#')).map(secrets::assigned_value));
+                }
+            }
+        }
+        values
     }
-    values
 }
 
 /// Returns the kustomization file of a directory.
@@ -117,14 +107,12 @@ pub(super) struct Planner<'a> {
     names: &'a Names,
     allows_remote: bool,
     depth: usize,
-    /// The namespaces, prefixes and suffixes of the kustomizations that include the current entry.
-    naming: Vec<Value>,
     plan: Plan,
 }
 
 impl<'a> Planner<'a> {
     pub fn new(names: &'a Names, allows_remote: bool) -> Self {
-        Planner { names, allows_remote, depth: 0, naming: Vec::new(), plan: Plan::default() }
+        Planner { names, allows_remote, depth: 0, plan: Plan::default() }
     }
 
     /// Plans the build of a directory. `additions` are kustomizations whose fields are added to the directory's own,
@@ -150,9 +138,7 @@ impl<'a> Planner<'a> {
             return;
         }
         self.plan.kustomizations.insert(directory.to_owned(), Value::Null);
-        let inherited = self.naming.len();
         let content = self.read(&path).into_iter().next().map(|fragment| self.edit(directory, fragment));
-        self.naming.truncate(inherited);
         self.plan.kustomizations.insert(directory.to_owned(), content.unwrap_or_default().into());
     }
 
@@ -169,8 +155,6 @@ impl<'a> Planner<'a> {
         let patches = self.patches(directory, &kustomization);
         self.plan.layers.patches.extend(patches.into_iter().rev());
         self.plan.layers.settings.push(kustomization.clone());
-        let naming = ["namespace", "namePrefix", "nameSuffix"].iter().filter_map(|key| kustomization.value.get(key));
-        self.naming.extend(naming.cloned());
         let home = directory.join(given(&kustomization.value, &["helmGlobals", "chartHome"]).unwrap_or("charts"));
         let namespace = text(&kustomization.value, &["namespace"]).to_owned();
         let Fragment { value: Value::Object(mut fields), place } = kustomization else {
@@ -191,13 +175,12 @@ impl<'a> Planner<'a> {
                 "helmcharts" => retain(value, &place, |chart, at| {
                     let entry = Fragment { value: chart.clone(), place: at.clone() };
                     let (directory, home, namespace) = (directory.to_owned(), home.clone(), namespace.clone());
-                    self.plan.charts.push(Inflation { directory, home, namespace, naming: self.naming.clone(), entry });
+                    self.plan.charts.push(Inflation { directory, home, namespace, entry });
                     false
                 }),
                 "helmchartinflationgenerator" => retain(value, &place, |chart, at| {
-                    self.plan.omitted.push(vec![chart.clone()]);
                     let name = text(chart, &["chartName"]);
-                    self.omit(Gap::OtherTool, at, format!("the chart {name} needs kustomize's Helm plugin"))
+                    self.omit(Gap::OtherTool, at, &format!("the chart {name} needs kustomize's Helm plugin"))
                 }),
                 _ => self.field(directory, key, value, &place),
             };
@@ -233,7 +216,7 @@ impl<'a> Planner<'a> {
                 return self.omit(
                     Gap::OtherTool,
                     place,
-                    format!("{text} does not exist, and is probably the output of Helm"),
+                    &format!("{text} does not exist, and is probably the output of Helm"),
                 );
             }
             _ if self.link(directory, text, place) => {}
@@ -254,18 +237,17 @@ impl<'a> Planner<'a> {
             _ => match self.plugin_configurations(&paths::clean(&directory.join(&text)), 0) {
                 Some(configurations) => configurations,
                 None => {
-                    return self.omit(Gap::OtherTool, place, format!("{text} builds the configuration of a plugin"));
+                    return self.omit(Gap::OtherTool, place, &format!("{text} builds the configuration of a plugin"));
                 }
             },
         };
         configurations.into_iter().all(|Fragment { mut value, place: at }| {
             let kind = type_of(&value).2;
             if value.str_at(&["apiVersion"]) != Some("builtin") || kind == "HelmChartInflationGenerator" {
-                self.plan.omitted.push(vec![value.clone()]);
                 return self.omit(
                     Gap::OtherTool,
                     place,
-                    format!("{kind} is a plugin of kustomize, and plugins are not run"),
+                    &format!("{kind} is a plugin of kustomize, and plugins are not run"),
                 );
             }
             let before = self.plan.omissions.len();
@@ -328,11 +310,10 @@ impl<'a> Planner<'a> {
 
     fn remote(&mut self, url: &str, place: &Place) -> bool {
         self.allows_remote
-            || self.omit(Gap::RemoteBase, place, format!("{url} is remote; --remote-bases lets kustomize fetch it"))
+            || self.omit(Gap::RemoteBase, place, &format!("{url} is remote; --remote-bases lets kustomize fetch it"))
     }
 
-    fn omit(&mut self, gap: Gap, place: &Place, reason: String) -> bool {
-        self.plan.omitted.push([&self.naming[..], &[reason.as_str().into()]].concat());
+    fn omit(&mut self, gap: Gap, place: &Place, reason: &str) -> bool {
         self.plan.omissions.push((gap, place.finding(Severity::Warning, format!("not checked: {reason}"))));
         false
     }

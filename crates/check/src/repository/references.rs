@@ -1,13 +1,12 @@
 //! An index of the objects that GitOps objects refer to: ConfigMaps, Secrets and Flux's sources.
 
-use super::fields::{entries, given, list, text};
+use super::fields::{entries, list, text};
 use super::helm::{Release, Values};
 use super::{Build, paths};
 use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::place::Place;
 use crate::input::{Manifest, type_of};
-use crate::inventory::Opaque;
 use crate::unknown;
 use base64::Engine;
 use object::Value;
@@ -41,10 +40,6 @@ impl References {
         for manifest in manifests {
             let name = match type_of(&manifest.value) {
                 ("", _, "ConfigMap" | "Secret") | ("source.toolkit.fluxcd.io", ..) => manifest.name(),
-                ("bitnami.com", _, "SealedSecret") => manifest.name(),
-                ("external-secrets.io", _, "ExternalSecret") => {
-                    given(&manifest.value, &["spec", "target", "name"]).unwrap_or(manifest.name())
-                }
                 ("source.extensions.fluxcd.io", _, "ArtifactGenerator") => "",
                 _ => continue,
             };
@@ -70,41 +65,6 @@ impl References {
         let ranked: Vec<_> = ranked.collect();
         let best = ranked.iter().map(|(_, rank)| *rank).max();
         ranked.into_iter().filter(|(_, rank)| Some(*rank) == best).map(|(copy, _)| copy).collect()
-    }
-
-    /// Like [`References::closest`], and for a Secret also returns the objects that produce it.
-    pub fn copies(&self, wanted @ [kind, namespace, name]: Reference<'_>, user: &Manifest) -> Vec<&Manifest> {
-        let mut copies = self.closest(wanted, user);
-        if kind == "Secret" {
-            let producers = ["SealedSecret", "ExternalSecret"].into_iter();
-            copies.extend(producers.flat_map(|producer| self.closest([producer, namespace, name], user)));
-        }
-        copies
-    }
-
-    /// Returns the content of the [`References::copies`] of an object.
-    pub fn content(&self, wanted: Reference<'_>, user: &Manifest) -> Vec<Value> {
-        let copies = self.copies(wanted, user);
-        let fields = copies.iter().flat_map(|copy| ["spec", "data", "stringData"].map(|key| copy.value.get(key)));
-        let mut content: Vec<Value> = fields.flatten().cloned().collect();
-        content.dedup();
-        content
-    }
-
-    /// Returns the content of the sources, values and variables that a Flux object refers to.
-    pub fn content_used_by(&self, user: &Manifest) -> Vec<Value> {
-        let spec = user.value.get("spec").unwrap_or(&Value::Null);
-        let sources = [spec.get("sourceRef"), spec.get("chartRef"), spec.at(&["chart", "spec", "sourceRef"])];
-        let values = list(spec, &["valuesFrom"]).iter().chain(list(spec, &["postBuild", "substituteFrom"]));
-        let used = sources.into_iter().flatten().chain(values);
-        used.flat_map(|fields| self.content(reference(fields, user.value.namespace()), user)).collect()
-    }
-
-    /// Returns the name and the labels of each Secret that registers a cluster with Argo CD.
-    pub fn argo_clusters(&self) -> impl Iterator<Item = Vec<Value>> {
-        let objects = self.0.values().flatten().map(|(manifest, _)| &manifest.value);
-        let clusters = objects.filter(|object| object.label("argocd.argoproj.io/secret-type") == Some("cluster"));
-        clusters.map(|it| vec![it.name().into(), it.at(&["metadata", "labels"]).cloned().unwrap_or_default()])
     }
 
     /// Returns the severity and a hint for a required object that is not among the files. A near miss is a warning.
@@ -150,9 +110,6 @@ impl References {
         match copies.first().zip(texts.first()).filter(|_| texts.windows(2).all(|pair| pair[0] == pair[1])) {
             Some((copy, Some((_, Some(text))))) => {
                 release.unknowns.inherit(&copy.unknowns);
-                for line in text.lines().filter(|line| unknown::has_placeholder(line)) {
-                    build.opaque(Opaque::Values, vec![copy.unknowns.with_definitions(line.trim()).into()], Vec::new());
-                }
                 // A finding quotes its line, so it must not point into a Secret.
                 let place =
                     if kind == "Secret" { owner.place(&source.field) } else { copy.place.child("data").child(key) };
@@ -174,9 +131,6 @@ impl References {
                 build.gap(Gap::PartialValues, owner.finding(severity, &source.field, message + &hint));
             }
         }
-        let mut content = self.content(source.object, &owner.manifest);
-        content.extend([kind, name, key].map(Value::from));
-        build.opaque(Opaque::Values, content, Vec::new());
         release.values.push(Values::Unknown);
         None
     }

@@ -6,7 +6,7 @@ use super::deployments::Deployments;
 use super::helm::{self, Release};
 use super::paths::canonical;
 use super::sources::{Overlay, Source, Written, tool_of};
-use super::{Build, Context, clusters, standalone};
+use super::{Build, Built, Context, clusters, standalone};
 use crate::finding::Severity;
 use crate::input::files::Selection;
 use crate::inventory::{Deployer, Opaque, Site, Tool};
@@ -14,7 +14,6 @@ use crate::parallel;
 use crate::proof::Doubt;
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 /// A file, a kustomization or a chart from which objects are followed.
 pub(super) struct Root {
@@ -36,13 +35,13 @@ struct Candidate<'a> {
     source: Source<'a>,
 }
 
-/// Builds and renders everything. Returns the result and the deployers.
+/// Builds and renders everything.
 pub(super) fn follow<'a>(
     context: &'a Context<'a>,
     selection: &Selection,
     files: &'a [Written<'a>],
     known: Build,
-) -> (Build, Vec<Arc<Deployer>>) {
+) -> Built {
     let mut search =
         Search { context, files, deployments: Deployments::new(context, files), roots: Vec::new(), rest: known };
     let mut overlays = Vec::new();
@@ -52,7 +51,7 @@ pub(super) fn follow<'a>(
         );
     } else if !selection.kustomizations.is_empty() {
         search.rest.append(context.lacks_kustomize());
-        search.rest.opaque(Opaque::Build, Vec::new(), selection.paths());
+        search.rest.opaque(Opaque::Build, selection.paths());
     }
     let included: HashSet<PathBuf> = overlays.iter().flat_map(|overlay| &overlay.plan.inputs).cloned().collect();
     let patches = unused_patches(files, &overlays, &included);

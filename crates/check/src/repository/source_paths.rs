@@ -9,10 +9,9 @@ use super::paths::{self, Names};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::files;
-use crate::inventory::Opaque;
 use object::Value;
 use object::internal::spelling::nearest;
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::path::Path;
 
 /// A repository at a revision.
@@ -47,7 +46,7 @@ impl GitSource {
     /// `file` is any file of the checkout.
     pub fn new(url: &str, revision: &str, file: &str, names: &Names) -> Self {
         let name = normalize(url);
-        let configuration = names.top(file).and_then(|top| std::fs::read_to_string(top.join(".git/config")).ok());
+        let configuration = names.top(file).and_then(|top| super::work_tree::configuration(&top));
         let remotes =
             configuration.iter().flat_map(|text| text.lines()).filter_map(|it| it.trim().strip_prefix("url = "));
         let is_default = ["", "HEAD", "main", "master"].contains(&revision.trim_start_matches("refs/heads/"));
@@ -95,13 +94,14 @@ pub(super) fn normalize(url: &str) -> String {
     address.trim_end_matches('/').trim_end_matches(".git").replace(':', "/").to_lowercase()
 }
 
-/// Adds a finding for each path of a build that was not found, and records the sources of the others. `all` are the
+/// Adds a finding for each path of a build that was not found, and returns the sources of the others. `all` are the
 /// paths of all builds.
-pub(super) fn report(build: &mut Build, all: &[SourcePath], names: &Names) {
+pub(super) fn report(build: &mut Build, all: &[SourcePath], names: &Names) -> BTreeSet<String> {
+    let mut revisions = BTreeSet::new();
     for SourcePath { source, path, missing } in &std::mem::take(&mut build.source_paths) {
         let Some(finding) = missing else {
-            let location = [source.url.as_str().into(), source.revision.as_str().into()];
-            build.opaque(Opaque::Revision, [&location, &source.settings[..]].concat(), Vec::new());
+            let settings = object::json::to_string(&source.settings.clone().into());
+            revisions.insert(format!("{} {} {settings}", source.url, source.revision));
             continue;
         };
         let [found, absent] = [false, true].map(|is_missing| {
@@ -133,6 +133,7 @@ pub(super) fn report(build: &mut Build, all: &[SourcePath], names: &Names) {
             }
         }
     }
+    revisions
 }
 
 /// Returns whether a path is a source's root or in a submodule, and an existing path that differs in one similar name.

@@ -94,10 +94,13 @@ impl Source<'_> {
     /// Reads, builds or renders it. The variables of an overlay are not substituted yet.
     pub fn build(&self, context: &Context<'_>) -> Build {
         let (mut build, namespace) = match self {
-            Source::Release(release) => return helm::render_for_each_version(context, release),
-            Source::Files(files, namespace) => (read(context, files), namespace),
-            Source::Overlay(overlay) => (overlay.build(context), &overlay.namespace),
+            Source::Release(release) => (helm::render_for_each_version(context, release), ""),
+            Source::Files(files, namespace) => (read(context, files), namespace.as_str()),
+            Source::Overlay(overlay) => (overlay.build(context), overlay.namespace.as_str()),
         };
+        if context.sources.reviews {
+            build.manifests.retain(|manifest| !context.is_ignored(&paths::canonical(manifest.file())));
+        }
         build.manifests.iter_mut().for_each(|manifest| manifest.default_namespace(namespace));
         build
     }
@@ -114,7 +117,7 @@ fn read(context: &Context<'_>, files: &[&Written]) -> Build {
             }
             Err(finding) => {
                 if finding.severity != Severity::Note {
-                    build.opaque(Opaque::Build, Vec::new(), vec![path.clone()]);
+                    build.opaque(Opaque::Build, vec![path.clone()]);
                 }
                 build.findings.push(finding.clone());
             }
@@ -151,7 +154,7 @@ impl Overlay {
             Some(program) => kustomize::build(context, program, &self.directory, &self.plan, &self.place),
             None => {
                 let mut build = context.lacks_kustomize();
-                self.plan.record_inputs(&mut build);
+                build.opaque(Opaque::Build, self.plan.inputs.iter().cloned().collect());
                 build
             }
         }
@@ -174,11 +177,7 @@ impl<'a> Declared<'a> {
             }
             Tool::Argo => declared.read_application(context, files, manifest, &argo::Application::written(manifest)),
             Tool::ArgoSet => {
-                let applications = argo::generate(context, manifest, &mut declared.build);
-                if applications.iter().any(|application| application.is_open) {
-                    references.argo_clusters().for_each(|it| declared.build.opaque(Opaque::Generator, it, Vec::new()));
-                }
-                for application in applications {
+                for application in argo::generate(context, manifest, &mut declared.build) {
                     let mut generated = Declared::new(Tool::Argo, manifest, application.value.clone());
                     generated.read_application(context, files, manifest, &application);
                     declared.generated.push(generated);
@@ -204,10 +203,8 @@ impl<'a> Declared<'a> {
             declared.build.gap(Gap::OtherRepository, Owner::new(manifest, "spec").finding(Severity::Note, "", message));
             declared.sources.clear();
         }
-        if declared.sources.is_empty() && flux::is_flux(manifest) {
-            let mut settings = references.content_used_by(manifest);
-            settings.extend(manifest.value.get("spec").cloned());
-            declared.build.opaque(Opaque::Source, settings, Vec::new());
+        if declared.sources.is_empty() && tool != Tool::ArgoSet && declared.build.gaps.is_empty() {
+            declared.build.opaque(Opaque::Source, Vec::new());
         }
         declared
     }
@@ -292,7 +289,7 @@ impl<'a> Declared<'a> {
         let owner = Owner::new(&flux.manifest, "spec");
         if context.names.is_named_file(flux.manifest.file()) {
             let inputs = flux.directory(&context.names, references).map(|(path, _)| context.inputs_of(&path));
-            self.build.opaque(Opaque::Source, Vec::new(), inputs.into_iter().flatten().collect());
+            self.build.opaque(Opaque::Source, inputs.into_iter().flatten().collect());
             let reason = "only the Kustomizations in a directory are followed";
             return owner.skip(Gap::OutsidePaths, "path", reason, &mut self.build);
         }
@@ -306,7 +303,7 @@ impl<'a> Declared<'a> {
             if has_placeholder(flux.path()) {
                 let known: PathBuf = flux.path().split('/').take_while(|step| !has_placeholder(step)).collect();
                 let directory = context.names.top(flux.manifest.file()).map(|top| top.join(known));
-                self.build.opaque(Opaque::Source, Vec::new(), Vec::from_iter(directory));
+                self.build.opaque(Opaque::Source, Vec::from_iter(directory));
             }
             let severity = if flux.has_repository_files(references) { Severity::Error } else { Severity::Warning };
             let path = flux.paths(references).pop().filter(|path| *path != paths::within(flux.path()));
@@ -341,7 +338,10 @@ impl<'a> Declared<'a> {
             additions.push(Fragment { value: map! { "resources" => resources }.into(), place: place.clone() });
         }
         for file in &scan.undecodable {
-            self.build.opaque(Opaque::Build, Vec::new(), vec![file.clone()]);
+            self.build.opaque(Opaque::Build, vec![file.clone()]);
+        }
+        for file in &scan.encrypted {
+            self.build.opaque(Opaque::Values, vec![file.clone()]);
         }
         for file in &scan.ignored {
             self.build.skip(&context.names, file, "Flux leaves this file out of its source");

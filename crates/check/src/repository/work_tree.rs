@@ -34,6 +34,12 @@ impl WorkTrees {
         }
     }
 
+    /// Returns whether a canonical path has files, but only such that Git ignores.
+    pub fn ignores(&self, path: &Path) -> bool {
+        let top = path.ancestors().find(|directory| directory.join(".git").exists());
+        top.is_some_and(|top| path.strip_prefix(top).is_ok_and(|inner| !self.has(top, inner))) && has_file(path)
+    }
+
     fn list(&self, top: &Path) -> Option<BTreeSet<PathBuf>> {
         let mut git = Command::new("git");
         git.current_dir(top).args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]);
@@ -44,6 +50,18 @@ impl WorkTrees {
         let names = output.split(|byte| *byte == 0).filter(|name| !name.is_empty());
         Some(names.map(|name| PathBuf::from(OsStr::from_bytes(name))).collect())
     }
+}
+
+/// Returns the text of a work tree's Git configuration. In a linked work tree or a submodule, `.git` names another directory.
+pub(super) fn configuration(top: &Path) -> Option<String> {
+    let mut directory = top.join(".git");
+    if let Ok(link) = std::fs::read_to_string(&directory) {
+        directory = top.join(link.strip_prefix("gitdir:")?.trim());
+    }
+    if let Ok(common) = std::fs::read_to_string(directory.join("commondir")) {
+        directory.push(common.trim());
+    }
+    std::fs::read_to_string(directory.join("config")).ok()
 }
 
 /// Returns whether a path is a file or a link, or a directory that contains one.

@@ -80,10 +80,18 @@ fn children<'a>(path: &str, sides: Sides<'a>) -> Vec<(String, Sides<'a>)> {
     (0..length).map(|index| (format!("{path}[{index}]"), lists.map(|list| list.get(index)))).collect()
 }
 
-/// Returns the changed fields of an object, without the content of any Secret. `masks_inputs` also hides what a deploying object
+/// Returns the fields in which the `values` of two manifests differ, without the content of any Secret. `masks_inputs` also hides what a deploying object
 /// passes to its build.
-pub(super) fn compare(old: &Manifest, new: &Manifest, secrets: &Secrets, masks_inputs: bool) -> Vec<FieldChange> {
-    let reveals = |value: &Value| scalar_text(value).is_some_and(|text| secrets.are_revealed_by(&text));
+pub(super) fn compare(
+    [old, new]: [&Manifest; 2],
+    values: [&Value; 2],
+    secrets: &Secrets,
+    masks_inputs: bool,
+) -> Vec<FieldChange> {
+    let reveals = |value: &Value| {
+        let forms = scalar_text(value).map(|text| [old.unknowns.restore(&text), new.unknowns.restore(&text), text]);
+        forms.iter().flatten().any(|text| secrets.are_revealed_by(text))
+    };
     let change = |difference: Difference| {
         let sides = [difference.old, difference.new];
         let is_hidden = difference.is_in_secret || masks_inputs && is_build_input(&difference.field);
@@ -96,12 +104,12 @@ pub(super) fn compare(old: &Manifest, new: &Manifest, secrets: &Secrets, masks_i
         };
         let field = if difference.is_in_secret { secrets.mask_keys(&difference.field) } else { difference.field };
         FieldChange {
-            field: new.unknowns.restore(&field),
+            field: old.unknowns.restore(&new.unknowns.restore(&field)),
             old: before.map(|text| old.unknowns.restore(&text)),
             new: after.map(|text| new.unknowns.restore(&text)),
         }
     };
-    differences("", &old.value, &new.value).into_iter().map(change).collect()
+    differences("", values[0], values[1]).into_iter().map(change).collect()
 }
 
 /// Returns whether a field of a deploying object, or of a ConfigMap that it reads, holds values, variables or patches.

@@ -1,10 +1,12 @@
 //! Decides whether a change deletes an object.
 
+use super::edits::Edits;
+use super::uncompared;
 use crate::inventory::pairing::{Pairing, Revision};
-use crate::inventory::{Deployer, Extent, Opaque, OpaqueInput, Removal, Site, Tool};
+use crate::inventory::{Deployer, Extent, Removal, Site, Tool};
 use object::Value;
 use object::selector::{Condition, Labels};
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 
 /// The action that the previous deployer of an object takes on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,9 +38,10 @@ type Group<'a> = (Option<&'a Site>, &'a str);
 pub(super) struct Successors<'a> {
     pairing: &'a Pairing<'a>,
     by_name: HashMap<(&'a Site, &'a str), Vec<&'a Deployer>>,
-    common_sites: HashSet<&'a Site>,
-    old_inputs: HashMap<Group<'a>, BTreeSet<&'a OpaqueInput>>,
-    new_inputs: HashMap<Group<'a>, BTreeSet<&'a OpaqueInput>>,
+    /// The groups of the previous deployers.
+    predecessors: HashSet<Group<'a>>,
+    /// The addresses of the deployers of both revisions whose unknown objects the change affects.
+    affected: HashSet<usize>,
 }
 
 /// Returns the name by which a deployer is recognized in another revision. The roots of a site count as one, because
@@ -52,30 +55,31 @@ pub(super) fn is_same(old: &Deployer, new: &Deployer) -> bool {
 }
 
 impl<'a> Successors<'a> {
-    pub fn new(pairing: &'a Pairing<'a>, old: Revision<'a>, new: Revision<'a>) -> Self {
-        let old_sites: HashSet<&Site> = old.deployers.iter().map(|deployer| pairing.site(deployer)).collect();
-        let new_sites = new.deployers.iter().map(|deployer| &deployer.site);
-        let mut successors = Successors {
-            pairing,
-            by_name: HashMap::new(),
-            common_sites: new_sites.filter(|site| old_sites.contains(site)).collect(),
-            old_inputs: HashMap::new(),
-            new_inputs: HashMap::new(),
-        };
-        for deployer in old.deployers {
-            let group = successors.group(deployer, pairing.site(deployer));
-            successors.old_inputs.entry(group).or_default().extend(&deployer.opaque);
+    pub fn new(pairing: &'a Pairing<'a>, old: Revision<'a>, new: Revision<'a>, edits: &Edits) -> Self {
+        let previous: Vec<_> = old.deployers.iter().map(|deployer| (&**deployer, pairing.site(deployer))).collect();
+        let current: Vec<_> = new.deployers.iter().map(|deployer| (&**deployer, &deployer.site)).collect();
+        let sites = [&previous, &current].map(|all| all.iter().map(|(_, site)| *site).collect::<HashSet<_>>());
+        let groups = [&previous, &current].map(|all| {
+            let mut groups: HashMap<Group, Vec<&Deployer>> = HashMap::new();
+            for &(deployer, site) in all {
+                let has_site = deployer.tool != Tool::User || sites.iter().all(|known| known.contains(site));
+                groups.entry((has_site.then_some(site), name(deployer))).or_default().push(deployer);
+            }
+            groups
+        });
+        let mut affected = HashSet::new();
+        for (own, other) in groups.iter().zip(groups.iter().rev()) {
+            for (group, members) in own {
+                let others = other.get(group).map_or(&[][..], Vec::as_slice);
+                let found = members.iter().filter(|deployer| uncompared::is_affected(deployer, others, edits));
+                affected.extend(found.map(|deployer| std::ptr::from_ref(*deployer).addr()));
+            }
         }
-        for deployer in new.deployers {
-            let group = successors.group(deployer, &deployer.site);
-            successors.new_inputs.entry(group).or_default().extend(&deployer.opaque);
-            successors.by_name.entry((&deployer.site, name(deployer))).or_default().push(deployer);
+        let mut by_name: HashMap<_, Vec<_>> = HashMap::new();
+        for (deployer, site) in current.iter().copied() {
+            by_name.entry((site, name(deployer))).or_default().push(deployer);
         }
-        successors
-    }
-
-    fn group(&self, deployer: &'a Deployer, site: &'a Site) -> Group<'a> {
-        ((deployer.tool != Tool::User || self.common_sites.contains(site)).then_some(site), name(deployer))
+        Successors { pairing, by_name, predecessors: groups[0].keys().copied().collect(), affected }
     }
 
     /// Returns the current version of a deployer. Two parents can each apply one of the same name.
@@ -89,25 +93,18 @@ impl<'a> Successors<'a> {
 
     /// Returns whether the previous revision has a current deployer too.
     pub fn has_predecessor(&self, new: &'a Deployer) -> bool {
-        self.old_inputs.contains_key(&(Some(&new.site), name(new)))
+        self.predecessors.contains(&(Some(&new.site), name(new)))
     }
 
-    /// Returns the kinds of the opaque inputs that the change edits in a previous deployer, or removes from it.
-    pub fn lost_inputs(&self, old: &'a Deployer) -> BTreeSet<Opaque> {
-        missing(old, self.new_inputs.get(&self.group(old, self.pairing.site(old))))
-    }
-
-    /// Returns the kinds of the opaque inputs that the change edits in a current deployer, or adds to it.
-    pub fn gained_inputs(&self, new: &'a Deployer) -> BTreeSet<Opaque> {
-        missing(new, self.old_inputs.get(&self.group(new, &new.site)))
+    /// Returns whether the change affects the unknown objects of a previous or a current deployer.
+    pub fn is_affected(&self, deployer: &Deployer) -> bool {
+        self.affected.contains(&std::ptr::from_ref(deployer).addr())
     }
 
     /// Returns the fate of an object of a previous deployer. `is_retained` is whether that deployer still has it.
     pub fn fate(&self, old: &'a Deployer, object: &Value, is_retained: bool) -> Fate {
-        // An input that is the same in both revisions cannot have gained the object.
-        let may_hide = |new: &'a Deployer| {
-            new.extent == Extent::Failed && self.gained_inputs(new).iter().any(|kind| *kind != Opaque::Revision)
-        };
+        // An unknown part that is the same in both revisions cannot have gained the object.
+        let may_hide = |new: &Deployer| new.extent == Extent::Failed && self.is_affected(new);
         match (self.fate_of_deployer(old), self.of(old)) {
             (deleted @ Fate::Deleted(_), _) if old.deletes(object, Removal::Cascade) => deleted,
             _ if is_retained => Fate::Kept,
@@ -141,12 +138,6 @@ impl<'a> Successors<'a> {
             }
         }
     }
-}
-
-/// Returns the kinds of a deployer's opaque inputs that are not among `others`.
-fn missing(deployer: &Deployer, others: Option<&BTreeSet<&OpaqueInput>>) -> BTreeSet<Opaque> {
-    let is_missing = |input: &&OpaqueInput| others.is_none_or(|others| !others.contains(input));
-    deployer.opaque.iter().filter(is_missing).map(|input| input.kind).collect()
 }
 
 /// Returns whether the selector `new` rejects some labels that `old` accepts.

@@ -1,11 +1,12 @@
 //! Decides whether deleting or updating an object destroys data.
 
-use crate::input::{qualified_name, type_of};
-use crate::inventory::pairing::Revision;
-use crate::repository::fields::{list, text};
+use super::Renderings;
+use crate::input::{is_namespaced, qualified_name, type_of};
+use crate::inventory::Entry;
+use crate::platform;
+use crate::repository::fields::{entries, list, text};
 use crate::repository::is_generator;
 use crate::unknown::has_placeholder;
-use crate::{parallel, platform};
 use keeper::ObjectKey;
 use keeper::prune::{Rules, has_claims};
 use object::Value;
@@ -18,95 +19,55 @@ pub(super) enum Loss {
     Unknown,
 }
 
-/// The dependencies of the objects of Applications.
-pub(crate) struct Losses<'a> {
-    /// The definitions of the previous and the current revision.
-    definitions: [Vec<&'a Value>; 2],
-    namespace: &'a str,
+/// Returns the loss from deleting an object. `cause` says why it is deleted.
+pub(super) fn of_deletion(old: &Entry, cause: &str, renderings: &Renderings) -> Option<Loss> {
+    let object = &old.manifest.value;
+    let data = match () {
+        () if may_create_data(object) => return Some(Loss::Unknown),
+        () if platform::is_application(object) => match renderings.before(old).map(|all| lost_objects(&all, &[])) {
+            Some(names) if names.is_empty() => return None,
+            Some(names) => names.join(", "),
+            None => return Some(Loss::Unknown),
+        },
+        () => data_in(object)?.to_owned(),
+    };
+    Some(Loss::Data(format!("{cause}, together with {data}")))
 }
 
-impl<'a> Losses<'a> {
-    pub fn new(old: Revision<'a>, new: Revision<'a>, namespace: &'a str) -> Self {
-        let definitions = [old, new].map(|revision| {
-            let objects = revision.entries.iter().map(|entry| &entry.manifest.value);
-            objects.filter(|object| platform::is_definition(object)).collect()
-        });
-        Losses { definitions, namespace }
-    }
-
-    /// Returns the loss from deleting an object. `cause` says why it is deleted.
-    pub(super) fn of_deletion(&self, object: &Value, cause: &str) -> Option<Loss> {
-        let data = match () {
-            () if may_create_data(object) => return Some(Loss::Unknown),
-            () if platform::is_application(object) => match self.lost_objects(object, None) {
-                Some(names) if names.is_empty() => return None,
-                Some(names) => names.join(", "),
-                None => return Some(Loss::Unknown),
-            },
-            () => data_in(object)?.to_owned(),
+/// Returns the loss from an update that the server accepts.
+pub(super) fn of_update(before: &Entry, after: &Entry, renderings: &Renderings) -> Option<Loss> {
+    let (old, new) = (&before.manifest.value, &after.manifest.value);
+    if renderings.is_affected(after) {
+        let Some((previous, current)) = renderings.before(before).zip(renderings.after(after)) else {
+            return Some(Loss::Unknown);
         };
-        Some(Loss::Data(format!("{cause}, together with {data}")))
+        // A preview does not show in which clusters an object is.
+        if placement(old) != placement(new) && !lost_objects(&previous, &[]).is_empty() {
+            return Some(Loss::Unknown);
+        }
+        let names = lost_objects(&previous, &current);
+        return (!names.is_empty()).then(|| Loss::Data(format!("the update deletes {}", names.join(", "))));
     }
+    if old.get("spec") == new.get("spec") {
+        return None;
+    }
+    if may_create_data(old) || changes_root(old, new) {
+        return Some(Loss::Unknown);
+    }
+    let sentence = "it is scaled down, which deletes Pods, together with their claims";
+    scales_claims_away(old, new).then(|| Loss::Data(sentence.to_owned()))
+}
 
-    /// Returns the loss from an update that the server accepts.
-    pub(super) fn of_update(&self, old: &Value, new: &Value) -> Option<Loss> {
-        let sentence = match () {
-            () if old.get("spec") == new.get("spec") => return None,
-            () if may_create_data(old) || changes_root(old, new) => return Some(Loss::Unknown),
-            // A preview does not show in which clusters an object is.
-            () if platform::is_application(old)
-                && placement(old) != placement(new)
-                && self.lost_objects(old, None).is_none_or(|data| !data.is_empty()) =>
-            {
-                return Some(Loss::Unknown);
-            }
-            () if platform::is_application(old) => match self.lost_objects(old, Some(new)) {
-                Some(names) if names.is_empty() => return None,
-                Some(names) => format!("the update deletes {}", names.join(", ")),
-                None => return Some(Loss::Unknown),
-            },
-            () if scales_claims_away(old, new) => {
-                "it is scaled down, which deletes Pods, together with their claims".to_owned()
-            }
-            () => return None,
-        };
-        Some(Loss::Data(sentence))
-    }
-
-    /// Returns the Secrets that the Applications of one revision render, unless the other revision has them unchanged.
-    pub fn rendered_secrets(&self, revisions: [Revision<'a>; 2]) -> Vec<Value> {
-        let applications = revisions.map(|revision| {
-            let objects = revision.entries.iter().map(|entry| &entry.manifest.value);
-            Vec::from_iter(objects.filter(|object| platform::is_application(object)))
-        });
-        let sides = applications.iter().zip(applications.iter().rev()).zip(&self.definitions);
-        let changed = sides.flat_map(|((own, others), known)| {
-            own.iter()
-                .filter(move |application| !others.contains(application))
-                .map(move |application| (*application, known))
-        });
-        let previews = parallel::map(&Vec::from_iter(changed), |(application, known)| {
-            platform::preview(application, known, self.namespace)
-        });
-        previews.into_iter().flatten().flatten().filter(|object| type_of(object).2 == "Secret").collect()
-    }
-
-    /// Returns the data that an Application has before an update or its deletion but not after it, if that is known.
-    fn lost_objects(&self, old: &Value, new: Option<&Value>) -> Option<Vec<String>> {
-        let versions: Vec<_> = [Some(old), new].into_iter().flatten().zip(&self.definitions).collect();
-        let previews =
-            parallel::map(&versions, |(application, known)| platform::preview(application, known, self.namespace));
-        let previews: Vec<Vec<Value>> = previews.into_iter().collect::<Option<_>>()?;
-        let (before, after) = previews.split_first()?;
-        let lost = |object: &Value| {
-            let name = qualified_name(object);
-            match after.iter().flatten().find(|other| qualified_name(other) == name) {
-                Some(successor) => scales_claims_away(object, successor).then(|| format!("claims of {name}")),
-                None => data_in(object).map(|_| name),
-            }
-        };
-        Some(before.iter().filter_map(lost).collect())
-    }
+/// Returns the data that the objects of an Application have before an update but not after it.
+fn lost_objects(before: &[Value], after: &[Value]) -> Vec<String> {
+    let lost = |object: &Value| {
+        let name = qualified_name(object);
+        match after.iter().find(|other| qualified_name(other) == name) {
+            Some(successor) => scales_claims_away(object, successor).then(|| format!("claims of {name}")),
+            None => data_in(object).map(|_| name),
+        }
+    };
+    before.iter().filter_map(lost).collect()
 }
 
 /// Returns whether another value of a field can destroy data. `deploys` is whether the object deploys and deletes others, and
@@ -124,7 +85,7 @@ pub(super) fn may_depend_on(object: &Value, field: &str, deploys: bool, is_force
 }
 
 /// Returns whether a controller creates objects from an object, which are unknown and may be data.
-fn may_create_data(object: &Value) -> bool {
+pub(super) fn may_create_data(object: &Value) -> bool {
     let replicates_data = |resource: &Value| {
         let mut items = list(resource, &["rawItems"]).iter().chain(list(resource, &["namespacedItems"]));
         !list(resource, &["generators"]).is_empty() || items.any(|item| data_in(item).is_some())
@@ -133,8 +94,26 @@ fn may_create_data(object: &Value) -> bool {
         (tenancy::api::GROUP, _, "TenantResource" | "GlobalTenantResource") => {
             list(object, &["spec", "resources"]).iter().any(replicates_data)
         }
-        _ => is_generator(object),
+        // These are followed, or they deploy nothing.
+        (group, ..) if group.ends_with(".toolkit.fluxcd.io") || ["argoproj.io", "core.oam.dev"].contains(&group) => {
+            false
+        }
+        _ if is_namespaced(object).is_some() => false,
+        _ => is_generator(object) || object.get("spec").is_some_and(|spec| describes_objects(spec, object)),
     }
+}
+
+/// Returns whether the spec of a custom resource names a chart or a repository, or contains the manifest of some data.
+fn describes_objects(spec: &Value, object: &Value) -> bool {
+    fn has_data(value: &Value) -> bool {
+        let mut children = entries(value, &[]).map(|(_, field)| field).chain(list(value, &[]));
+        value.get("apiVersion").is_some() && !value.name().is_empty() && is_data(value) || children.any(has_data)
+    }
+    let is_source = |key: &str| {
+        ["artifacts", "fetch", "git", "kustomize", "repo", "repoURL", "sourceRef", "valuesContent"].contains(&key)
+            || ["chart", "helm"].iter().any(|start| key.starts_with(start))
+    };
+    entries(spec, &[]).any(|(key, _)| is_source(key)) || data_in(object).is_none() && has_data(spec)
 }
 
 /// Returns the policies and the steps of an Application that select its clusters.

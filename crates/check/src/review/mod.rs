@@ -1,22 +1,26 @@
 //! The review of a change: the objects that each cluster will add, change, recreate and delete.
 
 pub(crate) mod diff;
+mod edits;
 mod fate;
 pub(crate) mod loss;
+mod renderings;
 mod uncompared;
 
 pub use diff::FieldChange;
+pub(crate) use renderings::Renderings;
 
 use crate::finding::{Diagnostic, Finding, Severity};
-use crate::input::{Manifest, is_crd};
+use crate::input::{Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
-use crate::inventory::{Deployer, Entry, Extent, Identity, Opaque, Site, Tool, Update, identity};
+use crate::inventory::servers::defined_type;
+use crate::inventory::{Deployer, Entry, Extent, Identity, Site, Snapshot, Tool, Update, identity};
 use crate::repository::fields::{list, text};
-use crate::repository::is_generator;
 use crate::secrets::Secrets;
 use crate::settings::Settings;
+use edits::Edits;
 use fate::{Fate, Successors, Trigger};
-use loss::{Loss, Losses};
+use loss::Loss;
 use object::{Map, map};
 use std::collections::HashSet;
 use uncompared::Uncompared;
@@ -104,6 +108,9 @@ pub(crate) struct Review<'a> {
     pub recreated: HashSet<usize>,
     /// The number of current entries that were validated. The others are of skipped kinds.
     pub validated: usize,
+    /// The previous and the current files.
+    pub files: [&'a Snapshot; 2],
+    pub renderings: &'a Renderings<'a>,
     pub secrets: &'a Secrets,
     pub settings: &'a Settings,
 }
@@ -123,18 +130,21 @@ type DeployerKey<'a> = (&'a Site, &'a str);
 
 impl<'a> Review<'a> {
     pub fn effects(&self) -> Effects<'a> {
+        let edits = Edits::new(self);
         let mut comparison = Comparison {
             review: self,
-            successors: Successors::new(self.pairing, self.old, self.new),
-            losses: Losses::new(self.old, self.new, &self.settings.options.namespace),
+            successors: Successors::new(self.pairing, self.old, self.new, &edits),
             paired: self.pairing.previous.iter().flatten().copied().collect(),
             uncompared: HashSet::new(),
+            containers: Vec::new(),
             effects: Effects::default(),
         };
-        comparison.compare_deployers();
+        for uncompared in uncompared::find(self, &comparison.successors, &edits) {
+            comparison.report_uncompared(uncompared);
+        }
         comparison.compare_current_objects();
-        comparison.compare_unknown_values();
         comparison.compare_removed_objects();
+        comparison.delete_contents();
         let mut effects = comparison.effects;
         effects.changes.sort_by(|a, b| (&a.cluster, a.action, &a.object).cmp(&(&b.cluster, b.action, &b.object)));
         effects.changes.dedup();
@@ -143,6 +153,16 @@ impl<'a> Review<'a> {
 
     fn previous(&self, position: usize) -> Option<&'a Entry<'a>> {
         self.pairing.previous[position].map(|previous| &self.old.entries[previous])
+    }
+
+    fn removed_entries(&self) -> Vec<&'a Entry<'a>> {
+        let paired: HashSet<&usize> = self.pairing.previous.iter().flatten().collect();
+        let entries = self.old.entries.iter().enumerate();
+        entries.filter(|(position, _)| !paired.contains(position)).map(|(_, entry)| entry).collect()
+    }
+
+    fn loss_of_deletion(&self, old: &Entry, cause: &str) -> Option<Loss> {
+        loss::of_deletion(old, cause, self.renderings)
     }
 
     fn identity(&self, entry: &Entry<'a>) -> Identity<'a> {
@@ -162,31 +182,16 @@ fn key(deployer: &Deployer) -> DeployerKey<'_> {
 struct Comparison<'a, 'r> {
     review: &'r Review<'a>,
     successors: Successors<'a>,
-    losses: Losses<'a>,
     /// The positions of the previous entries that have a current version.
     paired: HashSet<usize>,
     /// The sites and the names of the changes with [`Action::Unknown`].
     uncompared: HashSet<(&'a Site, String)>,
+    /// The Namespaces and CRDs that are deleted, also if they are created again.
+    containers: Vec<(&'a Site, &'a Manifest)>,
     effects: Effects<'a>,
 }
 
 impl<'a> Comparison<'a, '_> {
-    /// Reports the deployers whose unknown objects the change affects.
-    fn compare_deployers(&mut self) {
-        let Review { old, new, pairing, .. } = *self.review;
-        for deployer in old.deployers {
-            if let Some(uncompared) = uncompared::of_previous(&self.successors, deployer) {
-                let current = self.successors.of(deployer).filter(|new| new.name == deployer.name);
-                self.report_deployer(current.unwrap_or(deployer), pairing.site(deployer), uncompared);
-            }
-        }
-        for deployer in new.deployers {
-            if let Some(uncompared) = uncompared::of_current(&self.successors, deployer) {
-                self.report_deployer(deployer, &deployer.site, uncompared);
-            }
-        }
-    }
-
     /// Lists the objects that are added, changed or recreated.
     fn compare_current_objects(&mut self) {
         let review = self.review;
@@ -195,7 +200,7 @@ impl<'a> Comparison<'a, '_> {
         let confidential = self.confidential_inputs();
         // Their objects may have been in the previous input that could not be built.
         let failed = review.old.deployers.iter().filter(|old| old.extent == Extent::Failed);
-        let repaired = failed.filter(|old| !self.successors.lost_inputs(old).is_empty());
+        let repaired = failed.filter(|old| self.successors.is_affected(old));
         let repaired: HashSet<_> = repaired.map(|old| review.key_of_previous(old)).collect();
 
         for (position, entry) in review.new.entries.iter().enumerate() {
@@ -210,7 +215,7 @@ impl<'a> Comparison<'a, '_> {
             let is_untracked = before.deployer.tracks(before.manifest) && !entry.deployer.tracks(entry.manifest);
             if is_untracked && matches!(self.fate(before, false), Fate::Deleted(_)) {
                 let cause = format!("it leaves the manifest of {}, which deletes it", before.deployer.name);
-                self.record(entry, site, Action::Delete, Vec::new(), self.losses.of_deletion(old, &cause));
+                self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, &cause));
                 continue;
             }
             let is_retained = fate::is_same(before.deployer, entry.deployer)
@@ -218,7 +223,7 @@ impl<'a> Comparison<'a, '_> {
             let fate = self.fate(before, is_retained);
             if fate == Fate::Deleted(Trigger::Selector) {
                 let cause = "its ApplicationSet deletes it in each cluster that the selector no longer matches";
-                self.record(entry, site, Action::Delete, Vec::new(), self.losses.of_deletion(old, cause));
+                self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, cause));
             }
             let is_sent =
                 synced.contains(&key(entry.deployer)) && entry.deployer.request(entry.manifest).update != Update::Skip;
@@ -243,38 +248,27 @@ impl<'a> Comparison<'a, '_> {
                 _ if is_sent => entry.deployer.recreation(old, new),
                 _ => None,
             };
-            let masks_inputs = confidential.contains(&entry.manifest.qualified_name()) || is_generator(new);
-            let fields = diff::compare(before.manifest, entry.manifest, review.secrets, masks_inputs);
+            let masks_inputs = confidential.contains(&entry.manifest.qualified_name()) || loss::may_create_data(new);
+            let manifests = [before.manifest, entry.manifest];
+            let mut fields = diff::compare(manifests, [old, new], review.secrets, masks_inputs);
+            // An Application that is not edited can use a definition that is.
+            let is_redefined = fields.is_empty() && review.renderings.is_affected(entry);
+            if is_redefined {
+                match review.renderings.both(before, entry) {
+                    Some([old, new]) => fields = diff::compare(manifests, [&old, &new], review.secrets, false),
+                    None => self.report_uncompared(uncompared::of_controller(entry, site)),
+                }
+            }
             if let Some(cause) = recreation {
-                self.record(entry, site, Action::Recreate, fields, self.losses.of_deletion(old, cause));
-            } else if is_sent && !fields.is_empty() {
+                self.record(entry, site, Action::Recreate, fields, review.loss_of_deletion(before, cause));
+            } else if (is_sent || is_redefined) && !fields.is_empty() {
                 let is_forced = entry.deployer.request(entry.manifest).update == Update::Force;
                 let loss = match position >= review.validated && is_forced && old.get("spec") != new.get("spec") {
-                    true => self.losses.of_deletion(old, "its kind is skipped, and a rejected update recreates it"),
+                    true => review.loss_of_deletion(before, "its kind is skipped, and a rejected update recreates it"),
                     false => None,
                 };
-                self.record(entry, site, Action::Change, fields, loss.or_else(|| self.losses.of_update(old, new)));
-            }
-        }
-    }
-
-    /// Reports the objects in which an unknown value changes, if data depends on that value.
-    fn compare_unknown_values(&mut self) {
-        let review = self.review;
-        let deleting = review.new.deployers.iter().filter(|deployer| deployer.may_delete());
-        let deleting: HashSet<&str> = deleting.map(|deployer| deployer.name.as_str()).collect();
-        for (position, Entry { manifest, deployer, .. }) in review.new.entries.iter().enumerate() {
-            let Some(before) = review.previous(position).filter(|_| !is_unused(deployer)) else { continue };
-            let [old, new] = [before.manifest, manifest].map(|it| it.unknowns.fields_of(&it.value));
-            if old == new {
-                continue;
-            }
-            let name = manifest.qualified_name();
-            let (deploys, is_forced) = (deleting.contains(&*name), deployer.request(manifest).update == Update::Force);
-            let mut fields = old.symmetric_difference(&new).map(|(field, _)| field);
-            if fields.any(|field| loss::may_depend_on(&manifest.value, field, deploys, is_forced)) {
-                let Uncompared { severity, reason } = Uncompared::input(Opaque::Values.description(), true);
-                self.report_uncompared(name, &deployer.site, manifest.place.finding(severity, reason));
+                let loss = loss.or_else(|| loss::of_update(before, entry, review.renderings));
+                self.record(entry, site, Action::Change, fields, loss);
             }
         }
     }
@@ -288,7 +282,7 @@ impl<'a> Comparison<'a, '_> {
             })
         };
         let changed = review.new.entries.iter().enumerate().filter(is_changed).map(|(_, entry)| key(entry.deployer));
-        changed.chain(self.removed_entries().iter().map(|entry| review.key_of_previous(entry.deployer))).collect()
+        changed.chain(review.removed_entries().iter().map(|entry| review.key_of_previous(entry.deployer))).collect()
     }
 
     /// Returns the names of the deployers whose changed inputs may end in a Secret in any encoding, of their parents, and of the
@@ -299,22 +293,17 @@ impl<'a> Comparison<'a, '_> {
             review.previous(*position).is_none_or(|before| before.manifest.value != entry.manifest.value)
         };
         let changed = review.new.entries.iter().enumerate().filter(is_changed).map(|(_, entry)| entry);
-        let of_secrets = changed.chain(self.removed_entries()).filter(|entry| entry.manifest.kind() == "Secret");
+        let of_secrets = changed.chain(review.removed_entries()).filter(|entry| entry.manifest.kind() == "Secret");
         let unknown = review.old.deployers.iter().chain(review.new.deployers).filter(|it| it.extent != Extent::Whole);
         let direct = of_secrets.map(|entry| entry.deployer).chain(unknown.map(AsRef::as_ref));
         let mut names = HashSet::new();
-        for deployer in direct.flat_map(|it| std::iter::successors(Some(it), |it| it.parent.as_deref())) {
+        for deployer in direct.flat_map(Deployer::lineage) {
             if names.insert(deployer.name.clone()) {
                 let sources = list(&deployer.object, &["spec", "valuesFrom"]).iter().map(|it| text(it, &["name"]));
                 names.extend(sources.map(|name| format!("ConfigMap/{}/{name}", deployer.object.namespace())));
             }
         }
         names
-    }
-
-    fn removed_entries(&self) -> Vec<&'a Entry<'a>> {
-        let entries = self.review.old.entries.iter().enumerate();
-        entries.filter(|(position, _)| !self.paired.contains(position)).map(|(_, entry)| entry).collect()
     }
 
     /// Lists the objects that are deleted or orphaned.
@@ -325,14 +314,14 @@ impl<'a> Comparison<'a, '_> {
             self.paired.iter().map(|position| location(&review.old.entries[*position])).collect();
         let added = review.new.entries.iter().enumerate().filter(|(position, _)| review.previous(*position).is_none());
         let added: HashSet<_> = added.map(|(_, entry)| (entry.manifest.kind(), entry.manifest.name())).collect();
-        for entry in self.removed_entries() {
+        for entry in review.removed_entries() {
             let Entry { manifest, deployer, .. } = *entry;
             let site = review.pairing.site(deployer);
             let survives = surviving.contains(&location(entry));
             let (action, cause) = match self.fate(entry, false) {
                 _ if manifest.value.name().is_empty() => continue,
                 // A file that nothing deployed is now in use.
-                _ if is_unused(deployer) && added.contains(&(manifest.kind(), manifest.name())) => continue,
+                _ if deployer.is_unused() && added.contains(&(manifest.kind(), manifest.name())) => continue,
                 Fate::Deleted(_) if survives && deployer.tool != Tool::User => (
                     Action::Recreate,
                     format!("{} deletes it, although another deployer applies it too", deployer.name),
@@ -355,9 +344,32 @@ impl<'a> Comparison<'a, '_> {
                 // The deployer that could not be built has been reported.
                 Fate::Unknown | Fate::Kept => continue,
             };
-            self.record(entry, site, action, Vec::new(), self.losses.of_deletion(&manifest.value, &cause));
+            self.record(entry, site, action, Vec::new(), review.loss_of_deletion(entry, &cause));
             let is_reported = action == Action::Delete && !is_accepted(review.settings, manifest, site);
             self.effects.deleted.extend(is_reported.then_some((site, *entry)));
+        }
+    }
+
+    /// Lists the objects that are deleted with their Namespace or their CRD, whatever their own deployers do.
+    fn delete_contents(&mut self) {
+        let review = self.review;
+        for (site, container) in std::mem::take(&mut self.containers) {
+            let cause = format!("{} is deleted, which deletes it", container.qualified_name());
+            for (position, entry) in review.old.entries.iter().enumerate() {
+                if review.pairing.site(entry.deployer) != site || !contains(container, entry.manifest, review.settings)
+                {
+                    continue;
+                }
+                let name = entry.manifest.qualified_name();
+                let is_listed = |change: &Change| change.cluster == site.name && change.object == name;
+                if self.effects.changes.iter().any(|it| is_listed(it) && it.action <= Action::Recreate) {
+                    continue;
+                }
+                let is_replaced = |it: &mut Change| is_listed(it) && it.action != Action::Unknown;
+                let fields = self.effects.changes.extract_if(.., is_replaced).flat_map(|it| it.fields).collect();
+                let action = if self.paired.contains(&position) { Action::Recreate } else { Action::Delete };
+                self.record(entry, site, action, fields, review.loss_of_deletion(entry, &cause));
+            }
         }
     }
 
@@ -369,12 +381,23 @@ impl<'a> Comparison<'a, '_> {
     }
 
     /// Lists a change, and warns if it destroys data or may do so.
-    fn record(&mut self, entry: &Entry, site: &'a Site, action: Action, fields: Vec<FieldChange>, loss: Option<Loss>) {
+    fn record(
+        &mut self,
+        entry: &Entry<'a>,
+        site: &'a Site,
+        action: Action,
+        fields: Vec<FieldChange>,
+        loss: Option<Loss>,
+    ) {
         let Entry { manifest, deployer, .. } = *entry;
         let settings = self.review.settings;
         let is_accepted = is_accepted(settings, manifest, site);
         // Without a review, only a deployer is known to prune, but a removed CRD is always reported.
         let is_reported = settings.reviews || deployer.tool != Tool::User || is_crd(&manifest.value);
+        let is_container = manifest.kind() == "Namespace" || is_crd(&manifest.value);
+        if settings.reviews && is_container && action <= Action::Recreate && !deployer.is_unused() {
+            self.containers.push((site, manifest));
+        }
         let loses_data = matches!(loss, Some(Loss::Data(_)));
         match loss.filter(|_| is_reported) {
             Some(Loss::Data(sentence)) => {
@@ -389,10 +412,8 @@ impl<'a> Comparison<'a, '_> {
                 let severity = if is_accepted { Severity::Note } else { Severity::Warning };
                 self.effects.findings.push(manifest.finding(Diagnostic::new(severity, "", message)));
             }
-            Some(Loss::Unknown) if !is_unused(deployer) => {
-                let uncompared = Uncompared::input("the objects that a controller creates from it", true);
-                let finding = manifest.place.finding(uncompared.severity, uncompared.reason);
-                self.report_uncompared(manifest.qualified_name(), site, finding);
+            Some(Loss::Unknown) if !deployer.is_unused() => {
+                self.report_uncompared(uncompared::of_controller(entry, site))
             }
             Some(Loss::Unknown) | None => {}
         }
@@ -409,23 +430,8 @@ impl<'a> Comparison<'a, '_> {
         }
     }
 
-    fn report_deployer(
-        &mut self,
-        deployer: &Deployer,
-        site: &'a Site,
-        Uncompared { severity, mut reason }: Uncompared,
-    ) {
-        reason.extend(deployer.is_unreached().then_some("; no root is known to deploy it"));
-        let finding = match &deployer.place {
-            _ if is_unused(deployer) => return,
-            Some(place) => place.finding(severity, reason),
-            None => Finding::in_file(severity, &deployer.name, 0, reason),
-        };
-        self.report_uncompared(deployer.name.clone(), site, finding);
-    }
-
-    /// Lists an object whose effects are unknown, unless it is listed already. The finding has the reason.
-    fn report_uncompared(&mut self, name: String, site: &'a Site, mut finding: Finding) {
+    /// Lists something whose effects are unknown, unless it is listed already.
+    fn report_uncompared(&mut self, Uncompared { name, site, mut finding }: Uncompared<'a>) {
         let settings = self.review.settings;
         if !settings.reviews || !self.uncompared.insert((site, name.clone())) {
             return;
@@ -449,7 +455,15 @@ impl<'a> Comparison<'a, '_> {
     }
 }
 
-/// Returns whether a deployer is a file, a kustomization or a chart that nothing is known to deploy.
-fn is_unused(deployer: &Deployer) -> bool {
-    deployer.tool == Tool::User && deployer.is_unreached()
+/// Returns whether an object is in a Namespace, or is a custom resource of a CRD.
+fn contains(container: &Manifest, member: &Manifest, settings: &Settings) -> bool {
+    let (group, _, kind) = type_of(&member.value);
+    if is_crd(&container.value) {
+        return defined_type(&container.value) == Some((group, kind));
+    }
+    match (member.value.namespace(), is_namespaced(&member.value)) {
+        (_, Some(false)) | ("", None) => false,
+        ("", Some(true)) => container.name() == settings.options.namespace,
+        (namespace, _) => container.name() == namespace,
+    }
 }

@@ -1,56 +1,262 @@
-//! Decides whether a change affects objects that are unknown, so that the list of changes is incomplete.
+//! Decides which parts of a change were not compared.
+//!
+//! A change counts as compared only with a proof. No build lists the inputs that matter to its unknown objects. Instead,
+//! every edit of a deployer with unknown objects counts, and so does every changed file that no build has read.
 
+use super::edits::{Edits, changed_fields};
 use super::fate::{Fate, Successors};
-use crate::finding::Severity;
-use crate::inventory::{Deployer, Extent, Opaque, Tool};
+use super::{Review, loss};
+use crate::finding::{Finding, Severity};
+use crate::input::files;
+use crate::inventory::{Deployer, Entry, Extent, Opaque, Site, Tool, Update};
+use crate::references;
 use object::Value;
+use std::collections::HashSet;
+use std::path::Path;
 
-/// Why the objects of a deployer were not all compared.
-pub(super) struct Uncompared {
-    pub severity: Severity,
-    pub reason: String,
+const DOCUMENTS: [&str; 10] = ["adoc", "drawio", "gif", "jpeg", "jpg", "md", "pdf", "png", "rst", "svg"];
+/// The starts of the names of the files and directories that describe the repository itself.
+const METADATA: [&str; 14] = [
+    ".editorconfig",
+    ".gitattributes",
+    ".github",
+    ".gitignore",
+    ".gitkeep",
+    ".gitlab",
+    ".pre-commit",
+    ".renovate",
+    ".stanchion-check",
+    "CODEOWNERS",
+    "LICENSE",
+    "OWNERS",
+    "README",
+    "renovate.json",
+];
+
+/// A deployer, an object or a file whose effects are unknown.
+pub(super) struct Uncompared<'a> {
+    pub name: String,
+    pub site: &'a Site,
+    /// Its message is the reason.
+    pub finding: Finding,
 }
 
-impl Uncompared {
-    /// Returns the result for a change to an input. It is a warning if that can delete objects.
-    pub fn input(description: &str, may_delete: bool) -> Self {
-        let reason = format!("the change affects {description}");
-        match may_delete {
-            true => Uncompared::warning(reason + ", and can delete objects that may hold data"),
-            false => Uncompared { severity: Severity::Note, reason },
+/// A deployer or a controller with an unknown part.
+struct Reader<'a> {
+    name: String,
+    site: &'a Site,
+    kind: Opaque,
+    may_delete: bool,
+}
+
+/// The severity and the message of a finding.
+type Reason = (Severity, String);
+
+/// Returns everything that was not compared. A name can occur twice, and then its first reason counts.
+pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> {
+    let mut found = Vec::new();
+    for old in review.old.deployers.iter().filter(|deployer| !deployer.is_unused()) {
+        let current = successors.of(old).filter(|new| new.name == old.name).unwrap_or(old);
+        found.extend(of_previous(successors, old).map(|reason| about(current, review.pairing.site(old), reason)));
+    }
+    for new in review.new.deployers.iter().filter(|deployer| !deployer.is_unused()) {
+        found.extend(of_current(successors, edits, new).map(|reason| about(new, &new.site, reason)));
+    }
+    found.extend(of_values(review, edits));
+    let entries = review.new.entries.iter().filter(|entry| !entry.deployer.is_unused());
+    let controllers: Vec<&Entry> = entries.filter(|entry| loss::may_create_data(&entry.manifest.value)).collect();
+    for entry in &controllers {
+        if !edits.used_by(&entry.manifest.value, &entry.deployer.site).is_empty() {
+            found.push(of_controller(entry, &entry.deployer.site));
         }
     }
+    found.extend(of_files(review, edits, &controllers));
+    found
+}
 
-    pub fn warning(reason: String) -> Self {
-        Uncompared { severity: Severity::Warning, reason }
+/// Returns whether a change can affect the unknown objects of a deployer. `others` are its versions in the other revision.
+pub(super) fn is_affected(deployer: &Deployer, others: &[&Deployer], edits: &Edits) -> bool {
+    let kinds = &deployer.opaque;
+    if kinds.contains(&Opaque::Clusters) && edits.has_cluster() {
+        return true;
     }
+    if kinds.iter().all(|kind| *kind == Opaque::Clusters) {
+        return false;
+    }
+    // The Applications of an ApplicationSet are deployers of their own.
+    let is_input = |field: &String| field.starts_with("spec") && !field.starts_with("spec.template.spec.source");
+    let is_same = |other: &&Deployer| {
+        (&other.opaque, other.extent, &other.inputs) == (kinds, deployer.extent, &deployer.inputs)
+            && !changed_fields(&other.object, &deployer.object).iter().any(is_input)
+    };
+    !others.iter().any(is_same)
+        || edits.files.iter().any(|(path, _)| reads(deployer, path))
+        || !edits.used_by(&deployer.object, deployer.home()).is_empty()
+}
+
+/// Returns the result for an edited object from which a controller creates unknown ones.
+pub(super) fn of_controller<'a>(entry: &Entry, site: &'a Site) -> Uncompared<'a> {
+    about_object(entry, site, "the objects that a controller creates from it")
 }
 
 /// Returns why a previous deployer may delete objects that are not listed. The first rule that applies decides.
-pub(super) fn of_previous<'a>(successors: &Successors<'a>, old: &'a Deployer) -> Option<Uncompared> {
+fn of_previous<'a>(successors: &Successors<'a>, old: &'a Deployer) -> Option<Reason> {
     let new = successors.of(old);
     if old.tool != Tool::User && matches!(successors.fate(old, &Value::Null, new.is_some()), Fate::Deleted(_)) {
-        let cause = old.opaque.iter().find(|input| input.kind != Opaque::Revision)?.kind.description();
+        let cause = old.opaque.first().filter(|kind| **kind != Opaque::Clusters)?.description();
         let reason = format!("the change deletes its objects, which may hold data; some depend on {cause}");
-        return Some(Uncompared::warning(reason));
+        return Some((Severity::Warning, reason));
     }
     // A deployer that is gone and leaves its objects deletes nothing.
     let new = new.or((old.tool == Tool::User).then_some(old))?;
     if new.tool == Tool::Argo && new.prunes() && !old.prunes() {
         let reason = "the change enables pruning, and the objects that earlier revisions have left may hold data";
-        return Some(Uncompared::warning(reason.to_owned()));
+        return Some((Severity::Warning, reason.to_owned()));
     }
-    // The objects of a source that is only removed are known.
-    let is_replaced = successors.gained_inputs(new).contains(&Opaque::Revision);
-    let kind = successors.lost_inputs(old).into_iter().find(|kind| *kind != Opaque::Revision || is_replaced)?;
-    Some(Uncompared::input(kind.description(), new.may_delete()))
+    let may_delete = old.may_delete() || new.may_delete();
+    if successors.is_affected(old) {
+        return Some(affecting(old.opaque.first()?.description(), may_delete));
+    }
+    // The checkout stands for both sources. The objects of one that is only added or only removed are known.
+    let is_replaced = !old.revisions.is_subset(&new.revisions) && !new.revisions.is_subset(&old.revisions);
+    is_replaced.then(|| affecting("the URL, the revision or the files of its source", may_delete))
 }
 
 /// Returns why the objects of a current deployer are not all listed.
-pub(super) fn of_current<'a>(successors: &Successors<'a>, new: &'a Deployer) -> Option<Uncompared> {
-    let kind = successors.gained_inputs(new).into_iter().find(|kind| *kind != Opaque::Revision)?;
-    let has_known_objects = matches!(kind, Opaque::Values | Opaque::Upgrade);
-    // Any other input can only add objects.
-    let may_remove = successors.has_predecessor(new) && (new.extent == Extent::Failed || has_known_objects);
-    (may_remove || !has_known_objects).then(|| Uncompared::input(kind.description(), may_remove && new.may_delete()))
+fn of_current<'a>(successors: &Successors<'a>, edits: &Edits, new: &'a Deployer) -> Option<Reason> {
+    let has_predecessor = successors.has_predecessor(new);
+    if !successors.is_affected(new) {
+        // A release is rendered with placeholders for unknown values and for those of Secrets.
+        let used = if new.tool == Tool::Helm { edits.used_by(&new.object, new.home()) } else { Vec::new() };
+        let is_hidden = used.iter().any(|it| it.is_hidden || references::name(it.entry.manifest)[0] == "Secret");
+        return (is_hidden && has_predecessor).then(|| affecting(Opaque::Values.description(), true));
+    }
+    let kind = *new.opaque.first()?;
+    let has_known_objects = matches!(kind, Opaque::Values | Opaque::Upgrade | Opaque::Clusters);
+    // Any other unknown part can only add objects.
+    let may_remove = has_predecessor && (new.extent == Extent::Failed || has_known_objects || kind == Opaque::Ignored);
+    (may_remove || !has_known_objects).then(|| affecting(kind.description(), may_remove && new.may_delete()))
+}
+
+/// Returns the objects in which an unknown value changes, if data depends on that value.
+fn of_values<'a>(review: &Review<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> {
+    let deleting = review.new.deployers.iter().filter(|deployer| deployer.may_delete());
+    let deleting: HashSet<&str> = deleting.map(|deployer| deployer.name.as_str()).collect();
+    let mut found = Vec::new();
+    for edit in edits.hidden().filter(|edit| !edit.entry.deployer.is_unused()) {
+        let Entry { manifest, deployer, .. } = edit.entry;
+        let deploys = deleting.contains(&*manifest.qualified_name());
+        let is_forced = deployer.request(manifest).update == Update::Force;
+        if edit.fields.iter().any(|field| loss::may_depend_on(&manifest.value, field, deploys, is_forced)) {
+            found.push(about_object(&edit.entry, &deployer.site, Opaque::Values.description()));
+        }
+    }
+    found.sort_by(|a, b| (a.site, &a.name).cmp(&(b.site, &b.name)));
+    found
+}
+
+/// Returns the changed files that no build has read, if anything is unknown.
+fn of_files<'a>(review: &Review<'a>, edits: &Edits<'a>, controllers: &[&Entry<'a>]) -> Vec<Uncompared<'a>> {
+    let current = review.new.deployers.iter().map(|deployer| (&**deployer, &deployer.site));
+    let previous = review.old.deployers.iter().map(|deployer| (&**deployer, review.pairing.site(deployer)));
+    let deployers: Vec<_> =
+        current.chain(previous).filter(|(it, _)| !it.opaque.is_empty() && !it.is_unused()).collect();
+    let mut unknown = Vec::new();
+    for &(deployer, site) in &deployers {
+        let reader = |kind: &Opaque| Reader {
+            name: deployer.name.clone(),
+            site,
+            kind: *kind,
+            may_delete: deployer.may_delete(),
+        };
+        unknown.extend(deployer.opaque.iter().map(reader));
+    }
+    for &&Entry { manifest, deployer, .. } in controllers {
+        unknown.push(Reader {
+            name: manifest.qualified_name(),
+            site: &deployer.site,
+            kind: Opaque::Source,
+            may_delete: true,
+        });
+    }
+
+    let mut found = Vec::new();
+    for (path, states) in &edits.files {
+        let Some(state) = states.last() else { continue };
+        let is_read = states.iter().any(|state| state.is_read) || deployers.iter().any(|(it, _)| reads(it, path));
+        if is_read || is_documentation(path) {
+            continue;
+        }
+        // A link can lead to a directory.
+        let is_manifest = states.iter().any(|state| state.is_link) || is_manifest(path);
+        let risk = |reader: &&Reader| (may_read(reader.kind, is_manifest), reader.may_delete);
+        let Some(reader @ Reader { name, site, .. }) = unknown.iter().rev().max_by_key(risk) else { break };
+        let (severity, reason) = match risk(&reader) {
+            (true, true) => (Severity::Warning, format!("{name} may read it, and delete objects that may hold data")),
+            (true, false) => (Severity::Note, format!("{name} may read it")),
+            _ if state.is_checked || is_manifest => (Severity::Note, format!("some objects of {name} are unknown")),
+            _ => continue,
+        };
+        let finding =
+            Finding::in_file(severity, &state.name, 0, format!("no deployed build reads this file, but {reason}"));
+        found.push(Uncompared { name: state.name.trim_start_matches("./").to_owned(), site, finding });
+    }
+    found
+}
+
+/// Returns whether a file is among the inputs of a deployer with unknown objects, or in a directory among them.
+fn reads(deployer: &Deployer, file: &Path) -> bool {
+    deployer.inputs.contains(file) || !is_documentation(file) && file.ancestors().any(|it| deployer.inputs.contains(it))
+}
+
+/// Returns whether an unknown part can read a file that its deployer does not name.
+fn may_read(kind: Opaque, is_manifest: bool) -> bool {
+    match kind {
+        Opaque::OtherTool => true,
+        Opaque::Source | Opaque::Generator | Opaque::Values => is_manifest,
+        Opaque::Ignored | Opaque::Release | Opaque::Build | Opaque::Omission | Opaque::Upgrade | Opaque::Clusters => {
+            false
+        }
+    }
+}
+
+/// Returns whether a file may have objects or values. The hidden ones at the top of a repository configure other tools.
+fn is_manifest(file: &Path) -> bool {
+    let is_hidden = file.as_os_str().as_encoded_bytes().starts_with(b".") && !file.starts_with("..");
+    !is_hidden && has_extension(file, &["env", "json", "tgz", "tpl", "yaml", "yml"])
+}
+
+fn has_extension(file: &Path, known: &[&str]) -> bool {
+    file.extension().is_some_and(|extension| known.iter().any(|it| extension.eq_ignore_ascii_case(it)))
+}
+
+fn is_documentation(file: &Path) -> bool {
+    // Helm renders every file among a chart's templates.
+    let is_template = file.iter().any(|step| step == "templates") && !file.starts_with(".github");
+    let is_metadata = |path: &Path| METADATA.iter().any(|start| files::name(path).starts_with(start));
+    !is_template && (has_extension(file, &DOCUMENTS) || file.ancestors().any(is_metadata))
+}
+
+/// Returns the reason for a change to an input. It is a warning if that can delete objects.
+fn affecting(description: &str, may_delete: bool) -> Reason {
+    let reason = format!("the change affects {description}");
+    if may_delete {
+        (Severity::Warning, reason + ", and can delete objects that may hold data")
+    } else {
+        (Severity::Note, reason)
+    }
+}
+
+fn about<'a>(deployer: &Deployer, site: &'a Site, (severity, mut reason): Reason) -> Uncompared<'a> {
+    reason.extend(deployer.is_unreached().then_some("; no root is known to deploy it"));
+    let finding = match &deployer.place {
+        Some(place) => place.finding(severity, reason),
+        None => Finding::in_file(severity, &deployer.name, 0, reason),
+    };
+    Uncompared { name: deployer.name.clone(), site, finding }
+}
+
+fn about_object<'a>(Entry { manifest, .. }: &Entry, site: &'a Site, description: &str) -> Uncompared<'a> {
+    let (severity, reason) = affecting(description, true);
+    Uncompared { name: manifest.qualified_name(), site, finding: manifest.place.finding(severity, reason) }
 }

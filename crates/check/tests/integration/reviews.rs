@@ -63,6 +63,7 @@ fn compare_without(kinds: &[&str], old: &Path, new: &Path) -> String {
             caches_builds: false,
             require_coverage: false,
             reviews: true,
+            work_tree: None,
         })
     });
     run(&new, Some(&old), &Settings { reviews: true, ..Settings::default() }).unwrap().json(&new.coverage)
@@ -375,6 +376,8 @@ fn the_inputs_of_objects_that_were_not_rendered_are_masked() {
             .to_owned(),
         "{apiVersion: helm.cattle.io/v1, kind: HelmChart, metadata: {name: a}, spec: {valuesContent: 'a: VALUE'}}"
             .to_owned(),
+        "{apiVersion: helm.cattle.io/v1, kind: HelmChartConfig, metadata: {name: a}, spec: {valuesContent: 'a: VALUE'}}"
+            .to_owned(),
         format!(
             "{CONFIG_MAP}data: {{values.yaml: 'a: VALUE'}}\n---\n{RELEASE}  valuesFrom: [{{kind: ConfigMap, name: settings}}]"
         ),
@@ -479,7 +482,8 @@ spec:
     for (name, text, is_reported) in [
         ("envs/east.yaml", "a: 2", true),
         ("cluster.yaml", &cluster.replace("prod", "test"), true),
-        ("other.yaml", "a: 2", false),
+        ("other.yaml", "a: 2", true),
+        ("README.md", "Text", false),
     ] {
         expect(&review(&files, &[(name, text)]), "not compared", is_reported);
     }
@@ -495,4 +499,186 @@ fn an_external_secret_is_an_input_that_inline_values_outrank() {
     let files = [CHART, (TEMPLATE, &template), ("release.yaml", &release), ("s.yaml", external)];
     expect(&review(&files, &[("s.yaml", &external.replace("true", "false"))]), "not compared: HelmRelease", true);
     expect(&review(&files, &[("release.yaml", &release.replace("fast", "slow"))]), r#""severity":"error""#, true);
+}
+
+const REMOTE: &str = "apiVersion: argoproj.io/v1alpha1
+kind: Application
+metadata: {name: db, namespace: argocd}
+spec: {source: {repoURL: 'https://charts.example', chart: db}, syncPolicy: {automated: {prune: true}}}
+";
+
+#[test]
+fn a_changed_file_that_no_build_reads_is_not_compared_if_anything_is_unknown() {
+    let plugin = REMOTE.replace("chart: db", "path: elsewhere, plugin: {name: other}");
+    let foreign = REMOTE.replace("chart: db", "path: elsewhere");
+    for (other, name, expected) in [
+        ("", "settings/db.yaml", None),
+        (REMOTE, "settings/db.yaml", Some("note")),
+        (&foreign, "settings/db.yaml", Some("warning")),
+        (&foreign, "settings/db.cue", Some("note")),
+        (&plugin, "settings/db.cue", Some("warning")),
+        (&foreign, ".yamllint.yaml", Some("note")),
+        (&plugin, "README.md", None),
+        (&plugin, ".github/workflows/check.yaml", None),
+    ] {
+        let files = [("shop.yaml", APPLICATION), ("db.yaml", other), ("apps/a.yaml", CLAIM), (name, "size: 1")];
+        let [with_file, without_file] = [&files[..], &files[..3]].map(repository);
+        let edited = review(&files, &[(name, "size: 2")]);
+        let [deleted, added] = [(&with_file, &without_file), (&without_file, &with_file)]
+            .map(|(old, new)| compare(old.path(), new.path()));
+        for report in [edited, deleted, added] {
+            assert_eq!(severities(&report, "not compared"), Vec::from_iter(expected), "{other} {name}: {report}");
+        }
+        expect(&review(&files, &[("apps/a.yaml", &CLAIM.replace("1Gi", "2Gi"))]), "not compared", false);
+    }
+}
+
+/// Returns the severity of each finding whose message has some text.
+fn severities(report: &str, part: &str) -> Vec<String> {
+    let report = object::json::parse(report.as_bytes()).unwrap();
+    let findings = report.get("findings").unwrap().as_array().unwrap().iter();
+    let matching = findings.filter(|finding| finding.str_at(&["message"]).unwrap().contains(part));
+    matching.map(|finding| finding.str_at(&["severity"]).unwrap().to_owned()).collect()
+}
+
+#[test]
+fn a_link_with_another_target_is_a_changed_file() {
+    let plugin = REMOTE.replace("chart: db", "path: elsewhere, plugin: {name: other}");
+    let [old, same, new] = ["a.cue", "a.cue", "b.cue"].map(|target| {
+        let root = repository(&[("db.yaml", &plugin), ("a.cue", "1"), ("b.cue", "2")]);
+        std::os::unix::fs::symlink(target, root.path().join("current.cue")).unwrap();
+        root
+    });
+    expect(&compare(old.path(), same.path()), "not compared", false);
+    expect(&compare(old.path(), new.path()), "current.cue", true);
+}
+
+#[test]
+fn every_edit_of_an_unknown_deployer_counts() {
+    for (edit, is_reported) in [("spec: {future: 1, ", true), ("spec: {interval: 1m, ", false)] {
+        let report = review(&[("db.yaml", REMOTE)], &[("db.yaml", &REMOTE.replace("spec: {", edit))]);
+        expect(&report, "not compared: Application/argocd/db", is_reported);
+    }
+}
+
+#[test]
+fn a_custom_resource_that_describes_other_objects_is_not_compared() {
+    let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: ONE}}";
+    for (spec, is_reported) in [
+        ("repo: 'https://git.example/db', paths: [ONE]", true),
+        ("helmCharts: [{chartVersion: ONE}]", true),
+        (&format!("forProvider: {{manifest: {claim}}}"), true),
+        ("dnsNames: [ONE]", false),
+    ] {
+        let object = format!("apiVersion: x.example/v1\nkind: Thing\nmetadata: {{name: a}}\nspec: {{{spec}}}");
+        let report = review(&[("a.yaml", &object)], &[("a.yaml", &object.replace("ONE", "TWO"))]);
+        expect(&report, "not compared: Thing/a", is_reported);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_variable_is_followed_through_the_objects_that_pass_it_on() {
+    let child = FLUX.replace("name: apps", "name: db").replace("./apps", "./db");
+    let child = child.replace("kind: Secret, name: vars", "kind: ConfigMap, name: settings");
+    let objects = format!("{CONFIG_MAP}data: {{COUNT: '${{V}}'}}\n---\n{child}");
+    let database = STATEFUL_SET.replace("${V}", "${COUNT}");
+    let files = [&with_variables(&objects)[..], &[("db/a.yaml", &database)]].concat();
+    for (changed, is_used) in [("used", true), ("other", false)] {
+        let report = review(&files, &[("apps/vars.yaml", &VARIABLES.replace(changed, "new"))]);
+        expect(&report, "not compared: StatefulSet/shop/db", is_used);
+    }
+}
+
+#[test]
+fn a_deleted_namespace_deletes_the_objects_in_it() {
+    let namespace = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}";
+    let kept = "name: data, namespace: shop, annotations: {argocd.argoproj.io/sync-options: Prune=false}";
+    let claim = CLAIM.replace("name: data", kept);
+    let files = [("shop.yaml", APPLICATION), ("apps/namespace.yaml", namespace), ("apps/claim.yaml", &claim)];
+    for (remaining, action) in [("", "delete"), (claim.as_str(), "recreate")] {
+        let report = review(&files, &[("apps/namespace.yaml", CONFIG_MAP), ("apps/claim.yaml", remaining)]);
+        expect(&report, "Namespace/shop is deleted, which deletes it, together with the content of its volume", true);
+        expect(&report, &format!(r#""action":"{action}""#), true);
+        expect(&report, "orphan", false);
+    }
+    expect(&review(&files, &[("apps/claim.yaml", CONFIG_MAP)]), "orphan", true);
+}
+
+/// The expected results are those of kube-apiserver 1.33.4 with `kubectl apply`.
+#[test]
+fn only_client_side_apply_removes_the_default_strategy_of_a_deployment() {
+    let workload = |kind: &str, field: &str| {
+        let template = "{metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: web}]}}";
+        let spec = format!("{{{field} selector: {{matchLabels: {{a: b}}}}, template: {template}}}");
+        format!("apiVersion: apps/v1\nkind: {kind}\nmetadata: {{name: web}}\nspec: {spec}")
+    };
+    let server_side = APPLICATION.replace("syncPolicy: {", "syncPolicy: {syncOptions: [ServerSideApply=true], ");
+    for (application, kind, field, is_rejected) in [
+        (APPLICATION, "Deployment", "strategy: {type: Recreate},", false),
+        (&server_side, "Deployment", "strategy: {type: Recreate},", true),
+        (APPLICATION, "StatefulSet", "updateStrategy: {type: OnDelete},", true),
+    ] {
+        let files = [("shop.yaml", application), ("apps/a.yaml", &workload(kind, ""))];
+        expect(&review(&files, &[("apps/a.yaml", &workload(kind, field))]), r#""severity":"error""#, is_rejected);
+    }
+}
+
+#[test]
+fn a_changed_definition_changes_its_applications() {
+    let definition = r#"apiVersion: core.oam.dev/v1beta1
+kind: ComponentDefinition
+metadata: {name: volume, namespace: vela-system}
+spec:
+  workload: {type: autodetects.core.oam.dev}
+  schematic:
+    cue:
+      template: |
+        output: {
+          apiVersion: "v1"
+          kind: "PersistentVolumeClaim"
+          metadata: name: "data"
+          spec: {accessModes: ["ReadWriteOnce"], resources: requests: storage: "1Gi"}
+        }
+"#;
+    let application = "apiVersion: core.oam.dev/v1beta1
+kind: Application
+metadata: {name: shop}
+spec: {components: [{name: db, type: volume}]}
+";
+    let files = [("definition.yaml", definition), ("shop.yaml", application)];
+    for (old, new, is_lost) in [("1Gi", "2Gi", false), ("\"data\"", "\"orders\"", true)] {
+        let report = review(&files, &[("definition.yaml", &definition.replace(old, new))]);
+        expect(&report, r#""object":"Application/shop""#, true);
+        expect(&report, "the update deletes PersistentVolumeClaim", is_lost);
+    }
+}
+
+#[test]
+fn a_secret_is_masked_as_a_key_and_around_a_variable() {
+    for (value, copy, hidden) in [
+        ("swordfish", "data: {swordfish: a}", "swordfish"),
+        ("pg://a:swordfish@db", "data: {swordfish: 1}", "swordfish"),
+        ("ab${sword}cd", "data: {a: 'ab${sword}cd'}", "sword"),
+        ("ab${sword}cd", "data: {a: \"x\\nab${sword}cd\"}", "sword"),
+    ] {
+        let secret =
+            format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: s}}\nstringData: {{password: '{value}'}}");
+        let files = [("s.yaml", secret.as_str()), ("a.yaml", CONFIG_MAP)];
+        let report = review(&files, &[("a.yaml", &format!("{CONFIG_MAP}{copy}"))]);
+        expect(&report, "(masked)", true);
+        expect(&report, hidden, false);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_part_of_a_password_is_not_named_as_a_variable() {
+    let flux = FLUX.replace("substituteFrom: [{kind: Secret, name: vars}]", "substitute: {A: b}");
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {password: 'ab${sword}cd'}";
+    let copy = format!("{CONFIG_MAP}data: {{a: 'ab${{sword}}cd'}}");
+    let files = [("flux.yaml", flux.as_str()), ("apps/a.yaml", CONFIG_MAP)];
+    let report = review(&files, &[("apps/a.yaml", &copy), ("apps/s.yaml", secret)]);
+    expect(&report, "variable not set: (masked)", true);
+    expect(&report.replace("password", ""), "sword", false);
 }

@@ -210,7 +210,7 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     if args.inventory {
         return Ok(print_inventory(&internal::read_repository(&sources), args.output));
     }
-    let (previous, unread) = match read_previous(&sources, &args.previous, args.base.as_deref(), &mut settings) {
+    let (previous, unread) = match read_previous(&mut sources, &args.previous, args.base.as_deref(), &mut settings) {
         Ok(previous) => previous,
         Err(error) => return Ok(unusable(&error.to_string())),
     };
@@ -226,18 +226,19 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
 /// Reads the files of `--previous` or the revision of `--base`, and records how their names differ from the current ones.
 /// Also returns [`Revision::unread`].
 fn read_previous(
-    sources: &Sources,
+    current: &mut Sources,
     paths: &[PathBuf],
     base: Option<&str>,
     settings: &mut Settings,
 ) -> Result<(Option<Inventory>, Vec<String>), revision::Error> {
-    let sources = Sources { require_coverage: sources.require_coverage && settings.reviews, ..sources.clone() };
+    let sources = Sources { require_coverage: current.require_coverage && settings.reviews, ..current.clone() };
     let Some(base) = base else {
         let prefixes = paths.iter().chain(&sources.paths).map(|path| path.join("").display().to_string());
         settings.path_prefixes = prefixes.collect();
         return Ok(((!paths.is_empty()).then(|| internal::read_previous(&sources, paths)), Vec::new()));
     };
     let revision = Revision::check_out(&sources, base)?;
+    current.work_tree = Some(revision.top.clone());
     settings.path_prefixes = revision.prefixes();
     settings.path_prefixes.push("./".to_owned());
     let mut previous = revision.read(&sources, internal::read_repository)?;

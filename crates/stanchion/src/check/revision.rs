@@ -29,7 +29,7 @@ pub struct Revision {
     /// The paths of the submodules that have changed since, and whose earlier commits are not available.
     pub unread: Vec<String>,
     /// The canonical top of the user's work tree.
-    top: PathBuf,
+    pub top: PathBuf,
     /// The top of the copy.
     copy: PathBuf,
     _directory: tempfile::TempDir,
@@ -56,8 +56,9 @@ impl Revision {
         let unread = copy_commit(&top, &commit, &copy, &index)?;
         copy_built_dependencies(&top, &copy)?;
         // The remotes decide which sources are this repository.
-        if top.join(".git/config").is_file() {
-            std::fs::copy(top.join(".git/config"), copy.join(".git/config"))?;
+        let configuration = git(&top, &["rev-parse", "--git-path", "config"], None)?.map_err(Error::Git)?;
+        if top.join(&configuration).is_file() {
+            std::fs::copy(top.join(configuration), copy.join(".git/config"))?;
         }
         Ok(Revision { commit: commit.chars().take(12).collect(), unread, top, copy, _directory: directory })
     }
@@ -87,6 +88,7 @@ impl Revision {
             paths: all(&current.paths),
             reserved: all(&current.reserved),
             values: all(&current.values),
+            work_tree: Some(self.copy.clone()),
             ..current.clone()
         };
         sources.charts.retain_mut(|chart| {

@@ -111,6 +111,7 @@ impl SourceArgs {
             caches_builds: !self.no_build_cache,
             require_coverage: settings.require_coverage,
             reviews: settings.reviews,
+            work_tree: None,
             timeout: Duration::from_secs(seconds.into()),
         }
     }

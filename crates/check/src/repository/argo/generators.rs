@@ -47,8 +47,6 @@ pub(super) struct Generators<'a> {
     pub file: &'a str,
     /// Whether one cluster of unknown name stands for those that Argo CD has.
     pub assumes_cluster: bool,
-    /// The files that the parameters come from.
-    pub read: Vec<PathBuf>,
     /// Receives the parameter files that are not manifests.
     pub inputs: &'a mut HashSet<PathBuf>,
 }
@@ -151,7 +149,6 @@ impl Generators<'_> {
         for file in self.select(&top, list(options, &["files"]), |pattern| matching_files(&top, pattern)) {
             let content = std::fs::read(top.join(&file)).ok().and_then(|text| yaml::parse(&text).ok());
             let content = content.ok_or_else(|| Unavailable::Unreadable(file.display().to_string()))?;
-            self.read.push(top.join(&file));
             self.inputs.extend(content.get("kind").is_none().then(|| top.join(&file)));
             for entry in content.as_array().unwrap_or(std::slice::from_ref(&content)) {
                 let mut parameters = self.shape(entry.clone());

@@ -82,11 +82,16 @@ pub(super) fn targets(
         let source = Source { context, application, value, owner };
         let has_only_values =
             ["path", "chart"].iter().all(|key| given(value, &[key]).is_none()) && value.get("ref").is_some();
-        match source.target(build) {
-            Some(target) => targets.push(target),
-            None if has_only_values => {}
-            None => source.record_inputs(build),
+        let target = source.target(build);
+        let is_known = match &target {
+            Some(Target::Release(release)) => !release.lacks_values(),
+            Some(Target::Directory(_)) => true,
+            None => has_only_values,
+        };
+        if !is_known && context.sources.reviews {
+            build.opaque(if target.is_some() { Opaque::Values } else { Opaque::Source }, source.named_paths());
         }
+        targets.extend(target);
     }
     targets
 }
@@ -158,9 +163,9 @@ impl Source<'_> {
         Source { value, owner: self.owner.clone(), ..*self }.local_target(&root, path, build)
     }
 
-    /// Records the inputs of a source that cannot be followed.
-    fn record_inputs(&self, build: &mut Build) {
-        let (application, written) = (&self.application.value, text(self.value, &["path"]));
+    /// Returns the files and directories that it may name. Another build can read them too, which accounts for nothing here.
+    fn named_paths(&self) -> Vec<PathBuf> {
+        let written = text(self.value, &["path"]);
         let git = self.git(self.value);
         // Every repository has a root.
         let is_local = git.mismatch.is_none() && (git.is_own || paths::within(written) != Path::new(""));
@@ -174,13 +179,7 @@ impl Source<'_> {
         let mut directories: Vec<PathBuf> = directory.iter().flat_map(|path| self.possible_paths(path)).collect();
         directories.retain(|path| path.is_dir() && !(written.contains("{{") && paths::is_hidden_directory(path)));
         let sources = directories.iter().flat_map(|directory| self.context.inputs_of(directory));
-        let files: Vec<PathBuf> = sources.chain(values.flat_map(|path| self.possible_paths(&path))).collect();
-        let referenced = list(application, &["spec", "sources"]).iter().filter(|source| source.get("ref").is_some());
-        let declared = referenced.chain([self.value]).chain(application.at(&["spec", "destination"])).cloned();
-        // An ApplicationSet names its Applications after the paths.
-        let top = self.context.names.top(self.owner.manifest.file()).unwrap_or_default();
-        let names = directories.iter().map(|path| paths::relative(&top, path).display().to_string().into());
-        build.opaque(Opaque::Source, declared.chain(names).collect(), files);
+        sources.chain(values.flat_map(|path| self.possible_paths(&path))).collect()
     }
 
     /// Returns the source with the override files of its directory, which Argo CD Image Updater writes.

@@ -100,9 +100,6 @@ impl Source<'_> {
                 return Some(());
             }
         };
-        if unknown::has_placeholder(name) {
-            self.record_inputs(build);
-        }
         if !is_known || files.is_empty() && !is_optional {
             self.owner.lacks_file(field, name, build);
             release.values.push(Values::Unknown);

@@ -52,11 +52,10 @@ pub(in crate::repository) fn generate(
             work_trees: &context.work_trees,
             file: manifest.file(),
             assumes_cluster: false,
-            read: Vec::new(),
             inputs: &mut build.covered,
         };
         let parameters = generators.evaluate(generator);
-        let Generators { syntax, assumes_cluster: is_open, read, .. } = generators;
+        let Generators { syntax, assumes_cluster: is_open, .. } = generators;
         let instantiate = |parameters: &Value| {
             let selector = parameters.get(CLUSTER_SELECTOR).and_then(|selector| Labels::from_object(selector).ok());
             let cluster_selector = selector.unwrap_or_default();
@@ -72,21 +71,12 @@ pub(in crate::repository) fn generate(
             Ok(generated) => {
                 // A filter can test the labels of the clusters, which are unknown.
                 if is_open && generator.get("selector").is_some() {
-                    build.opaque(Opaque::Generator, vec![generator.clone()], read);
+                    build.opaque(Opaque::Generator, Vec::new());
                 }
                 applications.extend(generated);
             }
             Err(cause) => {
-                let naming = [
-                    template.at(&["metadata", "name"]),
-                    template.at(&["spec", "destination"]),
-                    spec.get("templatePatch"),
-                ];
-                build.opaque(
-                    Opaque::Generator,
-                    naming.into_iter().flatten().chain([generator]).cloned().collect(),
-                    read,
-                );
+                build.opaque(Opaque::Generator, Vec::new());
                 if !is_open && is_mistake(&cause) {
                     owner.fail("template", &format!("failed to generate Applications: {cause}"), build);
                     continue;

@@ -5,7 +5,7 @@ use crate::coverage::Gap;
 use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::Manifest;
-use crate::inventory::{Opaque, has_flux_option};
+use crate::inventory::has_flux_option;
 use crate::repository::Build;
 use crate::repository::envsubst::Variables;
 use crate::repository::fields::{is_true, list};
@@ -13,7 +13,6 @@ use crate::repository::helm::Owner;
 use crate::repository::references::{References, reference};
 use crate::repository::variables::{self, PostBuild, is_variable_name};
 use std::collections::HashSet;
-use std::sync::Arc;
 
 /// A variable that no source had set when an object was built.
 pub(in crate::repository) struct Unset {
@@ -43,7 +42,6 @@ pub(in crate::repository) fn finish(
             *known = known.take().or(value.clone());
         }
     }
-    let (mut failed, definitions) = (Vec::new(), Arc::new(flux.definitions(references)));
     build.manifests.retain_mut(|manifest| {
         if is_encrypted_secret(manifest) && flux.manifest.value.at(&["spec", "decryption"]).is_none() {
             let message = "the Secret is SOPS encrypted, but the Kustomization has no spec.decryption";
@@ -52,7 +50,6 @@ pub(in crate::repository) fn finish(
         manifest.unknowns.hide_encrypted(&mut manifest.value);
         flux.add_metadata(&mut manifest.value);
         manifest.unknowns.inherit(&flux.manifest.unknowns);
-        manifest.unknowns.definitions = definitions.clone();
         let Some(post_build) = &post_build else {
             variables::substitute_cautiously(manifest, own);
             return true;
@@ -69,7 +66,6 @@ pub(in crate::repository) fn finish(
             Err(mut error) => {
                 error.severity = if post_build.is_certain { severity } else { Severity::Note };
                 let is_fatal = error.severity == Severity::Error;
-                failed.extend(is_fatal.then(|| manifest.value.clone()));
                 build.findings.push(manifest.finding(error));
                 variables::substitute_cautiously(manifest, &post_build.variables);
                 manifest.unknowns.is_unexpected = false;
@@ -77,7 +73,6 @@ pub(in crate::repository) fn finish(
             }
         }
     });
-    failed.into_iter().for_each(|object| build.opaque(Opaque::Build, vec![object], Vec::new()));
     unset
 }
 

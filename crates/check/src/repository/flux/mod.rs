@@ -15,7 +15,7 @@ pub(super) use release::release;
 pub(super) use scan::Scan;
 
 use super::envsubst::Variables;
-use super::fields::{entries, given, is_true, list, text};
+use super::fields::{given, is_true, list, text};
 use super::paths::{self, Names};
 use super::references::{self, References, reference};
 use super::source_paths::{GitSource, normalize};
@@ -24,7 +24,6 @@ use crate::input::place::Fragment;
 use crate::input::{Manifest, type_of};
 use crate::unknown;
 use object::{Map, Value};
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The name of the source that Flux's bootstrap and its operator create for the cluster's own repository.
@@ -60,7 +59,8 @@ fn git_source(source_ref: &Value, user: &Manifest, references: &References, name
     let mut settings = Vec::from_iter(SELECTING.iter().filter_map(|key| source.at(&["spec", key])).cloned());
     for included in list(source, &["spec", "include"]) {
         let name = text(included, &["repository", "name"]);
-        settings.extend(references.content(["GitRepository", source.namespace(), name], user));
+        let copies = references.closest(["GitRepository", source.namespace(), name], user);
+        settings.extend(copies.last().and_then(|copy| copy.value.get("spec")).cloned());
     }
     GitSource { name: name.to_owned(), is_own: git.is_own || name == OWN_SOURCE, mismatch, settings, ..git }
 }
@@ -181,27 +181,6 @@ impl Kustomization {
             || text(post_build, &["substituteStrategy"]) == "Always";
         let is_complete = sources.iter().all(|copies| copies.iter().any(|copy| !references::is_stub(&copy.value)));
         (is_certain || !sources.is_empty()).then_some(PostBuild { variables, is_complete, is_certain })
-    }
-
-    /// Returns how the variables that reach its objects are written, so that a review can notice a change of an unknown value.
-    pub fn definitions(&self, references: &References) -> BTreeMap<String, String> {
-        let Manifest { value, unknowns, .. } = &self.manifest;
-        // A patch can pass a variable of its own parent on.
-        let mut definitions = BTreeMap::clone(&unknowns.definitions);
-        let mut define = |holder: &Manifest, section: &[&str]| {
-            for (name, text) in entries(&holder.value, section).filter_map(|(name, it)| Some((name, it.as_str()?))) {
-                *definitions.entry(name.to_owned()).or_default() += &holder.unknowns.with_definitions(text);
-            }
-        };
-        for source in list(value, &["spec", "postBuild", "substituteFrom"]) {
-            for copy in references.copies(reference(source, value.namespace()), &self.manifest) {
-                [&["data"][..], &["stringData"], &["spec", "encryptedData"], &["spec", "target", "template", "data"]]
-                    .into_iter()
-                    .for_each(|it| define(copy, it));
-            }
-        }
-        define(&self.manifest, &["spec", "postBuild", "substitute"]);
-        definitions
     }
 
     /// Adds the labels and annotations of `spec.commonMetadata` to a built object.

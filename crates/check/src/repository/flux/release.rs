@@ -4,7 +4,6 @@ use super::git_source;
 use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::Manifest;
-use crate::inventory::Opaque;
 use crate::repository::fields::{given, is_true, list, scalar, text};
 use crate::repository::helm::{Location, Owner, Release, RemoteChart, Values};
 use crate::repository::references::{References, ValuesSource, reference};
@@ -169,14 +168,9 @@ impl<'a> Reader<'a> {
         };
         let layers = release.values.len();
         let text = self.references.read_values(&source, release, self.build).map(|(text, _)| text);
-        match &text {
-            // Flux skips an optional source that lacks the key.
-            None if release.values.len() == layers => return,
-            // The placeholder is the same for every value, so a review must compare the value itself.
-            Some(text) if source.object[0] == "Secret" => {
-                self.build.opaque(Opaque::Values, vec![path.into(), text.as_str().into()], Vec::new());
-            }
-            _ => {}
+        // Flux skips an optional source that lacks the key.
+        if text.is_none() && release.values.len() == layers {
+            return;
         }
         let is_quoted = |text: &str| ['\'', '"'].iter().any(|quote| text.starts_with(*quote) && text.ends_with(*quote));
         // Other users can read the arguments of a process, so the value of a Secret is treated as unknown.

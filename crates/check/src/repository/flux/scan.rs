@@ -17,6 +17,8 @@ pub(in crate::repository) struct Scan {
     pub ignored: Vec<PathBuf>,
     /// The files on which Flux fails.
     pub undecodable: Vec<PathBuf>,
+    /// The files that SOPS has encrypted as a whole.
+    pub encrypted: Vec<PathBuf>,
 }
 
 impl Scan {
@@ -45,9 +47,14 @@ impl Scan {
         let is_empty = |value: &Value| value.is_null() || value.as_object().is_some_and(|fields| fields.is_empty());
         let decodes = |value: &Value| is_empty(value) || !type_of(value).2.is_empty() && !value.name().is_empty();
         if file::manifests(&file).is_ok() {
-            self.resources.push(file.path);
-        } else if !file::fragments(&file.path, "").is_ok_and(|all| all.iter().all(|it| decodes(&it.value))) {
-            self.undecodable.push(file.path);
+            return self.resources.push(file.path);
+        }
+        match file::fragments(&file.path, "") {
+            Ok(all) if all.iter().any(|it| crate::unknown::is_encrypted(type_of(&it.value).2)) => {
+                self.encrypted.push(file.path);
+            }
+            Ok(all) if all.iter().all(|it| decodes(&it.value)) => {}
+            _ => self.undecodable.push(file.path),
         }
     }
 }

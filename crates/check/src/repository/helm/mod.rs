@@ -19,7 +19,6 @@ use crate::coverage::Gap;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::Manifest;
 use crate::input::place::{Fragment, Place};
-use crate::inventory::Opaque;
 use crate::unknown::Unknowns;
 use object::{Value, json, yaml};
 use std::path::PathBuf;
@@ -114,7 +113,6 @@ impl Owner {
     pub fn lacks_file(&self, below: &str, name: &str, build: &mut Build) {
         if name.contains("://") || crate::unknown::has_placeholder(name) {
             let message = "not checked: a values file that is remote, or whose name is unknown";
-            build.opaque(Opaque::Values, vec![name.into()], Vec::new());
             return build.gap(Gap::PartialValues, self.finding(Severity::Note, below, message));
         }
         match self.finding(severity_of_missing(name), below, format!("the values file {name} does not exist")) {
@@ -196,7 +194,6 @@ impl Release {
             return self.values.push(Values::File(file));
         };
         build.gap(Gap::PartialValues, owner.finding(Severity::Note, field, "not checked: an encrypted values file"));
-        build.opaque(Opaque::Values, Vec::new(), vec![file.clone()]);
         build.covered.insert(file);
         let place = owner.place(field);
         if is_opaque || !self.add_text(&text, &place) {
@@ -253,28 +250,6 @@ impl Release {
             }
         };
         yaml::parse(&metadata).ok()?.str_at(&["name"]).map(str::to_owned)
-    }
-
-    /// Records everything that the objects of a release depend on, because some of them could not be rendered.
-    fn record_inputs(&self, kind: Opaque, build: &mut Build) {
-        let mut settings = vec![self.name.as_str().into(), self.namespace.as_str().into(), self.flags.clone().into()];
-        settings.extend_from_slice(&self.post_renderers);
-        // These are the local dependencies.
-        let mut files = Vec::from_iter(build.configured_charts.iter().cloned());
-        files.sort();
-        match &self.chart {
-            Location::Local(directory) => files.push(directory.clone()),
-            Location::Remote(chart) => settings.push(chart.to_string().into()),
-        }
-        for layer in &self.values {
-            match layer {
-                Values::File(path) => files.push(path.clone()),
-                Values::Packed { name, .. } => settings.push(name.as_str().into()),
-                Values::Inline(fragment) => settings.push(fragment.value.clone()),
-                Values::Unknown => {}
-            }
-        }
-        build.opaque(kind, settings, files);
     }
 
     fn files(&self) -> impl Iterator<Item = &PathBuf> {

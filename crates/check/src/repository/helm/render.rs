@@ -8,7 +8,7 @@ use crate::input::{Manifest, file, files};
 use crate::inventory::Opaque;
 use crate::inventory::phase::Phase;
 use crate::repository::process::RunError;
-use crate::repository::{Build, Context, kustomize};
+use crate::repository::{Build, Context, kustomize, paths};
 use application::internal::helm::loses_last_line;
 use object::internal::version::{self, Version};
 use object::yaml;
@@ -36,8 +36,14 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
     let is_library = release.directory().is_some_and(|chart| is_library(chart));
     // The defaults only stand in for releases that are counted elsewhere.
     let is_stand_in = release.owner.is_none() && release.lacks_values() && !release.is_inferred;
-    if (manifests.is_none() || !build.gaps.is_empty()) && !is_library && !is_stand_in {
-        release.record_inputs(Opaque::Release, &mut build);
+    if context.sources.reviews && !is_stand_in {
+        for chart in release.directory().into_iter().chain(&build.configured_charts) {
+            let files = ["values.yaml", "templates/**/*"].into_iter().flat_map(|it| paths::expand(chart, it));
+            build.charts.extend(files.chain([chart.clone()]));
+        }
+        if release.owner.is_some() && release.lacks_values() {
+            build.opaque(Opaque::Values, Vec::new());
+        }
     }
     if let Some(owner) = &release.owner {
         build.releases.insert(owner.identity(), manifests.is_some() && missing.is_empty());
@@ -69,7 +75,7 @@ fn add_upgrade(mut rendering: Rendering<'_>, build: &mut Build) {
             let message = format!("as an upgrade: {}", finding.message);
             build.findings.push(Finding { severity: Severity::Note, message, ..finding });
         }
-        return release.record_inputs(Opaque::Upgrade, build);
+        return build.opaque(Opaque::Upgrade, Vec::new());
     };
     let mut upgrade = Build::default();
     locate::add(context, release, version, manifests, &mut upgrade);

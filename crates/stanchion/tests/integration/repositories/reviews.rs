@@ -483,7 +483,7 @@ fn a_change_to_the_unknown_objects_of_other_tools_is_a_warning() {
     for sources in [
         format!("sources: [{chart}, {{ref: own}}, {{path: apps}}]"),
         format!("sources: [{pinned}, {{ref: own}}]"),
-        "source: {path: db, plugin: {name: other}}".to_owned(),
+        "sources: [{path: db, plugin: {name: other}}, {path: apps}]".to_owned(),
         "source: {path: apps, targetRevision: ONE}".to_owned(),
     ] {
         let application = argo("shop", &format!("{sources}, {prunes}"));
@@ -494,7 +494,7 @@ fn a_change_to_the_unknown_objects_of_other_tools_is_a_warning() {
     let set = object("argoproj.io/v1alpha1", "ApplicationSet", "all", spec);
     assert_not_compared(&[("set.yaml", &set)], "ApplicationSet/a/all");
     let overlay = [
-        ("shop.yaml", &*argo("shop", &format!("source: {{path: overlay, plugin: {{}}}}, {prunes}"))),
+        ("shop.yaml", &*argo("shop", &format!("sources: [{{path: overlay, plugin: {{}}}}, {{path: apps}}], {prunes}"))),
         ("overlay/kustomization.yaml", "resources: [../base/a.yaml]"),
         ("base/a.yaml", &settings("a: ONE")),
     ];
@@ -585,4 +585,67 @@ fn findings_and_changes_mask_every_form_of_a_secret() {
             && !output.contains(r#"\"password"#),
         "{output}"
     );
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_merge_lacks_the_files_that_git_ignores() {
+    let prunes =
+        application("shop", "automated: {prune: true}").replace("path: apps", "path: apps, directory: {recurse: true}");
+    let deleted = "delete PersistentVolumeClaim/a/data (data loss)";
+    for (deployer, listed, expected) in [
+        (String::new(), false, &[deleted][..]),
+        (prunes, false, &[deleted]),
+        (flux("shop", "apps", PRUNE), false, &[deleted]),
+        (flux("shop", "apps", PRUNE), true, &[deleted, "unknown Kustomization/a/shop"]),
+    ] {
+        let repository = Repository::new(&[
+            ("cluster/shop.yaml", &deployer),
+            ("apps/map.yaml", &config_map("a")),
+            ("apps/claim.yaml", &claim("1Gi")),
+            (".gitignore", "local/"),
+        ]);
+        let list = |file: &str| {
+            if listed {
+                repository.write("apps/kustomization.yaml", &format!("resources: [map.yaml, {file}]"));
+            }
+        };
+        list("claim.yaml");
+        repository.commit();
+        repository.write("apps/local/claim.yaml", &claim("1Gi"));
+        repository.review("", 0, &[]);
+        std::fs::remove_file(repository.root.path().join("apps/claim.yaml")).unwrap();
+        list("local/claim.yaml");
+        repository.review("", 0, expected);
+    }
+}
+
+#[test]
+#[ignore = "needs git"]
+fn a_file_that_was_not_compared_can_be_accepted() {
+    let shop = argo("shop", "source: {path: apps, plugin: {name: other}}, syncPolicy: {automated: {prune: true}}");
+    let repository = Repository::new(&[("shop.yaml", &shop), ("apps/main.cue", ""), ("lib/db.cue", "size: 1")]);
+    repository.commit();
+    repository.write("README.md", "Text");
+    repository.review("--strict", 0, &[]);
+    repository.write("lib/db.cue", "size: 2");
+    repository.review("--strict", 1, &["unknown lib/db.cue"]);
+    repository.review("--strict --accept lib/db.cue", 0, &["unknown lib/db.cue (accepted)"]);
+}
+
+#[test]
+#[ignore = "needs git"]
+fn a_linked_work_tree_has_the_remotes_of_its_repository() {
+    let shop = argo("shop", "source: {repoURL: 'https://git.example/other.git', path: apps}");
+    let repository = Repository::new(&[("shop.yaml", &shop), ("apps/a.yaml", &config_map("a"))]);
+    repository.commit();
+    for args in ["remote add origin https://git.example/fleet.git", "worktree add -q --detach linked"] {
+        assert!(repository.command("git").args(args.split(' ')).status().unwrap().success());
+    }
+    let mut check = repository.command(PROGRAM);
+    let output =
+        check.current_dir(repository.root.path().join("linked")).args(["check", "--base", "HEAD", "."]).output();
+    let output = output.unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(text.contains("no Git remote of this checkout has the name") && text.contains("no changes"), "{text}");
 }

@@ -1,0 +1,58 @@
+//! Lists every file of a revision, so that a review can account for those that differ.
+
+use super::{Context, cache, paths};
+use crate::input::files;
+use crate::inventory::{FileState, Snapshot};
+use crate::parallel;
+use std::collections::{BTreeSet, HashSet};
+use std::path::{Path, PathBuf};
+
+/// Returns the files of the repository, and those of `read` that are elsewhere. `read` has the canonical paths of the
+/// files and the charts that the deployed builds have read.
+pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>) -> Snapshot {
+    let reserved: Vec<PathBuf> = context.sources.reserved.iter().flat_map(|path| path.canonicalize()).collect();
+    let mut found: BTreeSet<PathBuf> = read.iter().filter(|path| path.is_file()).cloned().collect();
+    let mut pending =
+        context.sources.work_tree.clone().map_or_else(|| context.names.checked().to_vec(), |top| vec![top]);
+    while let Some(path) = pending.pop() {
+        if !path.symlink_metadata().is_ok_and(|metadata| metadata.is_dir()) {
+            found.insert(path);
+            continue;
+        }
+        let children = std::fs::read_dir(&path).into_iter().flatten().flatten().map(|entry| entry.path());
+        let is_left_out =
+            |child: &PathBuf| files::name(child) == ".git" || reserved.contains(child) || context.excludes(child);
+        pending.extend(children.filter(|child| !is_left_out(child)));
+    }
+    let states = parallel::map(&Vec::from_iter(found), |path| {
+        let state = FileState {
+            name: context.names.of(path),
+            digest: digest(path).filter(|_| !context.is_ignored(path)),
+            is_link: path.is_symlink(),
+            is_checked: context.names.is_checked(path),
+            is_read: path.ancestors().any(|ancestor| read.contains(ancestor)),
+        };
+        (key(context, path), state)
+    });
+    states.into_iter().collect()
+}
+
+/// Returns the form that a canonical path has in every copy of the repository.
+pub(super) fn key(context: &Context<'_>, path: &Path) -> PathBuf {
+    match &context.sources.work_tree {
+        // A work tree and its temporary copy share the files outside them.
+        Some(top) => path.strip_prefix(top).unwrap_or(path).to_owned(),
+        None => paths::relative(context.names.common_directory(), path),
+    }
+}
+
+/// Returns the digest of a file's content, or of the target that a link names.
+fn digest(path: &Path) -> Option<String> {
+    let content = match std::fs::read_link(path) {
+        Ok(target) => [b"\0", target.as_os_str().as_encoded_bytes()].concat(),
+        Err(_) if path.is_file() => std::fs::read(path).ok()?,
+        // Reading a pipe would block.
+        Err(_) => Vec::new(),
+    };
+    Some(cache::digest(&content))
+}

@@ -1,0 +1,168 @@
+//! The files and the objects that differ between two revisions, including those whose unknown values differ.
+
+use super::{Review, diff};
+use crate::input::type_of;
+use crate::inventory::{Deployer, Entry, FileState, Site, Tool};
+use crate::references;
+use crate::repository::fields::{entries, given, list, text};
+use object::Value;
+use std::collections::{BTreeSet, HashMap};
+use std::path::Path;
+
+/// The fields whose keys are the names of variables.
+const VARIABLES: [&str; 5] =
+    ["data", "stringData", "spec.encryptedData", "spec.postBuild.substitute", "spec.target.template.data"];
+
+/// Everything that a change edits.
+pub(super) struct Edits<'a> {
+    /// The files that are added, changed or deleted, with their previous and their current state.
+    pub files: Vec<(&'a Path, Vec<&'a FileState>)>,
+    /// The objects by the kind under which others refer to them.
+    objects: HashMap<&'a str, Vec<Edit<'a>>>,
+}
+
+/// Some changed fields of an object.
+pub(super) struct Edit<'a> {
+    pub entry: Entry<'a>,
+    site: &'a Site,
+    pub fields: BTreeSet<String>,
+    /// Whether the values of these fields are unknown, so that no build shows the effect of their change.
+    pub is_hidden: bool,
+}
+
+impl<'a> Edits<'a> {
+    pub fn new(review: &Review<'a>) -> Self {
+        let [before, after] = review.files;
+        let paths: BTreeSet<_> = before.keys().chain(after.keys()).collect();
+        let states = paths.into_iter().map(|path| (path.as_path(), [before.get(path), after.get(path)]));
+        let changed = states.filter(|(_, states)| match states {
+            [Some(old), Some(new)] => old.digest.is_none() || old.digest != new.digest,
+            _ => true,
+        });
+        let files = changed.map(|(path, states)| (path, states.into_iter().flatten().collect())).collect();
+        let mut edits = Edits { files, objects: HashMap::new() };
+        for entry in review.removed_entries() {
+            edits.add(entry, review.pairing.site(entry.deployer), ["kind".to_owned()].into(), false);
+        }
+        let mut pending = Vec::new();
+        for (position, entry) in review.new.entries.iter().enumerate() {
+            let (site, object) = (&entry.deployer.site, &entry.manifest.value);
+            let Some(previous) = review.previous(position).map(|it| &it.manifest.value) else {
+                edits.add(entry, site, ["kind".to_owned()].into(), false);
+                continue;
+            };
+            edits.add(entry, site, changed_fields(previous, object), false);
+            let [old, new] = [previous, object].map(crate::unknown::lines_of);
+            edits.add(entry, site, old.symmetric_difference(&new).map(|(field, _)| field.clone()).collect(), true);
+            pending.extend(new.into_iter().map(|line| (entry, Some(line))));
+            pending.extend(type_of(object).0.starts_with("source.").then_some((entry, None)));
+        }
+        edits.propagate(pending);
+        edits
+    }
+
+    /// Returns the edits of unknown values.
+    pub fn hidden(&self) -> impl Iterator<Item = &Edit<'a>> {
+        self.objects.values().flatten().filter(|edit| edit.is_hidden)
+    }
+
+    /// Returns the edits of the objects that an object in `site` refers to.
+    pub fn used_by(&self, user: &Value, site: &Site) -> Vec<&Edit<'a>> {
+        self.referred_to(user.get("spec").unwrap_or(&Value::Null), user.namespace(), site)
+    }
+
+    /// Returns whether a Secret that registers a cluster with Argo CD is edited.
+    pub fn has_cluster(&self) -> bool {
+        let mut secrets = self.objects.get("Secret").into_iter().flatten().map(|edit| &edit.entry.manifest.value);
+        secrets.any(|secret| secret.label("argocd.argoproj.io/secret-type") == Some("cluster"))
+    }
+
+    fn add(&mut self, entry: &Entry<'a>, site: &'a Site, fields: BTreeSet<String>, is_hidden: bool) {
+        if !fields.is_empty() {
+            let [kind, ..] = references::name(entry.manifest);
+            self.objects.entry(kind).or_default().push(Edit { entry: *entry, site, fields, is_hidden });
+        }
+    }
+
+    /// Adds the lines with a variable whose definition is edited, and the sources that refer to an edited one. Each can
+    /// be the input of another.
+    fn propagate(&mut self, mut pending: Vec<(&Entry<'a>, Option<(String, String)>)>) {
+        loop {
+            let is_edited = |(entry, line): &mut (&Entry<'a>, Option<(String, String)>)| match line {
+                Some((_, text)) => self.redefines(entry.deployer, &entry.manifest.unknowns.restore(text)),
+                None => {
+                    let used = self.used_by(&entry.manifest.value, &entry.deployer.site);
+                    // Credentials do not change the content of a source.
+                    used.iter().any(|edit| references::name(edit.entry.manifest)[0] != "Secret")
+                }
+            };
+            let edited: Vec<_> = pending.extract_if(.., is_edited).collect();
+            if edited.is_empty() {
+                return;
+            }
+            for (entry, line) in edited {
+                let is_hidden = line.is_some();
+                let field = line.map_or_else(|| "spec".to_owned(), |(field, _)| field);
+                self.add(entry, &entry.deployer.site, [field].into(), is_hidden);
+            }
+        }
+    }
+
+    /// Returns whether a variable in a text of a deployer's object may get another value.
+    fn redefines(&self, deployer: &Deployer, text: &str) -> bool {
+        let words: Vec<&str> = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').collect();
+        let may_define = |field: &String| match field.rsplit_once('.') {
+            Some((section, name)) if VARIABLES.contains(&section) => words.contains(&name),
+            _ => !field.starts_with("metadata."),
+        };
+        let substitutes = |flux: &Deployer| {
+            let (object, site) = (&*flux.object, flux.home());
+            let own = self.named(["Kustomization", object.namespace(), object.name()], site);
+            let settings = own.flat_map(|edit| &edit.fields).filter(|field| field.starts_with("spec.postBuild"));
+            let post_build = object.at(&["spec", "postBuild"]).unwrap_or(&Value::Null);
+            let sources = self.referred_to(post_build, object.namespace(), site);
+            settings.chain(sources.into_iter().flat_map(|edit| &edit.fields)).any(may_define)
+        };
+        text.contains("${") && deployer.lineage().filter(|it| it.tool == Tool::Flux).any(substitutes)
+    }
+
+    fn referred_to(&self, fields: &Value, namespace: &str, site: &Site) -> Vec<&Edit<'a>> {
+        let mut found = Vec::new();
+        let mut pending = vec![("", fields)];
+        while let Some((key, value)) = pending.pop() {
+            let implied =
+                ["ConfigMap", "Secret"].into_iter().find(|kind| key.to_lowercase().contains(&kind.to_lowercase()));
+            if let Some(kind) = given(value, &["kind"]).or(implied) {
+                let namespace = given(value, &["namespace"]).unwrap_or(namespace);
+                // A reference without a name has a selector.
+                if value.get("name").is_some() || value.get("selector").is_some() {
+                    found.extend(self.named([kind, namespace, text(value, &["name"])], site));
+                }
+            }
+            // The references in these fields are those of the deployed objects, and no inputs of their build.
+            let is_passed_on = |key: &str| {
+                ["decryption", "healthChecks", "ignoreDifferences", "target", "values", "valuesObject"].contains(&key)
+            };
+            pending.extend(entries(value, &[]).filter(|(key, _)| !is_passed_on(key)));
+            pending.extend(list(value, &[]).iter().map(|item| (key, item)));
+        }
+        found
+    }
+
+    /// Returns the edits of the objects that a reference can mean. An empty name or namespace matches any.
+    fn named(&self, [kind, namespace, name]: [&str; 3], site: &Site) -> std::vec::IntoIter<&Edit<'a>> {
+        let is_meant = |edit: &&Edit| {
+            let [_, own_namespace, own_name] = references::name(edit.entry.manifest);
+            (name.is_empty() || name == own_name)
+                && (namespace.is_empty() || own_namespace.is_empty() || namespace == own_namespace)
+                && (edit.site == site || !edit.site.is_cluster || !site.is_cluster)
+        };
+        Vec::from_iter(self.objects.get(kind).into_iter().flatten().filter(is_meant)).into_iter()
+    }
+}
+
+/// Returns the fields that differ, except those that only decide when a controller acts.
+pub(super) fn changed_fields(old: &Value, new: &Value) -> BTreeSet<String> {
+    let fields = diff::differences("", old, new).into_iter().map(|difference| difference.field);
+    fields.filter(|field| !["spec.interval", "spec.retryInterval", "spec.timeout"].contains(&field.as_str())).collect()
+}
