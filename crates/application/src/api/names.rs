@@ -87,7 +87,8 @@ pub(crate) const VALUES_APPLIED: &str = "app.stanchion.dev/values-applied";
 /// Annotation of an Application with automatic rollbacks: the number of times that its Helm values have changed. It is part of
 /// the version.
 pub(crate) const VALUES_REVISION: &str = "app.stanchion.dev/values-revision";
-/// Annotation of an Application: the highest number of its revisions, if that is above 1.
+/// Annotation of an Application or a definition: the highest number of its revisions, if that is above 1. A definition also has
+/// the hash of that revision, after a space.
 pub(crate) const LAST_REVISION: &str = "app.stanchion.dev/last-revision";
 /// Annotation of an Application: its name and UID, and the revision and the trackers that it waits for after a restore.
 pub(crate) const RECORDS: &str = "app.stanchion.dev/records";

@@ -139,9 +139,16 @@ pub fn hash(application: &Value, workflow: Option<&Value>, policies: &Map) -> St
     digest::hex(&declared.into())
 }
 
-/// Returns the highest revision number that an Application has recorded. Its revisions may be restored after it.
-pub(crate) fn last_number(application: &Value) -> i64 {
-    application.annotation(names::LAST_REVISION).and_then(|text| text.parse::<u32>().ok()).map_or(0, i64::from)
+/// Returns the highest revision number that an Application or a definition has recorded. Its revisions may be restored after it.
+pub(crate) fn last_number(owner: &Value) -> i64 {
+    let number = owner.annotation(names::LAST_REVISION).and_then(|text| text.split(' ').next());
+    number.and_then(|text| text.parse::<u32>().ok()).map_or(0, i64::from)
+}
+
+/// Returns whether an Application or a definition has yet to record a revision number. The first revision needs no record,
+/// because it would be created with the same contents.
+pub(crate) fn is_unrecorded(owner: &Value, number: i64) -> bool {
+    u32::try_from(number).is_ok() && number > last_number(owner).max(1)
 }
 
 /// Returns the latest revision with a digest or a publish version, so that reverting an edit selects the earlier revision. A

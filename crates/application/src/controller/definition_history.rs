@@ -8,8 +8,11 @@ use client::{Change, ListParams};
 use object::{Value, map};
 
 use super::Controller;
+use super::edits::annotating;
 use crate::api::kinds::DEFINITION_REVISIONS;
 use crate::api::metadata::Object;
+use crate::api::names::LAST_REVISION;
+use crate::api::revision::is_unrecorded;
 use crate::api::spec::{bare, components, text, versioned};
 use crate::api::view::SpecView;
 use crate::definition::catalog::SYSTEM_NAMESPACE;
@@ -90,6 +93,11 @@ impl Revisions {
                         made => drop(made?),
                     }
                 }
+                let raise = |latest: &Value| {
+                    is_unrecorded(latest, revision.number)
+                        .then(|| annotating(map! { LAST_REVISION => revision.record() }))
+                };
+                object.patch(raise).await?;
                 let surplus = surplus(&known, &revision.name, self.0.options.definition_revision_limit, &self.used());
                 for revision in stored.iter().filter(|revision| surplus.contains(&revision.name())) {
                     revision.delete(None).await?;

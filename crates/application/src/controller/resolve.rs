@@ -251,12 +251,11 @@ impl Controller {
 
 impl Pass<'_> {
     /// Records the highest revision number in the Application. If that is restored before its revisions, a new revision then
-    /// takes none of their names. The first one needs no record, because it would be created with the same contents.
+    /// takes none of their names.
     pub async fn record_number(&self, revision: &Revision) -> Result<(), Error> {
-        let number = u32::try_from(revision.number).ok().filter(|number| *number > 1);
         let raise = |latest: &Value| {
-            let number = number.filter(|number| i64::from(*number) > revision::last_number(latest))?;
-            Some(annotating(map! { names::LAST_REVISION => number.to_string() }))
+            revision::is_unrecorded(latest, revision.number)
+                .then(|| annotating(map! { names::LAST_REVISION => revision.number.to_string() }))
         };
         Ok(self.object.patch(raise).await?)
     }

@@ -51,6 +51,8 @@ pub(crate) struct Catalogue {
     steps: Arc<Cache>,
     /// Workflows and policies outside of applications.
     outside: [(&'static Resource, Arc<Cache>); 2],
+    /// The identities of the DefinitionRevisions, which a backup tool may restore after their definitions.
+    revisions: Arc<Cache>,
     changes: Arc<AtomicU64>,
     /// The resolved versions of definitions, and the number of changes at that time. Any change invalidates them.
     versions: Mutex<(u64, HashMap<Version, Arc<Value>>)>,
@@ -63,19 +65,25 @@ impl Catalogue {
     /// The definitions, as a client sees them.
     pub fn open(client: &Client) -> Self {
         let changes: Arc<AtomicU64> = Arc::default();
-        let open = |resource: &Resource| {
-            let cache = Cache::open(client.api(resource), Selection::default());
+        let counted = |cache: Arc<Cache>| {
             let changes = changes.clone();
             cache.subscribe(move |_| {
                 changes.fetch_add(1, Ordering::Relaxed);
             });
             cache
         };
+        let open = |resource: &Resource| counted(Cache::open(client.api(resource), Selection::default()));
         let (components, traits) = (open(&COMPONENT_DEFINITIONS), open(&TRAIT_DEFINITIONS));
         let (policies, steps) = (open(&POLICY_DEFINITIONS), open(&WORKFLOW_STEP_DEFINITIONS));
         let outside = OUTSIDE.map(|resource| (resource, open(resource)));
-        let versions = Mutex::default();
-        Catalogue { client: Some(client.clone()), components, traits, policies, steps, outside, changes, versions }
+        let metadata = Selection { metadata_only: true, ..Selection::default() };
+        let revisions = counted(Cache::open_reduced(client.api(&DEFINITION_REVISIONS), metadata, |revision| {
+            revision
+                .object_entry("metadata")
+                .retain(|key, _| ["name", "namespace", "uid", "resourceVersion"].contains(&key));
+        }));
+        let (client, versions) = (Some(client.clone()), Mutex::default());
+        Catalogue { client, components, traits, policies, steps, outside, revisions, changes, versions }
     }
 
     /// Returns a catalogue of the built-in definitions and of the definitions, Policies and Workflows among `objects`.
@@ -94,6 +102,7 @@ impl Catalogue {
             policies: of(&POLICY_DEFINITIONS),
             steps: of(&WORKFLOW_STEP_DEFINITIONS),
             outside: OUTSIDE.map(|resource| (resource, of(resource))),
+            revisions: Cache::of(Vec::new()),
             changes: Arc::default(),
             versions: Mutex::default(),
         }
@@ -133,6 +142,16 @@ impl Catalogue {
             let tell = tell.clone();
             cache.subscribe(move |_| tell());
         }
+    }
+
+    /// Calls a listener for each DefinitionRevision that is created after the first list.
+    pub fn follow_revisions(&self, tell: impl Fn() + Send + Sync + 'static) {
+        let cache = Arc::downgrade(&self.revisions);
+        self.revisions.subscribe(move |change| {
+            if change.old.is_none() && cache.upgrade().is_some_and(|cache| cache.is_synced()) {
+                tell();
+            }
+        });
     }
 
     /// Returns an external Workflow or Policy. A cache miss is confirmed by a request.
@@ -250,7 +269,9 @@ impl Catalogue {
         // The revision of a definition that was created a moment ago, or is only in a file, does not exist yet.
         let has_version = |definition: &Value| {
             let own = definition.str_at(&["spec", "version"]).or(definition.annotation(names::DEFINITION_REVISION));
-            let is_first = definition.at(&["metadata", "generation"]).and_then(Value::as_int).is_none_or(|it| it == 1);
+            // A restore resets the generation.
+            let is_first = definition.at(&["metadata", "generation"]).and_then(Value::as_int).is_none_or(|it| it == 1)
+                && crate::api::revision::last_number(definition) <= 1;
             let Some(own) = own.or(is_first.then_some("v1")).map(|own| revisions::revision_name(name, own)) else {
                 return false;
             };

@@ -9,6 +9,7 @@ use super::kind::DefinitionKind;
 use super::workload;
 use crate::api::kinds::DEFINITION_REVISIONS;
 use crate::api::metadata::Object;
+use crate::api::revision::last_number;
 use crate::api::{digest, names, spec};
 use crate::cue_template;
 
@@ -32,6 +33,11 @@ impl DefinitionRevision {
             hash: revision.str_at(&["spec", "revisionHash"]).unwrap_or_default().to_owned(),
         }
     }
+
+    /// Returns the value of the annotation [`names::LAST_REVISION`] that names this revision.
+    pub(crate) fn record(&self) -> String {
+        format!("{} {}", self.number, self.hash)
+    }
 }
 
 /// Which revision a definition is: a known one, or a new one that has to be made. A definition that names its version
@@ -49,10 +55,10 @@ pub fn revision_of(
     let hash = digest::hex(definition.get("spec").unwrap_or(&Value::Null));
     let version = version_of(definition)?;
     let is_same = |known: &DefinitionRevision| known.hash == hash || same.contains(&known.name.as_str());
-    let next = known.iter().map(|known| known.number).max().unwrap_or_default() + 1;
+    let next = next_number(definition, &hash, known);
     let Some(version) = version else {
         return Ok(match known.iter().max_by_key(|known| known.number) {
-            Some(latest) if is_same(latest) => (latest.clone(), false),
+            Some(latest) if is_same(latest) && latest.number >= last_number(definition) => (latest.clone(), false),
             _ => (DefinitionRevision { name: format!("{}-v{next}", definition.name()), number: next, hash }, true),
         });
     };
@@ -62,6 +68,14 @@ pub fn revision_of(
         Some(_) => Err(Error::Immutable(name)),
         None => Ok((DefinitionRevision { name, number: next, hash }, true)),
     }
+}
+
+/// Returns the number for a new revision of a definition whose spec has a hash. A backup tool may restore the revisions after
+/// their definition, and skips those that exist. A number that the definition has recorded therefore gets no other content.
+fn next_number(definition: &Value, hash: &str, known: &[DefinitionRevision]) -> i64 {
+    let (highest, last) = (known.iter().map(|known| known.number).max().unwrap_or_default(), last_number(definition));
+    let recorded_hash = definition.annotation(names::LAST_REVISION).and_then(|text| text.split(' ').nth(1));
+    if highest < last && recorded_hash == Some(hash) { last } else { highest.max(last).saturating_add(1) }
 }
 
 /// Returns the version that a definition declares. Fails if it declares two.
@@ -198,6 +212,21 @@ mod tests {
                 }
                 Err(why) => assert!(found.is_err_and(|error| error.starts_with(why)), "{metadata} {spec} {count}"),
             }
+        }
+    }
+
+    #[test]
+    fn a_restored_definition_gives_no_recorded_number_to_another_spec() {
+        let stored = json::parse(include_bytes!("last-revision.fixture.json")).unwrap();
+        let mut edited = stored.clone();
+        edited.set_at(&["spec", "a"], Value::Int(2));
+        let all =
+            [known("web-v1", 1, r#"{"a":1}"#), known("web-v2", 2, r#"{"a":2}"#), known("web-v3", 3, r#"{"a":1}"#)];
+        assert_eq!(stored.annotation(names::LAST_REVISION), Some(all[2].record().as_str()));
+        for count in 0..=all.len() {
+            let found = |definition| revision_of(definition, &all[..count], &[]).unwrap();
+            assert_eq!(found(&stored), (all[2].clone(), count < all.len()), "{count}");
+            assert_eq!(found(&edited), (known("web-v4", 4, r#"{"a":2}"#), true), "{count}");
         }
     }
 

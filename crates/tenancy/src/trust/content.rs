@@ -12,9 +12,10 @@ use runtime::internal::confinement::{UNCONFINE, is_confined};
 use runtime::status::{generation, is_deleted};
 
 /// Labels and annotations that controllers add or remove by themselves, and that do not select what is executed.
-const VOLATILE: [&str; 6] = [
+const VOLATILE: [&str; 7] = [
     UNCONFINE,
     "app.oam.dev/restart-workflow",
+    "app.stanchion.dev/last-revision",
     "kubectl.kubernetes.io/last-applied-configuration",
     "prune.stanchion.dev/approve",
     "prune.stanchion.dev/release",
