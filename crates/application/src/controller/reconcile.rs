@@ -56,7 +56,7 @@ impl Controller {
         self.grant(&application).await?;
         self.adopt_revisions(object).await?;
         let mut pass = Pass::new(object, &application, state, self.options.resync, self.now());
-        if self.await_records(&mut pass) {
+        if self.await_records(&mut pass).await? {
             pass.write_status().await?;
         } else {
             self.deploy(&mut pass, listed).await?;

@@ -1,7 +1,8 @@
-//! Delays an Application that a backup tool has restored before its revision and its trackers.
+//! Delays an Application that a backup tool has restored before its revision, its trackers or its Helm values.
 //!
 //! They record which Jobs have run, which Helm revisions are trusted, and which version a rollback has selected. A run would store
-//! new ones under the same names, and the backup tool would then skip the saved ones.
+//! new ones under the same names, and the backup tool would then skip the saved ones. A release would be upgraded without
+//! its optional values.
 
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use runtime::internal::controller::Error;
 use super::Controller;
 use super::edits::annotating;
 use super::pass::Pass;
+use crate::api::kinds::TRACKERS;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::status::AppPhase;
@@ -19,27 +21,51 @@ use crate::helm;
 use crate::tracker::{Tracker, Trackers, parts};
 use crate::version::rollback_target;
 
-/// The interval at which the caches are checked. No watch reports a revision or the part of a tracker.
+/// The interval between two checks. No watch reports a revision, the part of a tracker or a source of values.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 impl Controller {
-    /// Returns whether an Application has to wait for a record, and reports that.
-    pub(super) fn await_records(&self, pass: &mut Pass<'_>) -> bool {
-        let Some(restore) = restore::pending(pass.application, names::RECORDS, self.now()) else { return false };
-        let revisions = self.revisions(pass.application);
-        let trackers = ["application", "parts"].map(|index| self.trackers.indexed(index, &pass.object.key())).concat();
-        let exists =
-            |name: &str| revisions.iter().any(|it| it.name == name) || trackers.iter().any(|it| it.name() == name);
-        let Some(missing) = restore.records.iter().find(|name| !exists(name)) else { return false };
+    /// Returns whether an Application has to wait for a record or for Helm values, and reports that.
+    pub(super) async fn await_records(&self, pass: &mut Pass<'_>) -> Result<bool, Error> {
+        let Some(restore) = restore::pending(pass.application, names::RECORDS, self.now()) else { return Ok(false) };
+        let Some(missing) = Box::pin(self.find_missing(pass.application, &restore.records)).await? else {
+            return Ok(false);
+        };
         let message = format!(
-            "waiting until {} for the revision or tracker {missing} to be restored; remove the annotation {} to continue without it",
+            "waiting until {} for {missing} to be restored; remove the annotation {} to continue without it",
             restore.until,
             names::RECORDS
         );
         pass.status.phase(AppPhase::Starting);
         pass.status.condition("Ready", false, "Restoring", &message);
         pass.next.poll(restore.left.min(INTERVAL));
-        true
+        Ok(true)
+    }
+
+    /// Describes one of the `records` that does not exist, or else a missing source of the values that they record.
+    async fn find_missing(&self, application: &Value, records: &[&str]) -> Result<Option<String>, Error> {
+        let (revisions, key) = (self.revisions(application), client::cache::key(application));
+        let trackers = self.trackers.indexed("application", &key);
+        let parts = self.trackers.indexed("parts", &key);
+        let exists = |name: &str| {
+            revisions.iter().any(|it| it.name == name) || trackers.iter().chain(&parts).any(|it| it.name() == name)
+        };
+        if let Some(missing) = records.iter().find(|name| !exists(name)) {
+            return Ok(Some(format!("the revision or tracker {missing}")));
+        }
+        let hub = self.fleet.client_as("", self.fleet.actor_of(application).as_ref());
+        // The reconciliation reports why nobody can act for the Application, and deploys nothing.
+        let Ok(hub) = hub else { return Ok(None) };
+        for cached in trackers.iter().filter(|it| records.contains(&it.name())) {
+            // The cache lacks the annotation with the releases.
+            let stored = self.client.api(&TRACKERS).get_metadata("", cached.name()).await?;
+            let tracker =
+                Tracker { metadata: stored.metadata().cloned().unwrap_or_default().into(), ..Tracker::default() };
+            if let Some(sources) = helm::missing_sources(&hub, &tracker, application.namespace()).await {
+                return Ok(Some(format!("the Helm values in {sources}")));
+            }
+        }
+        Ok(None)
     }
 }
 

@@ -53,6 +53,7 @@ pub(crate) use memory::{Memory, Terms};
 pub(crate) use preview::{Charts, Installation, Previewer, is_revision};
 pub(crate) use record::remove_nulls;
 pub use settings::{Settings, configure};
+pub(crate) use sources::missing_sources;
 pub use sources::{ValuesReference, declared_values, values_references};
 pub(crate) use tracked::{has_releases, is_in_wanted_release, is_of_release};
 pub(crate) use uninstall::{describe_uninstallations, run_delete_hooks};

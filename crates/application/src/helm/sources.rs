@@ -144,6 +144,28 @@ impl ReleaseValues {
     }
 }
 
+/// Returns the sources of a tracker's release that no longer provide its values, because one is missing or cannot be read. An
+/// optional source counts only if the values differ without it.
+pub(crate) async fn missing_sources(client: &Client, tracker: &Tracker, app_namespace: &str) -> Option<String> {
+    for Release { target, mut sources, values_digest, .. } in with_sources(tracker) {
+        // The values were not valid when the tracker was written either.
+        if values_digest.is_empty() {
+            continue;
+        }
+        let optional = Vec::from_iter(sources.iter().map(|source| Source { is_optional: true, ..source.clone() }));
+        if let Ok(loaded) = values::load(client, &optional, app_namespace, &target.namespace).await {
+            let differs = loaded.digest() != values_digest;
+            sources.retain(|source| {
+                (differs || !source.is_optional) && !loaded.has(&Source { is_optional: true, ..source.clone() })
+            });
+        }
+        if !sources.is_empty() {
+            return Some(ReleaseValues { sources, ..ReleaseValues::default() }.describe());
+        }
+    }
+    None
+}
+
 /// Returns the next value of [`DEPLOYED_SOURCES`]. A record that is new was deployed from the values that its step has observed.
 fn deployed_sources(stored: &Value, records: &[Deployed], current: &Tracker, is_current: bool) -> Value {
     let releases = with_sources(current);

@@ -264,6 +264,34 @@ async fn a_restored_application_waits_for_the_revision_and_the_tracker_of_its_jo
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_restored_application_waits_for_the_optional_helm_values_that_it_had() {
+    // The digest of `{"replicas":2}`.
+    const DIGEST: &str = "7beb3ba39c1d7ed5a349c65a1fe19dac1186e91ea8df92369d837b10c58f0a44";
+    let (old, new) = (Hub::new(&[], Rules::default()).await, Hub::new(&[], Rules::default()).await);
+    old.f.apply("app", "{}", &spec(&[settings(1), job("migrate")])).await;
+    old.f.until("the Job exists", async |f: &Fixture| f.get(&JOBS, "migrate").await).await;
+    old.f.quiet().await;
+    restore(&old, &new, &kinds::REVISIONS, "app-v1").await;
+    restore(&old, &new, &kinds::TRACKERS, "app-v1-default").await;
+    // This stands in for the record of a release, so that the test needs no Helm.
+    let source = |name| format!("{{kind: ConfigMap, namespace: default, name: {name}, key: v, optional: true}}");
+    let sources = ["saved", "never-created"].map(source).join(", ");
+    let releases = format!("[{{namespace: default, name: web, valuesDigest: '{DIGEST}', valuesFrom: [{sources}]}}]");
+    let releases = object::json::to_string(&Fixture::parse(&releases));
+    let patch = format!("{{metadata: {{annotations: {{tracker.stanchion.dev/helm-releases: '{releases}'}}}}}}");
+    new.f.edit(&kinds::TRACKERS, "app-v1-default", &patch).await;
+    restore(&old, &new, &kinds::APPLICATIONS, "app").await;
+    pass(WAIT_FOR_TRACKERS / 3).await;
+    assert!(condition(&new.app().await, "Ready").1.contains("the Helm values in ConfigMap default/saved"));
+    assert_eq!(new.f.get(&CONFIG_MAPS, "a").await, None);
+
+    let saved = Fixture::parse("{metadata: {name: saved}, data: {v: 'replicas: 2'}}");
+    new.f.client.api(&CONFIG_MAPS).create("default", &saved).await.unwrap();
+    pass(WAIT_FOR_TRACKERS / 3).await;
+    assert!(new.f.get(&CONFIG_MAPS, "a").await.is_some());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_result_leaves_the_status_before_a_run_of_the_same_generation_changes_an_object() {
     let hub = first_version(Semantics::V0_4, "{app.oam.dev/publishVersion: one}").await;
     hub.deploy("{app.oam.dev/publishVersion: two}", &spec(&[settings(2)])).await;
