@@ -4,11 +4,13 @@ use client::Patch;
 use object::{Value, yaml};
 use runtime::internal::Semantics;
 
-use crate::common::{Fixture, GTR, gtr};
+use crate::common::{Fixture, GTR, data, gtr};
 use crate::permits::{phase, template};
 use crate::removals::{activate, password, replicate, settle};
 use crate::replications::{CLAIM, binding, block, claim_state};
 
+const APPLICATION: &str = "core.oam.dev/v1beta1/Application";
+const TENANT: &str = "capsule.clastix.io/v1beta2/Tenant";
 const BINDING: &str = "rbac.authorization.k8s.io/v1/RoleBinding";
 const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
 const UNTRUSTED_KEYS: &str = "app.stanchion.dev/untrusted-keys";
@@ -278,6 +280,94 @@ async fn a_restored_replication_waits_for_its_passwords_and_then_generates_the_m
     new.ready(GTR, "", "g", "True", "").await;
     assert_eq!(new.find("Secret", "solar-a", "password").await.unwrap().get("data"), saved.get("data"));
     assert!(new.find("Secret", "solar-b", "password").await.is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_live_replication_waits_for_the_data_of_a_restored_namespace_and_for_nothing_else() {
+    let notes = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}}";
+    let spec = format!("resources: [{{rawItems: [{CLAIM}, {notes}]}}, {}]", password(""));
+    let old = Fixture::new().await;
+    old.namespace("solar-c", "solar").await;
+    old.merge(TENANT, "", "solar", "{spec: {namespaceOptions: {managedMetadataOnly: true}}}").await;
+    replicate(&old, "g", &spec).await;
+    settle().await;
+    let new = Fixture::new().await;
+    replicate(&new, "g", &spec).await;
+    restore(&new, &old.find("Namespace", "", "solar-c").await.unwrap()).await;
+    new.namespace("solar-d", "solar").await;
+    settle().await;
+    assert!(new.find("ConfigMap", "solar-c", "notes").await.is_some());
+    for (kind, name) in [("Secret", "password"), ("PersistentVolumeClaim", "data")] {
+        assert!(new.find(kind, "solar-d", name).await.is_some(), "{kind}");
+        assert_eq!(new.find(kind, "solar-c", name).await, None);
+        restore_with_managers(&new, &old.find(kind, "solar-c", name).await.unwrap()).await;
+    }
+    new.ready(GTR, "", "g", "True", "").await;
+    let saved = old.find("Secret", "solar-c", "password").await.unwrap();
+    assert_eq!(new.find("Secret", "solar-c", "password").await.unwrap().get("data"), saved.get("data"));
+    new.delete(GTR, "", "g").await;
+    new.until("PersistentVolumeClaim", "solar-c", "data", |it| it.is_none_or(runtime::status::is_deleted)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_namespace_that_is_restored_under_another_name_gets_the_data_that_its_backup_lacks_after_the_wait() {
+    let f = Fixture::new().await;
+    replicate(&f, "g", &format!("resources: [{}]", password(""))).await;
+    restore(&f, &yaml::parse(include_bytes!("restored-namespace.fixture.yaml")).unwrap()).await;
+    settle().await;
+    assert_eq!(f.find("Secret", "solar-copy", "password").await, None);
+    settle().await;
+    f.until("Secret", "solar-copy", "password", |it| it.is_some()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tool_with_every_permission_can_restore_a_namespace_first_and_the_configuration_last() {
+    const CONFIGURATION: &str = "capsule.clastix.io/v1beta2/CapsuleConfiguration";
+    let f = Fixture::with_semantics(Semantics::V0_5).await;
+    let velero = f.person("velero").await;
+    settle().await;
+    assert_eq!(f.find(CONFIGURATION, "", "default").await, None);
+    let saved = "{apiVersion: v1, kind: Namespace, metadata: {name: early, labels: {capsule.clastix.io/tenant: late}}}
+---
+{apiVersion: v1, kind: Secret, metadata: {name: saved, namespace: early, labels: {projectcapsule.dev/protected-by: replications}}}
+---
+{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: late}, spec: {owners: [{kind: User, name: carol}]}}
+---
+{apiVersion: capsule.clastix.io/v1beta2, kind: CapsuleConfiguration, metadata: {name: default}, spec: {userNames: [carol]}}";
+    let member = f.client.acting_as("solar-owner", &["system:authenticated", "projectcapsule.dev"]);
+    let refusal = f.apply_as(&member, saved).await.unwrap_err().to_string();
+    assert!(refusal.contains("tenant \"late\" not found"), "{refusal}");
+    f.apply_as(&velero, saved).await.unwrap();
+    f.until(TENANT, "", "late", |it| it.is_some_and(|it| it.at(&["status", "size"]) == Some(&Value::Int(1)))).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_application_that_is_restored_first_gets_the_version_of_the_definition_that_it_names() {
+    const DEFINITION: &str = "core.oam.dev/v1beta1/ComponentDefinition";
+    const REVISION: &str = "core.oam.dev/v1beta1/DefinitionRevision";
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    for version in ["v1", "v2"] {
+        let template = format!("{{output: {{apiVersion: v1, kind: ConfigMap, data: {{from: {version}}}}}}}");
+        let metadata =
+            "apiVersion: core.oam.dev/v1beta1, kind: ComponentDefinition, metadata: {name: web, namespace: solar-a}";
+        old.apply(&format!("{{{metadata}, spec: {{schematic: {{template: {template}}}}}}}")).await;
+        old.until(REVISION, "solar-a", &format!("web-{version}"), |it| it.is_some()).await;
+    }
+    old.apply(
+        "{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {name: a, namespace: solar-a},
+          spec: {components: [{name: c, type: web@v1}]}}",
+    )
+    .await;
+    old.there("solar-a", "c").await;
+    for (kind, name) in [(APPLICATION, "a"), (DEFINITION, "web"), (REVISION, "web-v1")] {
+        assert_eq!(new.find("ConfigMap", "solar-a", "c").await, None);
+        restore(&new, &old.find(kind, "solar-a", name).await.unwrap()).await;
+        settle().await;
+    }
+    assert_eq!(data(&new.there("solar-a", "c").await, "from"), Some("v1"));
+    assert_eq!(new.find(APPLICATION, "solar-a", "a").await.unwrap().label("app.stanchion.dev/confined"), None);
+    let definition = new.find(DEFINITION, "solar-a", "web").await.unwrap();
+    assert_eq!(definition.str_at(&["status", "latestRevision", "name"]), Some("web-v2"));
 }
 
 #[tokio::test(start_paused = true)]

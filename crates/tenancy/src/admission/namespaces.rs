@@ -18,6 +18,7 @@ use client::resources::NAMESPACES;
 use object::Value;
 use parking_lot::Mutex;
 use runtime::admission::Request;
+use runtime::internal::Semantics;
 use runtime::internal::controller::{Error, Live};
 use runtime::status::is_deleted;
 use std::collections::BTreeSet;
@@ -121,12 +122,15 @@ pub(super) fn validate(
         return Err(format!("only administrators can remove the label {FORMER_TENANT}"));
     }
     let is_confined = !is_administrator && is_tenant_user(shared, request);
+    let is_strict = shared.semantics >= Semantics::V0_5;
     let tenant = shared.tenancy.of(namespace.or(request.old).unwrap_or(&Value::Null))?;
     let owns = tenant.as_ref().is_some_and(|tenant| is_owner(shared, tenant, request));
     // For `--cascade=orphan`, the garbage collector removes the reference, under whatever name it authenticates.
     let is_orphaning = tenant.as_ref().is_some_and(|it| it.is_orphaning());
     match (request.old, namespace) {
         (_, Some(new)) if drops_reference(request, new) && (is_administrator || is_orphaning && !is_confined) => {}
+        // A backup tool restores Namespaces before Tenants.
+        (None, Some(new)) if is_administrator && is_strict && tenant.is_none() && references(new).is_empty() => {}
         (None, Some(new)) => {
             check_join(new, tenant.as_deref())?;
             match &tenant {
