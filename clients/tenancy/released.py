@@ -8,6 +8,7 @@ import tarfile
 from typing import Any
 
 from cluster import Cluster, Json, eventually, stanchion
+from restores import restore
 
 RELEASES = sorted((pathlib.Path(__file__).resolve().parents[2] / "compat/releases").iterdir())
 ORDERS = 2
@@ -38,23 +39,6 @@ def everything(c: Cluster) -> list[Saved]:
 
 def key(obj: Json) -> str:
     return f"{obj['kind']}/{obj['metadata'].get('namespace', '')}/{obj['metadata']['name']}"
-
-
-def restore(c: Cluster, collection: str, saved: Json) -> None:
-    """Creates an object as Velero does, unless the server has created it."""
-    kept = ("name", "namespace", "labels", "annotations", "finalizers")
-    obj = {field: value for field, value in saved.items() if field != "status"}
-    obj["metadata"] = {field: value for field, value in saved["metadata"].items() if field in kept}
-    obj["metadata"].get("annotations", {}).pop("pv.kubernetes.io/bind-completed", None)
-    if obj["kind"] == "PersistentVolume":
-        obj["spec"].get("claimRef", {}).pop("uid", None)
-    if obj["kind"] == "Service" and obj["spec"].get("clusterIP") != "None":
-        obj["spec"] = {field: value for field, value in obj["spec"].items() if not field.startswith("clusterIP")}
-    response = c.send("POST", collection, obj)
-    assert response.ok or response.code == 409, (key(obj), response)
-    if response.ok and "managedFields" in saved["metadata"]:
-        patch = {"metadata": {"managedFields": saved["metadata"]["managedFields"]}}
-        assert c.send("PATCH", f"{collection}/{obj['metadata']['name']}", patch, media="application/merge-patch+json").ok
 
 
 def is_reconciled(obj: Json) -> bool:

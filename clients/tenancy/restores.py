@@ -5,14 +5,14 @@ import random
 from typing import Any
 
 from applications import application, deploy, is_confined, objects, outcome
-from cluster import TENANT, Cluster, Json, binding, eventually, new, path, replication, user
+from cluster import MERGE, TENANT, Cluster, Json, binding, eventually, new, path, replication, user
 from trust import label, outside, volume, with_parents
 
 ORDERS = 2
 PASSWORD = "{apiVersion: v1, kind: Secret, metadata: {name: password}, stringData: {value: {{ randAlphaNum 20 | quote }} }}"
 # A backup tool creates these first, because nothing else can exist without them.
-FIRST = ["Tenant", "Namespace", "PersistentVolume"]
-OTHERS = """ClusterRole RoleBinding ConfigMap Secret PersistentVolumeClaim GlobalTenantResource ResourcePermitTemplate ResourcePermit
+FIRST = ["Namespace", "PersistentVolume"]
+OTHERS = """Tenant ClusterRole RoleBinding ConfigMap Secret PersistentVolumeClaim GlobalTenantResource ResourcePermitTemplate ResourcePermit
     ApplicationRevision ResourceTracker""".split()  # noqa: SIM905
 JOB = {
     "apiVersion": "batch/v1",
@@ -55,23 +55,33 @@ def jobs(c: Cluster) -> list[Json]:
 
 
 def back_up(c: Cluster, kind: str) -> list[Json]:
-    """Returns the objects of the tenant, as a backup has them: without UID, owners and status."""
+    """Returns the objects of a kind that concern the tenant."""
     saved = []
     for obj in c.get(kind)["items"]:
-        metadata = {field: value for field, value in obj["metadata"].items() if field in ("name", "namespace", "labels", "annotations", "managedFields")}
-        # As Velero does, let the volumes and claims bind again.
-        obj.get("spec", {}).get("claimRef", {}).pop("uid", None)
-        metadata.get("annotations", {}).pop("pv.kubernetes.io/bind-completed", None)
+        metadata = obj["metadata"]
         if kind == "PersistentVolume" or "solar" in metadata.get("namespace", metadata["name"]) or metadata["name"] in ("data", "parents"):
-            saved.append({field: value for field, value in obj.items() if field != "status"} | new(kind, "") | {"metadata": metadata})
+            saved.append(obj | new(kind, "") | {"metadata": metadata})
     return saved
 
 
-def restore(c: Cluster, obj: Json) -> None:
-    """Creates an object, unless a controller has created it in the meantime."""
-    response = c.create(obj)
+def restore(c: Cluster, collection: str, saved: Json) -> None:
+    """Creates an object as Velero does, unless it exists: without UID, owners and status, and with its field managers in a second request."""
+    kept = ("name", "namespace", "labels", "annotations", "finalizers")
+    obj = {field: value for field, value in saved.items() if field != "status"}
+    obj["metadata"] = {field: value for field, value in saved["metadata"].items() if field in kept}
+    obj["metadata"].get("annotations", {}).pop("pv.kubernetes.io/bind-completed", None)
+    if obj["kind"] == "PersistentVolume":
+        obj["spec"].get("claimRef", {}).pop("uid", None)
+    if obj["kind"] == "Service" and obj["spec"].get("clusterIP") != "None":
+        obj["spec"] = {field: value for field, value in obj["spec"].items() if not field.startswith("clusterIP")}
+    response = c.send("POST", collection, obj)
     # A permit whose template is still missing is rejected, which ends its access as well.
-    assert response.ok or response.code == 409 or obj["kind"] == "ResourcePermit", response
+    assert response.ok or response.code == 409 or obj["kind"] == "ResourcePermit", (obj["metadata"], response)
+    if response.ok and "managedFields" in saved["metadata"]:
+        patch = {"metadata": {"managedFields": saved["metadata"]["managedFields"]}}
+        response = c.send("PATCH", f"{collection}/{obj['metadata']['name']}", patch, media=MERGE)
+        # The manager may already have removed the access of a permit.
+        assert response.ok or response.code == 404, (obj["metadata"], response)
 
 
 def state(c: Cluster) -> dict[str, Any]:
@@ -96,7 +106,7 @@ def check_restores(semantics: str) -> None:
         with Cluster() as c:
             start(c, semantics)
             for obj in first + order:
-                restore(c, obj)
+                restore(c, path(obj, collection=True), obj)
             eventually(lambda: state(c), expected)
             events = c.send("GET", "/api/v1/namespaces/solar-1/events").body["items"]
             assert not jobs(c) and not [it for it in events if it["involvedObject"]["kind"] == "Job"], f"seed {seed}: the Job ran again"
