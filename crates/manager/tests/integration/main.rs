@@ -5,6 +5,7 @@
 mod applications;
 mod clusters;
 mod common;
+mod cost;
 mod fairness;
 mod handovers;
 mod hostile;

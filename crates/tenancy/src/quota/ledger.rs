@@ -14,7 +14,7 @@ use crate::api::amounts::{Amounts, add, excess, get};
 use crate::api::ledger::{Reservation, State, StoredLedger};
 use crate::api::subject::split_account;
 use crate::api::{LEDGERS, labels};
-use crate::generated::{delete_unchanged, is_lost_race, reference};
+use crate::generated::{delete_unchanged, reference};
 use crate::shared::Shared;
 use crate::shared::watches::Watch;
 use client::resources::NAMESPACES;
@@ -23,6 +23,7 @@ use jiff::{SignedDuration, Timestamp};
 use kinds::admission::quota::is_about;
 use object::{Value, map};
 use runtime::admission::wait_until;
+use runtime::internal::controller::is_race;
 use runtime::internal::typed;
 use runtime::status::generation;
 use std::sync::Arc;
@@ -58,10 +59,11 @@ pub async fn settle(shared: &Shared, budget: &Budget) -> Result<Settlement, Erro
     };
     let _guard = lock(shared, budget).await;
     // Admission waits for the lock, so a busy ledger is not read if the conditional write is going to verify it.
-    let mut remembered = Ledger::remembered(shared, budget).filter(|(_, it)| it.state.reservations.len() >= BUSY);
+    let busy = Ledger::remembered(shared, budget).filter(|(_, it)| it.state.reservations.len() >= BUSY);
+    let mut known = busy.map(|(_, it)| (false, it)).or_else(|| Ledger::idle(shared, budget).map(|it| (true, it)));
     for _ in 0..ATTEMPTS {
-        let (is_read, mut ledger) = match remembered.take() {
-            Some((_, ledger)) => (false, ledger),
+        let (is_read, mut ledger) = match known.take() {
+            Some(known) => known,
             None => (true, Ledger::read(shared, budget).await?),
         };
         let count = ledger.state.reservations.len();
@@ -142,6 +144,17 @@ impl Ledger {
     pub fn remembered(shared: &Shared, budget: &Budget) -> Option<(Instant, Self)> {
         let (time, stored) = shared.quotas.known_ledgers.lock().get(&key(shared, budget)).cloned()?;
         Some((time, Ledger::new(shared, budget, Some(stored))))
+    }
+
+    /// Returns the ledger from the watch if it has no reservation, and this process has seen no later version. That replaces a read,
+    /// because a write is conditional, and a reservation that the watch still lacks causes another settlement.
+    fn idle(shared: &Shared, budget: &Budget) -> Option<Self> {
+        let cache =
+            shared.quotas.followed_ledgers.lock().upgrade().filter(|it| it.is_synced() && !budget.is_custom())?;
+        let stored = cache.get_key(&key(shared, budget)).map(|it| Arc::new(StoredLedger::read(Value::clone(&it))));
+        let ledger = Ledger::new(shared, budget, stored);
+        let is_late = Ledger::remembered(shared, budget).is_some_and(|(_, seen)| seen.version() > ledger.version());
+        (!is_late && ledger.state.reservations.is_empty()).then_some(ledger)
     }
 
     fn new(shared: &Shared, budget: &Budget, stored: Option<Arc<StoredLedger>>) -> Self {
@@ -248,7 +261,11 @@ impl Ledger {
 
     /// Stores the ledger. Returns false if the caller has to start over.
     pub async fn write(&self, shared: &Shared, budget: &Budget) -> Result<bool, Error> {
-        let Some(stored) = &self.stored else { return create(shared, budget).await.map(|()| false) };
+        let stored = match &self.stored {
+            Some(stored) => Some(stored.clone()),
+            None => create(shared, budget).await?.map(|created| Arc::new(StoredLedger::read(created))),
+        };
+        let Some(stored) = stored else { return Ok(false) };
         let mut state = State { initialized: true, allocated: self.state.used.clone(), ..self.state.clone() };
         add(&mut state.allocated, &self.state.reserved);
         state.reserved = excess(&state.allocated, &state.used);
@@ -265,7 +282,7 @@ impl Ledger {
         }
         let time = Instant::now();
         let written = match shared.client.api(&LEDGERS).update_status(&updated).await {
-            Err(error) if runtime::internal::controller::is_outdated(&error) => return Ok(false),
+            Err(error) if is_race(&error) => return Ok(false),
             written => written?,
         };
         remember(shared, budget, time, written);
@@ -286,8 +303,9 @@ fn belongs_to(ledger: &StoredLedger, budget: &Budget) -> bool {
         || ledger.target.uid == budget.uid && ledger.object.label(labels::MANAGED_BY) == Some(labels::CONTROLLER)
 }
 
-/// Takes a step towards an empty ledger: deletes one that is in its way, or creates it, or its namespace.
-async fn create(shared: &Shared, budget: &Budget) -> Result<(), Error> {
+/// Takes a step towards an empty ledger: deletes one that is in its way, or creates it, or its namespace. Returns the ledger if
+/// it has created that.
+async fn create(shared: &Shared, budget: &Budget) -> Result<Option<Value>, Error> {
     let (resource, owner, api) = (budget.owner_resource(), &*budget.owner, shared.client.api(&LEDGERS));
     let (namespace, name) = budget.ledger_location(namespace(shared));
     if budget.is_custom()
@@ -298,7 +316,7 @@ async fn create(shared: &Shared, budget: &Budget) -> Result<(), Error> {
         let live = shared.client.api(&resource).find(owner.namespace(), owner.name()).await?;
         let is_current = live.is_some_and(|live| live.meta_str("uid") == budget.uid);
         let deleted = if is_current { delete_unchanged(&api, &other.object).await } else { Ok(()) };
-        return deleted.or_else(|error| if is_lost_race(&error) { Ok(()) } else { Err(error) });
+        return deleted.map(|()| None).or_else(|error| if is_race(&error) { Ok(None) } else { Err(error) });
     }
     let metadata = map! {
         "name" => name, "labels" => map! { labels::MANAGED_BY => labels::CONTROLLER },
@@ -311,19 +329,20 @@ async fn create(shared: &Shared, budget: &Budget) -> Result<(), Error> {
     }
 }
 
-/// Creates an object in the manager's [`namespace`] unless it exists. If the namespace is missing, creates that instead.
-pub async fn create_internal(shared: &Shared, resource: &Resource, object: &Value) -> Result<(), Error> {
-    let mut created = shared.client.api(resource).create(namespace(shared), object).await;
+/// Creates an object in the manager's [`namespace`] unless it exists, and returns it. If the namespace is missing, creates that
+/// instead.
+pub async fn create_internal(shared: &Shared, resource: &Resource, object: &Value) -> Result<Option<Value>, Error> {
+    let created = shared.client.api(resource).create(namespace(shared), object).await;
     if created.as_ref().is_err_and(Error::is_not_found) {
         let object =
             map! { "apiVersion" => "v1", "kind" => "Namespace", "metadata" => map! { "name" => namespace(shared) } };
-        created = shared.client.api(&NAMESPACES).create("", &object.into()).await;
+        return ignore_existing(shared.client.api(&NAMESPACES).create("", &object.into()).await).map(|_| None);
     }
     ignore_existing(created)
 }
 
-fn ignore_existing(created: Result<Value, Error>) -> Result<(), Error> {
-    created.map(drop).or_else(|error| if error.is_already_exists() { Ok(()) } else { Err(error) })
+fn ignore_existing(created: Result<Value, Error>) -> Result<Option<Value>, Error> {
+    created.map(Some).or_else(|error| if error.is_already_exists() { Ok(None) } else { Err(error) })
 }
 
 /// Returns the namespace of all ledgers but those of CustomQuotas: that of the manager's ServiceAccount.

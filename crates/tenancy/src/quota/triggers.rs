@@ -47,6 +47,7 @@ impl Triggers {
                 queue.after(target.name, 2 * DEBOUNCE);
             }
         });
+        *shared.quotas.followed_ledgers.lock() = Arc::downgrade(&ledgers);
         Triggers { shared: shared.clone(), _ledgers: ledgers }
     }
 

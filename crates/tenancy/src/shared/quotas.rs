@@ -11,7 +11,7 @@ use client::resources::RESOURCE_QUOTAS;
 use client::{Cache, Client};
 use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use tokio::time::Instant;
 
 /// The caches and locks of all kinds of limits.
@@ -28,6 +28,8 @@ pub struct Quotas {
     pub ledger_locks: Locks,
     /// The QuantityLedgers as this process last saw them and when, by namespace and name.
     pub known_ledgers: Mutex<HashMap<String, (Instant, Arc<StoredLedger>)>>,
+    /// The ledgers in the manager's namespace. While this cache exists, a new reservation queues the owner of its budget.
+    pub followed_ledgers: Mutex<Weak<Cache>>,
     /// By the namespace of an admitted write that is being examined.
     pub follow_up_locks: Locks,
     ledgers: OnceLock<Arc<Cache>>,
@@ -46,6 +48,7 @@ impl Quotas {
             usage: Watches::default(),
             ledger_locks: Locks::default(),
             known_ledgers: Mutex::default(),
+            followed_ledgers: Mutex::default(),
             follow_up_locks: Locks::default(),
             ledgers: OnceLock::new(),
             resource_quotas: OnceLock::new(),

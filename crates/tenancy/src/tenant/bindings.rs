@@ -47,7 +47,7 @@ pub fn desired(generated: &Generated, tenant: &Tenant, namespace: &Value, access
     }
     if identity::is_requested(tenant) {
         let user = [Subject::new("User", &identity::user(tenant.name())).to_rbac()];
-        identity::roles(tenant, &access.declared, namespace).iter().for_each(|role| add(role, &user, None));
+        identity::roles(tenant, &access.donors, namespace).iter().for_each(|role| add(role, &user, None));
     }
     let prefix = format!("capsule-{}-", tenant.name());
     for live in generated.cache.in_namespace(namespace.name()).iter().filter(|live| live.name().starts_with(&prefix)) {

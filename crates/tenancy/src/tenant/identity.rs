@@ -9,13 +9,14 @@ use crate::api::labels::ROLE_BINDING;
 use crate::api::objects::RoleBinding;
 use crate::api::subject::Subject;
 use crate::api::tenant::Tenant;
+use crate::index::resource_version;
 use crate::resources::principal::Principal;
 use crate::shared::Shared;
-use client::cache::Selection;
 use client::resources::ROLE_BINDINGS;
-use client::{Cache, Error, ListParams};
+use client::{Error, ListParams};
 use object::{Value, map};
 use runtime::admission::wait_until;
+use runtime::internal::Semantics;
 use runtime::internal::controller::Handle;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,8 +28,6 @@ pub use crate::resources::principal::TENANT_USERS as PREFIX;
 const REQUESTED: &str = "tenancy.stanchion.dev/user";
 /// How long the Tenant controller may take to create them.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// The time within which it normally does.
-const USUAL_DELAY: Duration = Duration::from_millis(500);
 
 /// Returns the user name of a tenant.
 pub fn user(tenant: &str) -> String {
@@ -40,7 +39,18 @@ pub fn is_requested(tenant: &Tenant) -> bool {
     tenant.object.annotation(REQUESTED).is_some()
 }
 
-/// Returns the ClusterRoles of a tenant's user in one namespace, given its [declared](owners::declared) owners.
+/// Returns the [declared](owners::declared) owners of a tenant, with the roles that they pass on to its user. That user writes no
+/// Namespace, so with the semantics of 0.5 it does not get the role that deletes one.
+pub fn donors(shared: &Shared, tenant: &Tenant) -> Owners {
+    let mut owners = owners::declared(shared, tenant);
+    if shared.semantics >= Semantics::V0_5 {
+        let configuration = shared.configuration();
+        owners.values_mut().for_each(|roles| roles.retain(|role| *role != configuration.rbac.deleter));
+    }
+    owners
+}
+
+/// Returns the ClusterRoles of a tenant's user in one namespace, given its [`donors`].
 pub fn roles(tenant: &Tenant, owners: &Owners, namespace: &Value) -> BTreeSet<String> {
     let bindings =
         tenant.bindings_in(namespace).filter(|it| it.subjects.iter().any(|it| owners.contains_key(&it.subject())));
@@ -61,11 +71,11 @@ pub async fn prepare(shared: &Shared, principal: &Principal) -> Result<bool, Err
 /// Ensures that a tenant's user has its RoleBindings in one namespace. Returns whether they had to be awaited.
 pub async fn grant(shared: &Shared, tenant: &Arc<Value>, namespace: &Value) -> Result<bool, Error> {
     let tenant = &*shared.tenancy.parse(tenant).map_err(|error| Error::Content(error.to_string()))?;
-    let (uid, roles) = (namespace.meta_str("uid"), roles(tenant, &owners::declared(shared, tenant), namespace));
+    let (uid, roles) = (namespace.meta_str("uid"), roles(tenant, &donors(shared, tenant), namespace));
     if is_requested(tenant) && shared.granted.lock().get(uid) == Some(&roles) {
         return Ok(false);
     }
-    Box::pin(request(shared, tenant, namespace.name(), &roles)).await?;
+    Box::pin(request(shared, tenant, namespace, &roles)).await?;
     let mut granted = shared.granted.lock();
     if granted.len() > 2 * shared.tenancy.namespaces.len() {
         granted.clear();
@@ -75,7 +85,7 @@ pub async fn grant(shared: &Shared, tenant: &Arc<Value>, namespace: &Value) -> R
 }
 
 /// Requests the RoleBindings of a tenant's user, and waits for those in one namespace.
-async fn request(shared: &Shared, tenant: &Tenant, namespace: &str, roles: &BTreeSet<String>) -> Result<(), Error> {
+async fn request(shared: &Shared, tenant: &Tenant, namespace: &Value, roles: &BTreeSet<String>) -> Result<(), Error> {
     let subject = Subject::new("User", &user(tenant.name())).to_rbac();
     let patch = map! { "metadata" => map! { "annotations" => map! { REQUESTED => subject.name.as_str() } } };
     let handle = Handle::new(&shared.client.api(&TENANTS), tenant.object.clone());
@@ -83,33 +93,22 @@ async fn request(shared: &Shared, tenant: &Tenant, namespace: &str, roles: &BTre
     let are_complete = |bindings: Vec<RoleBinding>| {
         roles.iter().all(|role| bindings.iter().any(|it| it.role_ref.name == *role && it.subjects.contains(&subject)))
     };
-    // The cache can be outdated, so it only chooses the moment of the list. That usually saves a watch.
-    if let Some(cache) = shared.bindings.get() {
-        let are_cached =
-            || are_complete(cache.in_namespace(namespace).iter().map(|it| RoleBinding::read(it)).collect());
-        _ = tokio::time::timeout(USUAL_DELAY, wait_until(are_cached)).await;
-    }
-    let (api, label_selector) = (shared.client.api(&ROLE_BINDINGS), ROLE_BINDING.to_owned());
-    let listed =
-        api.list(namespace, &ListParams { label_selector: label_selector.clone(), ..ListParams::default() }).await?;
-    if are_complete(listed.items.iter().map(RoleBinding::read).collect()) {
+    let (version, namespace) = (resource_version(namespace), namespace.name());
+    let are_cached = |after: Option<u64>| {
+        let cached = shared.bindings.get().map(|cache| cache.in_namespace(namespace)).unwrap_or_default();
+        are_complete(cached.iter().filter(|it| resource_version(it) > after).map(|it| RoleBinding::read(it)).collect())
+    };
+    _ = tokio::time::timeout(TIMEOUT, wait_until(|| shared.bindings.get().is_none() || are_cached(None))).await;
+    // An older binding may have been deleted since, when the namespace was recreated or moved.
+    if version.is_some() && are_cached(version) {
         return Ok(());
     }
-    let cache = Cache::open(api, Selection { namespace: namespace.to_owned(), label_selector, ..Selection::default() });
-    let (sender, mut changes) = tokio::sync::watch::channel(());
-    cache.subscribe(move |_| sender.send_replace(()));
-    let created = async {
-        while !are_complete(cache.list().iter().map(|it| RoleBinding::read(it)).collect())
-            && changes.changed().await.is_ok()
-        {}
-    };
+    let params = ListParams { label_selector: ROLE_BINDING.to_owned(), ..ListParams::default() };
+    let listed = shared.client.api(&ROLE_BINDINGS).list(namespace, &params).await?;
     // A Tenant that cannot create one of the bindings reports that in its status, and the others may suffice.
-    let has_failed = || shared.tenancy.tenant(tenant.name()).is_some_and(|it| !runtime::status::is_ready(&it));
-    match tokio::time::timeout(TIMEOUT, created).await {
-        Err(_) if !has_failed() => Err(Error::Transport(format!(
-            "the RoleBindings of {} in namespace {namespace} do not exist yet",
-            subject.name
-        ))),
-        _ => Ok(()),
+    let has_failed = shared.tenancy.tenant(tenant.name()).is_some_and(|it| !runtime::status::is_ready(&it));
+    if has_failed || are_complete(listed.items.iter().map(RoleBinding::read).collect()) {
+        return Ok(());
     }
+    Err(Error::Transport(format!("the RoleBindings of {} in namespace {namespace} do not exist yet", subject.name)))
 }

@@ -26,8 +26,8 @@ pub type Promotions = BTreeMap<(Subject, Vec<String>), BTreeSet<String>>;
 pub struct Access {
     /// `spec.owners` merged with promoted ServiceAccounts, administrators and TenantOwners.
     pub owners: Owners,
-    /// See [`declared`].
-    pub declared: Owners,
+    /// See [`identity::donors`].
+    pub donors: Owners,
     pub promotions: Promotions,
 }
 
@@ -49,7 +49,7 @@ impl Access {
         promoted_owners(shared, tenant).into_iter().for_each(|account| add(account, &roles.promotion_cluster_roles));
         configuration.administrators.iter().for_each(|it| add(it.clone(), &roles.administration_cluster_roles));
         matched(shared, tenant).iter().for_each(|owner| add(owner.subject(), &owner.cluster_roles));
-        Access { owners, declared: declared(shared, tenant), promotions: promotions(shared, tenant) }
+        Access { owners, donors: identity::donors(shared, tenant), promotions: promotions(shared, tenant) }
     }
 }
 

@@ -8,7 +8,7 @@ use super::{Check, Write, deny};
 use crate::api::objects::IngressSpec;
 use crate::api::tenant::{CollisionScope, Tenant, read_spec};
 use crate::api::{TENANTS, discovery};
-use crate::generated::{is_lost_race, reference};
+use crate::generated::reference;
 use crate::quota::digest;
 use crate::quota::ledger::{self, ATTEMPTS, LIFETIME};
 use crate::shared::Shared;
@@ -18,6 +18,7 @@ use client::{Cache, Error, ListParams, Resource};
 use kinds::read::Read;
 use object::{Value, json, map};
 use runtime::admission::Request;
+use runtime::internal::controller::is_race;
 use runtime::internal::typed;
 use runtime::status::generation;
 use serde::{Deserialize, Serialize};
@@ -207,7 +208,7 @@ impl Reservations {
         let (version, until) = self.watermark;
         lease.set_at(&["metadata", "annotations", WATERMARK], format!("{version} {until}").into());
         match shared.client.api(&LEASES).update(&lease).await {
-            Err(error) if is_lost_race(&error) => Ok(false),
+            Err(error) if is_race(&error) => Ok(false),
             written => written.map(|_| true),
         }
     }
@@ -219,7 +220,7 @@ async fn create(shared: &Shared, name: &str, tenant: &Tenant) -> Result<(), Erro
         metadata.insert("ownerReferences", vec![reference(&TENANTS, &tenant.object)]);
     }
     let lease = map! { "apiVersion" => LEASES.api_version(), "kind" => &*LEASES.kind, "metadata" => metadata };
-    ledger::create_internal(shared, &LEASES, &lease.into()).await
+    ledger::create_internal(shared, &LEASES, &lease.into()).await.map(drop)
 }
 
 /// Returns the cache of all Ingresses if it is healthy and has reached a resource version.
