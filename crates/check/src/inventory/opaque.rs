@@ -18,6 +18,8 @@ pub(crate) enum Opaque {
     Values,
     /// The objects of an installation are known, but those of an upgrade are not.
     Upgrade,
+    /// The objects are known, but another version of the chart can treat an unknown value differently.
+    Variables,
     /// The objects are known, but the clusters that get them are not.
     Clusters,
 }
@@ -36,6 +38,7 @@ impl Opaque {
             Opaque::Generator => "a generator that cannot be evaluated offline",
             Opaque::Values => "objects with values that are secret, encrypted or not in the repository",
             Opaque::Upgrade => "a Helm release that could not be rendered as an upgrade",
+            Opaque::Variables => "a chart that was rendered with placeholders for unknown values",
             Opaque::Clusters => "the clusters that a generator selects",
         }
     }

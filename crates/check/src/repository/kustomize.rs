@@ -32,7 +32,7 @@ pub(super) fn program() -> Option<PathBuf> {
 /// Builds `directory`. `place` is the kustomization or the Flux object that findings about the whole build point to.
 pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, plan: &Plan, place: &Place) -> Build {
     let mut build = Build { covered: plan.inputs.clone(), secrets: plan.copied_secrets(), ..Build::default() };
-    build.copies_fields = plan.copies_fields();
+    build.copies_fields = plan.copies_fields() || plan.lacks_transformer;
     if !plan.errors.is_empty() {
         return Build { findings: plan.errors.clone(), ..build };
     }

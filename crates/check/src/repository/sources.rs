@@ -269,6 +269,9 @@ impl<'a> Declared<'a> {
             match target {
                 Target::Release(release) => self.add_releases(context, [*release]),
                 Target::Directory(source) if kustomization_file(&source.path).is_none() => {
+                    if context.sources.reviews {
+                        source.programs().into_iter().for_each(|file| self.build.opaque(Opaque::OtherTool, vec![file]));
+                    }
                     let applied = files.iter().filter(|file| source.applies(&file.path)).collect();
                     self.sources.push(Source::Files(applied, namespace.to_owned()));
                 }

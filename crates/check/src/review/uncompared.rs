@@ -83,8 +83,15 @@ pub(super) fn is_affected(deployer: &Deployer, others: &[&Deployer], edits: &Edi
     if kinds.iter().all(|kind| *kind == Opaque::Clusters) {
         return false;
     }
-    // The Applications of an ApplicationSet are deployers of their own.
-    let is_input = |field: &String| field.starts_with("spec") && !field.starts_with("spec.template.spec.source");
+    let has_only_variables = kinds.first() == Some(&Opaque::Variables);
+    let is_input = |field: &String| match field.split(['.', '[']).collect::<Vec<_>>()[..] {
+        // The Applications of an ApplicationSet are deployers of their own.
+        ["spec", "template", "spec", "source" | "sources", ..] => false,
+        // The rendering shows the effect of a known value, and `of_values` reports an unknown one.
+        ["spec", "values", ..] | ["spec", "source", "helm", ..] => !has_only_variables,
+        ["spec", ..] => true,
+        _ => false,
+    };
     let is_same = |other: &&Deployer| {
         (&other.opaque, other.extent, &other.inputs) == (kinds, deployer.extent, &deployer.inputs)
             && !changed_fields(&other.object, &deployer.object).iter().any(is_input)
@@ -132,7 +139,7 @@ fn of_current<'a>(successors: &Successors<'a>, edits: &Edits, new: &'a Deployer)
         return (is_hidden && has_predecessor).then(|| affecting(Opaque::Values.description(), true));
     }
     let kind = *new.opaque.first()?;
-    let has_known_objects = matches!(kind, Opaque::Values | Opaque::Upgrade | Opaque::Clusters);
+    let has_known_objects = matches!(kind, Opaque::Values | Opaque::Upgrade | Opaque::Variables | Opaque::Clusters);
     // Any other unknown part can only add objects.
     let may_remove = has_predecessor && (new.extent == Extent::Failed || has_known_objects || kind == Opaque::Ignored);
     (may_remove || !has_known_objects).then(|| affecting(kind.description(), may_remove && new.may_delete()))
@@ -214,9 +221,13 @@ fn may_read(kind: Opaque, is_manifest: bool) -> bool {
     match kind {
         Opaque::OtherTool => true,
         Opaque::Source | Opaque::Generator | Opaque::Values => is_manifest,
-        Opaque::Ignored | Opaque::Release | Opaque::Build | Opaque::Omission | Opaque::Upgrade | Opaque::Clusters => {
-            false
-        }
+        Opaque::Ignored
+        | Opaque::Release
+        | Opaque::Build
+        | Opaque::Omission
+        | Opaque::Upgrade
+        | Opaque::Variables
+        | Opaque::Clusters => false,
     }
 }
 

@@ -682,3 +682,23 @@ fn a_part_of_a_password_is_not_named_as_a_variable() {
     expect(&report, "variable not set: (masked)", true);
     expect(&report.replace("password", ""), "sword", false);
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_chart_is_not_compared_if_it_changes_while_a_value_is_unknown() {
+    let release = format!("{RELEASE}  values: {{stage: '${{V}}', tag: one}}");
+    let files = [&with_variables(&release)[..], &[CHART, (TEMPLATE, CLAIM)]].concat();
+    let conditional = format!("{{{{ if ne .Values.stage \"prod\" }}}}\n{CLAIM}{{{{ end }}}}");
+    expect(&review(&files, &[(TEMPLATE, &conditional)]), "not compared: HelmRelease", true);
+    expect(&review(&files, &[("apps/a.yaml", &release.replace("one", "two"))]), "not compared", false);
+}
+
+#[test]
+fn jsonnet_or_a_plugin_in_a_directory_makes_its_application_unknown() {
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM), ("apps/main.jsonnet", "[]")];
+    let excluding = APPLICATION.replace("path: apps", "path: apps, directory: {exclude: '*.jsonnet'}");
+    expect(&review(&files, &[("shop.yaml", &excluding)]), "not compared: Application", true);
+    expect(&review(&files[..2], &[("shop.yaml", &excluding)]), "not compared", false);
+    let overrides = ("apps/.argocd-source.yaml", "plugin: {name: other}");
+    expect(&review(&files[..2], &[overrides]), "not compared: Application", true);
+}

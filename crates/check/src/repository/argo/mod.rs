@@ -133,11 +133,7 @@ impl Application {
 impl Source<'_> {
     fn target(&self, build: &mut Build) -> Option<Target> {
         let (url, written) = (text(self.value, &["repoURL"]), text(self.value, &["path"]));
-        let has_plugin = self.value.get("plugin").is_some_and(|plugin| !plugin.is_null());
-        if has_plugin {
-            self.skip(Gap::OtherTool, "plugin", &format!("the source {written:?} needs a plugin"), build);
-        }
-        if has_plugin || self.has_parameters() {
+        if self.skips_plugin(build) || self.has_parameters() {
             let directories = if written.is_empty() { Vec::new() } else { self.possible_paths(written) };
             build.uses_repository |= !directories.is_empty();
             build.configured_charts.extend(directories);
@@ -160,7 +156,18 @@ impl Source<'_> {
         }
         let (root, path) = self.find(self.value, written, "path", Path::is_dir, build)?;
         let value = &self.with_overrides(&path, build);
-        Source { value, owner: self.owner.clone(), ..*self }.local_target(&root, path, build)
+        let source = Source { value, owner: self.owner.clone(), ..*self };
+        if source.skips_plugin(build) { None } else { source.local_target(&root, path, build) }
+    }
+
+    /// Returns whether a plugin builds it, and records that gap.
+    fn skips_plugin(&self, build: &mut Build) -> bool {
+        let has_plugin = self.value.get("plugin").is_some_and(|plugin| !plugin.is_null());
+        if has_plugin {
+            let written = text(self.value, &["path"]);
+            self.skip(Gap::OtherTool, "plugin", &format!("the source {written:?} needs a plugin"), build);
+        }
+        has_plugin
     }
 
     /// Returns the files and directories that it may name. Another build can read them too, which accounts for nothing here.
@@ -284,6 +291,12 @@ impl Directory {
             }
         }
         (!value.as_object()?.is_empty()).then(|| Fragment { value, place: self.owner.place("kustomize") })
+    }
+
+    /// Returns the Jsonnet programs that Argo CD may evaluate, given that the directory has no kustomization.
+    pub fn programs(&self) -> Vec<PathBuf> {
+        let recurses = is_true(&self.source, &["directory", "recurse"]);
+        paths::expand(&self.path, if recurses { "**/*.jsonnet" } else { "*.jsonnet" })
     }
 
     /// Returns whether Argo CD applies a file as it is written, given that the directory has no kustomization.

@@ -43,6 +43,8 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
         }
         if release.owner.is_some() && release.lacks_values() {
             build.opaque(Opaque::Values, Vec::new());
+        } else if release.has_untyped_values() {
+            build.opaque(Opaque::Variables, Vec::new());
         }
     }
     if let Some(owner) = &release.owner {
