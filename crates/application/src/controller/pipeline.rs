@@ -191,7 +191,7 @@ impl Controller {
             dispatcher.store_current().await?;
         }
         if rollout != Rollout::Finished {
-            pass.name_records(&declared.revision, &dispatcher.trackers).await?;
+            pass.name_records(&declared.revision, &dispatcher.trackers, &self.guard(application).rules).await?;
         }
         record_selection(selected, &mut pass.status, dispatcher).await?;
         self.report_deselected(application, &deselected, &dispatcher.trackers);

@@ -1,11 +1,15 @@
-//! Delays an Application that a backup tool has restored before its revision, its trackers or its Helm values.
+//! Delays an Application that a backup tool has restored before its revision, its trackers, its data or its Helm values.
 //!
 //! They record which Jobs have run, which Helm revisions are trusted, and which version a rollback has selected. A run would store
-//! new ones under the same names, and the backup tool would then skip the saved ones. A release would be upgraded without
-//! its optional values.
+//! new ones under the same names, and the backup tool would then skip the saved ones. The same holds for an empty claim, and
+//! a release would be upgraded without its optional values.
 
 use std::time::Duration;
 
+use keeper::Cluster;
+use keeper::internal::prune::Rules;
+use keeper::internal::removal::Content;
+use keeper::internal::removal::links::Volume;
 use keeper::internal::restore;
 use object::{Value, map};
 use runtime::internal::controller::Error;
@@ -13,19 +17,20 @@ use runtime::internal::controller::Error;
 use super::Controller;
 use super::edits::annotating;
 use super::pass::Pass;
+use crate::api::error::described;
 use crate::api::kinds::TRACKERS;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::status::AppPhase;
 use crate::helm;
-use crate::tracker::{Tracker, Trackers, parts};
+use crate::tracker::{Entry, Tracker, Trackers, parts};
 use crate::version::rollback_target;
 
-/// The interval between two checks. No watch reports a revision, the part of a tracker or a source of values.
+/// The interval between two checks. No watch reports a revision, the part of a tracker, data or a source of values.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 impl Controller {
-    /// Returns whether an Application has to wait for a record or for Helm values, and reports that.
+    /// Returns whether an Application has to wait for a record, for data or for Helm values, and reports that.
     pub(super) async fn await_records(&self, pass: &mut Pass<'_>) -> Result<bool, Error> {
         let Some(restore) = restore::pending(pass.application, names::RECORDS, self.now()) else { return Ok(false) };
         let Some(missing) = Box::pin(self.find_missing(pass.application, &restore.records)).await? else {
@@ -42,7 +47,7 @@ impl Controller {
         Ok(true)
     }
 
-    /// Describes one of the `records` that does not exist, or else a missing source of the values that they record.
+    /// Describes one of the `records` that does not exist, or else missing data or Helm values that they record.
     async fn find_missing(&self, application: &Value, records: &[&str]) -> Result<Option<String>, Error> {
         let (revisions, key) = (self.revisions(application), client::cache::key(application));
         let trackers = self.trackers.indexed("application", &key);
@@ -56,11 +61,15 @@ impl Controller {
         let hub = self.fleet.client_as("", self.fleet.actor_of(application).as_ref());
         // The reconciliation reports why nobody can act for the Application, and deploys nothing.
         let Ok(hub) = hub else { return Ok(None) };
+        let (api, rules) = (self.client.api(&TRACKERS), self.guard(application).rules);
         for cached in trackers.iter().filter(|it| records.contains(&it.name())) {
-            // The cache lacks the annotation with the releases.
-            let stored = self.client.api(&TRACKERS).get_metadata("", cached.name()).await?;
-            let tracker =
-                Tracker { metadata: stored.metadata().cloned().unwrap_or_default().into(), ..Tracker::default() };
+            let tracker = parts::read(&api, &api.get("", cached.name()).await?).await?;
+            for entry in &tracker.entries {
+                // The tenant's permission to read it may still have to be restored too.
+                if is_data(entry, &rules) && !matches!(Cluster::get(&hub, &entry.identity).await, Ok(Some(_))) {
+                    return Ok(Some(described(&entry.identity)));
+                }
+            }
             if let Some(sources) = helm::missing_sources(&hub, &tracker, application.namespace()).await {
                 return Ok(Some(format!("the Helm values in {sources}")));
             }
@@ -71,9 +80,10 @@ impl Controller {
 
 impl Pass<'_> {
     /// Names the revision and the trackers in the Application, if running it without them would have another result.
-    pub async fn name_records(&self, revision: &Revision, trackers: &Trackers) -> Result<(), Error> {
+    pub async fn name_records(&self, revision: &Revision, trackers: &Trackers, rules: &Rules) -> Result<(), Error> {
         let stored = Vec::from_iter(trackers.current.iter().chain(&trackers.root).filter(|it| it.is_stored()));
-        let is_needed = rollback_target(self.application).is_some() || stored.iter().copied().any(is_irreplaceable);
+        let is_needed =
+            rollback_target(self.application).is_some() || stored.iter().any(|it| is_irreplaceable(it, rules));
         let mut records = vec![revision.name.as_str()];
         records.extend(stored.iter().flat_map(|tracker| parts::listed(&tracker.metadata).chain([tracker.name()])));
         let mark = is_needed.then(|| restore::mark(self.application, &records));
@@ -85,9 +95,17 @@ impl Pass<'_> {
     }
 }
 
-/// Returns whether a tracker has run-to-completion workloads, Helm releases, or objects that outlast their version.
-fn is_irreplaceable(tracker: &Tracker) -> bool {
+/// Returns whether a tracker has run-to-completion workloads, Helm releases, data, or objects that outlast their version.
+fn is_irreplaceable(tracker: &Tracker, rules: &Rules) -> bool {
     tracker.json_annotation(names::RUNS).is_some()
         || helm::has_releases(tracker)
+        || tracker.entries.iter().any(|entry| is_data(entry, rules))
         || tracker.policies().is_ok_and(|policies| policies.is_some_and(|policies| policies.uses_root()))
+}
+
+/// Returns whether an entry is in the Application's own cluster, and stores data or creates claims.
+fn is_data(entry: &Entry, rules: &Rules) -> bool {
+    let (key, object) = (entry.identity.object(), entry.raw.as_ref().unwrap_or(&Value::Null));
+    let stores_data = Volume::of(&key, object).is_some() || Content::of(rules, &key, object).needs_secrets(&key);
+    stores_data && entry.cluster.is_empty() && !entry.deleted
 }

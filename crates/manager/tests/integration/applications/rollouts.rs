@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use application::api::{kinds, names};
 use application::internal::operations::{Applications, Awaited, RollbackRequest, Verdict, pause};
-use client::resources::{CONFIG_MAPS, DEPLOYMENTS, JOBS};
+use client::resources::{CONFIG_MAPS, DEPLOYMENTS, JOBS, PERSISTENT_VOLUME_CLAIMS};
 use keeper::internal::prune::Rules;
 use object::{Value, json};
 use runtime::internal::Semantics;
@@ -261,6 +261,23 @@ async fn a_restored_application_waits_for_the_revision_and_the_tracker_of_its_jo
     }
     new.f.phase("app", "workflowSuspending").await;
     assert_eq!(new.f.get(&JOBS, "migrate").await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_application_creates_no_empty_claim_in_place_of_the_saved_one() {
+    let (old, new) = (Hub::new(&[], Rules::default()).await, Hub::new(&[], Rules::default()).await);
+    let storage = format!("{{name: storage, type: k8s-objects, properties: {{objects: [{CLAIM}]}}}}");
+    old.f.apply("app", "{}", &spec(&[settings(1), storage])).await;
+    old.f.until("the claim exists", async |f: &Fixture| f.get(&PERSISTENT_VOLUME_CLAIMS, "data").await).await;
+    old.f.quiet().await;
+    restore(&old, &new, &kinds::APPLICATIONS, "app").await;
+    restore(&old, &new, &kinds::REVISIONS, "app-v1").await;
+    restore(&old, &new, &kinds::TRACKERS, "app-v1-default").await;
+    pass(WAIT_FOR_TRACKERS / 3).await;
+    assert!(condition(&new.app().await, "Ready").1.contains("PersistentVolumeClaim default/data to be restored"));
+    restore(&old, &new, &PERSISTENT_VOLUME_CLAIMS, "data").await;
+    pass(WAIT_FOR_TRACKERS / 3).await;
+    assert!(new.f.get(&CONFIG_MAPS, "a").await.is_some());
 }
 
 #[tokio::test(start_paused = true)]
