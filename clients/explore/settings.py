@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
-It is correct unless its arguments name some of the planted bugs. `defaults`, `external` and `injects-ca` select other correct behavior.
+It is correct unless its arguments name some of the planted bugs. `defaults`, `external`, `injects-ca` and `one-replica` select other
+correct behavior.
 """
 
 import base64
@@ -49,6 +50,12 @@ def reconcile(database: Json) -> None:
     body = {"metadata": {"name": name, "ownerReferences": [owner]}, "data": data}
     if data != old and (old or send("POST", CONFIG_MAPS, body, tolerated=409).status == 409):
         send("PUT", f"{CONFIG_MAPS}/{name}", body)
+    if "one-replica" in BUGS:
+        is_valid = data["replicas"] == "1"
+        if is_valid:
+            send("POST", CONFIG_MAPS, {"metadata": {"name": f"{name}-0", "ownerReferences": [owner]}}, tolerated=409)
+        status = {"conditions": [{"type": "Synced", "status": str(is_valid)}]}
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": status}, tolerated=409)
     if "rejected" in BUGS:
         send("POST", CONFIG_MAPS, {"metadata": {"name": "Not_Valid"}}, tolerated=422)
     if "ignores-conflict" in BUGS:

@@ -210,6 +210,12 @@ def test_a_new_cluster_that_fails_voids_the_history_oracle(work: Path) -> None:
     expect(result.stdout + result.stderr, "a new cluster fails with its manifests", "invariant")
 
 
+def test_a_value_that_the_operator_reports_as_unusable_is_no_finding(work: Path) -> None:
+    scenario = {"operator": "./settings.py one-replica", "steps": ["small.yaml", "large.yaml"]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "checks": {"oracles": ["history"]}}))
+    expect(explore(work, 2, f"--replay={work}/replay").stderr, "a new cluster fails with its manifests")
+
+
 def test_a_stored_default_excuses_no_other_difference(work: Path) -> None:
     crd = work / "crd.yaml"
     crd.write_text((HERE / "crd.yaml").read_text().replace("{replicas: ", "{tier: {type: string}, replicas: "))

@@ -38,6 +38,16 @@ impl Edit {
         }
         Ok(object::json::parse(&serde_json::to_vec(&root)?)?)
     }
+
+    /// Returns a live object in which the edit's field is as in a manifest.
+    pub fn copy(&self, manifest: &object::Value, live: &object::Value) -> Result<object::Value, Cause> {
+        let root = to_json(manifest);
+        let value = self.field.iter().try_fold(&root, |value, key| match value {
+            Value::Array(list) => list.get(key.parse::<usize>().ok()?),
+            value => value.get(key),
+        });
+        Edit { value: value.cloned(), ..self.clone() }.apply(live)
+    }
 }
 
 /// Converts a manifest. One that is nested too deeply becomes null.
@@ -74,6 +84,19 @@ mod tests {
             let field = field.split('.').map(str::to_owned).collect();
             let edit = Edit { kind: String::new(), name: String::new(), field, value };
             assert_eq!(edit.apply(&manifest).ok().map(|it| to_json(&it)["spec"].clone()), expected, "{edit}");
+        }
+    }
+
+    #[test]
+    fn a_copy_replaces_the_whole_field_and_keeps_the_others() {
+        let live = object::yaml::parse(b"spec: {a: {b: 1, defaulted: 2}, other: 3}").unwrap();
+        let edit =
+            Edit { kind: String::new(), name: String::new(), field: vec!["spec".into(), "a".into()], value: None };
+        for (manifest, expected) in
+            [("spec: {a: {b: 4}}", json!({"a": {"b": 4}, "other": 3})), ("spec: {}", json!({"other": 3}))]
+        {
+            let manifest = object::yaml::parse(manifest.as_bytes()).unwrap();
+            assert_eq!(to_json(&edit.copy(&manifest, &live).unwrap())["spec"], expected);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::run::Recording;
 use crate::scenario::{Action, Step};
-use crate::state::{Change, Fields, Id, is_within, text};
+use crate::state::{Change, Checkpoint, Fields, Id, is_within, text};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -75,6 +75,21 @@ pub(crate) fn of(actions: &[Action], run: &Recording) -> Evidence {
     evidence
 }
 
+/// Returns the fields in which the custom resources of a state report a problem.
+pub(crate) fn problems(state: &Checkpoint) -> BTreeSet<(&Id, &str)> {
+    let resources = state.objects.iter().filter(|object| object.id.builtin_kind().is_empty());
+    let problems = resources.flat_map(|object| {
+        let reported = status(&object.fields).filter(|(path, value)| signal(path, value) == Signal::Problem);
+        reported.map(|(path, _)| (&object.id, path.as_str()))
+    });
+    problems.collect()
+}
+
+/// Returns the fields of a status, without those in which kopf records its progress.
+fn status(fields: &Fields) -> impl Iterator<Item = (&String, &Value)> {
+    fields.iter().filter(|(path, _)| is_within(path, ".status") && !is_within(path, ".status.kopf"))
+}
+
 /// Returns whether an object is ready, if it reports that.
 fn readiness(fields: &Fields) -> Option<bool> {
     let value = READINESS.iter().find_map(|path| fields.get(*path))?;
@@ -88,8 +103,7 @@ fn has_result(fields: &Fields) -> bool {
     if is_explicit {
         return readiness(fields) == Some(true);
     }
-    let status = fields.iter().filter(|(path, _)| is_within(path, ".status") && !is_within(path, ".status.kopf"));
-    status.map(|(path, value)| signal(path, value)).max() == Some(Signal::Result)
+    status(fields).map(|(path, value)| signal(path, value)).max() == Some(Signal::Result)
 }
 
 fn signal(path: &str, value: &Value) -> Signal {

@@ -159,7 +159,7 @@ impl Walk {
         let list = items(current);
         let item = match list.last() {
             Some(last) if !last.is_object() && !last.is_array() => self.scalar(&schema["items"], last, name),
-            _ => self.smallest(&schema["items"], name, 0),
+            _ => self.item(&schema["items"], name),
         };
         match item.filter(|item| !list.contains(item) && is_at_most(list.len() + 1, &schema["maxItems"])) {
             Some(item) => Some([list, &[item]].concat().into()),
@@ -167,6 +167,17 @@ impl Walk {
                 list.split_last().filter(|(_, rest)| is_at_least(rest.len(), &schema["minItems"])).map(|it| it.1.into())
             }
         }
+    }
+
+    /// Returns a new item of a list. An object gets its name or key, without which an operator would skip or reject it.
+    fn item(&self, schema: &Value, name: &str) -> Option<Value> {
+        let mut item = self.smallest(schema, name, 0)?;
+        if let Some(fields) = item.as_object_mut() {
+            for key in ["name", "key"].into_iter().filter(|key| schema["properties"][key].is_object()) {
+                fields.extend(self.smallest(&schema["properties"][key], key, 1).map(|value| (key.to_owned(), value)));
+            }
+        }
+        Some(item)
     }
 
     /// Returns a valid value that has only the required fields.
@@ -307,6 +318,11 @@ mod tests {
             ("a: {type: string, pattern: '^[A-Z]$'}", "{}", "none"),
             ("r: {type: array, items: {type: integer}}", "{r: [1]}", "with spec.r=[1,2]; with spec.r.0=2"),
             ("r: {type: array, maxItems: 1, items: {type: integer}}", "{r: [1]}", "with spec.r=[]; with spec.r.0=2"),
+            (
+                "a: {type: array, items: {type: object, properties: {name: {type: string}, b: {type: string}}}}",
+                "{}",
+                r#"with spec.a=[{"name":"explore"}]"#,
+            ),
             ("a: {type: object, additionalProperties: {type: boolean}}", "{}", r#"with spec.a={"explore":true}"#),
             (
                 "a: {type: object, required: [b], properties: {b: {type: integer}, c: {type: boolean}}}",

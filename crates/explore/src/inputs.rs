@@ -128,7 +128,7 @@ mod tests {
         };
         let action = |word: &str| {
             let step = if word.starts_with('-') { Step::Delete(word.into()) } else { Step::Apply(word.into()) };
-            Action { step, manifests: word.trim_start_matches('-').split('+').map(manifest).collect(), edit: None }
+            Action::new(step, word.trim_start_matches('-').split('+').map(manifest).collect())
         };
         text.split_whitespace().map(action).collect()
     }

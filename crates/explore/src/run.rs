@@ -236,7 +236,7 @@ impl Run<'_> {
 
     async fn begin(&mut self, step: usize) -> Result<(), Stop> {
         match step.checked_sub(1) {
-            Some(index) => self.user.enqueue(step, self.actions[index].clone()),
+            Some(index) => self.user.enqueue(step, self.actions[index].after(self.actions[..index].last())),
             None => self.start_operator().await?,
         }
         Ok(())

@@ -132,6 +132,8 @@ pub(crate) struct Action {
     pub manifests: Vec<Manifest>,
     /// The generated change by which the manifests differ from the step's file.
     pub edit: Option<Edit>,
+    /// The edits whose fields are all that this step changes, if it follows another version of the same file.
+    pub changes: Vec<Edit>,
 }
 
 #[derive(Clone, Debug)]
@@ -176,7 +178,7 @@ impl Action {
     /// Returns a step in which Namespaces and CRDs precede the objects that may need them.
     pub fn new(step: Step, mut manifests: Vec<Manifest>) -> Action {
         manifests.sort_by_key(|it| !matches!(it.id.builtin_kind(), "Namespace" | "CustomResourceDefinition"));
-        Action { step, manifests, edit: None }
+        Action { step, manifests, edit: None, changes: Vec::new() }
     }
 
     /// Returns this step with one field changed.
@@ -187,6 +189,13 @@ impl Action {
         let manifest = manifest.ok_or_else(|| Error::input(&path, format!("it has no {} {}", edit.kind, edit.name)))?;
         manifest.object = edit.apply(&manifest.object).map_err(|cause| Error::input(&path, cause))?;
         Ok(action)
+    }
+
+    /// Returns this step as it is taken after another one.
+    pub fn after(&self, previous: Option<&Action>) -> Action {
+        let same_file = previous.filter(|previous| previous.step == self.step);
+        let changes = same_file.into_iter().flat_map(|previous| previous.edit.iter().chain(&self.edit));
+        Action { changes: changes.cloned().collect(), ..self.clone() }
     }
 
     pub fn declares(&self, id: &Id) -> bool {
@@ -239,7 +248,13 @@ pub(crate) fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Manifest>, Error> {
             let group = required(&["apiVersion"])?.split_once('/').map_or("", |(group, _)| group).to_owned();
             let (kind, name) = (required(&["kind"])?, required(&["metadata", "name"])?);
             let id = Id { group, kind, namespace: object.namespace().to_owned(), name };
-            manifests.push(Manifest { id, object: object.clone() });
+            let mut object = object.clone();
+            // The scaffolded samples have a `spec` with only a comment. `kubectl apply` accepts that, but server-side
+            // apply does not.
+            if object.get("spec").is_some_and(Value::is_null) {
+                object.remove_at(&["spec"]);
+            }
+            manifests.push(Manifest { id, object });
         }
     }
     Ok(manifests)
@@ -360,6 +375,12 @@ mod tests {
         for (text, error) in [("resources: [.]", "itself"), ("", "no manifests")] {
             assert!(load(text).unwrap_err().to_string().contains(error), "{text}");
         }
+    }
+
+    #[test]
+    fn an_empty_spec_is_left_out() {
+        let manifest = Manifest::of("apiVersion: a.io/v1\nkind: Db\nmetadata: {name: a}\nspec:\n  # Add fields here\n");
+        assert!(manifest.object.get("spec").is_none());
     }
 
     #[test]

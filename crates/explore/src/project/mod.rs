@@ -19,6 +19,8 @@ const DEFAULT: &str = "config/default";
 const PARTS: [(&str, &str); 3] =
     [("config/manager", "Deployment"), ("config/rbac", "RoleBinding"), ("config/crd", "CustomResourceDefinition")];
 const SAMPLES: &str = "config/samples";
+/// The variable by which the scaffolds restrict a manager to a list of namespaces.
+const WATCHED: &str = "WATCH_NAMESPACE";
 
 /// The objects that the project in the working directory deploys.
 pub(crate) struct Project {
@@ -35,6 +37,8 @@ pub(crate) struct Launch {
     pub service_account: String,
     /// The environment of the manager's container.
     pub variables: Vec<(String, OsString)>,
+    /// The namespace for manifests without one, if the manager does not watch `default`.
+    pub namespace: Option<String>,
     /// Warnings about the parts that were left out.
     pub warnings: Vec<String>,
 }
@@ -98,8 +102,7 @@ impl Project {
             !matches!(*name, "" | "default") && !all.iter().any(|it| it.id.kind == "Namespace" && it.id.name == *name)
         });
         for name in namespaces {
-            let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
-            setup.extend(scenario::parse(Path::new(DEFAULT), object.to_string().as_bytes())?);
+            setup.extend(namespace(name)?.manifests);
         }
         Ok(Project { setup: Action::new(Step::Apply(DEFAULT.into()), setup), deployment })
     }
@@ -118,11 +121,41 @@ impl Project {
         let command = if command.is_empty() { manager::build(&mut container, directory)? } else { command.to_owned() };
         Ok(Launch {
             command,
+            namespace: container.variables.get(WATCHED).and_then(|list| other_namespace(list)),
             service_account: container.service_account,
             variables: container.variables.into_iter().map(|(name, value)| (name, value.into())).collect(),
             warnings: container.warnings,
         })
     }
+}
+
+/// Returns a step that creates a namespace.
+fn namespace(name: &str) -> Result<Action, Error> {
+    let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
+    Ok(Action::new(Step::Apply(DEFAULT.into()), scenario::parse(Path::new(DEFAULT), object.to_string().as_bytes())?))
+}
+
+/// Returns the first namespace of a comma-separated list, unless the list covers `default`. An empty one covers all.
+fn other_namespace(list: &str) -> Option<String> {
+    let mut names = list.split(',').map(str::trim);
+    let first = names.clone().next().filter(|name| !name.is_empty())?;
+    names.all(|name| name != "default").then(|| first.to_owned())
+}
+
+/// Creates a namespace, and makes it the default of the steps and of the user's setup, which is all but the last step
+/// of `setup`.
+pub(crate) fn use_namespace(name: &str, setup: &mut Vec<Action>, steps: &mut [Action]) -> Result<(), Error> {
+    let manifests = setup.iter().chain(&*steps).flat_map(|action| &action.manifests);
+    let cluster_scoped: Vec<Manifest> =
+        manifests.filter(|it| it.object.str_at(&["spec", "scope"]) == Some("Cluster")).cloned().collect();
+    let own = setup.iter_mut().rev().skip(1).chain(steps).flat_map(|action| &mut action.manifests);
+    for manifest in own.filter(|it| it.id.namespace.is_empty()) {
+        if !cluster_scoped.iter().any(|crd| crd.defines(&manifest.id)) {
+            name.clone_into(&mut manifest.id.namespace);
+        }
+    }
+    setup.insert(0, namespace(name)?);
+    Ok(())
 }
 
 /// Returns the objects of the default kustomization, and of the parts that a project installs separately.
@@ -156,6 +189,26 @@ mod tests {
         let setup: Vec<_> = project.setup.manifests.iter().map(|it| it.id.to_string()).collect();
         assert_eq!(setup, ["Namespace system", "Namespace team", "Deployment system/helper"]);
         assert_eq!(project.deployment.id.name, "db-controller-manager");
+    }
+
+    #[test]
+    fn samples_go_to_the_namespace_that_the_manager_watches() {
+        let lists = ["", "default", "a,default", "a, b"];
+        assert_eq!(lists.map(other_namespace), [None, None, None, Some("a".to_owned())]);
+
+        let action = |manifests: &[&str]| {
+            Action::new(Step::Apply("a".into()), manifests.iter().copied().map(Manifest::of).collect())
+        };
+        let mut setup = vec![action(&["{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, \
+            metadata: {name: a}, spec: {group: a.io, scope: Cluster, names: {kind: Zone}}}"])];
+        let mut steps = [action(&[
+            "{apiVersion: a.io/v1, kind: Db, metadata: {name: a}}",
+            "{apiVersion: a.io/v1, kind: Db, metadata: {name: b, namespace: own}}",
+            "{apiVersion: a.io/v1, kind: Zone, metadata: {name: c}}",
+        ])];
+        use_namespace("watched", &mut setup, &mut steps).unwrap();
+        let ids = [&setup[0], &steps[0]].into_iter().flat_map(|it| &it.manifests).map(|it| it.id.to_string());
+        assert_eq!(Vec::from_iter(ids), ["Namespace watched", "Db watched/a", "Db own/b", "Zone c"]);
     }
 
     #[test]

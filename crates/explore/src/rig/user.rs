@@ -5,6 +5,7 @@ use crate::scenario::{Action, Manifest, Step};
 use crate::state::Id;
 use client::{Client, DeleteParams, Patch, PatchParams};
 use futures_util::FutureExt;
+use object::Value;
 use std::collections::VecDeque;
 use std::io;
 use std::path::PathBuf;
@@ -131,12 +132,25 @@ pub(crate) async fn perform(client: &Client, action: &Action) -> Result<(), Step
             Some(live) if live.at(&["metadata", "deletionTimestamp"]).is_some() => {
                 return Err(StepError::Terminating(id.clone()));
             }
-            _ => {
-                let patch = Patch::Apply { object: object.clone(), manager: "kubectl".to_owned(), force: true };
-                api.patch(namespace, &id.name, &patch, &PatchParams::default()).await
-            }
+            live => match live.and_then(|live| edited(action, id, object, &live)) {
+                Some(edited) => api.update(&edited).await,
+                None => {
+                    let patch = Patch::Apply { object: object.clone(), manager: "kubectl".to_owned(), force: true };
+                    api.patch(namespace, &id.name, &patch, &PatchParams::default()).await
+                }
+            },
         };
         result.map_err(rejected)?;
     }
     Ok(())
+}
+
+/// Returns a live object after a generated edit or its revert, if the step is one.
+///
+/// Such a step replaces its field, as `kubectl edit` does. Server-side apply would keep the parts that the operator has
+/// come to own by updating the object, so that the operator would never see the edit.
+fn edited(action: &Action, id: &Id, manifest: &Value, live: &Value) -> Option<Value> {
+    let mut changes = action.changes.iter().filter(|edit| edit.kind == id.kind && edit.name == id.name);
+    let first = changes.next()?.copy(manifest, live).ok()?;
+    changes.try_fold(first, |object, edit| edit.copy(manifest, &object).ok())
 }

@@ -6,6 +6,9 @@ use crate::scenario::{Action, Sequence, Step};
 use crate::state::Symptom;
 use crate::{Coverage, Error, Limit, inputs};
 
+/// How often edits are selected. Each further round replaces those that were rejected, which have tested nothing.
+const ROUNDS: usize = 3;
+
 /// A generated edit of an object that one of the user's steps applies.
 struct Case {
     /// The index of that step.
@@ -23,23 +26,29 @@ impl History<'_> {
         }
         cases.retain(|case| case.candidate.edit.is_some());
         cases.sort_by_key(|case| case.candidate.rank);
-        cases.truncate(search.checks.edits);
         if cases.is_empty() {
             search.warn(
                 "no edit was generated, because no step applies a custom resource whose spec has fields".to_owned(),
             );
         }
-        let results = search.in_parallel(&cases, |case| {
-            let coverage = if search.is_late() { Coverage::Untried } else { self.try_edit(case)? };
-            self.cover(&case.candidate, coverage);
-            Ok(coverage)
-        })?;
+        // The other half of the remaining time is for the faults.
+        let deadline = search.options.time.saturating_add(search.started.elapsed()) / 2;
+        let mut results: Vec<Coverage> = Vec::new();
+        for _ in 0..ROUNDS {
+            let counted = results.iter().filter(|it| **it != Coverage::Rejected).count();
+            let remaining = &cases[results.len()..];
+            let round = &remaining[..remaining.len().min(search.checks.edits - counted)];
+            results.extend(search.in_parallel(round, |case| {
+                let is_late = search.started.elapsed() >= deadline;
+                let coverage = if is_late { Coverage::Untried } else { self.try_edit(case)? };
+                self.cover(&case.candidate, coverage);
+                Ok(coverage)
+            })?);
+        }
         let tried = results.iter().filter(|it| **it != Coverage::Untried).count();
-        if tried * 2 < cases.len() {
-            search.doubt(
-                Some(Limit::Incomplete),
-                format!("only {tried} of {} edits were tried; raise --time", cases.len()),
-            );
+        let wanted = cases.len().min(search.checks.edits);
+        if tried * 2 < wanted {
+            search.doubt(Some(Limit::Incomplete), format!("only {tried} of {wanted} edits were tried; raise --time"));
         }
         let applied = cases.iter().zip(results).find(|(_, coverage)| *coverage == Coverage::Applied);
         let actions = applied.map(|(case, _)| self.steps(case)).transpose()?;
@@ -96,6 +105,9 @@ impl History<'_> {
             inputs::has_effect(&actions[edit_step - 1], &run.checkpoints[edit_step - 1], &run.checkpoints[edit_step]);
         let mut coverage = if has_effect { Coverage::Applied } else { Coverage::NoEffect };
         for step in edit_step..completed {
+            if self.search.is_late() {
+                return Ok(Coverage::Untried);
+            }
             match self.compare(&actions[..step], &run, SAMPLES)? {
                 Comparison::Compared { wrong, tolerated } => match wrong.first() {
                     Some(symptom) if self.confirm(&actions[..step], symptom)? => return Ok(Coverage::Finding),

@@ -1,7 +1,7 @@
 //! Checks that the same manifests lead to the same state, and shrinks the steps of a finding.
 
 use super::{REFERENCES, Search};
-use crate::evidence::never_ready;
+use crate::evidence::{never_ready, problems};
 use crate::inputs::{self, Differences};
 use crate::reference::{self, Reference};
 use crate::rig::{Line, Topic};
@@ -11,7 +11,7 @@ use crate::state::{Baseline, Checkpoint, Symptom};
 use crate::{Error, Finding, Limit, Oracle, Scope};
 use confidential::Redactor;
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The number of new clusters for a first comparison. Two are needed to recognize random values.
@@ -24,6 +24,8 @@ pub(super) struct History<'a> {
     pub given: &'a Reference,
     /// The new clusters, by the key of their steps.
     fresh: Mutex<BTreeMap<String, Arc<Mutex<Fresh>>>>,
+    /// The differences that have a hint.
+    hinted: Mutex<BTreeSet<Symptom>>,
 }
 
 /// The final states of new clusters that have taken the same steps.
@@ -56,7 +58,7 @@ impl<'a> History<'a> {
                 fresh.insert(inputs::key(actions), Arc::new(Mutex::new(known)));
             }
         }
-        History { search, given, fresh: Mutex::new(fresh) }
+        History { search, given, fresh: Mutex::new(fresh), hinted: Mutex::default() }
     }
 
     /// Checks each step of a reference, and returns the first with a finding.
@@ -123,14 +125,28 @@ impl<'a> History<'a> {
             differences.iter_mut().for_each(|symptom| symptom.redact(secrets));
         }
         let Differences { wrong, tolerated } = inputs::classify(actions, differences);
+        if !wrong.is_empty() && fresh.states.iter().all(|state| self.has_new_problem(state)) {
+            return Ok(Comparison::Impossible(Vec::new()));
+        }
         Ok(Comparison::Compared { wrong, tolerated })
+    }
+
+    /// Returns whether a state reports a problem that the user's own steps never cause. An operator that cannot use a
+    /// value stops halfway in a new cluster, but rightly keeps what it has built in an existing one.
+    fn has_new_problem(&self, state: &Checkpoint) -> bool {
+        let runs = self.given.runs.read_recursive();
+        let known = runs.iter().flat_map(|run| &run.checkpoints).flat_map(problems).collect();
+        !problems(state).is_subset(&known)
     }
 
     /// Reports what may be intended about the last of some steps.
     pub fn hint(&self, actions: &[Action], run: &Recording, tolerated: &[Symptom]) {
         let (step, steps) = (actions.len(), Sequence::describe(actions));
         let hints = &mut self.search.outcome.lock().hints;
-        hints.extend(tolerated.first().map(|it| format!("after `{steps}`, unlike in a new cluster: {it}")));
+        let is_new = |symptom: &&Symptom| self.hinted.lock().insert((*symptom).clone());
+        hints.extend(
+            tolerated.first().filter(is_new).map(|it| format!("after `{steps}`, unlike in a new cluster: {it}")),
+        );
         if let Some(action) = actions.last().filter(|action| matches!(action.step, Step::Apply(_)))
             && actions[..step - 1].iter().all(|earlier| earlier.edit.is_none())
             && !inputs::has_effect(action, &run.checkpoints[step - 1], &run.checkpoints[step])

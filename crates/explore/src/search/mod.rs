@@ -105,6 +105,9 @@ pub fn investigate(
             completed.operator = launch.command;
             completed.service_account.get_or_insert(launch.service_account);
             variables = launch.variables;
+            if let Some(namespace) = &launch.namespace {
+                project::use_namespace(namespace, &mut setup, &mut actions)?;
+            }
             outcome.report.warnings.extend(launch.warnings);
         } else if !certificate.is_needed() {
             return Err(Error::Expected("a webhook that names a Service in the setup, because of --webhooks"));
@@ -153,6 +156,7 @@ impl Search<'_> {
     fn run(self, given: Sequence) -> Result<Outcome, Error> {
         let mut references = Vec::from_iter(self.reference(given)?);
         let result = if references.is_empty() { Ok(()) } else { self.extend_and_perturb(&mut references) };
+        let is_interrupted = result.is_err();
         match result {
             Ok(()) => {}
             Err(Error::Interrupted) => self.doubt(None, "the exploration was interrupted".to_owned()),
@@ -167,7 +171,7 @@ impl Search<'_> {
         report.runs = self.runner.runs.into_inner();
         report.not_run = report.planned - report.tested - report.inapplicable.len();
         report.findings.sort_by(|a, b| a.symptoms.cmp(&b.symptoms));
-        if let Some(doubt) = shortfall(report).filter(|_| report.findings.is_empty()) {
+        if let Some(doubt) = shortfall(report).filter(|_| report.findings.is_empty() && !is_interrupted) {
             outcome.doubt(doubt, &self.checks.accept);
         }
         Ok(outcome)
@@ -451,5 +455,9 @@ fn group<'r>(report: &'r mut Report, perturbation: &Perturbation, symptom: &Symp
     let mut alike = report.findings.iter_mut().filter(|finding| finding.replay.perturbation.iter().all(is_alike));
     // Objects that were deleted together have one cause, whichever of them another run loses.
     let harms = if symptom.is_final() { usize::MAX } else { 1 };
-    alike.find(|finding| finding.symptoms.iter().take(harms).any(|it| it.resembles(symptom)))
+    alike.find(|finding| {
+        // A finding without a fault explains only its own field.
+        let is_same = if finding.replay.perturbation.is_some() { Symptom::resembles } else { Symptom::is_same_harm };
+        finding.symptoms.iter().take(harms).any(|it| is_same(it, symptom))
+    })
 }

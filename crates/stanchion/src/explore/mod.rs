@@ -28,6 +28,9 @@ const ERROR: u8 = 2;
 const INTERRUPTED: u8 = 130;
 /// The number of generated edits with `--thorough`.
 const EDITS: usize = 20;
+const TIME: Duration = Duration::from_secs(10 * 60);
+/// Leaves two of ten minutes for the runs that are in progress.
+const PROJECT_TIME: Duration = Duration::from_secs(8 * 60);
 
 static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
@@ -102,9 +105,9 @@ pub struct Args {
     #[arg(long, value_name = "KIND")]
     data_kind: Vec<String>,
 
-    /// Time after which no further perturbation starts; the most promising ones come first
-    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = positive)]
-    time: Duration,
+    /// Time after which no further perturbation starts; the most promising ones come first [default: 10m, or 8m in a project]
+    #[arg(long, value_name = "TIME", value_parser = positive)]
+    time: Option<Duration>,
 
     /// Number of parallel runs [default: six per core, up to 16]
     #[arg(short, long, value_name = "NUMBER")]
@@ -172,7 +175,7 @@ fn explore(args: &Args) -> Result<Verdict, Failure> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let options = Options {
         scope: replay.as_ref().map_or(if args.derive { Scope::Derived } else { Scope::Steps }, Scope::Replay),
-        time: args.time,
+        time: args.time.unwrap_or(if checks.project { PROJECT_TIME } else { TIME }),
         // A run spends most of its time waiting.
         jobs: args.jobs.map_or((cores * 6).min(16), usize::from),
         is_interrupted: &IS_INTERRUPTED,
