@@ -170,14 +170,20 @@ async fn apply_all(
     Ok(applied.into_iter().flatten().collect())
 }
 
-/// Does work side by side, that of each cluster by itself, so that a slow one takes no turns from others.
+/// Runs the work of each cluster concurrently, so that a slow cluster delays no other. The results have the order of the work:
+/// a status that listed them as they arrive would change in every reconciliation.
 pub(crate) async fn side_by_side<T>(work: Vec<(CompactString, BoxFuture<'_, T>)>) -> Vec<T> {
-    let mut clusters: BTreeMap<CompactString, Vec<BoxFuture<'_, T>>> = BTreeMap::new();
-    for (cluster, work) in work {
-        clusters.entry(cluster).or_default().push(work);
+    let mut clusters = BTreeMap::<CompactString, Vec<_>>::new();
+    for (index, (cluster, work)) in work.into_iter().enumerate() {
+        clusters.entry(cluster).or_default().push(numbered(index, work));
     }
     let clusters = clusters.into_values().map(|work| stream::iter(work).buffer_unordered(WIDTH));
-    stream::select_all(clusters).collect().await
+    let results: BTreeMap<usize, T> = stream::select_all(clusters).collect().await;
+    results.into_values().collect()
+}
+
+async fn numbered<T>(index: usize, work: BoxFuture<'_, T>) -> (usize, T) {
+    (index, work.await)
 }
 
 impl Dispatcher<'_> {
