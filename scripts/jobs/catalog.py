@@ -140,7 +140,7 @@ class Catalog:
         return Job(name, command, subjects, inputs, tests_of=crate.name, is_exclusive=name in EXCLUSIVE_TESTS)
 
     def seeds(self) -> Iterator[Job]:
-        script = self.tree.require("scripts/lib/simulate")
+        script = self.tree.require("scripts/lib/simulate", "scripts/plant-faults", "crates/simulator/planted-faults.json")
         subjects = script | self.workspace.source("simulator") | self.workspace.code("keeper", "controllers")
         yield Job("simulator/seeds", ("scripts/lib/simulate", "64"), subjects, self.workspace.code("simulator"), binary_of="simulator")
 

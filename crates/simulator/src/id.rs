@@ -20,6 +20,11 @@ pub const TRACKING: &str = "applyset.kubernetes.io/part-of";
 /// The value of [`TRACKING`].
 pub const APPLY_SET: &str = "platform";
 
+/// The annotation by which a parent holds data until a user approves its deletion.
+pub const CONFIRM: &str = "prune.stanchion.dev/confirm";
+/// The annotation by which a user keeps data, whichever parent manages it.
+pub const KEEP: &str = "prune.stanchion.dev/keep";
+
 pub const CLAIM: &str = "PersistentVolumeClaim";
 pub const CRD: &str = "CustomResourceDefinition";
 /// The API group of the custom resources that users create.
@@ -92,6 +97,7 @@ impl Id {
             "Job" => "batch/v1",
             "RoleBinding" | "ClusterRole" => "rbac.authorization.k8s.io/v1",
             "Application" | "ComponentDefinition" => "core.oam.dev/v1beta1",
+            "Policy" => "core.oam.dev/v1alpha1",
             _ => "capsule.clastix.io/v1beta2",
         }
     }

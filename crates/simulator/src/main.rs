@@ -6,6 +6,7 @@
 
 mod backup;
 mod child;
+mod decisions;
 mod dice;
 mod generate;
 mod id;
@@ -20,6 +21,7 @@ mod shrink;
 mod state;
 mod sweep;
 mod user;
+mod waiting;
 mod world;
 
 use clap::Parser;
@@ -88,16 +90,6 @@ fn execute(command: Command) -> Result<bool, Error> {
             output.save(scenario)
         }
         Command::Replay { file, output } => output.replay(&file),
-        Command::Child(options) => {
-            if let Ok(filter) = std::env::var("SIMULATOR_LOG") {
-                tracing_subscriber::fmt()
-                    .with_env_filter(filter)
-                    .without_time()
-                    .with_ansi(false)
-                    .with_writer(std::io::stderr)
-                    .init();
-            }
-            child::serve(options).map(|()| true)
-        }
+        Command::Child(options) => child::serve(options).map(|()| true),
     }
 }

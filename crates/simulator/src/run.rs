@@ -1,14 +1,16 @@
 //! Runs one scenario in this process, which must not have run another: Tokio and some caches keep process-wide state.
 
-use crate::Error;
 use crate::id::{Id, text};
-use crate::oracle::convergence::compare;
+use crate::oracle::convergence::{compare, remove_tenant_users};
 use crate::outcome::{Outcome, Report};
 use crate::scenario::{Choice, Fault, Operation, Scenario, Step, Topology, User, Wait, variant};
 use crate::session::{IDLE, Session};
 use crate::world::World;
+use crate::{Error, decisions};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use tracing_subscriber::EnvFilter;
+use tracing_subscriber::prelude::*;
 
 const STACK: usize = 64 << 20;
 
@@ -24,6 +26,7 @@ pub struct Options {
 
 pub fn run(scenario: Scenario, options: Options) -> Result<Outcome, Error> {
     let report = Report::default();
+    start_log(&report);
     let panics = report.clone();
     // The server contains the panic of a request, which would otherwise go unnoticed.
     std::panic::set_hook(Box::new(move |panic| panics.violate("panic", panic)));
@@ -41,6 +44,15 @@ pub fn run(scenario: Scenario, options: Options) -> Result<Outcome, Error> {
         report.violate("error", error);
     }
     Ok(report.outcome())
+}
+
+/// Counts the decisions, and prints the part of the log that `SIMULATOR_LOG` selects.
+fn start_log(report: &Report) {
+    let printer = std::env::var("SIMULATOR_LOG").ok().map(|filter| {
+        let layer = tracing_subscriber::fmt::layer().without_time().with_ansi(false).with_writer(std::io::stderr);
+        layer.with_filter(EnvFilter::new(filter))
+    });
+    tracing_subscriber::registry().with(decisions::layer(report.clone())).with(printer).init();
 }
 
 async fn simulate(scenario: &Scenario, options: &Options, report: &Report) -> Result<(), Error> {
@@ -67,7 +79,9 @@ async fn simulate(scenario: &Scenario, options: &Options, report: &Report) -> Re
     session.world.restart();
     session.wait(Wait::Recovery).await?;
     let mut actual = session.view().await?;
-    compare("changed by a restart", &recovered, &actual, report);
+    let mut restarted = actual.clone();
+    remove_tenant_users(&mut restarted, &recovered);
+    compare("changed by a restart", &recovered, &restarted, report);
     if scenario.has_history || is_finished() {
         return Ok(());
     }
@@ -117,7 +131,7 @@ async fn install(scenario: &Scenario, original: &mut Session) -> Result<Session,
     for stage in stages.iter().filter(|stage| !stage.is_empty()) {
         for (user, operation) in stage {
             let id = operation.id();
-            if !fresh.perform(*user, operation).await? && id.kind == "Namespace" {
+            if fresh.perform(*user, operation).await?.is_none() && id.kind == "Namespace" {
                 original.history.namespaces.insert(id.name);
             }
         }

@@ -15,6 +15,9 @@ pub struct Scenario {
     /// The manager's `--semantics`.
     #[serde(default)]
     pub semantics: Semantics,
+    /// The manager's `--authenticate-applications`.
+    #[serde(default)]
+    pub authenticates: bool,
     /// Whether the final state depends on history, so that a fresh installation must not be compared with it.
     #[serde(default)]
     pub has_history: bool,
@@ -27,10 +30,11 @@ pub struct Scenario {
 impl Scenario {
     /// Returns the scenario as JSON with one step per line.
     pub fn to_text(&self) -> String {
-        let Scenario { seed, topology, target, semantics, has_history, ineffective, steps } = self;
+        let Scenario { seed, topology, target, semantics, authenticates, has_history, ineffective, steps } = self;
         let steps: Vec<String> = steps.iter().map(|step| format!("  {}", serde_json::json!(step))).collect();
         let semantics = semantics.name();
         let cluster = format!(r#""topology": "{topology:?}", "target": "{target:?}", "semantics": "{semantics}""#);
+        let cluster = format!(r#"{cluster}, "authenticates": {authenticates}"#);
         let head = format!(r#""seed": {seed}, {cluster}, "has_history": {has_history}, "ineffective": {ineffective}"#);
         format!("{{{head}, \"steps\": [\n{}\n]}}\n", steps.join(",\n"))
     }
@@ -79,6 +83,8 @@ pub enum Actor {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Step {
     Do(User, Operation),
+    /// Performs an `Apply` or a `Rollback` of an Application with `--wait`, which continues during the following steps.
+    Await(User, Operation),
     /// Performs operations at the same time. Their requests have latency, and can meet [`Fault::FailUser`].
     Together(Vec<(User, Operation)>),
     /// Waits for a recovery and takes a backup. After `downtime` seconds, restores it into a new cluster.

@@ -1,15 +1,15 @@
 //! Executes steps on one cluster, and shows every commit to the invariants.
 
 use crate::id::{CLAIM, Id, is_terminating, uid};
-use crate::oracle::Oracles;
 use crate::oracle::convergence::{History, View, view};
+use crate::oracle::{Oracles, Ticket};
 use crate::outcome::Report;
 use crate::scenario::{Choice, Fault, Operation, Order, Step, User, Wait, variant};
 use crate::state::{Mirror, State};
 use crate::user::{self, Accepted, Terminal};
 use crate::world::World;
 use crate::world::network::{Held, Point};
-use crate::{Error, backup};
+use crate::{Error, backup, waiting};
 use apiserver::internal::Tracer;
 use client::Client;
 use futures_util::future::join_all;
@@ -17,7 +17,9 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use store::Revision;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use trace::record::Run;
 
 /// The silence after which a cluster counts as idle.
@@ -36,6 +38,8 @@ const USER_TIMEOUT: Duration = Duration::from_secs(300);
 const RESTORE_PACE: Duration = Duration::from_millis(20);
 /// How often a restore tries an object, which admission may reject until another one exists.
 const RESTORE_ATTEMPTS: usize = 3;
+/// How long after a restore the controllers wait for objects that it may still create.
+const RESTORE_WAIT: Duration = Duration::from_secs(120);
 const TRACE_BYTES: u64 = 256 << 20;
 
 /// An object as a user has last applied it.
@@ -52,11 +56,15 @@ pub struct Session {
     oracles: Oracles,
     report: Report,
     held: Option<Held>,
+    /// The commands that wait. Each returns the revision of the store at which it has succeeded.
+    waits: JoinSet<(Ticket, Option<Revision>)>,
     declared: BTreeMap<Id, Declaration>,
     /// The time and the object of the last commit.
     last_commit: (Instant, Option<Id>),
     /// Until when a fault can keep a controller from knowing the present state.
     disturbed_until: Instant,
+    /// Until when the controllers may wait for a restore.
+    restoring_until: Instant,
     trace: Option<PathBuf>,
 }
 
@@ -70,9 +78,11 @@ impl Session {
             world,
             history: History::default(),
             held: None,
+            waits: JoinSet::new(),
             declared: BTreeMap::new(),
             last_commit: (Instant::now(), None),
             disturbed_until: Instant::now(),
+            restoring_until: Instant::now(),
             trace: None,
         };
         session.settle(3 * IDLE).await?;
@@ -98,6 +108,7 @@ impl Session {
     pub async fn execute(&mut self, step: &Step) -> Result<(), Error> {
         match step {
             Step::Do(user, operation) => _ = self.perform(*user, operation).await?,
+            Step::Await(user, operation) => self.perform_and_wait(*user, operation).await?,
             Step::Together(operations) => self.perform_together(operations).await?,
             Step::Restore { order, downtime } => self.restore(*order, Duration::from_secs(*downtime)).await?,
             Step::Inject(Fault::LoseResponse) => self.held = self.held.take().map(Held::with_lost_response),
@@ -113,16 +124,35 @@ impl Session {
         self.observe().await
     }
 
-    /// Performs an operation, and returns whether the server accepted it.
-    pub async fn perform(&mut self, user: User, operation: &Operation) -> Result<bool, Error> {
+    /// Performs an operation, and returns its result if the server accepted it.
+    pub async fn perform(&mut self, user: User, operation: &Operation) -> Result<Option<Accepted>, Error> {
         self.prepare(operation).await?;
         let (accepted, result) = self.attempt(self.world.client(user), operation).await?;
-        let is_accepted = self.announce(operation, result.map(|()| accepted));
+        let accepted = self.announce(operation, result.map(|()| accepted));
         self.observe().await?;
-        if is_accepted {
+        if accepted.is_some() {
             self.record(user, operation);
         }
-        Ok(is_accepted)
+        Ok(accepted)
+    }
+
+    async fn perform_and_wait(&mut self, user: User, operation: &Operation) -> Result<(), Error> {
+        let Some(Accepted { seen, request: Some(request), .. }) = self.perform(user, operation).await? else {
+            return Ok(());
+        };
+        let id = operation.id();
+        // The status of an unchanged spec may be older than the command, and still true.
+        if self.state().get(&id).is_none_or(|application| application["spec"] == seen["spec"]) {
+            return Ok(());
+        }
+        let ticket = self.oracles.begin_wait(&self.mirror.state, &id);
+        let client = self.world.client(user);
+        let store = self.world.server.store().clone();
+        let semantics = self.world.scenario.semantics.name().parse()?;
+        self.waits.spawn_local(async move {
+            (ticket, waiting::succeeds(&client, request, semantics).await.then(|| store.revision()))
+        });
+        Ok(())
     }
 
     async fn perform_together(&mut self, operations: &[(User, Operation)]) -> Result<(), Error> {
@@ -138,7 +168,7 @@ impl Session {
         self.report.count("parallel operations");
         let mut accepted = Vec::new();
         for ((user, operation), result) in operations.iter().zip(results) {
-            if self.announce(operation, result?) {
+            if self.announce(operation, result?).is_some() {
                 accepted.push((*user, operation));
             }
         }
@@ -167,21 +197,21 @@ impl Session {
         }
     }
 
-    /// Shows an accepted operation to the oracles before they see its commits. Returns whether it was accepted.
-    fn announce(&mut self, operation: &Operation, result: Result<Accepted, Error>) -> bool {
+    /// Shows an accepted operation to the oracles before they see its commits.
+    fn announce(&mut self, operation: &Operation, result: Result<Accepted, Error>) -> Option<Accepted> {
         let id = operation.id();
         let accepted = match result {
             Ok(accepted) => accepted,
             Err(error) => {
                 self.report.count(format!("rejected {} {}", variant(operation), id.kind));
                 self.report.note_ineffective(format!("{} {id} was rejected: {error}", variant(operation)));
-                return false;
+                return None;
             }
         };
         self.report.count(format!("operation {}", variant(operation)));
         self.oracles.operation(&self.mirror.state, operation, &accepted);
         self.history.note_operation(&self.mirror.state, operation);
-        true
+        Some(accepted)
     }
 
     /// Records an accepted operation for the fresh installation, after its commits have been observed.
@@ -228,6 +258,7 @@ impl Session {
         }
         self.observe().await?;
         self.oracles.end_restore(&self.mirror.state);
+        self.restoring_until = Instant::now() + RESTORE_WAIT;
         self.report.count("restores");
         Ok(())
     }
@@ -312,6 +343,7 @@ impl Session {
             }
             Wait::Recovery => {
                 self.world.heal();
+                sleep_until(self.restoring_until).await;
                 self.settle(RECOVERY).await?;
                 self.disturbed_until = Instant::now();
                 let member = self.member_state().await?;
@@ -350,13 +382,18 @@ impl Session {
     }
 
     async fn observe(&mut self) -> Result<(), Error> {
-        let Session { mirror, oracles, last_commit, history, .. } = self;
+        let Session { mirror, oracles, last_commit, history, waits, .. } = self;
         mirror
             .catch_up(|state, commit| {
                 *last_commit = (Instant::now(), Some(commit.id.clone()));
                 history.note_commit(state, commit);
                 oracles.commit(state, commit);
             })
-            .await
+            .await?;
+        while let Some(ended) = waits.try_join_next() {
+            let (ticket, success) = ended?;
+            oracles.end_wait(&mirror.state, ticket, success);
+        }
+        Ok(())
     }
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use store::{FIRST_REVISION, ListOptions, Range, Store, Watch};
+use store::{FIRST_REVISION, ListOptions, Range, Revision, Store, Watch};
 
 /// No oracle reads these, and they are the largest or the most frequent values.
 const SKIPPED: [&str; 4] = ["/events/", "/leases/", "webhookconfigurations/", "/flowschemas/"];
@@ -15,7 +15,11 @@ const SKIPPED: [&str; 4] = ["/events/", "/leases/", "webhookconfigurations/", "/
 const MOSTLY_SKIPPED: [&str; 2] = ["/customresourcedefinitions/", "/clusterroles/"];
 
 #[derive(Default)]
-pub struct State(BTreeMap<Id, Arc<Value>>);
+pub struct State {
+    objects: BTreeMap<Id, Arc<Value>>,
+    /// The revision of the last commit, if a [`Mirror`] maintains the state.
+    pub revision: Revision,
+}
 
 /// One write to the store.
 pub struct Commit {
@@ -44,7 +48,7 @@ impl State {
         let page = store.list(&Range::prefix("/registry/"), ListOptions::default()).await?;
         let mut state = State::default();
         for entry in &page.entries {
-            state.0.extend(parse(&entry.key, &entry.value)?.map(|object| (Id::of(&object), object)));
+            state.objects.extend(parse(&entry.key, &entry.value)?.map(|object| (Id::of(&object), object)));
         }
         Ok(state)
     }
@@ -52,14 +56,14 @@ impl State {
     /// Stores an object, or removes it if `after` is `None`.
     pub fn apply(&mut self, id: Id, after: Option<Arc<Value>>) -> Commit {
         let before = match &after {
-            Some(object) => self.0.insert(id.clone(), object.clone()),
-            None => self.0.remove(&id),
+            Some(object) => self.objects.insert(id.clone(), object.clone()),
+            None => self.objects.remove(&id),
         };
         Commit { id, before, after }
     }
 
     pub fn get(&self, id: &Id) -> Option<&Value> {
-        self.0.get(id).map(Arc::as_ref)
+        self.objects.get(id).map(Arc::as_ref)
     }
 
     /// Returns an object unless it is being deleted.
@@ -88,11 +92,11 @@ impl State {
     }
 
     pub fn all(&self) -> impl Iterator<Item = (&Id, &Value)> {
-        self.0.iter().map(|(id, object)| (id, object.as_ref()))
+        self.objects.iter().map(|(id, object)| (id, object.as_ref()))
     }
 
     pub fn of_kind<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = (&'a Id, &'a Value)> {
-        self.0
+        self.objects
             .range(Id::new(kind, "")..)
             .take_while(move |(id, _)| id.kind == kind)
             .map(|(id, object)| (id, object.as_ref()))
@@ -118,6 +122,7 @@ impl Mirror {
             for event in self.watch.next().await?.events.iter() {
                 let Some(bytes) = event.value.as_ref().or(event.previous.as_ref()) else { continue };
                 let Some(object) = parse(&event.key, bytes)? else { continue };
+                self.state.revision = event.revision;
                 let commit = self.state.apply(Id::of(&object), event.value.is_some().then_some(object));
                 observe(&self.state, &commit);
             }

@@ -4,7 +4,7 @@ use crate::generate::{self, Generated, Group};
 use crate::outcome::{Outcome, Violation};
 use crate::output::Output;
 use crate::scenario::Scenario;
-use crate::{Error, child, known, shrink};
+use crate::{Error, child, decisions, known, shrink};
 use clap::ValueEnum;
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -39,15 +39,9 @@ pub struct Sweep {
 /// The groups from which mixed worlds are composed.
 #[derive(clap::Args)]
 pub struct Selection {
-    /// Compose mixed worlds from these groups; by default, from all that the product satisfies
+    /// Compose mixed worlds from these groups; by default, from all
     #[arg(long, value_name = "GROUP,...", value_delimiter = ',')]
     groups: Vec<Group>,
-    /// Compose mixed worlds from all groups, including those that fail today
-    #[arg(long, conflicts_with = "groups")]
-    all_groups: bool,
-    /// Add these groups
-    #[arg(long, value_name = "GROUP,...", value_delimiter = ',', hide_possible_values = true)]
-    with: Vec<Group>,
     /// Leave these groups out
     #[arg(long, value_name = "GROUP,...", value_delimiter = ',', hide_possible_values = true)]
     without: Vec<Group>,
@@ -55,10 +49,8 @@ pub struct Selection {
 
 impl Selection {
     pub fn groups(&self) -> Vec<Group> {
-        let is_default = |group: &Group| self.groups.is_empty() && (self.all_groups || !Group::FAILING.contains(group));
-        let is_named = |group: &Group| self.groups.contains(group) || self.with.contains(group);
-        let all = Group::value_variants().iter().copied();
-        all.filter(|group| (is_default(group) || is_named(group)) && !self.without.contains(group)).collect()
+        let all = if self.groups.is_empty() { Group::value_variants() } else { &self.groups };
+        all.iter().copied().filter(|group| !self.without.contains(group)).collect()
     }
 }
 
@@ -136,8 +128,11 @@ fn print_summary(runs: &[Run], allowed: &[Group]) {
             violations.entry((run.workload, &violation.signature)).or_default().push(run);
         }
     }
-    for (name, count) in counters {
+    for (name, count) in &counters {
         println!("{count:8} {name}");
+    }
+    for name in decisions::counters().filter(|name| !counters.contains_key(name.as_str())) {
+        println!("not reached: {name}");
     }
     for ((workload, signature), runs) in violations {
         let state = if known::is_known(workload, signature) { "known" } else { "FAILED" };

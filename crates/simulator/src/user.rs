@@ -3,6 +3,7 @@
 use crate::Error;
 use crate::id::{APPLY_SET, CLAIM, Id, TRACKING, items, text, uid};
 use crate::scenario::{Cascade, Choice, Decision, Operation};
+use crate::waiting::Request;
 use application::internal::operations::{Applications, Seen, summary};
 use application::multicluster::Connector;
 use application::ops::{FIELD_MANAGER, rollback, workflow};
@@ -30,6 +31,8 @@ pub struct Accepted {
     pub deleted: Vec<(Value, Cascade)>,
     /// The report of a preview, or null.
     pub preview: Value,
+    /// The version for which `--wait` would wait.
+    pub request: Option<Request>,
 }
 
 /// A user's command line.
@@ -50,8 +53,10 @@ impl Terminal {
         }
         let seen = accepted.seen.clone();
         match operation {
-            Operation::Apply(object) => apply(client, object).await?,
-            Operation::Sync(object) => apply_as(client, object, GITOPS).await?,
+            Operation::Apply(object) => {
+                accepted.request = Some(Request { applied: apply(client, object).await?, target: None });
+            }
+            Operation::Sync(object) => _ = apply_as(client, object, GITOPS).await?,
             Operation::Prune { keep, cascade } => self.prune(keep, *cascade, accepted).await?,
             Operation::Tamper(_, patch) => self.patch(&id, patch, &PatchParams::default()).await?,
             Operation::Delete(_) => self.delete(&id, seen, Cascade::Background, accepted).await?,
@@ -63,7 +68,11 @@ impl Terminal {
             Operation::Approve(..) => _ = decide(client, &reviewed(&id, &seen), Verdict::Approve, "").await?,
             Operation::Expire(_) => _ = decide(client, &reviewed(&id, &seen), Verdict::Expire, "").await?,
             Operation::Restart(_) => workflow::restart(client, namespace, name).await?,
-            Operation::Rollback(_) => _ = rollback::rollback(client, namespace, name, None).await?,
+            Operation::Rollback(_) => {
+                let rollback::Rollback { revision, application } =
+                    rollback::rollback(client, namespace, name, None).await?;
+                accepted.request = Some(Request { applied: application, target: Some(revision) });
+            }
         }
         Ok(())
     }
@@ -178,15 +187,14 @@ fn resumed_by_vela(application: &Value, step: &str) -> Value {
 }
 
 /// Applies an object with the field manager of `stanchion app up`, so that it also replaces a rollback.
-pub async fn apply(client: &Client, object: &Value) -> Result<(), Error> {
+pub async fn apply(client: &Client, object: &Value) -> Result<object::Value, Error> {
     apply_as(client, object, FIELD_MANAGER).await
 }
 
-async fn apply_as(client: &Client, object: &Value, manager: &str) -> Result<(), Error> {
+async fn apply_as(client: &Client, object: &Value, manager: &str) -> Result<object::Value, Error> {
     let id = Id::of(object);
     let patch = Patch::Apply { object: convert(object)?, manager: manager.to_owned(), force: true };
-    api(client, &id).await?.patch(&id.namespace, &id.name, &patch, &PatchParams::default()).await?;
-    Ok(())
+    Ok(api(client, &id).await?.patch(&id.namespace, &id.name, &patch, &PatchParams::default()).await?)
 }
 
 /// Returns whether the server accepts the deletion of an object in a dry run.

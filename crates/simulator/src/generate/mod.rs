@@ -59,7 +59,7 @@ mod tests {
     fn a_scenario_has_at_least_twenty_operations_and_survives_its_file() {
         let operations = |step: &Step| match step {
             Step::Together(operations) => operations.len(),
-            step => matches!(step, Step::Do(..)).into(),
+            step => matches!(step, Step::Do(..) | Step::Await(..)).into(),
         };
         for seed in 0..50 {
             let scenario = generate(seed, Group::value_variants()).scenario;

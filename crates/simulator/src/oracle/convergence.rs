@@ -120,6 +120,15 @@ pub struct History {
 /// The annotation that requests the RoleBindings of a tenant's user, as a path in a view.
 const TENANT_USER: &str = ".annotations.tenancy.stanchion.dev/user";
 
+/// Removes the grants to the users of those tenants that have none in `reference`. A tenant's user gets its RoleBindings when
+/// a parent first acts as it, and then keeps them.
+pub fn remove_tenant_users(view: &mut View, reference: &View) {
+    let lacks_user = |id: &Id| reference.get(id).is_none_or(|fields| !fields.contains_key(TENANT_USER));
+    let tenants = view.iter_mut().filter(|(id, _)| lacks_user(id));
+    let users: Vec<Value> = tenants.filter_map(|(_, fields)| fields.remove(TENANT_USER)).collect();
+    view.retain(|id, fields| id.kind != "RoleBinding" || !fields.values().any(|it| users.contains(it)));
+}
+
 impl History {
     /// Notes an accepted operation. A second call adds only the changes in the state.
     pub fn note_operation(&mut self, state: &State, operation: &Operation) {
@@ -197,12 +206,7 @@ impl History {
             is_from_other_tenant(state, id) || is_compared(id) && (fresh.contains_key(id) || !is_retained(id))
         });
         fresh.retain(|id, _| is_compared(id));
-        // A tenant's user keeps its RoleBindings once a member's object has needed them.
-        let is_requested = |view: &View| view.values().any(|fields| fields.contains_key(TENANT_USER));
-        if !is_requested(fresh) {
-            let users: Vec<Value> = actual.values_mut().filter_map(|fields| fields.remove(TENANT_USER)).collect();
-            actual.retain(|id, fields| id.kind != "RoleBinding" || !fields.values().any(|it| users.contains(it)));
-        }
+        remove_tenant_users(actual, fresh);
         for fields in actual.values_mut().chain(fresh.values_mut()) {
             let application = fields.get(".labels.app.oam.dev/name").and_then(Value::as_str);
             if application.is_some_and(|name| self.relabelled.contains(name)) {

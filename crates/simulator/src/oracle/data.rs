@@ -24,7 +24,9 @@ impl Invariant for Data {
     fn operation(&mut self, facts: &Facts, operation: &Operation, accepted: &Accepted) {
         let Operation::Prune { .. } = operation else { return };
         facts.report.count("checked prune");
-        for id in accepted.deleted.iter().map(|(object, _)| Id::of(object)).filter(|id| !self.synced.contains(id)) {
+        // The commit of an apply that ran beside the prune has not been seen yet.
+        let others = accepted.deleted.iter().filter(|(object, _)| !is_synced(object));
+        for id in others.map(|(object, _)| Id::of(object)).filter(|id| !self.synced.contains(id)) {
             let detail = format!("the GitOps tool has pruned {id}, which inherited its tracking label");
             facts.report.violate(format!("pruned by another tool: {}", id.kind), detail);
         }
@@ -33,9 +35,8 @@ impl Invariant for Data {
     fn commit(&mut self, facts: &Facts, commit: &Commit) {
         let &Facts { state, ledger, report } = facts;
         let id = &commit.id;
-        // The commit also shows an apply whose response was lost, or that ran beside a prune.
-        let managers = commit.after.as_deref().map(|object| items(object, "/metadata/managedFields"));
-        if managers.is_some_and(|all| all.iter().any(|entry| entry["manager"] == GITOPS)) {
+        // The commit also shows an apply whose response was lost.
+        if commit.after.as_deref().is_some_and(is_synced) {
             self.synced.insert(id.clone());
         }
         let Some(object) = commit.deleted().filter(|object| is_data(id, object)) else { return };
@@ -85,6 +86,10 @@ impl Data {
         });
         found.map(|(id, _)| id).collect()
     }
+}
+
+fn is_synced(object: &Value) -> bool {
+    items(object, "/metadata/managedFields").iter().any(|entry| entry["manager"] == GITOPS)
 }
 
 fn contents(state: &State) -> impl Iterator<Item = (&Id, &Value)> {

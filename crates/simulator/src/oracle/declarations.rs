@@ -9,8 +9,9 @@ use serde_json::{Value, json};
 use std::rc::Rc;
 
 /// The kinds whose changes can change the declarations, apart from the Secrets of clusters.
-pub const INPUT_KINDS: [&str; 9] = [
+pub const INPUT_KINDS: [&str; 10] = [
     "Application",
+    "Policy",
     "ComponentDefinition",
     "TenantResource",
     "GlobalTenantResource",
@@ -22,6 +23,7 @@ pub const INPUT_KINDS: [&str; 9] = [
 ];
 
 /// One object that one parent declares.
+#[derive(Clone)]
 pub struct Declaration {
     pub id: Id,
     pub cluster: Cluster,
@@ -180,6 +182,7 @@ fn permit(state: &State, id: &Id, parent: &Value, found: &mut Vec<Declaration>) 
 
 fn application(state: &State, id: &Id, parent: &Value, found: &mut Vec<Declaration>) {
     let clusters = clusters(state, parent);
+    let home = Id { namespace: target_namespace(state, id, parent).to_owned(), ..id.clone() };
     let rules = policies(parent, "garbage-collect").flat_map(|properties| items(properties, "/rules"));
     let kept =
         rules.filter(|rule| rule["strategy"] == "never").flat_map(|rule| items(rule, "/selector/componentNames"));
@@ -195,7 +198,7 @@ fn application(state: &State, id: &Id, parent: &Value, found: &mut Vec<Declarati
             let item = item(id, parent, manifest, policy, defined.is_some().then(|| name.to_owned()));
             for &cluster in &clusters {
                 found.push(Declaration {
-                    id: placed(id, manifest),
+                    id: placed(&home, manifest),
                     cluster,
                     tenant: String::new(),
                     item: item.clone(),
@@ -203,6 +206,12 @@ fn application(state: &State, id: &Id, parent: &Value, found: &mut Vec<Declarati
             }
         }
     }
+}
+
+/// Returns the namespace that a Policy of the first workflow step names, or else that of the Application.
+fn target_namespace<'a>(state: &'a State, id: &'a Id, application: &Value) -> &'a str {
+    let policy = state.get(&id.sibling("Policy", text(application, "/spec/workflow/steps/0/properties/policies/0")));
+    policy.map_or(&id.namespace, |policy| text(policy, "/properties/namespace"))
 }
 
 fn clusters(state: &State, application: &Value) -> Vec<Cluster> {

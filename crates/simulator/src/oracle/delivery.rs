@@ -22,7 +22,8 @@ pub fn check(facts: &Facts, member: Option<&State>) {
             continue;
         }
         report.count("checked delivery");
-        if let Some((defect, detail)) = defect(ledger, cluster_state, declaration, claim) {
+        let missing_pod = || missing_pod(cluster_state, id).filter(|_| claim == Claim::Success);
+        if let Some((defect, detail)) = defect(ledger, cluster_state, declaration).or_else(missing_pod) {
             let (invariant, words) = match claim {
                 Claim::Success => ("false success", "reports success"),
                 Claim::RolledBack => ("rollback without effect", "was rolled back"),
@@ -69,7 +70,7 @@ fn claim(&Facts { state, ledger, .. }: &Facts, id: &Id) -> Option<Claim> {
 }
 
 /// Returns whether the manual promises that a declared object exists.
-fn is_due(&Facts { state, ledger, .. }: &Facts, Declaration { id, tenant, item, .. }: &Declaration) -> bool {
+pub fn is_due(&Facts { state, ledger, .. }: &Facts, Declaration { id, tenant, item, .. }: &Declaration) -> bool {
     let is_healed = match item.policy.condition {
         Condition::None => true,
         Condition::Once => item.parent.kind != "ResourcePermit",
@@ -89,8 +90,11 @@ fn is_across_tenants(state: &State, id: &Id, parent: &Id) -> bool {
     state.is_or_was_in_tenant(&parent.namespace) && (home.is_empty() || home != state.tenant_of(id.place()))
 }
 
-/// Returns how an object differs from its declaration, as a word and as the end of a sentence.
-fn defect(ledger: &Ledger, state: &State, declaration: &Declaration, claim: Claim) -> Option<(&'static str, String)> {
+/// A way in which an object fails its user, as a word and as the end of a sentence.
+type Defect = (&'static str, String);
+
+/// Returns how an object differs from its declaration.
+pub fn defect(ledger: &Ledger, state: &State, declaration: &Declaration) -> Option<Defect> {
     let Declaration { id, cluster, item, .. } = declaration;
     let Some(object) = state.get(id) else { return Some(("missing", "does not exist".to_owned())) };
     let parents = ledger.declarations.iter().filter(|other| other.id == *id && other.cluster == *cluster).count();
@@ -103,9 +107,12 @@ fn defect(ledger: &Ledger, state: &State, declaration: &Declaration, claim: Clai
             return Some(("differs", format!("has {pointer} = {actual}, not {declared}")));
         }
     }
-    if id.kind != "Deployment" || claim != Claim::Success {
-        return None;
-    }
+    None
+}
+
+/// Returns the defect of a Deployment that has no ready Pod with its image.
+pub fn missing_pod(state: &State, id: &Id) -> Option<Defect> {
+    let object = state.living(id).filter(|_| id.kind == "Deployment")?;
     let image = text(object, "/spec/template/spec/containers/0/image");
     let pods = state.of_kind("Pod").filter(|(pod, it)| pod.namespace == id.namespace && label(it, "app") == id.name);
     let is_running = pods.map(|(_, pod)| pod).any(|pod| {

@@ -13,8 +13,14 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The parts of an input on which the declarations or the obstacles depend.
-const INPUT_FIELDS: [&str; 5] =
-    ["/metadata/labels", "/metadata/annotations", "/metadata/deletionTimestamp", "/status/phase", "/spec"];
+const INPUT_FIELDS: [&str; 6] = [
+    "/metadata/labels",
+    "/metadata/annotations",
+    "/metadata/deletionTimestamp",
+    "/status/phase",
+    "/spec",
+    "/properties",
+];
 const ROLLBACKS: &str = "app.stanchion.dev/rollbacks";
 
 pub struct Ledger {
@@ -122,6 +128,7 @@ impl Ledger {
                 self.foreign.remove(id);
                 if let Some(entry) = self.entries.get_mut(id) {
                     entry.may_remain = entry.records.values().any(leaves_objects);
+                    entry.records.values_mut().for_each(|record| record.is_applied = false);
                 }
             }
             _ => {}
@@ -144,6 +151,7 @@ impl Ledger {
             entry.records.retain(|parent, record| record.end.is_none() || *parent == item.parent);
             if let Some(record) = entry.records.get_mut(&item.parent) {
                 record.keeps = item.policy.keeps;
+                record.is_applied = true;
                 record.tenants = BTreeSet::from([tenant.clone()]);
             }
         }
@@ -190,6 +198,7 @@ impl Ledger {
         }
         let end = match id.kind.as_str() {
             "Namespace" | "Tenant" => End::Label,
+            "Policy" => End::Policy,
             _ if is_rollback => End::Rollback,
             _ => End::Edit,
         };
@@ -227,6 +236,7 @@ impl Ledger {
                 item: item.clone(),
                 tenants: BTreeSet::new(),
                 keeps: true,
+                is_applied: false,
                 end: None,
             });
             record.item = item.clone();
@@ -250,10 +260,17 @@ impl Ledger {
             }
             let is_temporary = |obstacle: &Obstacle| matches!(obstacle, Obstacle::Declared | Obstacle::Cordoned);
             entry.may_remain |= !obstacles.iter().flatten().all(is_temporary);
-            let present = if obstacles.contains(&Some(Obstacle::Declared)) {
-                Some(Obstacle::Declared)
-            } else if obstacles.contains(&None) {
+            // A parent knows of the other family's declaration only once that has been applied.
+            let is_declared_for = |deleter: &Id| {
+                entry.records.iter().zip(&obstacles).any(|((parent, record), obstacle)| {
+                    *obstacle == Some(Obstacle::Declared) && (record.is_applied || is_same_family(parent, deleter))
+                })
+            };
+            let mut deleters = entry.records.keys().zip(&obstacles).filter(|(_, obstacle)| obstacle.is_none());
+            let present = if deleters.any(|(parent, _)| !is_declared_for(parent)) {
                 None
+            } else if obstacles.contains(&Some(Obstacle::Declared)) {
+                Some(Obstacle::Declared)
             } else {
                 obstacles.first().copied().flatten()
             };
@@ -266,6 +283,10 @@ impl Entry {
     fn new() -> Self {
         Entry { records: BTreeMap::new(), obstacle: Some(Obstacle::Declared), may_remain: false }
     }
+}
+
+fn is_same_family(parent: &Id, other: &Id) -> bool {
+    (parent.kind == "Application") == (other.kind == "Application")
 }
 
 fn is_from_user(created: &Value) -> bool {

@@ -16,6 +16,7 @@ mod isolation;
 mod jobs;
 mod ledger;
 mod limits;
+mod marks;
 mod nodes;
 mod obstacles;
 mod passwords;
@@ -25,6 +26,7 @@ mod reruns;
 mod rollbacks;
 #[cfg(test)]
 mod tests;
+mod waits;
 
 use crate::id::Id;
 use crate::outcome::Report;
@@ -32,6 +34,9 @@ use crate::scenario::{Operation, Semantics};
 use crate::state::{Commit, State};
 use crate::user::Accepted;
 use ledger::Ledger;
+use store::Revision;
+pub use waits::Ticket;
+use waits::Waits;
 
 /// The inputs of an invariant, and the destination of its reports.
 pub struct Facts<'a> {
@@ -60,6 +65,7 @@ trait Invariant {
 pub struct Oracles {
     ledger: Ledger,
     invariants: Vec<Box<dyn Invariant>>,
+    waits: Waits,
     report: Report,
 }
 
@@ -67,6 +73,7 @@ impl Oracles {
     pub fn new(semantics: Semantics, report: Report) -> Self {
         let invariants: Vec<Box<dyn Invariant>> = vec![
             Box::<data::Data>::default(),
+            Box::new(marks::Marks),
             Box::<passwords::Passwords>::default(),
             Box::<boundary::Boundary>::default(),
             Box::<access::Access>::default(),
@@ -83,7 +90,7 @@ impl Oracles {
             Box::new(limits::Limits),
             Box::new(reruns::Reruns),
         ];
-        Oracles { ledger: Ledger::new(semantics), invariants, report }
+        Oracles { ledger: Ledger::new(semantics), invariants, waits: Waits::default(), report }
     }
 
     pub fn operation(&mut self, state: &State, operation: &Operation, accepted: &Accepted) {
@@ -94,6 +101,17 @@ impl Oracles {
     pub fn commit(&mut self, state: &State, commit: &Commit) {
         self.notify(state, |invariant, facts| invariant.commit(facts, commit));
         self.ledger.commit(state, commit);
+        self.waits.observe(&Facts { state, ledger: &self.ledger, report: &self.report });
+    }
+
+    /// Notes that a command waits for the version that an Application declares now.
+    pub fn begin_wait(&mut self, state: &State, application: &Id) -> Ticket {
+        self.waits.begin(&Facts { state, ledger: &self.ledger, report: &self.report }, application)
+    }
+
+    /// Checks a command that has ended. `success` is the revision of the store at which it has reported success.
+    pub fn end_wait(&mut self, state: &State, ticket: Ticket, success: Option<Revision>) {
+        self.waits.end(&Facts { state, ledger: &self.ledger, report: &self.report }, ticket, success);
     }
 
     pub fn calm(&mut self, state: &State) {

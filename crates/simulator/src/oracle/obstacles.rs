@@ -1,7 +1,7 @@
 //! The reasons why a parent must not delete an object that it has declared.
 
 use super::declarations::Item;
-use crate::id::{Id, annotation, items};
+use crate::id::{CONFIRM, Id, annotation, items};
 use crate::scenario::Semantics;
 use crate::state::State;
 use std::collections::BTreeSet;
@@ -16,6 +16,8 @@ pub struct Record {
     pub tenants: BTreeSet<String>,
     /// Whether every policy that the parent may last have recorded keeps the object.
     pub keeps: bool,
+    /// Whether the parent has certainly applied the present object.
+    pub is_applied: bool,
     /// The event that has ended the declaration, unless it still holds.
     pub end: Option<End>,
 }
@@ -27,6 +29,8 @@ pub enum End {
     Rollback,
     /// A change of a namespace or a Tenant.
     Label,
+    /// A change of a Policy.
+    Policy,
 }
 
 /// The facts about a parent apart from its object.
@@ -49,6 +53,7 @@ pub enum Obstacle {
     Definition,
     Rollback,
     Label,
+    Policy,
 }
 
 impl fmt::Display for Obstacle {
@@ -63,6 +68,7 @@ impl fmt::Display for Obstacle {
             Obstacle::Definition => "that a definition dropped",
             Obstacle::Rollback => "that a rollback dropped",
             Obstacle::Label => "that a label deselected",
+            Obstacle::Policy => "that a Policy moved",
         })
     }
 }
@@ -83,7 +89,7 @@ pub fn obstacle(state: &State, semantics: Semantics, id: &Id, record: &Record, s
     }
     // The deletion of a parent is never held.
     let parent = parent?;
-    if annotation(parent, "prune.stanchion.dev/confirm") == "true" {
+    if annotation(parent, CONFIRM) == "true" {
         return Some(Obstacle::Unconfirmed);
     }
     let has_component = |name: &String| items(parent, "/spec/components").iter().any(|it| it["name"] == name.as_str());
@@ -93,6 +99,7 @@ pub fn obstacle(state: &State, semantics: Semantics, id: &Id, record: &Record, s
     match (semantics, end) {
         (Semantics::V0_5, End::Rollback) => Some(Obstacle::Rollback),
         (Semantics::V0_5, End::Label) => Some(Obstacle::Label),
+        (_, End::Policy) => Some(Obstacle::Policy),
         _ => None,
     }
 }

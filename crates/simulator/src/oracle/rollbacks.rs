@@ -2,6 +2,7 @@
 
 use super::{Facts, Invariant};
 use crate::id::{annotation, items};
+use crate::scenario::Semantics;
 use crate::state::Commit;
 use serde_json::Value;
 
@@ -15,7 +16,7 @@ pub struct Rollbacks {
 }
 
 impl Invariant for Rollbacks {
-    fn commit(&mut self, &Facts { report, .. }: &Facts, commit: &Commit) {
+    fn commit(&mut self, &Facts { ledger, report, .. }: &Facts, commit: &Commit) {
         let Commit { id, before: Some(before), after: Some(after) } = commit else { return };
         self.has_changed_definition |= id.kind == "ComponentDefinition" && commit.changes("/spec");
         let is_recorded = |after: &Value| !["", annotation(before, RECORD)].contains(&annotation(after, RECORD));
@@ -28,7 +29,8 @@ impl Invariant for Rollbacks {
         if before["spec"] == after["spec"] && has_same_pin && !self.has_changed_definition {
             report.violate("rollback without effect", format!("{id} was rolled back to the version that it declared"));
         }
-        if never_starts(after) {
+        // Under the rules of 0.4, a version succeeds without its Pods.
+        if ledger.semantics == Semantics::V0_5 && never_starts(after) {
             report.violate("rollback to a failed version", format!("{id} was rolled back to Pods that never started"));
         }
     }

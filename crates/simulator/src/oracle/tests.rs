@@ -2,7 +2,7 @@
 
 use super::Oracles;
 use crate::generate::manifests::{annotated, claim, config_map, object, role_binding, tenant, tenant_namespace};
-use crate::id::{Id, marks};
+use crate::id::{Id, KEEP, marks};
 use crate::outcome::Report;
 use crate::scenario::Semantics;
 use crate::state::State;
@@ -133,6 +133,32 @@ fn a_rollback_permits_the_deletion_of_a_claim_only_under_the_rules_of_0_4() {
     };
     assert_eq!(violations(Semantics::V0_4), NONE);
     assert_eq!(violations(Semantics::V0_5), ["data loss: PersistentVolumeClaim that a rollback dropped (Application)"]);
+}
+
+#[test]
+fn a_marked_claim_outlasts_an_edit() {
+    let mut history = History::with_claim(json!({}));
+    history.put(annotated(claim("site/data"), KEEP, "true")).put(emptied("first"));
+    assert_eq!(history.delete(DATA).violations(), lost("that is marked"));
+}
+
+#[test]
+fn a_wait_must_not_succeed_before_its_version_is_delivered() {
+    let settings = |version: &str| config_map("site/settings", json!({"version": version}));
+    let violations = |success| {
+        let component = json!({"name": "a", "type": "k8s-objects", "properties": {"objects": [settings("2")]}});
+        let application = object("Application", "site/shop", json!({"spec": {"components": [component]}}));
+        let mut history = History::new(Semantics::V0_5);
+        history.put(settings("1")).put(application.clone());
+        let ticket = history.oracles.begin_wait(&history.state, &Id::of(&application));
+        history.state.revision = 7;
+        history.put(settings("2"));
+        history.oracles.end_wait(&history.state, ticket, success);
+        history.violations()
+    };
+    assert_eq!(violations(None), NONE);
+    assert_eq!(violations(Some(7)), NONE);
+    assert_eq!(violations(Some(6)), ["false success of --wait: ConfigMap"]);
 }
 
 #[test]

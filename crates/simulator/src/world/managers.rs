@@ -3,7 +3,7 @@
 use super::link::{Link, Process};
 use super::network::Network;
 use crate::Error;
-use crate::scenario::{Actor, Semantics};
+use crate::scenario::{Actor, Scenario};
 use apiserver::Server;
 use apiserver::auth::UserInfo;
 use apiserver::http::Handler;
@@ -34,8 +34,8 @@ type NewConnector = Arc<dyn Fn(&Process) -> Arc<dyn Connector> + Send + Sync>;
 type Reviewer = Arc<dyn Fn(Request<Bytes>) -> BoxFuture<'static, Response<Bytes>> + Send + Sync>;
 
 /// Returns the admission chain of a manager, which also passes `--semantics` to its controllers.
-pub fn admission(semantics: Semantics) -> Result<Admission, Error> {
-    Ok(Admission::default().with_semantics(semantics.name().parse()?))
+pub fn admission(scenario: &Scenario) -> Result<Admission, Error> {
+    Ok(Admission::default().with_semantics(scenario.semantics.name().parse()?).authenticating(scenario.authenticates))
 }
 
 /// One start of a replica.
@@ -92,7 +92,8 @@ pub struct Deployment {
     pub connector: NewConnector,
     /// How long the process stays down after its next crash.
     pub downtime: Arc<Mutex<Duration>>,
-    pub semantics: Semantics,
+    /// The settings of the cluster, without steps.
+    pub scenario: Scenario,
 }
 
 impl Deployment {
@@ -137,7 +138,7 @@ impl Deployment {
 
     async fn replica(&self, service: &Arc<Service>, index: usize, process: &Process) -> Result<(), Error> {
         let client = self.client(process);
-        let admission = admission(self.semantics)?;
+        let admission = admission(&self.scenario)?;
         let metrics = Metrics::default();
         let config = Config {
             listen: ([127, 0, 0, 1], 0).into(),

@@ -55,7 +55,7 @@ impl World {
         let network = Arc::new(Network::new(seed, target, report));
         let store = test_kit::store();
         let service = Arc::<Service>::default();
-        let admission = managers::admission(scenario.semantics)?;
+        let admission = managers::admission(scenario)?;
         let chain = match topology {
             Topology::InServer => Chain::new()
                 .with(Managed(admission.clone(), Phase::Mutate))
@@ -198,7 +198,7 @@ impl World {
             Arc::new(MemberConnector { member: member.clone(), network: network.clone(), ends }) as Arc<dyn Connector>
         });
         let (server, network, downtime) = (self.server.clone(), self.network.clone(), self.downtime.clone());
-        Deployment { server, network, connector, downtime, semantics: self.scenario.semantics }
+        Deployment { server, network, connector, downtime, scenario: self.scenario.clone() }
     }
 
     fn run_controllers(&self, nodes: Option<NodeSettings>) -> impl Future<Output = ()> + use<> {

@@ -54,7 +54,16 @@ pub fn scenario(seed: u64, workload: &Workload) -> Scenario {
     }
     let mut users = FocusedUsers { dice: dice.fork(), workload, applied: BTreeMap::new(), last: None };
     steps.extend(schedule::steps(dice, &mut users, PACE));
-    Scenario { seed, topology, target, semantics: Semantics::V0_4, has_history: false, ineffective: 0, steps }
+    Scenario {
+        seed,
+        topology,
+        target,
+        semantics: Semantics::V0_4,
+        authenticates: false,
+        has_history: false,
+        ineffective: 0,
+        steps,
+    }
 }
 
 struct FocusedUsers<'a> {

@@ -5,7 +5,7 @@ use super::stage::{Activity, HOME, PLATFORM, ROAMING, Stage, applied};
 use crate::generate::manifests::{
     annotated, claim, config_map, job, member_cluster, namespace, object, stateful_set, workload,
 };
-use crate::id::{CRD, CUSTOM_GROUP, EDITED, Id, marks};
+use crate::id::{CLAIM, CONFIRM, CRD, CUSTOM_GROUP, EDITED, Id, items, marks};
 use crate::scenario::{Operation, Step, User, Wait};
 use serde_json::{Value, json};
 
@@ -16,16 +16,18 @@ const TEAM: &str = "team";
 pub const ACTIVITIES: &[Activity] = &[
     Activity { needs: &[Applications], weight: 10, turn: edit },
     Activity { needs: &[Applications], weight: 2, turn: remove },
+    Activity { needs: &[Applications], weight: 3, turn: retire },
     Activity { needs: &[Applications], weight: 1, turn: reach_outside },
     Activity { needs: &[Applications, Group::Rollbacks], weight: 5, turn: roll_back },
     Activity { needs: &[Applications, Group::Jobs], weight: 1, turn: restart },
     Activity { needs: &[Applications, Group::Definitions], weight: 2, turn: edit_definition },
-    Activity { needs: &[Applications, Group::Holds], weight: 2, turn: |stage| stage.decide(KINDS) },
+    Activity { needs: &[Applications, Group::Holds], weight: 1, turn: |stage| stage.decide(KINDS) },
     Activity { needs: &[Applications, Group::Containers], weight: 2, turn: use_containers },
     Activity { needs: &[Applications, Group::Schemas], weight: 1, turn: edit_schema },
     Activity { needs: &[Applications, Group::Clusters], weight: 1, turn: join_cluster },
     Activity { needs: &[Applications, Group::Drift], weight: 2, turn: drift },
     Activity { needs: &[Applications, Group::Operators], weight: 2, turn: toggle_finalizer },
+    Activity { needs: &[Applications, Group::Placements], weight: 2, turn: |stage| vec![applied(placement(stage))] },
     Activity { needs: &[Applications, Group::Pauses], weight: 1, turn: pause },
     Activity { needs: &[Applications, Group::Autoscalers], weight: 2, turn: scale },
 ];
@@ -54,6 +56,9 @@ pub fn set_up(stage: &mut Stage) -> Vec<Step> {
             &format!("{PLATFORM}/{}", web().name),
             json!({"spec": spec}),
         )));
+    }
+    if stage.has(Group::Placements) {
+        steps.extend([applied(placement(stage)), stage.declare(relay())]);
     }
     let mut ids = ids(stage);
     ids.dedup();
@@ -97,19 +102,30 @@ fn roll_back(stage: &mut Stage) -> Vec<Step> {
     previewed(stage, step)
 }
 
-/// Sometimes lets the user read a preview before a step, and watch its result.
+/// Sometimes lets the user read a preview before a step, and wait for its result.
 fn previewed(stage: &mut Stage, step: Step) -> Vec<Step> {
-    let Step::Do(user, operation) = &step else { return vec![step] };
+    let Step::Do(user, operation) = step else { return vec![step] };
+    let preview = Step::Do(user, Operation::Preview(Box::new(operation.clone())));
+    let is_awaited = !matches!(operation, Operation::Sync(_)) && stage.sometimes(Group::Waits, 70);
+    let step = if is_awaited { Step::Await(user, operation) } else { Step::Do(user, operation) };
     if !stage.sometimes(Group::Previews, 40) {
         return vec![step];
     }
-    let preview = Step::Do(*user, Operation::Preview(Box::new(operation.clone())));
     let wait = if stage.dice.percent(25) { Wait::Recovery } else { Wait::Idle };
     vec![Step::Wait(Wait::Idle), preview, step, Step::Wait(wait)]
 }
 
 fn remove(stage: &mut Stage) -> Vec<Step> {
     stage.pick_present(KINDS).map(|id| stage.remove(id)).into_iter().collect()
+}
+
+fn retire(stage: &mut Stage) -> Vec<Step> {
+    let id = pick(stage);
+    stage.retire(id, "/spec/components", |component| {
+        let is_data =
+            |object: &Value| [CLAIM, CRD, "Namespace", "StatefulSet"].iter().any(|kind| object["kind"] == *kind);
+        items(component, "/properties/objects").first().is_some_and(is_data)
+    })
 }
 
 fn restart(stage: &mut Stage) -> Vec<Step> {
@@ -138,7 +154,10 @@ fn use_containers(stage: &mut Stage) -> Vec<Step> {
 
 fn edit_schema(stage: &mut Stage) -> Vec<Step> {
     let fields: &[&str] = if stage.dice.percent(50) { &["size"] } else { &["size", "speed"] };
-    vec![applied(custom_kind("Tuning", fields))]
+    // No watch reports a change of the schema, so the user then writes the object again, as a storage migration does.
+    let patch = json!({"metadata": {"annotations": {"migration": stage.dice.serial().to_string()}}});
+    let migration = Operation::Tamper(Id::new("Tuning", &format!("{PLATFORM}/shop")), patch);
+    vec![applied(custom_kind("Tuning", fields)), Step::Do(User::Admin, migration)]
 }
 
 fn join_cluster(stage: &mut Stage) -> Vec<Step> {
@@ -193,6 +212,10 @@ fn application(stage: &mut Stage, id: &Id) -> Value {
     } else {
         components.extend(data_components(stage, id));
     }
+    if id.name == "site" && stage.has(Group::Adoptions) {
+        let rules = json!({"rules": [{"selector": {"resourceNames": ["site-data"]}}]});
+        policies.push(policy("take-over", "take-over", rules));
+    }
     if id.name == "shop" {
         components.extend(workload_components(stage, release));
     }
@@ -207,11 +230,25 @@ fn application(stage: &mut Stage, id: &Id) -> Value {
         annotations["app.oam.dev/publishVersion"] = format!("p{release}").into();
     }
     if stage.sometimes(Group::Holds, 40) {
-        annotations["prune.stanchion.dev/confirm"] = "true".into();
+        annotations[CONFIRM] = "true".into();
     }
     let metadata = json!({"labels": {"release": release.to_string()}, "annotations": annotations});
     let spec = json!({"components": components, "policies": policies});
     object("Application", &format!("{}/{}", id.namespace, id.name), json!({"metadata": metadata, "spec": spec}))
+}
+
+/// Returns the Policy that chooses the namespace of [`relay`].
+fn placement(stage: &mut Stage) -> Value {
+    let properties = json!({"clusters": ["local"], "namespace": stage.dice.pick(&[PLATFORM, "default"])});
+    object("Policy", &format!("{PLATFORM}/site"), json!({"type": "topology", "properties": properties}))
+}
+
+/// Returns an Application whose spec never changes.
+fn relay() -> Value {
+    let objects = vec![claim("relay-queue"), config_map("relay-settings", json!({"version": "1"}))];
+    let step = json!({"name": "deploy", "type": "deploy", "properties": {"policies": ["site"]}});
+    let spec = json!({"components": [component("relay", objects)], "workflow": {"steps": [step]}});
+    object("Application", &format!("{PLATFORM}/relay"), json!({"spec": spec}))
 }
 
 fn data_components(stage: &mut Stage, id: &Id) -> Vec<Value> {
@@ -232,10 +269,10 @@ fn data_components(stage: &mut Stage, id: &Id) -> Vec<Value> {
         return components;
     }
     if stage.sometimes(Group::Statefulsets, 70) {
-        let password = stage.has(Group::Passwords).then(|| name("password"));
+        let password = name("password");
         let when_deleted = if id.name == "shop" { "Retain" } else { "Delete" };
-        let mut objects = vec![stateful_set(&name("db"), when_deleted, password.as_deref())];
-        objects.extend(password.map(|name| object("Secret", &name, json!({"stringData": {"password": "example"}}))));
+        let secret = object("Secret", &password, json!({"stringData": {"password": "example"}}));
+        let objects = vec![stateful_set(&name("db"), when_deleted, Some(&password)), secret];
         components.push(component(&name("db"), objects));
     }
     if stage.sometimes(Group::Definitions, 85) {
@@ -246,6 +283,8 @@ fn data_components(stage: &mut Stage, id: &Id) -> Vec<Value> {
     }
     if id.name == "shop" && stage.sometimes(Group::Containers, 70) {
         components.push(component("namespaces", vec![namespace(TEAM, json!({}))]));
+        let uploads = component("uploads", vec![claim(&format!("{TEAM}/uploads"))]);
+        components.extend(stage.dice.percent(60).then_some(uploads));
     }
     components
 }

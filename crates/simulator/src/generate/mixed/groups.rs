@@ -29,7 +29,7 @@ pub enum Group {
     Renames,
     /// Restore a backup into a new cluster
     Restores,
-    /// Declare passwords beside claims
+    /// Generate passwords beside replicated claims
     Passwords,
     /// Declare StatefulSets with claims
     Statefulsets,
@@ -79,26 +79,21 @@ pub enum Group {
     Clusters,
     /// Scale Deployments that have an autoscaler
     Autoscalers,
+    /// Deploy and roll back with --wait
+    Waits,
+    /// Annotate claims to keep them
+    Marks,
+    /// Let a replication adopt the claim of an Application
+    Adoptions,
+    /// Edit a Policy that places an Application in a namespace
+    Placements,
+    /// Run the manager with --authenticate-applications
+    Authors,
 }
 
 impl Group {
     /// The groups that create parents. The others have no effect without one of them.
     pub const PARENTS: [Group; 3] = [Group::Replications, Group::Applications, Group::Permits];
-
-    /// The groups with which seeds have failed, and which run only on request. docs/simulator.md lists their failures.
-    pub const FAILING: &[Group] = &[
-        Group::Tenants,
-        Group::Restores,
-        Group::Leftovers,
-        Group::Namespaces,
-        Group::Loans,
-        Group::Pins,
-        Group::Growth,
-        Group::Failures,
-        Group::Pauses,
-        Group::Schemas,
-        Group::Autoscalers,
-    ];
 
     pub fn name(self) -> String {
         format!("{self:?}").to_lowercase()

@@ -29,7 +29,8 @@ pub fn scenario(seed: u64, allowed: &[Group]) -> (Vec<Group>, Scenario) {
     let mut steps = users.set_up();
     steps.extend(schedule::steps(schedule, &mut users, pace));
     let target = Actor::Manager;
-    (groups, Scenario { seed, topology, target, semantics, has_history: true, ineffective: 0, steps })
+    let authenticates = groups.contains(&Group::Authors);
+    (groups, Scenario { seed, topology, target, semantics, authenticates, has_history: true, ineffective: 0, steps })
 }
 
 /// Chooses one kind of parent for certain, so that the operations of a seed often concern the same objects.
@@ -42,7 +43,9 @@ fn choose_groups(dice: &mut Dice, allowed: &[Group]) -> Vec<Group> {
     let mut groups = allowed.to_vec();
     groups.sort();
     groups.dedup();
-    groups.retain(|group| Some(*group) == certain || dice.percent(if parents.contains(group) { 25 } else { 50 }));
+    // The rare rules apply only where several groups meet, so some worlds have most of them.
+    let share = dice.pick(&[40, 50, 85]);
+    groups.retain(|group| Some(*group) == certain || dice.percent(if parents.contains(group) { 25 } else { share }));
     groups
 }
 

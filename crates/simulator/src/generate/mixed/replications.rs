@@ -3,18 +3,22 @@
 use super::Group;
 use super::stage::{Activity, HOME, PLATFORM, ROAMING, Stage, applied};
 use crate::generate::manifests::{annotated, claim, config_map, object, role_binding, stateful_set, tenant_namespace};
-use crate::id::{EDITED, Id, marks};
+use crate::id::{CLAIM, CONFIRM, EDITED, Id, marks};
 use crate::scenario::{Operation, Semantics, Step, User, Wait};
 use serde_json::{Value, json};
 
 const KINDS: &[&str] = &["GlobalTenantResource", "TenantResource"];
+/// A namespace of the first tenant that exists only for a while.
+const ANNEX: &str = "solar-c";
 const ONCE: &str = "object == null";
 
 pub const ACTIVITIES: &[Activity] = &[
     Activity { needs: &[Group::Replications], weight: 9, turn: edit },
     Activity { needs: &[Group::Replications], weight: 2, turn: remove },
+    Activity { needs: &[Group::Replications], weight: 3, turn: retire },
     Activity { needs: &[Group::Replications, Group::Renames], weight: 4, turn: rename },
-    Activity { needs: &[Group::Replications, Group::Holds], weight: 2, turn: |stage| stage.decide(KINDS) },
+    Activity { needs: &[Group::Replications, Group::Renames, Group::Cordons], weight: 3, turn: abandon_successor },
+    Activity { needs: &[Group::Replications, Group::Holds], weight: 1, turn: |stage| stage.decide(KINDS) },
     Activity { needs: &[Group::Replications, Group::Drift], weight: 2, turn: drift },
 ];
 
@@ -116,12 +120,33 @@ fn rename(stage: &mut Stage) -> Vec<Step> {
         ids.reverse();
     }
     let [old, new] = ids;
-    let Some(mut manifest) = stage.latest(&old).filter(|_| stage.is_present(&old)).cloned() else { return Vec::new() };
-    manifest["metadata"]["name"] = new.name.into();
-    let mut steps = vec![stage.declare(manifest)];
+    let Some(manifest) = stage.latest(&old).filter(|_| stage.is_present(&old)).cloned() else { return Vec::new() };
+    let mut steps = vec![stage.declare(named(manifest, &new))];
     steps.extend(stage.dice.percent(50).then_some(Step::Wait(Wait::Idle)));
     steps.push(stage.remove(old));
     steps
+}
+
+fn retire(stage: &mut Stage) -> Vec<Step> {
+    let Some(id) = stage.pick_present(KINDS) else { return Vec::new() };
+    stage.retire(id, "/spec/resources", |block| block["rawItems"][0]["kind"] == CLAIM)
+}
+
+/// Prepares a cordoned successor in another namespace, which would keep all objects. After the present replication, that
+/// namespace is deleted too.
+fn abandon_successor(stage: &mut Stage) -> Vec<Step> {
+    let Some(old) = stage.pick_present(&["TenantResource"]) else { return Vec::new() };
+    let Some(mut spec) = stage.latest(&old).map(|manifest| manifest["spec"].clone()) else { return Vec::new() };
+    spec["cordoned"] = true.into();
+    spec.as_object_mut().and_then(|fields| fields.remove("serviceAccount"));
+    for block in spec["resources"].as_array_mut().into_iter().flatten() {
+        block["policy"]["deletion"] = "Orphan".into();
+    }
+    let successor = object("TenantResource", &format!("{ANNEX}/successor"), json!({"spec": spec}));
+    let idle = || Step::Wait(Wait::Idle);
+    let deletion = Step::Do(User::Admin, Operation::Delete(Id::new("Namespace", ANNEX)));
+    let namespace = applied(tenant_namespace(ANNEX, "solar"));
+    vec![namespace, idle(), applied(successor), stage.remove(old), idle(), deletion]
 }
 
 fn drift(stage: &mut Stage) -> Vec<Step> {
@@ -149,12 +174,19 @@ fn replication(stage: &mut Stage, series: Series, id: &Id) -> Value {
             spec["scope"] = if series == Series::Scoped { "Tenant" } else { "Namespace" }.into();
         }
     }
-    let manifest = object(&id.kind, &format!("{}/{}", id.namespace, id.name), json!({"spec": spec}));
-    if stage.sometimes(Group::Holds, 60) {
-        annotated(manifest, "prune.stanchion.dev/confirm", "true")
-    } else {
-        manifest
+    let manifest = named(object(&id.kind, &format!("{}/{}", id.namespace, id.name), json!({"spec": spec})), id);
+    if stage.sometimes(Group::Holds, 60) { annotated(manifest, CONFIRM, "true") } else { manifest }
+}
+
+/// Gives a replication a name. Only the first of a series forces its fields, because two that do would never settle.
+fn named(mut manifest: Value, id: &Id) -> Value {
+    manifest["metadata"]["name"] = id.name.as_str().into();
+    if id.name.ends_with("two") {
+        for block in manifest["spec"]["resources"].as_array_mut().into_iter().flatten() {
+            block["policy"]["force"] = false.into();
+        }
     }
+    manifest
 }
 
 fn blocks(stage: &mut Stage, series: Series) -> Vec<Value> {
@@ -185,6 +217,11 @@ fn blocks(stage: &mut Stage, series: Series) -> Vec<Value> {
         let selector = json!({"matchLabels": {"part": "a"}});
         let items = [claim("inherited-data")];
         blocks.push(json!({"rawItems": items, "namespaceSelector": selector, "policy": {"creation": "Merge"}}));
+    }
+    if series == Series::Local && stage.has(Group::Applications) && stage.sometimes(Group::Adoptions, 70) {
+        let selector = json!({"matchLabels": {"part": "a"}});
+        let policy = json!({"creation": "Merge", "protect": false});
+        blocks.push(json!({"rawItems": [claim("site-data")], "namespaceSelector": selector, "policy": policy}));
     }
     if series == Series::Scoped && stage.sometimes(Group::Namespaces, 80) {
         blocks.push(json!({"rawItems": [tenant_namespace("{{tenant.name}}-tools", "{{tenant.name}}")]}));

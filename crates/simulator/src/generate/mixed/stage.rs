@@ -3,8 +3,9 @@
 
 use super::Group;
 use crate::dice::Dice;
-use crate::id::{APPLY_SET, Id, TRACKING};
-use crate::scenario::{Cascade, Decision, Operation, Semantics, Step, User};
+use crate::generate::manifests::annotated;
+use crate::id::{APPLY_SET, CONFIRM, Id, TRACKING};
+use crate::scenario::{Cascade, Decision, Operation, Semantics, Step, User, Wait};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -129,11 +130,38 @@ impl Stage {
         Step::Do(User::Admin, Operation::Prune { keep, cascade: self.cascade() })
     }
 
+    /// Returns the steps in which a user removes some data from a parent, and then often decides about what it holds.
+    /// `list` points to the parent's components or blocks, of which those that are `is_data` may leave.
+    pub fn retire(&mut self, id: Id, list: &str, is_data: fn(&Value) -> bool) -> Vec<Step> {
+        let Some(mut manifest) = self.latest(&id).filter(|_| self.is_present(&id)).cloned() else { return Vec::new() };
+        let Some(parts) = manifest.pointer_mut(list).and_then(Value::as_array_mut) else { return Vec::new() };
+        let count = parts.len();
+        parts.retain(|part| !is_data(part) || self.dice.percent(35));
+        if parts.len() == count {
+            return Vec::new();
+        }
+        // A publish version would hide the edit.
+        if let Some(version) = manifest.pointer_mut("/metadata/annotations/app.oam.dev~1publishVersion") {
+            *version = format!("p{}", self.dice.serial()).into();
+        }
+        if self.sometimes(Group::Holds, 70) {
+            manifest = annotated(manifest, CONFIRM, "true");
+        }
+        let mut steps = vec![Step::Wait(Wait::Idle), self.declare(manifest), Step::Wait(Wait::Idle)];
+        if self.has(Group::Holds) {
+            steps.push(self.decision(id));
+        }
+        steps
+    }
+
     /// Returns the step that decides about the objects that a present parent of some kinds holds.
     pub fn decide(&mut self, kinds: &[&str]) -> Vec<Step> {
-        let Some(id) = self.pick_present(kinds) else { return Vec::new() };
+        self.pick_present(kinds).map(|id| self.decision(id)).into_iter().collect()
+    }
+
+    fn decision(&mut self, id: Id) -> Step {
         let decision = self.dice.pick(&[Decision::Delete, Decision::Delete, Decision::Release]);
-        vec![Step::Do(self.author_of(&id), Operation::Decide(id, decision))]
+        Step::Do(self.author_of(&id), Operation::Decide(id, decision))
     }
 
     fn cascade(&mut self) -> Cascade {

@@ -3,7 +3,7 @@
 use super::Group;
 use super::stage::{ABROAD, Activity, HOME, PLATFORM, ROAMING, Stage, applied};
 use crate::generate::manifests::{claim, namespace, object, role_binding};
-use crate::id::{CLAIM, Id, TENANT};
+use crate::id::{CLAIM, Id, KEEP, TENANT};
 use crate::scenario::{Operation, Order, Step, User, Wait};
 use serde_json::{Value, json};
 
@@ -14,6 +14,7 @@ const LONG_DOWNTIME: u64 = 7500;
 
 pub const ACTIVITIES: &[Activity] = &[
     Activity { needs: &[], weight: 1, turn: keep_own_data },
+    Activity { needs: &[Group::Marks], weight: 2, turn: mark },
     Activity { needs: &[Group::Moves], weight: 5, turn: move_namespace },
     Activity { needs: &[Group::Tenants], weight: 1, turn: replace_tenant },
     Activity { needs: &[Group::Labels, Group::Replications], weight: 3, turn: relabel },
@@ -52,6 +53,23 @@ fn keep_own_data(stage: &mut Stage) -> Vec<Step> {
         user,
         if is_created { Operation::Apply(claim(&path)) } else { Operation::Delete(Id::new(CLAIM, &path)) },
     )]
+}
+
+/// Sets or removes the annotation that keeps the claim of a replication or an Application.
+fn mark(stage: &mut Stage) -> Vec<Step> {
+    let mut claims = Vec::new();
+    if stage.has(Group::Replications) {
+        claims.extend([(ROAMING, "global-data"), (ROAMING, "local-data")]);
+    }
+    if stage.has(Group::Applications) {
+        claims.extend([(PLATFORM, "shop-data"), (HOME, "site-data")]);
+    }
+    if claims.is_empty() {
+        return Vec::new();
+    }
+    let (namespace, name) = stage.dice.pick(&claims);
+    let patch = json!({"metadata": {"annotations": {KEEP: stage.dice.percent(80).then_some("true")}}});
+    vec![Step::Do(User::Admin, Operation::Tamper(Id::new(CLAIM, &format!("{namespace}/{name}")), patch))]
 }
 
 fn move_namespace(stage: &mut Stage) -> Vec<Step> {
