@@ -374,9 +374,9 @@ impl Work<'_> {
         .await
     }
 
-    /// Makes the other parents verify an object after a forced write. If that has failed, it may still have been stored, but
+    /// Makes the other parents verify an object after a write that may have taken their fields. If that has failed, it may still have been stored, but
     /// a notification would make two failing parents retry each other without a pause.
-    fn displace_others(&self, key: &ObjectKey, manager: &str, has_succeeded: bool) {
+    pub(crate) fn displace_others(&self, key: &ObjectKey, manager: &str, has_succeeded: bool) {
         if !self.dry_run {
             self.keeper.shared.index.lock().displace_others(key, manager, has_succeeded);
             self.keeper.shared.drifted.notify_one();

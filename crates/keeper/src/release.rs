@@ -303,8 +303,12 @@ impl Work<'_> {
         {
             exists = Work { cluster, ..*self }.disown(target, observed, operations, fields, writes).await;
         }
-        if exists? && verdict == Verdict::HandOver && plan::is_created(live, target, sharing.rivals) {
-            index.lock().hand_over(&key);
+        if exists? && plan::is_created(live, target, sharing.rivals) {
+            match verdict {
+                Verdict::HandOver => index.lock().hand_over(&key),
+                // The provenance has left with its creator, although another parent may have applied it too.
+                _ => self.displace_others(&key, target.manager, true),
+            }
         }
         Ok(())
     }
