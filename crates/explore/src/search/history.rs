@@ -131,11 +131,14 @@ impl<'a> History<'a> {
         Ok(Comparison::Compared { wrong, tolerated })
     }
 
-    /// Returns whether a state reports a problem that the user's own steps never cause. An operator that cannot use a
-    /// value stops halfway in a new cluster, but rightly keeps what it has built in an existing one.
+    /// Returns whether a state reports a problem that the first versions of the user's manifests do not cause. An
+    /// operator that cannot use a value stops halfway in a new cluster, but keeps its objects in an existing one.
     fn has_new_problem(&self, state: &Checkpoint) -> bool {
         let runs = self.given.runs.read_recursive();
-        let known = runs.iter().flat_map(|run| &run.checkpoints).flat_map(problems).collect();
+        let actions = &self.given.sequence.actions;
+        let first_versions = (0..=actions.len()).take_while(|step| !inputs::has_history(&actions[..*step])).count();
+        let known =
+            runs.iter().flat_map(|run| run.checkpoints.iter().take(first_versions)).flat_map(problems).collect();
         !problems(state).is_subset(&known)
     }
 
