@@ -52,6 +52,8 @@ pub struct Manifest {
     pub(crate) is_of_release: bool,
     /// Whether it comes from the `crds` directory of a chart.
     pub(crate) is_chart_crd: bool,
+    /// Whether it is a Job whose name has the revision of its Helm release.
+    pub(crate) is_named_after_revision: bool,
 }
 
 /// Reads files, directories and `-` (standard input), except the paths that match `exclude`. It runs no program, so
@@ -140,6 +142,7 @@ impl Manifest {
             duplicates,
             is_of_release: false,
             is_chart_crd: false,
+            is_named_after_revision: false,
         }
     }
 

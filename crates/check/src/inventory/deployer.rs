@@ -117,8 +117,8 @@ pub(crate) struct Deployer {
     pub revisions: BTreeSet<String>,
     /// The name in the `Chart.yaml` of a HelmRelease's chart, if that is available.
     pub chart: Option<String>,
-    /// The labels of the clusters for which an ApplicationSet generates it.
-    pub cluster_selector: Labels,
+    /// An ApplicationSet generates it for the clusters that match any of these.
+    pub cluster_selectors: Vec<Labels>,
     /// Whether it fails on a namespaced object without a namespace.
     pub requires_namespace: bool,
 }
@@ -199,7 +199,10 @@ impl Deployer {
         if self.ignores(&manifest.value) || manifest.is_chart_crd && !self.updates_chart_crds() {
             return Request { method: Method::Create, update: Update::Skip };
         }
-        self.request_for(&manifest.value)
+        let request = self.request_for(&manifest.value);
+        // An upgrade replaces it with an object of another name, but `helm template` always renders revision 1.
+        let is_replaced = self.tool == Tool::Helm && manifest.is_named_after_revision;
+        if is_replaced { Request { update: Update::Force, ..request } } else { request }
     }
 
     fn request_for(&self, object: &Value) -> Request {

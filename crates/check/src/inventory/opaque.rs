@@ -14,12 +14,16 @@ pub(crate) enum Opaque {
     OtherTool,
     Source,
     Generator,
+    /// The deployer or its source sets a field that is not modelled.
+    Field,
     /// The objects are known, but these values can change them.
     Values,
     /// The objects of an installation are known, but those of an upgrade are not.
     Upgrade,
     /// The objects are known, but another version of the chart can treat an unknown value differently.
     Variables,
+    /// The objects are those for an empty cluster, but the chart reads the real one.
+    Lookup,
     /// The objects are known, but the clusters that get them are not.
     Clusters,
 }
@@ -36,6 +40,8 @@ impl Opaque {
             Opaque::OtherTool => "the input of a plugin or another tool",
             Opaque::Source => "a source that could not be followed",
             Opaque::Generator => "a generator that cannot be evaluated offline",
+            Opaque::Field => "a deployer with a field whose effect is unknown",
+            Opaque::Lookup => "a chart that reads the cluster with `lookup`",
             Opaque::Values => "objects with values that are secret, encrypted or not in the repository",
             Opaque::Upgrade => "a Helm release that could not be rendered as an upgrade",
             Opaque::Variables => "a chart that was rendered with placeholders for unknown values",

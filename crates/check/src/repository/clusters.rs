@@ -85,7 +85,7 @@ pub(super) fn assemble(
         deployer.doubt = deployer.doubt.max(doubt);
         let revisions = source_paths::report(&mut node.build, &paths, &context.names);
         if context.sources.reviews {
-            deployer.revisions = revisions;
+            deployer.revisions.extend(revisions);
             describe_unknown_parts(context, &mut deployer, &mut node.build);
             if !deployer.is_unused() {
                 read.extend(node.build.read().cloned());

@@ -23,6 +23,7 @@ mod snapshot;
 mod source_paths;
 mod sources;
 mod standalone;
+mod understood;
 mod variables;
 mod vela;
 mod wildcard;

@@ -3,7 +3,7 @@
 //! kustomize has no option that forbids remote bases. It therefore gets edited copies of the kustomizations, without
 //! the entries that need the network or a plugin, and links to the files that they name.
 
-use super::fields::{given, list, text};
+use super::fields::{given, list, merge, text};
 use super::inflation::Inflation;
 use super::paths::{self, Names};
 use crate::coverage::Gap;
@@ -125,6 +125,7 @@ impl<'a> Planner<'a> {
         for (key, value) in additions.into_iter().chain([origins]).flatten() {
             match (root.get_mut(&key), value) {
                 (Some(Value::Array(own)), Value::Array(added)) => own.extend(added),
+                (Some(own @ Value::Object(_)), added) => merge(own, &added),
                 (_, value) => root.set_at(&[&key], value),
             }
         }

@@ -6,9 +6,9 @@ use super::flux::{self, Kustomization, Scan};
 use super::helm::{self, Owner, Release};
 use super::plan::{Plan, Planner, kustomization_file};
 use super::references::References;
-use super::{Build, Context, kustomize, paths, vela};
+use super::{Build, Context, kustomize, paths, understood, vela};
 use crate::coverage::Gap;
-use crate::finding::{Finding, Severity};
+use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::files::File;
 use crate::input::place::{self, Fragment, Place};
 use crate::input::{Manifest, type_of};
@@ -177,9 +177,11 @@ impl<'a> Declared<'a> {
             }
             Tool::Argo => declared.read_application(context, files, manifest, &argo::Application::written(manifest)),
             Tool::ArgoSet => {
-                for application in argo::generate(context, manifest, &mut declared.build) {
+                let revisions = &mut declared.deployer.revisions;
+                for application in argo::generate(context, manifest, revisions, &mut declared.build) {
                     let mut generated = Declared::new(Tool::Argo, manifest, application.value.clone());
                     generated.read_application(context, files, manifest, &application);
+                    generated.check_fields(manifest, "spec.template.", &[]);
                     declared.generated.push(generated);
                 }
             }
@@ -206,7 +208,27 @@ impl<'a> Declared<'a> {
         if declared.sources.is_empty() && tool != Tool::ArgoSet && declared.build.gaps.is_empty() {
             declared.build.opaque(Opaque::Source, Vec::new());
         }
+        if flux::is_flux(manifest) {
+            declared.check_fields(manifest, "", &flux::sources_of(manifest, references));
+        } else if tool != Tool::Helm {
+            declared.check_fields(manifest, "", &[]);
+        }
         declared
+    }
+
+    /// Makes the deployer unknown if it or one of its sources sets a field that is not modelled. `prefix` is the path of
+    /// the deploying object within `manifest`.
+    fn check_fields(&mut self, manifest: &Manifest, prefix: &str, sources: &[&Manifest]) {
+        let own = (manifest, prefix, &*self.deployer.object);
+        for (manifest, prefix, object) in sources.iter().map(|source| (*source, "", &source.value)).chain([own]) {
+            for field in understood::other_fields(type_of(object).2, object) {
+                let field = format!("{prefix}{field}");
+                let message = format!("not checked: the effect of {field} is unknown");
+                self.build.findings.push(manifest.finding(Diagnostic::new(Severity::Note, &field, message)));
+                self.build.opaque(Opaque::Field, Vec::new());
+                self.deployer.doubt = self.deployer.doubt.max(Some(Doubt::UnknownField));
+            }
+        }
     }
 
     /// `object` is that of the manifest, or an Application that it generates.
@@ -264,11 +286,14 @@ impl<'a> Declared<'a> {
         let namespace = namespace.unwrap_or_default();
         let targets = argo::targets(context, manifest, application, &mut self.build);
         self.deployer.doubt = self.deployer.doubt.max(application.doubt).max(self.build.doubt);
-        self.deployer.cluster_selector = application.cluster_selector.clone();
+        self.deployer.cluster_selectors.clone_from(&application.cluster_selectors);
+        if application.is_approximate {
+            self.build.opaque(Opaque::Values, Vec::new());
+        }
         for target in targets {
             match target {
                 Target::Release(release) => self.add_releases(context, [*release]),
-                Target::Directory(source) if kustomization_file(&source.path).is_none() => {
+                Target::Directory(source) if source.is_plain() => {
                     if context.sources.reviews {
                         source.programs().into_iter().for_each(|file| self.build.opaque(Opaque::OtherTool, vec![file]));
                     }

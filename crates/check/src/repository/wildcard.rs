@@ -1,5 +1,6 @@
 //! Patterns in the syntax of Go's `path.Match`, except that a wildcard also matches a slash.
 
+use std::collections::BTreeSet;
 use std::iter::Peekable;
 use std::ops::RangeInclusive;
 use std::str::Chars;
@@ -21,6 +22,40 @@ pub(super) fn matches(pattern: &str, text: &str) -> bool {
     Wildcard::parse(pattern).is_some_and(|pattern| pattern.matches(text.as_bytes()))
 }
 
+/// Like [`matches()`], in the syntax of Argo CD: `{a,b}` lists alternatives, and `[!a]` negates a class.
+pub(super) fn matches_with_braces(pattern: &str, text: &str) -> bool {
+    let text: Vec<char> = text.chars().collect();
+    // The lengths of the prefixes of `text` that the pattern matches so far.
+    let mut ends = BTreeSet::from([0]);
+    // For each open brace, the lengths before it, and those after its completed alternatives.
+    let mut groups: Vec<[BTreeSet<usize>; 2]> = Vec::new();
+    let advance = |ends: &BTreeSet<usize>, accepts: &dyn Fn(char) -> bool| -> BTreeSet<usize> {
+        ends.iter().filter(|end| text.get(**end).is_some_and(|next| accepts(*next))).map(|end| end + 1).collect()
+    };
+    let mut rest = pattern.chars().peekable();
+    while let Some(character) = rest.next() {
+        match (character, groups.last_mut()) {
+            ('{', _) => groups.push([ends.clone(), BTreeSet::new()]),
+            (',', Some([starts, completed])) => completed.extend(std::mem::replace(&mut ends, starts.clone())),
+            ('}', Some([_, completed])) => {
+                ends.append(completed);
+                groups.pop();
+            }
+            ('*', _) => ends = ends.first().into_iter().flat_map(|first| *first..=text.len()).collect(),
+            ('?', _) => ends = advance(&ends, &|_| true),
+            ('[', _) => {
+                let Some(Token::Class { ranges, is_negated }) = class(&mut rest, '!') else { return false };
+                ends = advance(&ends, &|next| ranges.iter().any(|range| range.contains(&next)) != is_negated);
+            }
+            _ => {
+                let literal = if character == '\\' { rest.next() } else { Some(character) };
+                ends = advance(&ends, &|next| Some(next) == literal);
+            }
+        }
+    }
+    groups.is_empty() && ends.contains(&text.len())
+}
+
 impl Wildcard {
     pub fn parse(pattern: &str) -> Option<Self> {
         let (mut rest, mut tokens) = (pattern.chars().peekable(), Vec::new());
@@ -29,7 +64,7 @@ impl Wildcard {
             tokens.push(match character {
                 '*' => Token::Star,
                 '?' => Token::Class { ranges: Vec::new(), is_negated: true },
-                '[' => class(&mut rest)?,
+                '[' => class(&mut rest, '^')?,
                 '\\' => literal(rest.next()?),
                 other => literal(other),
             });
@@ -63,16 +98,37 @@ fn first_character(text: &[u8]) -> Option<(char, usize)> {
     Some(valid.map_or((char::REPLACEMENT_CHARACTER, 1), |character| (character, character.len_utf8())))
 }
 
-fn class(rest: &mut Peekable<Chars<'_>>) -> Option<Token> {
+fn class(rest: &mut Peekable<Chars<'_>>, negation: char) -> Option<Token> {
     let bound = |rest: &mut Peekable<Chars<'_>>| match rest.next()? {
         '-' | ']' => None,
         '\\' => rest.next(),
         other => Some(other),
     };
-    let (is_negated, mut ranges) = (rest.next_if_eq(&'^').is_some(), Vec::new());
+    let (is_negated, mut ranges) = (rest.next_if_eq(&negation).is_some(), Vec::new());
     while ranges.is_empty() || rest.next_if_eq(&']').is_none() {
         let low = bound(rest)?;
         ranges.push(low..=if rest.next_if_eq(&'-').is_some() { bound(rest)? } else { low });
     }
     Some(Token::Class { ranges, is_negated })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn braces_can_be_anywhere() {
+        for (pattern, text, expected) in [
+            ("db-*.{yaml,yml}", "db-a/b.yml", true),
+            ("db-*.{yaml,yml}", "yml", false),
+            ("{a,b{1,2,}}/{c,d}", "b2/c", true),
+            ("{a,b{1,2,}}/{c,d}", "b/d", true),
+            ("{a,b{1,2,}}/{c,d}", "a1/c", false),
+            ("[!a]?", "bc", true),
+            ("a,b", "a", false),
+            ("{a", "a", false),
+        ] {
+            assert_eq!(matches_with_braces(pattern, text), expected, "{pattern} {text}");
+        }
+    }
 }

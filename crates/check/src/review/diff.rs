@@ -24,19 +24,28 @@ pub(crate) struct Difference<'a> {
     old: Option<&'a Value>,
     new: Option<&'a Value>,
     is_in_secret: bool,
+    /// Whether it is the value of a Secret's key. YAML reads an unquoted `{value}` as a map, whose keys are secret too.
+    is_secret_value: bool,
 }
 
 /// Returns the differences between two values, which are at `path`.
 pub(crate) fn differences<'a>(path: &str, old: &'a Value, new: &'a Value) -> Vec<Difference<'a>> {
     let mut found = Vec::new();
-    let mut pending = vec![Difference { field: path.to_owned(), old: Some(old), new: Some(new), is_in_secret: false }];
+    let mut pending = vec![Difference {
+        field: path.to_owned(),
+        old: Some(old),
+        new: Some(new),
+        is_in_secret: false,
+        is_secret_value: false,
+    }];
     while let Some(parent) = pending.pop() {
         if parent.old == parent.new {
             continue;
         }
         let sides = [parent.old, parent.new];
         let is_in_secret = parent.is_in_secret || sides.iter().flatten().any(|side| is_secret(side));
-        let children = children(&parent.field, sides);
+        let children = if parent.is_secret_value { Vec::new() } else { children(&parent.field, sides) };
+        let is_secret_value = is_in_secret && matches!(parent.field.rsplit('.').next(), Some("data" | "stringData"));
         if children.is_empty() {
             found.push(Difference { is_in_secret, ..parent });
         }
@@ -45,6 +54,7 @@ pub(crate) fn differences<'a>(path: &str, old: &'a Value, new: &'a Value) -> Vec
             old,
             new,
             is_in_secret,
+            is_secret_value,
         }));
     }
     found

@@ -129,8 +129,10 @@ impl<'a> Successors<'a> {
             Some(new) if old.is_uninstalled_by(new) => Fate::Deleted(Trigger::Reinstallation),
             Some(new) => {
                 let new_parent = new.parent.as_deref().filter(|new_parent| is_same(parent, new_parent));
+                let is_narrowed = |before| new.cluster_selectors.iter().all(|after| excludes_some(before, after));
                 let is_deselected = new_parent.is_some_and(Deployer::prunes)
-                    && excludes_some(&old.cluster_selector, &new.cluster_selector);
+                    && !new.cluster_selectors.is_empty()
+                    && old.cluster_selectors.iter().any(is_narrowed);
                 match self.fate(parent, &old.object, new_parent.is_some()) {
                     Fate::Kept if is_deselected => Fate::Deleted(Trigger::Selector),
                     fate => fate,
@@ -141,7 +143,7 @@ impl<'a> Successors<'a> {
 }
 
 /// Returns whether the selector `new` rejects some labels that `old` accepts.
-fn excludes_some(old: &Labels, new: &Labels) -> bool {
+pub(super) fn excludes_some(old: &Labels, new: &Labels) -> bool {
     // No selector can list this value, so it stands for all values that neither one lists.
     const OTHER: &str = "?";
     let listed = old.requirements().iter().chain(new.requirements()).flat_map(|it| match &it.condition {

@@ -3,6 +3,7 @@
 pub(crate) mod diff;
 mod edits;
 mod fate;
+mod generators;
 pub(crate) mod loss;
 mod renderings;
 mod uncompared;
@@ -24,6 +25,8 @@ use loss::Loss;
 use object::{Map, map};
 use std::collections::HashSet;
 use uncompared::Uncompared;
+
+const DESELECTED: &str = "its ApplicationSet deletes it in each cluster that the selector no longer matches";
 
 /// The action on an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -222,8 +225,7 @@ impl<'a> Comparison<'a, '_> {
                 || applied.contains(&(review.key_of_previous(before.deployer), review.identity(before)));
             let fate = self.fate(before, is_retained);
             if fate == Fate::Deleted(Trigger::Selector) {
-                let cause = "its ApplicationSet deletes it in each cluster that the selector no longer matches";
-                self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, cause));
+                self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, DESELECTED));
             }
             let is_sent =
                 synced.contains(&key(entry.deployer)) && entry.deployer.request(entry.manifest).update != Update::Skip;
@@ -322,6 +324,7 @@ impl<'a> Comparison<'a, '_> {
                 _ if manifest.value.name().is_empty() => continue,
                 // A file that nothing deployed is now in use.
                 _ if deployer.is_unused() && added.contains(&(manifest.kind(), manifest.name())) => continue,
+                Fate::Deleted(Trigger::Selector) => (Action::Delete, DESELECTED.to_owned()),
                 Fate::Deleted(_) if survives && deployer.tool != Tool::User => (
                     Action::Recreate,
                     format!("{} deletes it, although another deployer applies it too", deployer.name),
@@ -345,7 +348,7 @@ impl<'a> Comparison<'a, '_> {
                 Fate::Unknown | Fate::Kept => continue,
             };
             self.record(entry, site, action, Vec::new(), review.loss_of_deletion(entry, &cause));
-            let is_reported = action == Action::Delete && !is_accepted(review.settings, manifest, site);
+            let is_reported = action == Action::Delete && !survives && !is_accepted(review.settings, manifest, site);
             self.effects.deleted.extend(is_reported.then_some((site, *entry)));
         }
     }

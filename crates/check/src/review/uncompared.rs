@@ -5,7 +5,7 @@
 
 use super::edits::{Edits, changed_fields};
 use super::fate::{Fate, Successors};
-use super::{Review, loss};
+use super::{Review, generators, loss};
 use crate::finding::{Finding, Severity};
 use crate::input::files;
 use crate::inventory::{Deployer, Entry, Extent, Opaque, Site, Tool, Update};
@@ -83,7 +83,7 @@ pub(super) fn is_affected(deployer: &Deployer, others: &[&Deployer], edits: &Edi
     if kinds.iter().all(|kind| *kind == Opaque::Clusters) {
         return false;
     }
-    let has_only_variables = kinds.first() == Some(&Opaque::Variables);
+    let has_only_variables = matches!(kinds.first(), Some(Opaque::Variables | Opaque::Lookup));
     let is_input = |field: &String| match field.split(['.', '[']).collect::<Vec<_>>()[..] {
         // The Applications of an ApplicationSet are deployers of their own.
         ["spec", "template", "spec", "source" | "sources", ..] => false,
@@ -124,6 +124,9 @@ fn of_previous<'a>(successors: &Successors<'a>, old: &'a Deployer) -> Option<Rea
     if successors.is_affected(old) {
         return Some(affecting(old.opaque.first()?.description(), may_delete));
     }
+    if old.opaque.contains(&Opaque::Clusters) && !generators::only_adds(&old.object, &new.object) {
+        return Some(affecting(Opaque::Clusters.description(), may_delete));
+    }
     // The checkout stands for both sources. The objects of one that is only added or only removed are known.
     let is_replaced = !old.revisions.is_subset(&new.revisions) && !new.revisions.is_subset(&old.revisions);
     is_replaced.then(|| affecting("the URL, the revision or the files of its source", may_delete))
@@ -139,7 +142,10 @@ fn of_current<'a>(successors: &Successors<'a>, edits: &Edits, new: &'a Deployer)
         return (is_hidden && has_predecessor).then(|| affecting(Opaque::Values.description(), true));
     }
     let kind = *new.opaque.first()?;
-    let has_known_objects = matches!(kind, Opaque::Values | Opaque::Upgrade | Opaque::Variables | Opaque::Clusters);
+    let has_known_objects = matches!(
+        kind,
+        Opaque::Field | Opaque::Values | Opaque::Upgrade | Opaque::Variables | Opaque::Lookup | Opaque::Clusters
+    );
     // Any other unknown part can only add objects.
     let may_remove = has_predecessor && (new.extent == Extent::Failed || has_known_objects || kind == Opaque::Ignored);
     (may_remove || !has_known_objects).then(|| affecting(kind.description(), may_remove && new.may_delete()))
@@ -220,13 +226,14 @@ fn reads(deployer: &Deployer, file: &Path) -> bool {
 fn may_read(kind: Opaque, is_manifest: bool) -> bool {
     match kind {
         Opaque::OtherTool => true,
-        Opaque::Source | Opaque::Generator | Opaque::Values => is_manifest,
+        Opaque::Source | Opaque::Generator | Opaque::Field | Opaque::Values => is_manifest,
         Opaque::Ignored
         | Opaque::Release
         | Opaque::Build
         | Opaque::Omission
         | Opaque::Upgrade
         | Opaque::Variables
+        | Opaque::Lookup
         | Opaque::Clusters => false,
     }
 }

@@ -555,9 +555,10 @@ fn a_link_with_another_target_is_a_changed_file() {
 
 #[test]
 fn every_edit_of_an_unknown_deployer_counts() {
-    for (edit, is_reported) in [("spec: {future: 1, ", true), ("spec: {interval: 1m, ", false)] {
-        let report = review(&[("db.yaml", REMOTE)], &[("db.yaml", &REMOTE.replace("spec: {", edit))]);
-        expect(&report, "not compared: Application/argocd/db", is_reported);
+    let release = RELEASE.replace("GitRepository", "HelmRepository");
+    for (edit, is_reported) in [("future: 1", true), ("maxHistory: 1", true), ("interval: 1m", false)] {
+        let report = review(&[("db.yaml", &release)], &[("db.yaml", &format!("{release}  {edit}"))]);
+        expect(&report, "not compared: HelmRelease/shop/shop", is_reported);
     }
 }
 
@@ -701,4 +702,158 @@ fn jsonnet_or_a_plugin_in_a_directory_makes_its_application_unknown() {
     expect(&review(&files[..2], &[("shop.yaml", &excluding)]), "not compared", false);
     let overrides = ("apps/.argocd-source.yaml", "plugin: {name: other}");
     expect(&review(&files[..2], &[overrides]), "not compared: Application", true);
+}
+
+/// Returns an ApplicationSet that deploys `apps` under the name `{{name}}`.
+fn application_set(generators: &str) -> String {
+    let spec = "{source: {path: apps}, destination: {name: '{{name}}'}, syncPolicy: {automated: {prune: true}}}";
+    format!(
+        "apiVersion: argoproj.io/v1alpha1
+kind: ApplicationSet
+metadata: {{name: all}}
+spec: {{generators: [{generators}], template: {{metadata: {{name: '{{{{name}}}}'}}, spec: {spec}}}}}
+"
+    )
+}
+
+fn review_generators(old: &str, new: &str) -> String {
+    review(&[("set.yaml", &application_set(old)), ("apps/a.yaml", CLAIM)], &[("set.yaml", &application_set(new))])
+}
+
+fn with_options(options: &str) -> String {
+    APPLICATION.replace("path: apps", &format!("path: apps, {options}"))
+}
+
+#[test]
+fn a_field_that_is_not_modelled_makes_its_deployer_unknown() {
+    let unknown = with_options("directory: {disableExtensionFilter: true}");
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM)];
+    let report = review(&files, &[("shop.yaml", &unknown), ("apps/b.yaml", &CONFIG_MAP.replace("settings", "BAD"))]);
+    expect(&report, "not compared: Application", true);
+    expect(&report, "the effect of spec.source.directory.disableExtensionFilter is unknown", true);
+    expect(&report, r#""severity":"error""#, false);
+    expect(&review(&[("shop.yaml", &unknown), files[1]], &[]), "not compared", false);
+}
+
+#[test]
+fn removing_one_of_two_cluster_generators_deletes_objects() {
+    let [prod, test] =
+        ["prod", "test"].map(|env| format!("{{clusters: {{selector: {{matchLabels: {{env: {env}}}}}}}}}"));
+    let both = format!("{prod}, {test}");
+    for single in [&prod, &test] {
+        expect(&review_generators(&both, single), "data loss", true);
+        for report in [review_generators(single, &both), review_generators(&both, &format!("{test}, {prod}"))] {
+            expect(&report, "data loss", false);
+            expect(&report, "not compared", false);
+        }
+    }
+}
+
+#[test]
+fn an_edit_to_generators_with_placeholders_is_unknown_unless_it_only_adds() {
+    let matrix = "{matrix: {generators: [{clusters: {values: {a: one}}}, {list: {elements: [{b: c}]}}]}}";
+    expect(&review_generators(matrix, &matrix.replace("one", "two")), "not compared: ApplicationSet", true);
+    expect(&review_generators(matrix, &matrix.replace("{b: c}", "{b: c}, {b: d}")), "not compared", false);
+    for overlay in ["{list: {elements: [{server: a, b: c}]}}", "{clusters: {selector: {matchLabels: {a: b}}}}"] {
+        let merge = format!(
+            "{{merge: {{mergeKeys: [server], generators: [{{clusters: {{values: {{a: one}}}}}}, {overlay}]}}}}"
+        );
+        expect(&review_generators(&merge, &merge.replace("one", "two")), "not compared: ApplicationSet", true);
+        expect(&review_generators(&merge, &merge), "not compared", false);
+        let set = application_set(&merge);
+        let report =
+            review(&[("set.yaml", &set), ("apps/a.yaml", CLAIM)], &[("apps/a.yaml", &CLAIM.replace("data}", "BAD}"))]);
+        expect(&report, "the parameters of its ApplicationSet are unknown", true);
+    }
+}
+
+#[test]
+fn a_git_generator_has_nested_files_and_a_revision() {
+    let set =
+        application_set("{git: {repoURL: 'https://git.example/a', revision: main, files: [{path: 'envs/*/a.json'}]}}");
+    let files = [("set.yaml", &*set), ("apps/a.yaml", CLAIM), ("envs/a/a.json", r#"{"name": "a"}"#)];
+    let old = repository(&[&files[..], &[("envs/eu/b/a.json", r#"{"name": "b"}"#)]].concat());
+    expect(&compare(old.path(), repository(&files).path()), "data loss in the cluster b", true);
+    for (from, to, is_unknown) in [("main", "v1.0.0", true), ("example/a", "example/b", true), ("main", "HEAD", false)]
+    {
+        expect(&review(&files, &[("set.yaml", &set.replace(from, to))]), "not compared: ApplicationSet", is_unknown);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn directory_options_apply_even_beside_a_kustomization() {
+    let files =
+        [("shop.yaml", APPLICATION), ("apps/db.yaml", CLAIM), ("apps/kustomization.yaml", "resources: [db.yaml]")];
+    for (options, is_lost) in
+        [("exclude: 'd*.{yaml,yml}'", true), ("include: 'd*.{yaml,yml}'", false), ("recurse: false", false)]
+    {
+        let application = with_options(&format!("directory: {{{options}}}"));
+        expect(&review(&files, &[("shop.yaml", &application)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_kustomize_options_of_argo_cd_apply() {
+    let deployment = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: web}]}}
+";
+    let files =
+        [("shop.yaml", APPLICATION), ("apps/a.yaml", deployment), ("apps/kustomization.yaml", "resources: [a.yaml]")];
+    for (options, switch) in
+        [("commonLabels: {a: b}", "labelWithoutSelector"), ("components: [../none]", "ignoreMissingComponents")]
+    {
+        for is_enabled in [false, true] {
+            let application = with_options(&format!("kustomize: {{{options}, {switch}: {is_enabled}}}"));
+            expect(&review(&files, &[("shop.yaml", &application)]), r#""severity":"error""#, !is_enabled);
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_changed_chart_with_lookup_is_not_compared() {
+    let guarded =
+        format!("{{{{ if not (lookup \"v1\" \"PersistentVolumeClaim\" \"shop\" \"data\") }}}}\n{CLAIM}{{{{ end }}}}");
+    let files = |template| [CHART, ("release.yaml", RELEASE), (TEMPLATE, template)];
+    expect(&review(&files(CLAIM), &[(TEMPLATE, &guarded)]), "not compared: HelmRelease", true);
+    expect(&review(&files(&guarded), &[]), "not compared", false);
+    expect(&review(&files(CLAIM), &[(TEMPLATE, &format!("# lookup\n{CLAIM}"))]), "not compared", false);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn flux_leaves_ignored_files_out_of_a_chart() {
+    let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, CLAIM), ("chart/templates/b.yaml", CONFIG_MAP)];
+    expect(&review(&files, &[(".sourceignore", "a.*")]), "data loss", true);
+    expect(&review(&files, &[(".sourceignore", "*.md")]), "data loss", false);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_job_that_is_named_after_the_revision_is_replaced() {
+    for (suffix, is_rejected) in [("{{ .Release.Revision }}", false), ("1", true)] {
+        let job = "apiVersion: batch/v1
+kind: Job
+metadata:
+  name: migrate-SUFFIX
+spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: one}]}}}
+"
+        .replace("SUFFIX", suffix);
+        let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, &job)];
+        expect(&review(&files, &[(TEMPLATE, &job.replace("one", "two"))]), r#""severity":"error""#, is_rejected);
+    }
+}
+
+#[test]
+fn a_value_of_a_secret_in_braces_is_masked() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {password: old}";
+    let report = review(&[("s.yaml", secret)], &[("s.yaml", &secret.replace("old", "{swordfish}"))]);
+    expect(&report, "stringData.password", true);
+    expect(&report, "swordfish", false);
 }

@@ -5,9 +5,10 @@ use crate::field;
 use crate::input::files;
 use crate::repository::fields::{entries, given, is_true, list, merge, scalar, text};
 use crate::repository::paths::{self, Names};
+use crate::repository::source_paths::GitSource;
 use crate::repository::wildcard;
 use crate::repository::work_tree::WorkTrees;
-use crate::unknown::Unknowns;
+use crate::unknown::{Unknowns, has_placeholder};
 use object::selector::Labels;
 use object::{Map, Value, map, yaml};
 use std::collections::{BTreeSet, HashSet};
@@ -47,6 +48,12 @@ pub(super) struct Generators<'a> {
     pub file: &'a str,
     /// Whether one cluster of unknown name stands for those that Argo CD has.
     pub assumes_cluster: bool,
+    /// Whether a `merge` applies to some clusters and not to others, so that the placeholder cannot stand for all.
+    pub is_approximate: bool,
+    /// Whether the parameter files depend on an option of the installation.
+    pub assumes_globbing: bool,
+    /// The repository and the revision of each `git` generator.
+    pub revisions: BTreeSet<String>,
     /// Receives the parameter files that are not manifests.
     pub inputs: &'a mut HashSet<PathBuf>,
 }
@@ -132,7 +139,10 @@ impl Generators<'_> {
                 result => result?,
             };
             for overlay in overlays {
-                all.iter_mut().filter(|base| key(base) == key(&overlay)).for_each(|base| merge(base, &overlay));
+                let wanted = key(&overlay);
+                self.is_approximate = self.is_approximate
+                    || all.iter().any(|base| depends_on_cluster([base, &overlay], [&key(base), &wanted]));
+                all.iter_mut().filter(|base| key(base) == wanted).for_each(|base| merge(base, &overlay));
             }
         }
         Ok(all)
@@ -140,13 +150,22 @@ impl Generators<'_> {
 
     fn git(&mut self, options: &Value) -> Parameters {
         let (top, mut all) = (self.names.top(self.file).ok_or(Unavailable::NoMatch)?, Vec::new());
+        let source =
+            GitSource::new(text(options, &["repoURL"]), &scalar(options, &["revision"]), self.file, self.names);
+        self.revisions.insert(format!("{} {}", source.url, source.revision));
         let is_visible = |path: &PathBuf| !path.iter().any(|name| name.as_encoded_bytes().starts_with(b"."));
         let directories = self
             .select(&top, list(options, &["directories"]), |pattern| paths::expand(&top, &pattern.replace("**", "*")));
         for directory in directories.iter().filter(|it| top.join(it).is_dir() && is_visible(it)) {
             all.push(self.path_parameters(options, directory, None));
         }
-        for file in self.select(&top, list(options, &["files"]), |pattern| matching_files(&top, pattern)) {
+        let rules = list(options, &["files"]);
+        let selected = self.select(&top, rules, |pattern| matching_files(&top, pattern));
+        // With the optional globbing of Argo CD, `*` matches no slash. It cannot be in use if it finds nothing.
+        let mut strict = self.select(&top, rules, |pattern| paths::expand(&top, pattern));
+        strict.retain(|file| top.join(file).is_file());
+        self.assumes_globbing |= !strict.is_empty() && strict != selected;
+        for file in selected {
             let content = std::fs::read(top.join(&file)).ok().and_then(|text| yaml::parse(&text).ok());
             let content = content.ok_or_else(|| Unavailable::Unreadable(file.display().to_string()))?;
             self.inputs.extend(content.get("kind").is_none().then(|| top.join(&file)));
@@ -194,15 +213,28 @@ impl Generators<'_> {
     }
 }
 
-/// By default, Argo CD lists files with Git, whose `*` also matches a slash. That applies here only if the pattern
-/// matches nothing otherwise, because many installations disable it.
+/// Returns whether only the real clusters can decide if an overlay of a `merge` applies to its base. `keys` are the values
+/// of their merge keys.
+fn depends_on_cluster([base, overlay]: [&Value; 2], keys: [&[Option<Value>]; 2]) -> bool {
+    // The labels and annotations of a cluster are absent from its parameters.
+    let is_unknown = |parameters: &Value, key: &Option<Value>| match key {
+        Some(value) => value.as_str().is_some_and(has_placeholder),
+        None => parameters.get(CLUSTER_SELECTOR).is_some(),
+    };
+    let selector = overlay.get(CLUSTER_SELECTOR).filter(|selector| !selector.is_null());
+    let selects_fewer = selector.is_some() && selector != base.get(CLUSTER_SELECTOR);
+    let mut pairs = keys[0].iter().zip(keys[1]);
+    let may_match = pairs.all(|(left, right)| left == right || is_unknown(base, left) || is_unknown(overlay, right));
+    may_match && (selects_fewer || keys[0] != keys[1])
+}
+
+/// Returns the files that a pattern matches. By default, Argo CD lists them with Git, whose `*` also matches a slash.
 fn matching_files(top: &Path, pattern: &str) -> Vec<PathBuf> {
     let mut files = paths::expand(top, pattern);
-    if files.is_empty()
-        && let Some((start, _)) = pattern.split_once('*')
-    {
-        files = paths::expand(top, &format!("{}/**/*", start.rsplit_once('/').map_or("", |(directory, _)| directory)));
-        files.retain(|file| wildcard::matches(pattern, &paths::relative(top, file).to_string_lossy()));
+    if let Some((start, _)) = pattern.split_once('*') {
+        let directory = start.rsplit_once('/').map_or("", |(directory, _)| directory);
+        let nested = paths::expand(top, &format!("{directory}/**/*")).into_iter();
+        files.extend(nested.filter(|file| wildcard::matches(pattern, &paths::relative(top, file).to_string_lossy())));
     }
     files.retain(|file| file.is_file());
     files

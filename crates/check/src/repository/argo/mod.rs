@@ -10,7 +10,7 @@ use super::fields::{entries, given, is_true, list, merge, scalar, text};
 use super::helm::{Location, Owner, Release, RemoteChart};
 use super::plan::kustomization_file;
 use super::source_paths::GitSource;
-use super::{Build, Context, paths, wildcard};
+use super::{Build, Context, paths, understood, wildcard};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
@@ -18,7 +18,7 @@ use crate::input::place::{Fragment, Place};
 use crate::inventory::Opaque;
 use crate::proof::Doubt;
 use object::selector::Labels;
-use object::{Map, Value, json, yaml};
+use object::{Map, Value, json, map, yaml};
 use std::path::{Path, PathBuf};
 
 /// The options in `kustomize` that have the same name and form in a kustomization.
@@ -49,8 +49,10 @@ pub(super) struct Application {
     pub is_open: bool,
     /// Why the ApplicationSet may not generate it in this form.
     pub doubt: Option<Doubt>,
-    /// The labels of the clusters for which it is generated.
-    pub cluster_selector: Labels,
+    /// Whether some clusters may get other parameters than these.
+    pub is_approximate: bool,
+    /// The ApplicationSet generates an Application of this name for the clusters that match any of these.
+    pub cluster_selectors: Vec<Labels>,
 }
 
 /// One source of an Application.
@@ -117,7 +119,13 @@ pub(super) fn report_restriction(entries: &[Place], severity: Severity) -> Vec<F
 
 impl Application {
     pub fn written(manifest: &Manifest) -> Self {
-        Application { value: manifest.value.clone(), is_open: false, doubt: None, cluster_selector: Labels::default() }
+        Application {
+            value: manifest.value.clone(),
+            is_open: false,
+            doubt: None,
+            is_approximate: false,
+            cluster_selectors: Vec::new(),
+        }
     }
 
     /// Returns each source with its field in the spec.
@@ -223,7 +231,7 @@ impl Source<'_> {
         build.uses_repository = true;
         build.doubt = build.doubt.max(self.context.names.is_guessed_root(root).then_some(Doubt::GuessedSource));
         let has_kustomization = kustomization_file(&path).is_some() && self.value.get("helm").is_none();
-        if path.join("Chart.yaml").is_file() && !has_kustomization {
+        if path.join("Chart.yaml").is_file() && !has_kustomization && !has_directory_type(self.value) {
             return self.release(Location::Local(path), root, build);
         }
         if !self.context.names.is_checked(&path) {
@@ -279,7 +287,18 @@ impl Source<'_> {
     }
 }
 
+/// Returns whether the options of a source make Argo CD read plain files, even beside a kustomization or a chart.
+fn has_directory_type(source: &Value) -> bool {
+    let has_options = |key| entries(source, &[key]).any(|(_, option)| understood::is_set(option));
+    has_options("directory") && !has_options("helm") && !has_options("kustomize")
+}
+
 impl Directory {
+    /// Returns whether Argo CD applies its files as they are written.
+    pub fn is_plain(&self) -> bool {
+        has_directory_type(&self.source) || kustomization_file(&self.path).is_none()
+    }
+
     /// Returns the fields that Argo CD adds to the directory's kustomization, if there are any.
     pub fn additions(&self) -> Option<Fragment> {
         let options = entries(&self.source, &["kustomize"]).filter(|(key, _)| OPTIONS.contains(key));
@@ -290,22 +309,31 @@ impl Directory {
                 entry.set_at(&["count"], Value::Int(count));
             }
         }
+        let is_enabled = |option| is_true(&self.source, &["kustomize", option]);
+        if is_enabled("ignoreMissingComponents")
+            && let Some(components) = value.get_mut("components").and_then(Value::as_array_mut)
+        {
+            components.retain(|component| component.as_str().is_some_and(|path| self.path.join(path).exists()));
+        }
+        if is_enabled("labelWithoutSelector")
+            && let Some(pairs) = value.remove_at(&["commonLabels"])
+        {
+            let labels = map! { "pairs" => pairs, "includeTemplates" => is_enabled("labelIncludeTemplates") };
+            value.set_at(&["labels"], vec![labels].into());
+        }
         (!value.as_object()?.is_empty()).then(|| Fragment { value, place: self.owner.place("kustomize") })
     }
 
-    /// Returns the Jsonnet programs that Argo CD may evaluate, given that the directory has no kustomization.
+    /// Returns the Jsonnet programs that Argo CD may evaluate, given that the directory is plain.
     pub fn programs(&self) -> Vec<PathBuf> {
         let recurses = is_true(&self.source, &["directory", "recurse"]);
         paths::expand(&self.path, if recurses { "**/*.jsonnet" } else { "*.jsonnet" })
     }
 
-    /// Returns whether Argo CD applies a file as it is written, given that the directory has no kustomization.
+    /// Returns whether Argo CD applies a file as it is written, given that the directory is plain.
     pub fn applies(&self, file: &Path) -> bool {
         let Some(name) = file.strip_prefix(&self.path).ok().and_then(Path::to_str) else { return false };
-        let matches = |key| {
-            let patterns = given(&self.source, &["directory", key])?.trim_matches(['{', '}']);
-            Some(patterns.split(',').any(|pattern| wildcard::matches(pattern.trim(), name)))
-        };
+        let matches = |key| Some(wildcard::matches_with_braces(given(&self.source, &["directory", key])?, name));
         let is_marked = |bytes: Vec<u8>| yaml::decode(&bytes).is_ok_and(|text| text.contains(SKIP_MARKER));
         // Argo CD accepts these extensions only in lower case.
         matches!(name.rsplit_once('.'), Some((_, "yaml" | "yml" | "json")))

@@ -13,6 +13,7 @@ use crate::repository::{Build, Context};
 use crate::unknown::Unknowns;
 use object::selector::Labels;
 use object::{Map, Value, yaml};
+use std::collections::{BTreeSet, HashMap};
 use template::{Data, Functions, MissingKey, Settings, Template};
 
 /// The template language of an ApplicationSet.
@@ -29,9 +30,11 @@ pub(in crate::repository) fn cluster_name(unknowns: &mut Unknowns) -> String {
 }
 
 /// Returns the Applications. A generator that needs more than the repository yields the template as it is written.
+/// `revisions` receives the repositories and the revisions for which the checkout stands in `git` generators.
 pub(in crate::repository) fn generate(
     context: &Context<'_>,
     manifest: &Manifest,
+    revisions: &mut BTreeSet<String>,
     build: &mut Build,
 ) -> Vec<Application> {
     let (owner, spec) = (Owner::new(manifest, "spec"), manifest.value.get("spec").unwrap_or(&Value::Null));
@@ -42,7 +45,7 @@ pub(in crate::repository) fn generate(
     };
     let (mut applications, mut obstacle) = (Vec::new(), None);
     let listed = Some(list(spec, &["generators"])).filter(|all| !all.is_empty()).unwrap_or(&[Value::Null]);
-    for generator in listed {
+    for (position, generator) in listed.iter().enumerate() {
         let mut template = spec.get("template").cloned().unwrap_or_default();
         let overrides = generator.as_object().into_iter().flat_map(Map::values).filter_map(|it| it.get("template"));
         overrides.for_each(|own| merge(&mut template, &without_blanks(own)));
@@ -52,32 +55,39 @@ pub(in crate::repository) fn generate(
             work_trees: &context.work_trees,
             file: manifest.file(),
             assumes_cluster: false,
+            is_approximate: false,
+            assumes_globbing: false,
+            revisions: BTreeSet::new(),
             inputs: &mut build.covered,
         };
         let parameters = generators.evaluate(generator);
-        let Generators { syntax, assumes_cluster: is_open, .. } = generators;
+        let Generators { syntax, assumes_cluster: is_open, is_approximate, assumes_globbing, revisions: read, .. } =
+            generators;
+        revisions.extend(read.iter().map(|revision| format!("{position} {revision}")));
+        let common_doubt = (is_approximate || assumes_globbing).then_some(Doubt::UnknownParameters);
         let instantiate = |parameters: &Value| {
             let selector = parameters.get(CLUSTER_SELECTOR).and_then(|selector| Labels::from_object(selector).ok());
             let cluster_selector = selector.unwrap_or_default();
-            let doubt = (!cluster_selector.is_empty()).then_some(Doubt::ClusterSelector);
+            let doubt = (!cluster_selector.is_empty()).then_some(Doubt::ClusterSelector).max(common_doubt);
             Ok(Application {
                 value: instantiate(spec, &template, parameters, syntax)?,
                 is_open,
                 doubt,
-                cluster_selector,
+                is_approximate,
+                cluster_selectors: vec![cluster_selector],
             })
         };
         match parameters.and_then(|all| all.iter().map(instantiate).collect::<Result<Vec<_>, Unavailable>>()) {
             Ok(generated) => {
                 // A filter can test the labels of the clusters, which are unknown.
-                if is_open && generator.get("selector").is_some() {
+                if is_approximate || is_open && generator.get("selector").is_some() {
                     build.opaque(Opaque::Generator, Vec::new());
                 }
                 applications.extend(generated);
             }
             Err(cause) => {
                 build.opaque(Opaque::Generator, Vec::new());
-                if !is_open && is_mistake(&cause) {
+                if !is_open && !assumes_globbing && is_mistake(&cause) {
                     owner.fail("template", &format!("failed to generate Applications: {cause}"), build);
                     continue;
                 }
@@ -87,7 +97,8 @@ pub(in crate::repository) fn generate(
                     value: template.clone(),
                     is_open: true,
                     doubt,
-                    cluster_selector: Labels::default(),
+                    is_approximate: false,
+                    cluster_selectors: vec![Labels::default()],
                 });
             }
         }
@@ -102,6 +113,7 @@ pub(in crate::repository) fn generate(
         );
     }
     check_names(&owner, &applications, build);
+    share_selectors(&mut applications);
     for Application { value, .. } in &mut applications {
         value.set_at(&["kind"], "Application".into());
         value.set_at(&["metadata", "namespace"], manifest.value.namespace().into());
@@ -113,6 +125,20 @@ pub(in crate::repository) fn generate(
     applications
 }
 
+/// Gives each Application the selectors of all that have its name. One placeholder stands for every cluster, so a review
+/// cannot distinguish the Applications of two `clusters` generators.
+fn share_selectors(applications: &mut [Application]) {
+    let mut by_name: HashMap<String, Vec<Labels>> = HashMap::new();
+    for application in &mut *applications {
+        let shared = by_name.entry(application.value.name().to_owned()).or_default();
+        application.cluster_selectors.retain(|selector| !shared.contains(selector));
+        shared.append(&mut application.cluster_selectors);
+    }
+    for application in applications {
+        application.cluster_selectors = by_name.get(application.value.name()).cloned().unwrap_or_default();
+    }
+}
+
 /// Returns whether Argo CD would fail too. It has a few functions that are not available here.
 fn is_mistake(cause: &Unavailable) -> bool {
     let lacks = |name: &&str| cause.to_string().ends_with(&format!("function {name:?} not defined"));
@@ -122,7 +148,7 @@ fn is_mistake(cause: &Unavailable) -> bool {
 
 fn check_names(owner: &Owner, applications: &[Application], build: &mut Build) {
     let mut seen = std::collections::HashSet::new();
-    for name in applications.iter().filter(|it| !it.is_open).map(|it| it.value.name()) {
+    for name in applications.iter().filter(|it| !it.is_open && it.doubt.is_none()).map(|it| it.value.name()) {
         let fault = match object::names::dns1123_subdomain(name).is_empty() {
             false => "is not a lowercase RFC 1123 subdomain",
             true if seen.insert(name) => continue,

@@ -2,7 +2,9 @@
 //!
 //! Unlike in Git, a later rule can include a file whose directory is excluded.
 
-use crate::repository::wildcard;
+use crate::repository::fields::{list, text};
+use crate::repository::{paths, wildcard};
+use object::Value;
 use std::path::{Path, PathBuf};
 
 /// The built-in rules that can match YAML files.
@@ -21,6 +23,13 @@ pub(in crate::repository) struct Ignore {
 }
 
 impl Ignore {
+    /// Returns the rules of a source with this `spec`.
+    pub fn new(root: PathBuf, spec: &Value) -> Self {
+        let checked_out = list(spec, &["sparseCheckout"]).iter().filter_map(Value::as_str);
+        let checked_out = checked_out.map(|path| root.join(paths::within(path))).collect();
+        Ignore { root, rules: text(spec, &["ignore"]).to_owned(), checked_out }
+    }
+
     /// Returns whether a file is left out.
     pub fn excludes(&self, file: &Path) -> bool {
         if !self.checked_out.is_empty() && !self.checked_out.iter().any(|directory| file.starts_with(directory)) {

@@ -48,6 +48,16 @@ pub(super) fn uses_own_source(manifest: &Manifest) -> bool {
     text(&manifest.value, &["spec", "sourceRef", "name"]) == OWN_SOURCE
 }
 
+/// Returns the source of a Kustomization or a HelmRelease. That of a HelmChart follows it.
+pub(super) fn sources_of<'r>(user: &Manifest, references: &'r References) -> Vec<&'r Manifest> {
+    let source_of = |object: &Value| {
+        let paths = [&["spec", "sourceRef"][..], &["spec", "chartRef"], &["spec", "chart", "spec", "sourceRef"]];
+        let source_ref = paths.iter().find_map(|path| object.at(path))?;
+        references.closest(reference(source_ref, object.namespace()), user).pop()
+    };
+    std::iter::successors(source_of(&user.value), |source| source_of(&source.value)).take(2).collect()
+}
+
 /// Identifies the source that `user` refers to.
 fn git_source(source_ref: &Value, user: &Manifest, references: &References, names: &Names) -> GitSource {
     let wanted @ [_, _, name] = reference(source_ref, user.value.namespace());
@@ -143,10 +153,7 @@ impl Kustomization {
         // Every repository has a root.
         candidates.retain(|path| !path.as_os_str().is_empty() || self.source(references, names).is_own);
         let (root, directory) = names.find(self.manifest.file(), &candidates, Path::is_dir)?;
-        let spec = self.source_spec(references);
-        let checked_out = list(spec, &["sparseCheckout"]).iter().filter_map(Value::as_str);
-        let checked_out = checked_out.map(|path| root.join(paths::within(path))).collect();
-        Some((directory, Ignore { root, rules: text(spec, &["ignore"]).to_owned(), checked_out }))
+        Some((directory, Ignore::new(root, self.source_spec(references))))
     }
 
     /// Returns the fields that Flux adds to the kustomization of `directory`.

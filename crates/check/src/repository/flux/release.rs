@@ -1,6 +1,6 @@
 //! Flux's HelmRelease objects.
 
-use super::git_source;
+use super::{Ignore, git_source, sources_of};
 use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::Manifest;
@@ -23,11 +23,12 @@ pub(in crate::repository) fn release(
 ) -> Option<Release> {
     let (owner, spec) = (Owner::new(manifest, "spec"), manifest.value.get("spec")?);
     build.releases.entry(owner.identity()).or_default();
-    let mut reader = Reader { context, references, owner: &owner, build };
+    let mut reader = Reader { context, references, owner: &owner, build, ignore: None };
     let (chart, values) = reader.chart(spec)?;
     let namespace = given(spec, &["targetNamespace"]).unwrap_or(manifest.value.namespace());
     let declared = Release::declared(&owner, chart, &name(manifest, spec), namespace);
-    let mut release = Release { replaces_defaults: !values.is_empty(), values, ..declared };
+    let mut release =
+        Release { replaces_defaults: !values.is_empty(), values, ignore: reader.ignore.take(), ..declared };
     for (index, entry) in list(spec, &["valuesFrom"]).iter().enumerate() {
         reader.add_source(index, entry, &mut release);
     }
@@ -61,6 +62,8 @@ struct Reader<'a> {
     references: &'a References,
     owner: &'a Owner,
     build: &'a mut Build,
+    /// The rules of the source, once the chart has been found in one.
+    ignore: Option<Ignore>,
 }
 
 impl<'a> Reader<'a> {
@@ -95,6 +98,15 @@ impl<'a> Reader<'a> {
             return Some((Location::Remote(RemoteChart::new(url, name, &scalar(spec, &["version"]))), values));
         }
         let (root, directory) = self.directory(name, source_ref)?;
+        let source = sources_of(&self.owner.manifest, self.references).pop();
+        let source_spec = source.and_then(|source| source.value.get("spec")).unwrap_or(&Value::Null);
+        let ignore = Ignore::new(root.clone(), source_spec);
+        if ignore.excludes(&directory.join("Chart.yaml")) {
+            self.owner.skip(Gap::ChartSource, "", "Flux leaves the chart out of its source", self.build);
+            self.build.configured_charts.insert(directory);
+            return None;
+        }
+        self.ignore = Some(ignore);
         let mut values = Vec::new();
         for (name, path) in files.map(|name| (name, root.join(paths::within(name)))) {
             if path.is_file() {

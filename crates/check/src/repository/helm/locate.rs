@@ -1,6 +1,6 @@
 //! Points rendered objects at their templates and values.
 
-use super::{Release, Values};
+use super::{Location, Release, Values, remote};
 use crate::Finding;
 use crate::input::files::is_excluded;
 use crate::input::origin::{Layers, Origin};
@@ -35,6 +35,8 @@ pub(super) fn add(
         let plain = template.clone().filter(|path| is_in_crds && context.names.is_checked(path));
         let is_plain = plain.is_some() && release.owner.is_none();
         build.covered.extend(plain.filter(|_| !is_plain).map(paths::canonical));
+        let is_named_after_revision =
+            manifest.kind() == "Job" && manifest.name().contains('1') && has_revision_in_name(context, release, name);
         let path = template.or_else(|| Some(release.directory()?.join("Chart.yaml")));
         let place = path.map(|path| {
             templates.entry(path).or_insert_with_key(|it| template_place(it, context.names.of(it))).clone()
@@ -48,6 +50,7 @@ pub(super) fn add(
         manifest.unknowns = release.unknowns.clone();
         manifest.is_of_release = release.owner.is_some() || release.is_inferred;
         manifest.is_chart_crd = is_chart_crd;
+        manifest.is_named_after_revision = is_named_after_revision;
         if release.sets_namespace {
             manifest.default_namespace(&release.namespace);
         }
@@ -57,6 +60,22 @@ pub(super) fn add(
     let repeated = duplicates::in_release(&manifests).into_iter();
     build.findings.extend(repeated.map(|finding| Finding { severity: release.gap_severity(), ..finding }));
     build.manifests = manifests;
+}
+
+/// Returns whether a template assigns the release's revision to a `name` field, or to a variable for a name.
+fn has_revision_in_name(context: &Context<'_>, release: &Release, template: &str) -> bool {
+    let text = match &release.chart {
+        Location::Local(directory) => std::fs::read(directory.join(template)).ok(),
+        Location::Remote(chart) => {
+            context.sources.cache.as_ref().and_then(|cache| remote::packed_file(&chart.archive(cache), template))
+        }
+    };
+    let text = String::from_utf8_lossy(text.as_deref().unwrap_or_default());
+    let mut assignments = text.lines().filter_map(|line| line.split_once(':'));
+    assignments.any(|(key, value)| {
+        let is_name = key.trim() == "name" || key.contains('$') && key.trim_end().to_lowercase().ends_with("name");
+        is_name && value.contains(".Release.Revision")
+    })
 }
 
 fn layers(context: &Context<'_>, release: &Release) -> Layers {

@@ -3,6 +3,7 @@
 mod capabilities;
 mod failure;
 mod locate;
+mod lookup;
 mod remote;
 mod render;
 mod stage;
@@ -14,6 +15,7 @@ pub(super) use remote::is_intact;
 pub(super) use render::{render, render_for_each_version};
 pub(super) use stage::{has_dependencies, read};
 
+use super::flux::Ignore;
 use super::{Build, Chart, Context, fields};
 use crate::coverage::Gap;
 use crate::finding::{Diagnostic, Finding, Severity};
@@ -56,6 +58,8 @@ pub(super) struct Owner {
 /// A chart and everything that it is rendered with.
 pub(super) struct Release {
     pub chart: Location,
+    /// The files that Flux leaves out of a local chart.
+    pub ignore: Option<Ignore>,
     pub name: String,
     /// Empty for the default namespace of the check.
     pub namespace: String,
@@ -136,6 +140,7 @@ impl Release {
     fn new(chart: Location, name: &str, namespace: &str) -> Self {
         Release {
             chart,
+            ignore: None,
             name: name.to_owned(),
             namespace: namespace.to_owned(),
             sets_namespace: false,

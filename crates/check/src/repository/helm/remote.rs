@@ -6,7 +6,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 /// Helm's limit for an unpacked chart.
-const MAX_UNPACKED: u64 = 100 << 20;
+pub(super) const MAX_UNPACKED: u64 = 100 << 20;
 
 /// A chart as a release names it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

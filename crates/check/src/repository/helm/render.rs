@@ -1,7 +1,7 @@
 //! Runs `helm template` for a release.
 
 use super::stage::{self, Stager};
-use super::{Location, Release, Values, capabilities, failure, locate, remote};
+use super::{Location, Release, Values, capabilities, failure, locate, lookup, remote};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, file, files};
@@ -162,7 +162,13 @@ impl<'a> Rendering<'a> {
         let temporary = tempfile::Builder::new().prefix("stanchion-").tempdir()?;
         let (root, mut command) = (temporary.path(), Command::new(helm));
         command.args(["template", "--include-crds", "--kube-version", self.version.release()]);
-        command.arg(self.stage(chart, root)?);
+        let staged = self.stage(chart, root)?;
+        // Argo CD has no access to the cluster either, but Flux does.
+        let is_installation = release.upgrade_flags.as_ref().is_some_and(|flags| flags != self.flags);
+        if is_installation && lookup::is_used(&staged) {
+            self.build.opaque(Opaque::Lookup, Vec::new());
+        }
+        command.arg(staged);
         let namespace = if release.namespace.is_empty() { &context.sources.namespace } else { &release.namespace };
         // As a flag's value, the name cannot be taken for another flag.
         command.arg(format!("--namespace={namespace}")).arg(format!("--name-template={}", release.name));
@@ -192,12 +198,13 @@ impl<'a> Rendering<'a> {
             return std::os::unix::fs::symlink(chart, root.join("chart.tgz")).map(|()| root.join("chart.tgz"));
         }
         let (staged, defaults) = (root.join("chart"), chart.join("values.yaml"));
-        Stager { context: self.context, build: &mut self.build, missing: &mut self.missing }.stage(
+        let ignore = self.release.ignore.as_ref();
+        Stager { context: self.context, ignore, build: &mut self.build, missing: &mut self.missing }.stage(
             chart,
             &staged,
             &[],
         )?;
-        if defaults.is_file() {
+        if staged.join("values.yaml").is_file() {
             // The staged file is a link to the user's.
             std::fs::remove_file(staged.join("values.yaml"))?;
             if !self.release.replaces_defaults {

@@ -4,6 +4,7 @@ use super::RemoteChart;
 use crate::coverage::Gap;
 use crate::input::files;
 use crate::repository::fields::{list, scalar, text};
+use crate::repository::flux::Ignore;
 use crate::repository::{Build, Context, paths};
 use crate::{Finding, Severity};
 use object::{Value, yaml};
@@ -23,6 +24,7 @@ pub(in crate::repository) fn has_dependencies(chart: &Path) -> bool {
 /// Stages one chart.
 pub(super) struct Stager<'a> {
     pub context: &'a Context<'a>,
+    pub ignore: Option<&'a Ignore>,
     /// Receives the charts that are used.
     pub build: &'a mut Build,
     /// The dependencies that are not available. The copy of `Chart.yaml` omits them.
@@ -39,13 +41,16 @@ impl Stager<'_> {
         std::fs::create_dir_all(&subcharts)?;
         for path in children(chart)? {
             if !["charts", "Chart.yaml", "requirements.yaml", ".git"].contains(&files::name(&path)) {
-                symlink(&path, staged.join(path.file_name().unwrap_or_default()))?;
+                self.link(&path, staged)?;
             }
         }
         let mut present = if chart.join("charts").is_dir() { children(&chart.join("charts"))? } else { Vec::new() };
-        present.retain(|path| !is_lfs_pointer(path));
+        present.retain(|path| {
+            let file = if path.is_dir() { path.join("Chart.yaml") } else { path.clone() };
+            !is_lfs_pointer(path) && !self.ignore.is_some_and(|ignore| ignore.excludes(&file))
+        });
         for path in &present {
-            symlink(path, subcharts.join(path.file_name().unwrap_or_default()))?;
+            self.link(path, &subcharts)?;
         }
         let (mut metadata, requirements) = (read(&chart.join("Chart.yaml")), read(&chart.join("requirements.yaml")));
         let listed = list(if requirements.is_null() { &metadata } else { &requirements }, &["dependencies"]);
@@ -77,6 +82,19 @@ impl Stager<'_> {
         }
         metadata.set_at(&["dependencies"], kept.into());
         std::fs::write(staged.join("Chart.yaml"), yaml::to_string_unfolded(&metadata))
+    }
+
+    /// Links a file or a directory into `parent`, without the files that the source ignores.
+    fn link(&self, path: &Path, parent: &Path) -> io::Result<()> {
+        let link = parent.join(path.file_name().unwrap_or_default());
+        match self.ignore {
+            Some(_) if path.is_dir() && !path.is_symlink() => {
+                std::fs::create_dir(&link)?;
+                children(path)?.iter().try_for_each(|child| self.link(child, &link))
+            }
+            Some(ignore) if ignore.excludes(path) => Ok(()),
+            _ => symlink(path, link),
+        }
     }
 
     /// Adds a dependency from its directory or from the cache, and returns whether it is available.
