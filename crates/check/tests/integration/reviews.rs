@@ -840,8 +840,7 @@ fn a_job_that_is_named_after_the_revision_is_replaced() {
     for (suffix, is_rejected) in [("{{ .Release.Revision }}", false), ("1", true)] {
         let job = "apiVersion: batch/v1
 kind: Job
-metadata:
-  name: migrate-SUFFIX
+metadata: {name: 'migrate-SUFFIX'}
 spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: one}]}}}
 "
         .replace("SUFFIX", suffix);

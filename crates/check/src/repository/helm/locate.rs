@@ -71,10 +71,10 @@ fn has_revision_in_name(context: &Context<'_>, release: &Release, template: &str
         }
     };
     let text = String::from_utf8_lossy(text.as_deref().unwrap_or_default());
-    let mut assignments = text.lines().filter_map(|line| line.split_once(':'));
-    assignments.any(|(key, value)| {
-        let is_name = key.trim() == "name" || key.contains('$') && key.trim_end().to_lowercase().ends_with("name");
-        is_name && value.contains(".Release.Revision")
+    let mut assignments = text.lines().filter_map(|line| line.split_once(".Release.Revision")?.0.rsplit_once(':'));
+    assignments.any(|(before, _)| {
+        let key = before.trim_end().rsplit([' ', '{', ',']).next().unwrap_or_default();
+        key == "name" || key.starts_with('$') && key.to_lowercase().ends_with("name")
     })
 }
 
