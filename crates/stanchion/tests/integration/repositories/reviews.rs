@@ -326,7 +326,7 @@ fn a_narrower_cluster_selector_deletes_objects() {
     repository.write("set.yaml", &set("stage: prod"));
     repository.reports("--base HEAD .", &[]);
     repository.write("set.yaml", &set("stage: production, zone: a"));
-    let expected = ["in each cluster that the selector no longer matches", "not compared: ApplicationSet"];
+    let expected = ["not compared: ApplicationSet", "in each cluster that the selector no longer matches"];
     let output = repository.reports("--base HEAD .", &expected);
     assert!(output.contains("delete PersistentVolumeClaim/a/data (data loss)"), "{output}");
 }
