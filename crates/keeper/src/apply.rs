@@ -21,7 +21,7 @@ use crate::outage::is_transient;
 use crate::parent::Parent;
 use crate::plan::{self, Rivals, Target};
 use crate::policy::{Creation, Deletion};
-use crate::prune::{GENERATED, has_marked_values, is_generated, is_parent};
+use crate::prune::{ENDS_WITH_PERMIT, GENERATED, has_marked_values, is_generated, is_parent};
 use crate::removal::{self, Clearance};
 use crate::run::{Done, Work, digest, manager};
 use crate::secrets;
@@ -113,6 +113,10 @@ impl Work<'_> {
             (!self.is_referenced(desired, live)).then(|| Parent { owner_reference: None, ..self.parent.clone() });
         let (mut object, parent) = (desired.object.clone(), unreferenced.as_ref().unwrap_or(self.parent));
         tracking::mark(&mut object, live, parent, created, desired.policy.protect, others);
+        // The label would let a restored object pass for one that the permit's own parent has created.
+        if !created && self.parent.family == Family::ResourcePermit {
+            object.remove_at(&["metadata", "labels", ENDS_WITH_PERMIT]);
+        }
         // A template that reuses the live values renders no random ones again.
         if live.is_some_and(|live| live.annotation(GENERATED).is_some()) && desired.origin.contains("generator") {
             object.set_at(&["metadata", "annotations", GENERATED], "true".into());
@@ -341,8 +345,8 @@ impl Work<'_> {
         }
         // If the object is believed absent, never force: another client may have created it meanwhile.
         let force = desired.policy.force && plan.live.is_some();
-        if let Some(live) = plan.live.filter(|_| force && !plan.created && self.parent.family == Family::ResourcePermit)
-        {
+        let is_merged_by_permit = !plan.created && self.parent.family == Family::ResourcePermit;
+        if let Some(live) = plan.live.filter(|live| is_merged_by_permit && (force || displaced::is_namespace(live))) {
             let trial = Patch::Apply { object: object.clone(), manager: manager.to_owned(), force };
             let params = PatchParams { dry_run: true, ..PatchParams::default() };
             displaced::record(&mut object, live, &self.cluster.patch(&item.identity, &trial, &params).await?, manager);

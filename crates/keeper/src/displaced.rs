@@ -2,17 +2,20 @@
 //!
 //! Server-side apply would remove such a field, and a raised quota would become unlimited. The permit therefore applies an
 //! annotation with the earlier values in the same write. A Secret gets none, because more users can read its metadata.
+//!
+//! Velero restores a Namespace without its `managedFields`. Its annotation therefore also lists the keys that the permit adds.
 
 use object::{Map, Value, json, map};
 
 use crate::managed;
-use crate::names::permit_uid;
+use crate::names::{is_tracking_label, permit_uid};
 use crate::tracking::{Operations, guarded, operation};
 
 /// The start of the annotation, which the permit's UID completes. Its value is a JSON list of `path`, `before` and `after`.
 const PREFIX: &str = "displaced.stanchion.dev/";
 
 /// One replaced value. Both values are null if the object already had the permit's, which a correction may replace later.
+/// Only `before` is null if the permit has added it.
 #[derive(Clone, Debug, PartialEq)]
 struct Displaced {
     /// The keys and positions that lead to it.
@@ -28,6 +31,7 @@ pub(crate) fn record(object: &mut Value, live: &Value, result: &Value, manager: 
     let mut all = read(live.annotation(&key));
     let (fields, mut changes) = (managed::applied(result, manager).and_then(|it| it.get("fieldsV1")), Vec::new());
     compare(&mut Vec::new(), [live, result], fields, &mut changes);
+    changes.extend(additions(object, live));
     // The value of another permit is temporary too.
     for earlier in of_others(live, &key).filter(|it| find(live, &it.path) == Some(&it.after)) {
         if let Some(change) = changes.iter_mut().find(|it| it.path == earlier.path) {
@@ -59,10 +63,54 @@ pub(crate) fn restore(live: &Value, manager: &str) -> Operations {
     let others = Vec::from_iter(of_others(live, &key));
     let is_due =
         |it: &Displaced| is_content(&it.path) && find(live, &it.path) == Some(&it.after) && !others.contains(it);
-    let unchanged = read(live.annotation(&key)).into_iter().filter(is_due);
+    let unchanged = read(live.annotation(&key)).into_iter().filter(|it| !it.before.is_null()).filter(is_due);
     let replace =
         |it: Displaced| operation("replace", &Vec::from_iter(it.path.iter().map(String::as_str)), Some(it.before));
     guarded(live, unchanged.map(replace).collect())
+}
+
+/// Returns the merge patch that undoes the changes of all permits to a Namespace, if it has lost their field managers.
+pub fn undo(namespace: &Value) -> Option<Value> {
+    let is_record = |key: &&str| key.starts_with(PREFIX);
+    let records = Vec::from_iter(metadata(namespace, "annotations").map(|(key, _)| key).filter(is_record));
+    if records.is_empty() || managed::other_permits(namespace, "").next().is_some() {
+        return None;
+    }
+    let mut patch = Value::from(Map::new());
+    for Displaced { path, before, after } in of_others(namespace, "") {
+        if is_content(&path) && find(namespace, &path) == Some(&after) {
+            patch.set_at(&Vec::from_iter(path.iter().map(String::as_str)), before);
+        }
+    }
+    for key in records {
+        patch.set_at(&["metadata", "annotations", key], Value::Null);
+    }
+    for (key, _) in metadata(namespace, "labels").filter(|(key, _)| is_tracking_label(key)) {
+        patch.set_at(&["metadata", "labels", key], Value::Null);
+    }
+    Some(patch)
+}
+
+pub(crate) fn is_namespace(object: &Value) -> bool {
+    object.str_at(&["kind"]) == Some("Namespace")
+}
+
+/// Returns the labels and annotations that applying `object` adds to a Namespace.
+fn additions(object: &Value, live: &Value) -> Vec<Displaced> {
+    let mut added = Vec::new();
+    for field in ["labels", "annotations"].into_iter().filter(|_| is_namespace(live)) {
+        for (key, value) in metadata(object, field) {
+            let path = ["metadata", field, key].map(str::to_owned).to_vec();
+            if is_content(&path) && find(live, &path).is_none() {
+                added.push(Displaced { path, before: Value::Null, after: value.clone() });
+            }
+        }
+    }
+    added
+}
+
+fn metadata<'a>(object: &'a Value, field: &str) -> impl Iterator<Item = (&'a str, &'a Value)> + use<'a> {
+    object.at(&["metadata", field]).and_then(Value::as_object).into_iter().flat_map(Map::iter)
 }
 
 fn annotation(manager: &str) -> Option<String> {
@@ -71,8 +119,9 @@ fn annotation(manager: &str) -> Option<String> {
 
 /// Returns what the permits have displaced, except for the one with the annotation `own`.
 fn of_others(live: &Value, own: &str) -> impl Iterator<Item = Displaced> {
-    let annotations = live.at(&["metadata", "annotations"]).and_then(Value::as_object).into_iter().flat_map(Map::iter);
-    annotations.filter(move |(name, _)| name.starts_with(PREFIX) && *name != own).flat_map(|(_, it)| read(it.as_str()))
+    metadata(live, "annotations")
+        .filter(move |(name, _)| name.starts_with(PREFIX) && *name != own)
+        .flat_map(|(_, it)| read(it.as_str()))
 }
 
 fn read(text: Option<&str>) -> Vec<Displaced> {

@@ -81,6 +81,7 @@ pub use resync::jittered;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::cleanup::Cleanup;
+    pub use crate::displaced::undo as undo_permits;
     pub use crate::hold::{Hold, Holds};
     pub use crate::names::{is_pruning_key, permit_uid};
     pub use crate::outage::is_transient;

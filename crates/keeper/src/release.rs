@@ -19,7 +19,9 @@ use crate::plan::{self, DELETING, Heirs, Sharing, Target};
 use crate::policy::Deletion;
 use crate::promise::{self, Declarer};
 use crate::prune::{Guard, is_generated};
-use crate::removal::{Cause, Content, Contents, Facts, Need, Ownership, Verdict, contains, decide, has_contents};
+use crate::removal::{
+    Cause, Content, Contents, Facts, Need, Ownership, Verdict, contains, decide, has_contents, is_container,
+};
 use crate::run::{Done, Work, manager};
 use crate::surroundings::{Surroundings, Survey};
 use crate::tracking::{self, MANAGED_BY, Operations};
@@ -338,11 +340,13 @@ impl Work<'_> {
                 response => latest = Some(response?),
             }
         }
-        // An adopted orphan may consist of the parent's fields, and its data depends on them.
+        // An adopted orphan may consist of the parent's fields, and its data depends on them. The fields that a permit
+        // has set in a Tenant or a Namespace store nothing, and may grant access.
+        let is_grant = self.parent.family == Family::ResourcePermit && is_container(&id.object());
         let is_data = facts.content == Content::Data;
         let is_sole_author =
             managed::applied(live, manager).is_some_and(managed::has_body) && !managed::has_other_author(live, manager);
-        if fields && !(is_data && is_sole_author) {
+        if fields && (is_grant || !(is_data && is_sole_author)) {
             *writes += 1;
             match self.take_fields(target, live).await {
                 Err(error) if is_data && error.is_invalid() => {

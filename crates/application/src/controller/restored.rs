@@ -1,13 +1,13 @@
 //! Delays an Application that a backup tool has restored before its revision, its trackers, its data or its Helm values.
 //!
-//! They record which Jobs have run, which Helm revisions are trusted, and which version a rollback has selected. A run would store
+//! They record which Jobs have run, which Helm revisions are trusted, and which version a rollback or a publish version has selected. A run would store
 //! new ones under the same names, and the backup tool would then skip the saved ones. The same holds for an empty claim, and
 //! a release would be upgraded without its optional values.
 
 use std::time::Duration;
 
 use keeper::Cluster;
-use keeper::internal::prune::Rules;
+use keeper::internal::prune::{Rules, holds_values};
 use keeper::internal::removal::Content;
 use keeper::internal::removal::links::Volume;
 use keeper::internal::restore;
@@ -64,9 +64,9 @@ impl Controller {
         let (api, rules) = (self.client.api(&TRACKERS), self.guard(application).rules);
         for cached in trackers.iter().filter(|it| records.contains(&it.name())) {
             let tracker = parts::read(&api, &api.get("", cached.name()).await?).await?;
-            for entry in &tracker.entries {
+            for entry in data(&tracker, &rules) {
                 // The tenant's permission to read it may still have to be restored too.
-                if is_data(entry, &rules) && !matches!(Cluster::get(&hub, &entry.identity).await, Ok(Some(_))) {
+                if !matches!(Cluster::get(&hub, &entry.identity).await, Ok(Some(_))) {
                     return Ok(Some(described(&entry.identity)));
                 }
             }
@@ -82,8 +82,8 @@ impl Pass<'_> {
     /// Names the revision and the trackers in the Application, if running it without them would have another result.
     pub async fn name_records(&self, revision: &Revision, trackers: &Trackers, rules: &Rules) -> Result<(), Error> {
         let stored = Vec::from_iter(trackers.current.iter().chain(&trackers.root).filter(|it| it.is_stored()));
-        let is_needed =
-            rollback_target(self.application).is_some() || stored.iter().any(|it| is_irreplaceable(it, rules));
+        let is_pinned = rollback_target(self.application).is_some() || !revision.publish_version.is_empty();
+        let is_needed = is_pinned || stored.iter().any(|it| is_irreplaceable(it, rules));
         let mut records = vec![revision.name.as_str()];
         records.extend(stored.iter().flat_map(|tracker| parts::listed(&tracker.metadata).chain([tracker.name()])));
         let mark = is_needed.then(|| restore::mark(self.application, &records));
@@ -99,13 +99,18 @@ impl Pass<'_> {
 fn is_irreplaceable(tracker: &Tracker, rules: &Rules) -> bool {
     tracker.json_annotation(names::RUNS).is_some()
         || helm::has_releases(tracker)
-        || tracker.entries.iter().any(|entry| is_data(entry, rules))
+        || data(tracker, rules).next().is_some()
         || tracker.policies().is_ok_and(|policies| policies.is_some_and(|policies| policies.uses_root()))
 }
 
-/// Returns whether an entry is in the Application's own cluster, and stores data or creates claims.
-fn is_data(entry: &Entry, rules: &Rules) -> bool {
-    let (key, object) = (entry.identity.object(), entry.raw.as_ref().unwrap_or(&Value::Null));
-    let stores_data = Volume::of(&key, object).is_some() || Content::of(rules, &key, object).needs_secrets(&key);
-    stores_data && entry.cluster.is_empty() && !entry.deleted
+/// Returns the entries in the Application's own cluster that store data, create claims, or have values that others may edit.
+fn data<'a>(tracker: &'a Tracker, rules: &'a Rules) -> impl Iterator<Item = &'a Entry> {
+    let allows_edits =
+        tracker.policies().is_ok_and(|policies| policies.is_some_and(|policies| policies.allows_edits()));
+    tracker.entries.iter().filter(|entry| entry.cluster.is_empty() && !entry.deleted).filter(move |entry| {
+        let (key, object) = (entry.identity.object(), entry.raw.as_ref().unwrap_or(&Value::Null));
+        Volume::of(&key, object).is_some()
+            || Content::of(rules, &key, object).needs_secrets(&key)
+            || allows_edits && holds_values(&key)
+    })
 }

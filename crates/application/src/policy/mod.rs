@@ -308,6 +308,11 @@ impl Policies {
         Policies::parse(&application)
     }
 
+    /// Returns whether others may edit some objects without being corrected.
+    pub(crate) fn allows_edits(&self) -> bool {
+        self.apply_once || !self.apply_once_rules.is_empty()
+    }
+
     /// Returns whether any rule records objects in the root tracker.
     pub(crate) fn uses_root(&self) -> bool {
         self.collect.rules.iter().any(|rule| rule.1 != Collect::OnUpdate)

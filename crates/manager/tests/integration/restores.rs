@@ -5,11 +5,13 @@ use object::{Value, yaml};
 use runtime::internal::Semantics;
 
 use crate::common::{Fixture, GTR, data, gtr};
-use crate::permits::{phase, template};
+use crate::permits::{move_to, phase, template};
 use crate::removals::{activate, password, replicate, settle};
 use crate::replications::{CLAIM, binding, block, claim_state};
 
 const APPLICATION: &str = "core.oam.dev/v1beta1/Application";
+const REVISION: &str = "core.oam.dev/v1beta1/ApplicationRevision";
+const TRACKER: &str = "core.oam.dev/v1beta1/ResourceTracker";
 const TENANT: &str = "capsule.clastix.io/v1beta2/Tenant";
 const BINDING: &str = "rbac.authorization.k8s.io/v1/RoleBinding";
 const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
@@ -344,14 +346,14 @@ async fn a_tool_with_every_permission_can_restore_a_namespace_first_and_the_conf
 #[tokio::test(start_paused = true)]
 async fn an_application_that_is_restored_first_gets_the_version_of_the_definition_that_it_names() {
     const DEFINITION: &str = "core.oam.dev/v1beta1/ComponentDefinition";
-    const REVISION: &str = "core.oam.dev/v1beta1/DefinitionRevision";
+    const DEFINITION_REVISION: &str = "core.oam.dev/v1beta1/DefinitionRevision";
     let (old, new) = (Fixture::new().await, Fixture::new().await);
     for version in ["v1", "v2"] {
         let template = format!("{{output: {{apiVersion: v1, kind: ConfigMap, data: {{from: {version}}}}}}}");
         let metadata =
             "apiVersion: core.oam.dev/v1beta1, kind: ComponentDefinition, metadata: {name: web, namespace: solar-a}";
         old.apply(&format!("{{{metadata}, spec: {{schematic: {{template: {template}}}}}}}")).await;
-        old.until(REVISION, "solar-a", &format!("web-{version}"), |it| it.is_some()).await;
+        old.until(DEFINITION_REVISION, "solar-a", &format!("web-{version}"), |it| it.is_some()).await;
     }
     old.apply(
         "{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {name: a, namespace: solar-a},
@@ -359,7 +361,7 @@ async fn an_application_that_is_restored_first_gets_the_version_of_the_definitio
     )
     .await;
     old.there("solar-a", "c").await;
-    for (kind, name) in [(APPLICATION, "a"), (DEFINITION, "web"), (REVISION, "web-v1")] {
+    for (kind, name) in [(APPLICATION, "a"), (DEFINITION, "web"), (DEFINITION_REVISION, "web-v1")] {
         assert_eq!(new.find("ConfigMap", "solar-a", "c").await, None);
         restore(&new, &old.find(kind, "solar-a", name).await.unwrap()).await;
         settle().await;
@@ -368,6 +370,125 @@ async fn an_application_that_is_restored_first_gets_the_version_of_the_definitio
     assert_eq!(new.find(APPLICATION, "solar-a", "a").await.unwrap().label("app.stanchion.dev/confined"), None);
     let definition = new.find(DEFINITION, "solar-a", "web").await.unwrap();
     assert_eq!(definition.str_at(&["status", "latestRevision", "name"]), Some("web-v2"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_parent_waits_for_values_that_it_only_seeds() {
+    let seed = "{apiVersion: v1, kind: ConfigMap, metadata: {name: seed}, data: {text: first}}";
+    let policies = "policies: [{name: once, type: apply-once, properties: {enable: true}}]";
+    let replication = gtr("g", &block("condition: 'object == null', protect: false", seed));
+    for (kind, namespace, name, parent) in
+        [(GTR, "", "g", replication), (APPLICATION, "solar-a", "a", application("", seed, policies))]
+    {
+        let (old, new) = (Fixture::new().await, Fixture::new().await);
+        old.apply(&parent).await;
+        settle().await;
+        old.merge("ConfigMap", "solar-a", "seed", "{data: {text: edited}}").await;
+        restore(&new, &old.find(kind, namespace, name).await.unwrap()).await;
+        if kind == APPLICATION {
+            restore(&new, &old.find(REVISION, "solar-a", "a-v1").await.unwrap()).await;
+            restore(&new, &old.find(TRACKER, "", "a-v1-solar-a").await.unwrap()).await;
+        }
+        settle().await;
+        restore_with_managers(&new, &old.there("solar-a", "seed").await).await;
+        settle().await;
+        assert_eq!(data(&new.there("solar-a", "seed").await, "text"), Some("edited"), "{kind}");
+    }
+}
+
+/// Creates the global template `t`, which forces its fields into one object.
+async fn global_template(f: &Fixture, target: &str) {
+    let resources = format!("[{{policy: {{creation: Merge, force: true, protect: false}}, targets: [{target}]}}]");
+    f.apply(&format!(
+        "{{apiVersion: capsule.clastix.io/v1beta2, kind: GlobalResourcePermitTemplate, metadata: {{name: t}},
+          spec: {{approvals: {{auto: true}}, keepFor: 1h, defaultDuration: 1h, resources: {resources}}}}}"
+    ))
+    .await;
+    settle().await;
+}
+
+/// Activates the permit `p` of a [`global_template`].
+async fn activate_globally(f: &Fixture, target: &str) {
+    global_template(f, target).await;
+    f.apply(
+        "{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermit, metadata: {name: p, namespace: solar-a},
+          spec: {template: {kind: GlobalResourcePermitTemplate, name: t}}}",
+    )
+    .await;
+    phase(f, "p", "Active").await;
+}
+
+/// Returns the Application `a` with one object.
+fn application(annotations: &str, object: &str, rest: &str) -> String {
+    format!(
+        "{{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {{name: a, namespace: solar-a, annotations: {{{annotations}}}}},
+          spec: {{components: [{{name: c, type: k8s-objects, properties: {{objects: [{object}]}}}}], {rest}}}}}"
+    )
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_application_does_not_deploy_an_unpublished_edit() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    for text in ["published", "draft"] {
+        let notes = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: notes}}, data: {{text: {text}}}}}");
+        old.apply(&application("app.oam.dev/publishVersion: one", &notes, "")).await;
+        settle().await;
+    }
+    for (kind, namespace, name) in
+        [(APPLICATION, "solar-a", "a"), (REVISION, "solar-a", "a-v1"), (TRACKER, "", "a-one-solar-a")]
+    {
+        restore(&new, &old.find(kind, namespace, name).await.unwrap()).await;
+        settle().await;
+    }
+    assert_eq!(data(&new.there("solar-a", "notes").await, "text"), Some("published"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_namespace_that_is_restored_without_its_field_managers_loses_the_labels_of_a_permit() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    let namespace =
+        |labels: &str| format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: tools, labels: {{{labels}}}}}}}");
+    old.apply(&namespace("level: baseline")).await;
+    activate_globally(&old, &namespace("level: privileged, debug: open")).await;
+    let fixture = yaml::parse(include_bytes!("permit-namespace.fixture.yaml")).unwrap();
+    global_template(&new, &namespace("")).await;
+    for saved in [old.find("Namespace", "", "tools").await.unwrap(), fixture] {
+        assert_eq!([saved.label("level"), saved.label("debug")], [Some("privileged"), Some("open")]);
+        restore(&new, &saved).await;
+        settle().await;
+        let restored = new.find("Namespace", "", saved.name()).await.unwrap();
+        assert_eq!([restored.label("level"), restored.label("debug")], [Some("baseline"), None]);
+        assert!(!object::json::to_string(&restored).contains("displaced"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_object_that_a_permit_only_changes_is_not_marked_for_deletion() {
+    let f = Fixture::new().await;
+    let notes = |data: &str| {
+        format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: notes, namespace: solar-a}}, data: {data}}}")
+    };
+    f.apply(&notes("{text: first}")).await;
+    activate(&f, "creation: Merge", &notes("{more: second}")).await;
+    let changed = f.there("solar-a", "notes").await;
+    assert_eq!(
+        (data(&changed, "more"), changed.label("permit.stanchion.dev/deleted-at-expiry")),
+        (Some("second"), None)
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_binding_that_a_permit_has_forced_into_a_tenant_ends_with_it() {
+    let f = Fixture::new().await;
+    let tenant = |spec: &str| {
+        format!("{{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {{name: wind}}, spec: {{{spec}}}}}")
+    };
+    let before = f.apply(&tenant("owners: [{kind: User, name: bob}]")).await;
+    let grant = "owners: [{kind: User, name: guest}], additionalRoleBindings: [{clusterRoleName: admin, subjects: [{kind: User, name: guest}]}]";
+    activate_globally(&f, &tenant(grant)).await;
+    move_to(&f, "p", "{phase: Expired}").await;
+    settle().await;
+    assert_eq!(f.find(TENANT, "", "wind").await.unwrap().get("spec"), before.get("spec"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -21,7 +21,7 @@ use client::{BoxFuture, Cache, ListParams, Queue, Resource};
 use jiff::{SignedDuration, Timestamp};
 use keeper::internal::prune::{Rules, holds_values, is_parent};
 use keeper::internal::removal::Content;
-use keeper::internal::{Slice, permit_uid};
+use keeper::internal::{Slice, permit_uid, undo_permits};
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
 use keeper::{Deletion, Extent, Family, Identity, Item, Journal, Kind, Naming, ObjectKey, Parent, Policy, Run, State};
 use object::Value;
@@ -38,6 +38,8 @@ pub(super) const RECHECK: Duration = Duration::from_secs(30);
 /// The longest time that a restored parent gets to adopt its objects, and the interval at which it is checked.
 const ADOPTION: SignedDuration = SignedDuration::from_secs(60);
 pub(super) const ADOPTION_POLL: Duration = Duration::from_secs(2);
+
+const ENDED: &str = "the access has ended, because no permit lists this object";
 
 /// The controller for one kind.
 struct Strays {
@@ -99,6 +101,11 @@ impl Controller for Strays {
         if is_parent(&identity.object()) && is_adopting(&live, self.shared.now()) {
             return Ok(Some(ADOPTION_POLL));
         }
+        if identity.kind.kind == "Namespace" && undo_permits(&live).is_some() {
+            handle.patch(undo_permits).await?;
+            self.shared.warn(&live, "PermitMissing", ENDED);
+            return Ok(None);
+        }
         self.release(identity, &live).await
     }
 }
@@ -159,9 +166,7 @@ impl Strays {
                 "PermitMissing",
                 "a permit has changed this object, and no permit lists it; review it",
             ),
-            (None, _) => {
-                shared.warn(live, "PermitMissing", "the access has ended, because no permit lists this object")
-            }
+            (None, _) => shared.warn(live, "PermitMissing", ENDED),
         }
         Ok(outcome.retry_after)
     }

@@ -8,7 +8,7 @@ use crate::index::is_terminating;
 use crate::shared::Shared;
 use client::resources::NAMESPACES;
 use jiff::Timestamp;
-use keeper::internal::prune::{Rules, is_generated, is_parent};
+use keeper::internal::prune::{Rules, holds_values, is_generated, is_parent};
 use keeper::internal::removal::Content;
 use keeper::internal::removal::links::Volume;
 use keeper::internal::restore;
@@ -30,8 +30,8 @@ pub(super) struct Data {
 impl Data {
     /// Finds the data among the targets of a replication, and the restores that may still bring it.
     pub async fn among(shared: &Shared, parent: &Value, rules: &Rules, targets: &[Desired]) -> Result<Self, Error> {
-        let key_of_data = |Desired { object, .. }: &Desired| {
-            Identity::of(object).map(|id| id.object()).filter(|key| is_irreplaceable(rules, key, object))
+        let key_of_data = |target: &Desired| {
+            Identity::of(&target.object).map(|id| id.object()).filter(|key| is_irreplaceable(rules, key, target))
         };
         let objects: HashSet<ObjectKey> = targets.iter().filter_map(key_of_data).collect();
         let names: BTreeSet<&str> = objects.iter().map(|key| key.namespace.as_str()).collect();
@@ -87,8 +87,10 @@ fn marking(object: &Value) -> Value {
 }
 
 /// Returns whether a target is data, or would create some. A Namespace or a CRD is not, because it only contains data.
-fn is_irreplaceable(rules: &Rules, key: &ObjectKey, object: &Value) -> bool {
-    is_generated(key, object)
+/// Under a condition, values may have been generated or edited since their creation.
+fn is_irreplaceable(rules: &Rules, key: &ObjectKey, Desired { object, condition, .. }: &Desired) -> bool {
+    holds_values(key) && condition.is_some()
+        || is_generated(key, object)
         || is_parent(key)
         || Volume::of(key, object).is_some()
         || Content::of(rules, key, object).needs_secrets(key)
