@@ -12,6 +12,7 @@ use runtime::metrics::Gauge;
 
 use super::pass::Pass;
 use super::resolve::Declared;
+use super::verdict::Standing;
 use super::{Controller, is_edited};
 use crate::api::error::Error;
 use crate::api::hold::Hold;
@@ -45,14 +46,15 @@ impl Controller {
         Guard::of(&self.prune_rules.lock(), application)
     }
 
-    /// Collects garbage and sets the `Ready` condition. `is_success` tells whether the version counts as a success.
+    /// Collects garbage and sets the `Ready` condition.
     pub(super) async fn collect_garbage(
         &self,
         pass: &mut Pass<'_>,
         declared: &Declared,
-        (run, is_success): (&Run, bool),
+        (run, standing): (&Run, Standing),
         dispatcher: &mut Dispatcher<'_>,
     ) {
+        let is_success = standing != Standing::Unproven;
         let continues = dispatcher.writer.policies.collect.continue_on_failure;
         let occasion = match run.phase {
             RunPhase::Succeeded if is_success => Occasion::Succeeded,
@@ -63,7 +65,7 @@ impl Controller {
             _ if continues && !is_renderable(declared, &dispatcher.trackers) => Occasion::Running,
             RunPhase::Failed | RunPhase::Terminated => Occasion::Failed,
         };
-        let mut collected = self.prune(pass, declared, occasion, dispatcher).await;
+        let mut collected = self.prune(pass, declared, (occasion, standing), dispatcher).await;
         if occasion == Occasion::Succeeded {
             collected = dispatcher.prune_component_revisions().await.map_err(Error::from).and(collected);
         }
@@ -97,7 +99,7 @@ impl Controller {
         &self,
         &Pass { object, application, .. }: &Pass<'_>,
         Declared { version, revision, .. }: &Declared,
-        occasion: Occasion,
+        (occasion, standing): (Occasion, Standing),
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<Option<Waiting>, Error> {
         let (guard, actor) = (self.guard(application), dispatcher.writer.actor);
@@ -110,8 +112,13 @@ impl Controller {
         let verdicts = garbage.decide(&guard);
         let is_lost =
             |(item, verdict): (&Item, &Verdict)| verdict.is_deletion() && item.is_candidate() && item.is_data();
+        let lost = Vec::from_iter(garbage.items.iter().zip(&verdicts).filter(|it| is_lost(*it)).map(|(item, _)| item));
+        // An automatic rollback would find the data of the previous version gone.
+        if standing == Standing::Revocable && lost.iter().any(|item| !matches!(item.cause, Cause::Held(_))) {
+            return Ok(None);
+        }
         // The cache may lack an edit that declares the data again, or withdraws an approval.
-        if garbage.items.iter().zip(&verdicts).any(is_lost) && is_edited(application, &*object.confirm().await?) {
+        if !lost.is_empty() && is_edited(application, &*object.confirm().await?) {
             return Ok(Some(Waiting { message: "Waiting for the latest edit.".to_owned(), is_away: false }));
         }
         Box::pin(helm::run_delete_hooks(application, &garbage, &verdicts, dispatcher))

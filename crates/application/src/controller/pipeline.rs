@@ -14,6 +14,7 @@ use super::pass::Pass;
 use super::releases::Pods;
 use super::resolve::Declared;
 use super::restart::{Restart, SCHEDULED};
+use super::verdict::Standing;
 use super::{Controller, rollouts};
 use crate::api::error::Error;
 use crate::api::hold::Hold;
@@ -136,16 +137,16 @@ impl Controller {
         if dispatcher.is_hindered() {
             pass.status.phase(AppPhase::RunningWorkflow);
             pass.next.wait(SOON);
-            return self.prune(pass, declared, Occasion::Running, dispatcher).await.map(drop);
+            return self.prune(pass, declared, (Occasion::Running, Standing::Unproven), dispatcher).await.map(drop);
         }
         let progress = self.run_workflow(pass, declared, decision, (restart, now), dispatcher).await?;
         // From here on, a successful run makes the current tracker the only one that is healed.
         dispatcher.is_complete = progress.run.phase == RunPhase::Succeeded;
         let health = self.maintain(pass, declared, &progress, dispatcher).await;
-        let is_success = Box::pin(self.record_rollout(pass, &progress, dispatcher)).await?;
-        self.clean_up(pass, declared, &progress, is_success, dispatcher).await;
+        let standing = Box::pin(self.record_rollout(pass, &progress, dispatcher)).await?;
+        self.clean_up(pass, declared, &progress, standing, dispatcher).await;
 
-        schedule(pass, &progress, health, is_success);
+        schedule(pass, &progress, health, standing != Standing::Unproven);
         if helm::has_values_sources(dispatcher) {
             pass.next.poll(None);
         }
@@ -274,11 +275,11 @@ impl Controller {
         pass: &mut Pass<'_>,
         declared: &Declared,
         progress: &Progress,
-        is_success: bool,
+        standing: Standing,
         dispatcher: &mut Dispatcher<'_>,
     ) {
         let history = dispatcher.trackers.history.len();
-        self.collect_garbage(pass, declared, (&progress.run, is_success), dispatcher).await;
+        self.collect_garbage(pass, declared, (&progress.run, standing), dispatcher).await;
         // This outlasts the reconciliation, so that a failed deletion is repeated.
         pass.state.has_surplus |= progress.has_ended || dispatcher.trackers.history.len() < history;
         if dispatcher.is_complete && pass.state.has_surplus {

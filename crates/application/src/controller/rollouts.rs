@@ -14,7 +14,7 @@ use super::decision::Rollout;
 use super::edits::{annotating, patch_unless_edited};
 use super::pass::Pass;
 use super::pipeline::Progress;
-use super::verdict::Facts;
+use super::verdict::{Facts, Standing};
 use crate::api::auto_rollback::AutoRollback;
 use crate::api::error::Error;
 use crate::api::hold::Hold;
@@ -66,13 +66,13 @@ impl Controller {
 
     /// Records the start or the end of a rollout, once the status has the health of this reconciliation.
     ///
-    /// Returns whether the version counts as a success, which with `--semantics 0.5` or automatic rollbacks includes its health.
+    /// Returns the standing of the version, whose success with `--semantics 0.5` or automatic rollbacks includes its health.
     pub(super) async fn record_rollout(
         &self,
         pass: &mut Pass<'_>,
         progress: &Progress,
         dispatcher: &mut Dispatcher<'_>,
-    ) -> Result<bool, Error> {
+    ) -> Result<Standing, Error> {
         let &Progress { ref revision, ref run, rollout, cause, time: began, has_ended, .. } = progress;
         let application = pass.application;
         let stored = Record::of(&revision.object);
@@ -119,7 +119,14 @@ impl Controller {
         if facts.is_reverted(&record) && !progress.has_new_values {
             Box::pin(self.roll_back(pass, revision, &message, dispatcher)).await?;
         }
-        Ok(is_success)
+        Ok(match facts.period_left(&record) {
+            _ if !is_success => Standing::Unproven,
+            Some(left) => {
+                pass.next.poll(Duration::try_from(left).ok());
+                Standing::Revocable
+            }
+            None => Standing::Final,
+        })
     }
 
     /// Holds an Application at its last good version, if it has one.

@@ -18,6 +18,17 @@ pub(super) struct Facts<'a> {
     pub now: Timestamp,
 }
 
+/// How far a version has proved itself.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Standing {
+    /// It has not succeeded.
+    Unproven,
+    /// It has succeeded, but the manager may still roll it back.
+    Revocable,
+    /// It has succeeded, and stays.
+    Final,
+}
+
 impl Facts<'_> {
     /// Returns the outcome of an open rollout, if it has one now.
     pub fn outcome(&self, entry: &Entry) -> Option<Outcome> {
@@ -41,19 +52,29 @@ impl Facts<'_> {
         ))
     }
 
-    /// Returns whether the manager rolls the version back. It does so only after an edit, and only once for each version.
+    /// Returns whether the manager rolls the version back.
     pub fn is_reverted(&self, record: &Record) -> bool {
-        let (Some(terms), rollouts @ [selection, ..]) = (self.terms, record.since_selection()) else { return false };
-        let success = rollouts.iter().filter_map(|entry| entry.end).find(|(outcome, _)| *outcome == Outcome::Succeeded);
-        let has_failed = match success {
-            Some((_, time)) => self.health == State::Unhealthy && self.now.duration_since(time) < terms.period,
+        let rollouts = record.since_selection();
+        let has_failed = match first_success(record) {
+            Some(_) => self.health == State::Unhealthy && self.period_left(record).is_some(),
             None => rollouts.last().and_then(Entry::outcome) == Some(Outcome::Failed) && self.health != State::Healthy,
         };
-        // The user who terminates a workflow decides what happens next.
-        has_failed
+        has_failed && self.terms_for(record).is_some()
+    }
+
+    /// Returns for how much longer a failure of a version that has succeeded leads to a rollback.
+    pub fn period_left(&self, record: &Record) -> Option<SignedDuration> {
+        let elapsed = self.now.duration_since(first_success(record)?);
+        Some(self.terms_for(record)?.period.saturating_sub(elapsed)).filter(SignedDuration::is_positive)
+    }
+
+    /// Returns the terms of automatic rollbacks if they apply: only after an edit, and only once for each version. The user
+    /// who terminates a workflow decides what happens next.
+    fn terms_for(&self, record: &Record) -> Option<AutoRollback> {
+        let applies = record.since_selection().first()?.cause == Cause::Edit
             && self.run.phase != RunPhase::Terminated
-            && selection.cause == Cause::Edit
-            && record.0.iter().all(|entry| !entry.is_reverted)
+            && record.0.iter().all(|entry| !entry.is_reverted);
+        self.terms.filter(|_| applies)
     }
 
     /// Returns whether the version is healthy although its latest rollout has failed.
@@ -61,6 +82,11 @@ impl Facts<'_> {
         let latest = record.0.last().and_then(Entry::outcome);
         latest == Some(Outcome::Failed) && self.run.phase == RunPhase::Succeeded && self.health == State::Healthy
     }
+}
+
+fn first_success(record: &Record) -> Option<Timestamp> {
+    let mut ends = record.since_selection().iter().filter_map(|entry| entry.end);
+    ends.find(|(outcome, _)| *outcome == Outcome::Succeeded).map(|(_, time)| time)
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ use crate::api::kinds::TRACKERS;
 use crate::api::names;
 use crate::merge::normalize;
 use crate::policy::{Policies, Stage};
-use crate::tracker::{Entry, ResourceKey, Trackers};
+use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 use record::Slot;
 use write::{Applied, Attempt, Writer};
 
@@ -186,6 +186,9 @@ async fn numbered<T>(index: usize, work: BoxFuture<'_, T>) -> (usize, T) {
     (index, work.await)
 }
 
+/// An entry with its tracker.
+type Recorded<'t> = (&'t Tracker, &'t Entry);
+
 impl Dispatcher<'_> {
     pub(crate) fn api(&self) -> Api {
         self.client.api(&TRACKERS)
@@ -200,6 +203,31 @@ impl Dispatcher<'_> {
     pub async fn dispatch(&mut self, manifests: Vec<Value>) -> Result<(), String> {
         let writer = self.writer;
         dispatch(writer, &Mutex::new(self), manifests).await
+    }
+
+    /// Returns the records of the other versions, whose objects an unfinished rollout may not have replaced yet.
+    fn replaced(&self) -> HashMap<ResourceKey, Vec<Recorded<'_>>> {
+        let mut records = HashMap::<_, Vec<_>>::new();
+        let is_active = |tracker: &&Tracker| !self.is_complete && !tracker.is_deleting() && !tracker.is_archived();
+        for tracker in self.trackers.history.iter().filter(is_active) {
+            for entry in tracker.entries.iter().filter(|entry| !entry.deleted) {
+                records.entry(entry.key()).or_default().push((tracker, entry));
+            }
+        }
+        records
+    }
+
+    /// Returns the record of the version that an object has now. After a return to a version, its tracker has every manifest
+    /// before the workflow has passed its approvals, so the `latest` record does not prove that it was dispatched.
+    async fn deployed<'t>(&self, latest: Recorded<'t>, replaced: &[Recorded<'t>]) -> Result<Recorded<'t>, Error> {
+        let revision = |(_, entry): &Recorded<'t>| entry.raw.as_ref().and_then(|raw| raw.label(names::APP_REVISION));
+        if revision(&latest).is_none() || replaced.iter().all(|other| revision(other) == revision(&latest)) {
+            return Ok(latest);
+        }
+        let live = self.writer.read(latest.1).await?;
+        let Some(deployed) = live.as_ref().and_then(|live| live.label(names::APP_REVISION)) else { return Ok(latest) };
+        let mut records = std::iter::once(&latest).chain(replaced);
+        Ok(*records.find(|record| revision(record) == Some(deployed)).unwrap_or(&latest))
     }
 
     /// Keeps the object of one entry; whether the entry has served its time.
@@ -290,11 +318,19 @@ impl Dispatcher<'_> {
         // Each object is healed under the policies of the version that dispatched it.
         let policies: HashMap<&str, _> =
             self.trackers.iter().map(|tracker| (tracker.name(), tracker.policies())).collect();
+        let replaced = self.replaced();
         let mut work = Vec::new();
-        for (key, (tracker, entry)) in self.trackers.kept(self.is_complete) {
-            if let Some(policies) = policies.get(tracker.name()).filter(|_| !tracker.has_finished(entry)) {
-                work.push((entry.cluster.clone(), self.keep_one(entry, policies).map(|done| (key, done)).boxed()));
-            }
+        for (key, latest) in self.trackers.kept(self.is_complete) {
+            let (dispatcher, policies) = (&*self, &policies);
+            let replaced = replaced.get(&key).map_or(&[][..], Vec::as_slice);
+            let heal = async move {
+                let (tracker, entry) = dispatcher.deployed(latest, replaced).await?;
+                match policies.get(tracker.name()).filter(|_| !tracker.has_finished(entry)) {
+                    Some(policies) => dispatcher.keep_one(entry, policies).await,
+                    None => Ok(false),
+                }
+            };
+            work.push((latest.1.cluster.clone(), heal.map(|done| (key, done)).boxed()));
         }
         let done: Vec<(ResourceKey, Result<bool, Error>)> = side_by_side(work).await;
         let mut stale = HashSet::new();

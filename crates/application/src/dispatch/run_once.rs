@@ -130,6 +130,15 @@ impl Writer<'_> {
         Some(patch::merge::apply(manifest.clone(), outcome))
     }
 
+    /// Returns the state by which a version is judged. The recorded outcome of its own run replaces a workload that has
+    /// gone, or that belongs to another version.
+    pub(crate) fn as_run(&self, entry: &Entry, manifest: &Value, live: Option<Value>) -> Option<Value> {
+        match live {
+            Some(live) if !is_deleted(&live) && revision(&live) == revision(manifest) => Some(live),
+            other => self.finished(entry, manifest).or(other),
+        }
+    }
+
     /// Notes the outcome of a live object, if it is a finished workload.
     pub(crate) fn observe(&self, entry: &Entry, live: &Value) {
         if let Some(outcome) = outcome(live) {

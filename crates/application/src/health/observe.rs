@@ -15,8 +15,6 @@ use crate::policy::placement::Placement;
 use crate::render::schematic::Schematic;
 use crate::render::{AUXILIARY, Context, Definitions, is_later};
 
-use runtime::status::is_deleted;
-
 pub use crate::render::Live;
 
 /// The result of applying a component to one placement: its health, and the live objects that were read.
@@ -242,15 +240,7 @@ impl Look<'_> {
                 if let Some(live) = live.as_ref().filter(|_| self.wants_output) {
                     writer.fleet.journal.note_secrets(writer.owner, live);
                 }
-                let live = match live {
-                    Some(live)
-                        if !is_deleted(&live)
-                            && live.label(names::APP_REVISION) == object.label(names::APP_REVISION) =>
-                    {
-                        Some(live)
-                    }
-                    other => writer.finished(&entry, object).or(other),
-                };
+                let live = writer.as_run(&entry, object, live);
                 Some(live.ok_or_else(|| format!("{} not found", named(&entry))))
             } else {
                 None

@@ -85,9 +85,11 @@ pub(crate) async fn unready<'a>(dispatcher: &'a Dispatcher<'_>, status: &Status)
 
 async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry) -> Option<Unready<'a>> {
     let live = writer.read(entry).await.ok()?.filter(|live| !is_deleted(live));
-    let live = live
-        .or_else(|| writer.finished(entry, entry.raw.as_ref()?))
-        .filter(|it| diagnose(it, None).state != State::Healthy)?;
+    let live = match &entry.raw {
+        Some(manifest) => writer.as_run(entry, manifest, live),
+        None => live,
+    };
+    let live = live.filter(|it| diagnose(it, None).state != State::Healthy)?;
     let (pods, worst) = list_pods(writer, entry, &live).await.unwrap_or_default();
     let mut diagnosis = diagnose(&live, worst.as_ref());
     match diagnosis.state {

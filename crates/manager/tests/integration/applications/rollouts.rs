@@ -122,6 +122,69 @@ async fn a_version_that_fails_soon_after_its_success_is_rolled_back() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn data_is_pruned_only_when_no_automatic_rollback_can_follow() {
+    for fails in [true, false] {
+        let hub = Hub::new(&[], Rules::default()).await;
+        hub.deploy(AUTOMATIC, &spec(&[settings(1), objects("db", CLAIM)])).await;
+        let uid = async || {
+            hub.f
+                .get(&PERSISTENT_VOLUME_CLAIMS, "data")
+                .await
+                .filter(|it| !runtime::status::is_deleted(it))
+                .map(|it| it.meta_str("uid").to_owned())
+        };
+        let before = uid().await.unwrap();
+        hub.f.apply("app", AUTOMATIC, &spec(&[settings(2), web()])).await;
+        report(&hub.f, true).await;
+        pass(30).await;
+        report(&hub.f, !fails).await;
+        pass(700).await;
+        assert_eq!(uid().await, fails.then_some(before));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn healing_does_not_return_to_a_version_before_its_approval() {
+    let steps = "workflow: {steps: [{name: approve, type: suspend}, {name: a, type: apply-component, properties: {component: a}},
+        {name: confirm, type: suspend}]}";
+    let hub = Hub::new(&[], Rules::default()).await;
+    let resume = async || {
+        hub.f.quiet().await;
+        operations(&hub).resume("default", "app", None, None).await.unwrap();
+        hub.f.quiet().await;
+    };
+    hub.f.apply("app", "{}", &with(&[settings(1)], steps)).await;
+    resume().await;
+    resume().await;
+    hub.f.apply("app", "{}", &with(&[settings(2)], steps)).await;
+    resume().await;
+    hub.f.apply("app", "{}", &with(&[settings(1)], steps)).await;
+    hub.f.quiet().await;
+    hub.f.edit(&CONFIG_MAPS, "a", "{data: {value: edited}}").await;
+    hub.f.data_is("a", r#"{"value":"2"}"#).await;
+    resume().await;
+    assert_eq!(hub.f.data("a").await, r#"{"value":"1"}"#);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_is_not_judged_by_the_failed_job_of_another_version() {
+    let hub = Hub::new(&[], Rules { semantics: Semantics::V0_5, ..Rules::default() }).await;
+    let exists = async || hub.f.until("the Job exists", async |f: &Fixture| f.get(&JOBS, "migrate").await).await;
+    hub.f.apply("app", "{}", &spec(&[settings(1), job("migrate")])).await;
+    exists().await;
+    finish_job(&hub.f, "migrate", true).await;
+    hub.f.quiet().await;
+    hub.f.apply("app", "{}", &spec(&[settings(2), job("migrate")])).await;
+    exists().await;
+    let conditions = "[{type: FailureTarget, status: 'True'}, {type: Failed, status: 'True'}]";
+    let status = format!("{{status: {{startTime: '2026-01-01T00:00:00Z', failed: 1, conditions: {conditions}}}}}");
+    hub.f.edit_part(&JOBS, "migrate", &status, "status").await;
+    hub.f.quiet().await;
+    operations(&hub).rollback("default", "app", RollbackRequest::default()).await.unwrap();
+    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit superseded", "app-v1 rollback succeeded"]).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_version_that_becomes_healthy_late_is_the_target_of_the_next_rollback() {
     let hub = Hub::new(&[], Rules { semantics: Semantics::V0_5, ..Rules::default() }).await;
     hub.f.apply("app", AUTOMATIC, &spec(&[settings(1), web()])).await;
