@@ -256,7 +256,9 @@ fn data_components(stage: &mut Stage, id: &Id) -> Vec<Value> {
     let has_containers = stage.has(Group::Containers);
     let mut components = Vec::new();
     if stage.dice.percent(65) {
-        components.push(component(&name("data"), vec![claim(&name("data"))]));
+        let key = object("Secret", &name("key"), json!({"stringData": {"key": "example"}}));
+        components
+            .push(component(&name("data"), vec![annotated(claim(&name("data")), marks::PASSWORD, &name("key")), key]));
     }
     if id.name == "blog" && has_containers && stage.dice.percent(70) {
         components.push(component(&name("archive"), vec![claim(&format!("{TEAM}/{}", name("archive")))]));
