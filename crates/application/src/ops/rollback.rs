@@ -134,9 +134,9 @@ pub(super) async fn request(
             return Ok((held, record, None));
         }
         let rival = rival_warning(&application);
-        let mut next = pinned_to(application, &target);
+        let mut next = pinned_to(application.clone(), &target);
         record.add_to(&mut next);
-        Ok::<_, OperationError>((declare(client, next).await?, record, rival))
+        Ok::<_, OperationError>((declare(client, &application, next).await?, record, rival))
     })
     .await?;
     let pause =
@@ -199,7 +199,10 @@ pub(super) fn target(application: &Value, revisions: &[Revision], to: Option<&st
 fn previous<'a>(application: &Value, revisions: &'a [Revision]) -> Result<&'a Revision, String> {
     let name = application.name();
     let declared = history::declared(application, revisions).map(|revision| &revision.name);
-    last_good(revisions.iter().filter(|revision| Some(&revision.name) != declared)).ok_or_else(|| {
+    // Under a hold, the spec still selects the version that the user has left.
+    let left = Hold::of(application).map(|hold| hold.declared);
+    let is_other = |revision: &&Revision| ![declared, left.as_ref()].contains(&Some(&revision.name));
+    last_good(revisions.iter().filter(is_other)).ok_or_else(|| {
         format!("application {name:?} has no earlier revision that succeeded; see `stanchion app history {name}`")
     })
 }
@@ -237,9 +240,20 @@ fn pinned_to(mut application: Value, target: &Revision) -> Value {
 }
 
 /// Writes the spec and the pin together, because a state in between would be deployed as a version of its own.
-async fn declare(client: &Client, application: Value) -> Result<Value, client::Error> {
+async fn declare(client: &Client, before: &Value, application: Value) -> Result<Value, client::Error> {
     let mut metadata = application.metadata().cloned().unwrap_or_default();
     metadata.retain(|key, _| ["name", "namespace", "resourceVersion", "labels", "annotations"].contains(&key));
+    // Applying the unchanged keys of other managers would share them, so that a GitOps tool could no longer remove them.
+    let applied = keeper::managed::applied(before, FIELD_MANAGER);
+    let own = |field: &str, key: &str| {
+        applied.is_some_and(|entry| {
+            entry.at(&["fieldsV1", "f:metadata", &format!("f:{field}"), &format!("f:{key}")]).is_some()
+        })
+    };
+    for (field, unchanged) in [("labels", before.labels()), ("annotations", before.annotations())] {
+        let Some(entries) = metadata.get_mut(field).and_then(Value::as_object_mut) else { continue };
+        entries.retain(|key, value| own(field, key) || unchanged.and_then(|all| all.get(key)) != Some(&*value));
+    }
     let object = map! { "apiVersion" => APPLICATIONS.api_version(), "kind" => "Application", "metadata" => metadata, "spec" => application.spec().cloned() };
     // Applying lets the next `up` remove what its file lacks, but it does not remove the fields of other managers.
     let apply = Patch::Apply { object: object.into(), manager: FIELD_MANAGER.to_owned(), force: true };

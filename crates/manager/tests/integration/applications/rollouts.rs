@@ -229,6 +229,39 @@ async fn a_hold_lasts_until_another_version_is_declared() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_second_hold_goes_further_back() {
+    let hub = first_version(Semantics::V0_5, "{}").await;
+    for value in [2, 3] {
+        hub.deploy("{}", &spec(&[settings(value)])).await;
+    }
+    for expected in [r#"{"value":"2"}"#, r#"{"value":"1"}"#] {
+        let request = RollbackRequest { holds: true, ..RollbackRequest::default() };
+        operations(&hub).rollback("default", "app", request).await.unwrap();
+        hub.f.data_is("a", expected).await;
+        hub.f.quiet().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_client_can_remove_its_metadata_after_a_rollback() {
+    let hub = Hub::new(&[], Rules::default()).await;
+    let put = async |value, metadata: &str| {
+        let kind = "apiVersion: core.oam.dev/v1beta1, kind: Application";
+        let text = format!("{{{kind}, metadata: {{{metadata}}}, spec: {}}}", spec(&[settings(value)]));
+        hub.put(&kinds::APPLICATIONS, "app", Fixture::parse(&text)).await;
+        hub.f.quiet().await;
+    };
+    for value in [1, 2] {
+        put(value, "labels: {team: web}, annotations: {ticket: open}").await;
+    }
+    operations(&hub).rollback("default", "app", RollbackRequest::default()).await.unwrap();
+    hub.f.data_is("a", r#"{"value":"1"}"#).await;
+    put(3, "").await;
+    let application = hub.app().await;
+    assert_eq!([application.label("team"), application.annotation("ticket")], [None, None]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rollback_names_the_client_that_would_undo_it() {
     let hub = first_version(Semantics::V0_4, "{}").await;
     let next = format!("{{apiVersion: core.oam.dev/v1beta1, kind: Application, spec: {}}}", spec(&[settings(2)]));
