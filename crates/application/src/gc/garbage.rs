@@ -20,6 +20,7 @@ use super::needs::{self, Remainder};
 use super::{GcDecision, Occasion, executors, fate, links, own};
 use crate::api::metadata::Object;
 use crate::api::names;
+use crate::api::spec::list;
 use crate::dispatch::write::Writer;
 use crate::dispatch::{Error, located, side_by_side};
 use crate::policy::Policies;
@@ -127,6 +128,10 @@ impl Item {
             Err(why) => (Found::failed(writer, &entry.cluster, why), known),
         };
         self.facts.is_kept |= recorded.is_some_and(|policies| policies.protects(self.object()));
+        let is_protected = |claim: Value| recorded.into_iter().chain([writer.policies]).any(|it| it.protects(&claim));
+        if rules.semantics >= Semantics::V0_5 && self.is_data() && claim_templates(self.object()).any(is_protected) {
+            self.facts.contents = Contents::Staying;
+        }
     }
 
     fn to_candidate(&self) -> Candidate<'_> {
@@ -331,4 +336,13 @@ fn marked<'a>(all: &'a Trackers, doomed: &[(&Tracker, GcDecision)]) -> Cow<'a, T
         }
     }
     marked
+}
+
+/// Returns the templates of a StatefulSet's claims, in the form in which a policy selects a claim.
+fn claim_templates(object: &Value) -> impl Iterator<Item = Value> {
+    list(object, &["spec", "volumeClaimTemplates"]).iter().map(|template| {
+        let mut claim = template.clone();
+        claim.set_at(&["kind"], "PersistentVolumeClaim".into());
+        claim
+    })
 }

@@ -4,7 +4,9 @@
 use std::collections::{HashMap, HashSet};
 
 use compact_str::CompactString;
+use keeper::ObjectKey;
 use keeper::internal::prune::{Rules, has_claims};
+use keeper::internal::removal::links::{mounted, used_secrets};
 use keeper::internal::removal::{Cause, Content, Contents, Role};
 use object::Value;
 use runtime::internal::Semantics;
@@ -26,6 +28,8 @@ pub(super) struct Remainder {
     deployed: HashSet<String>,
     /// The claims and StatefulSets, each with its units if only the root tracker has it.
     volumes: HashMap<ResourceKey, Option<Vec<String>>>,
+    /// The Secrets that a remaining workload with claims uses.
+    in_use: HashSet<ResourceKey>,
     /// The Secrets without their manifests, each with its units.
     pub secrets: Vec<(Entry, Vec<String>)>,
 }
@@ -41,6 +45,13 @@ impl Remainder {
             true if role(entry) == Role::Secret => self.with_secrets.extend(units()),
             true => {}
             false => self.deployed.extend(units()),
+        }
+        if !is_in_root && (has_claims(&key, object) || mounted(object).next().is_some()) {
+            let secret = |name: &str| ResourceKey {
+                cluster: entry.cluster.clone(),
+                object: ObjectKey { group: "".into(), kind: "Secret".into(), name: name.into(), ..key.clone() },
+            };
+            self.in_use.extend(used_secrets(object).into_iter().map(secret));
         }
         if role(entry) == Role::Secret {
             let identity =
@@ -91,8 +102,9 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder, semantics: Seman
     for item in items.iter_mut().filter(|item| item.part.role != Role::Other) {
         item.part.has_secret =
             item.part.role == Role::Secret || item.part.units.iter().any(|unit| with_secrets.contains(unit));
+        let is_in_use = semantics >= Semantics::V0_5 && remainder.in_use.contains(&item.entry.key());
         item.part.is_beside_data =
-            item.part.units.iter().any(|unit| left.contains(unit)) || places.contains(&place(item));
+            is_in_use || item.part.units.iter().any(|unit| left.contains(unit)) || places.contains(&place(item));
     }
     postpone(items);
 }
@@ -264,6 +276,26 @@ mod tests {
             database.found = Found::Present(live);
             let found = verdicts(vec![database, item(PASSWORD, "secrets")], &Remainder::default());
             assert_eq!(found, format!("Delete {expected}"), "{pod}");
+        }
+    }
+
+    #[test]
+    fn a_secret_stays_while_a_deployed_workload_with_claims_uses_it() {
+        for (used, semantics, is_needed) in [
+            ("password", Semantics::V0_5, true),
+            ("other", Semantics::V0_5, false),
+            ("password", Semantics::V0_4, false),
+        ] {
+            let database = item(DATABASE, "db");
+            let mut manifest = database.object().clone();
+            let pod = format!("containers: [{{envFrom: [{{secretRef: {{name: {used}}}}}]}}]");
+            manifest.set_at(&["spec", "template", "spec"], object::yaml::parse(pod.as_bytes()).unwrap());
+            let mut remainder = Remainder::default();
+            remainder.add(&Entry { raw: Some(manifest), ..database.entry }, false, &Rules::default());
+            let mut items = vec![item(PASSWORD, "db")];
+            relate(&mut items, &remainder, semantics);
+            let verdicts = Garbage { items, ..Garbage::default() }.decide(&Guard::default());
+            assert_eq!(matches!(verdicts[0], Verdict::Hold(_)), is_needed, "{used}");
         }
     }
 

@@ -510,3 +510,20 @@ async fn applications_whose_tracker_names_collide_both_run() {
         assert_eq!(f.trackers().await.len(), 2);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_rule_for_claims_holds_a_stateful_set_that_would_delete_its_own() {
+    let database = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {selector: {matchLabels: {a: b}},
+        template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: i}]}},
+        persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete},
+        volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]}}";
+    for (kind, expected) in [("PersistentVolumeClaim", "; held /default/db InUse"), ("Service", "")] {
+        let hub = Hub::new(&[], Rules { semantics: runtime::internal::Semantics::V0_5, ..Rules::default() }).await;
+        let rule = format!("{{selector: {{resourceTypes: [{kind}]}}, strategy: never}}");
+        let policies = format!("policies: [{{name: gc, type: garbage-collect, properties: {{rules: [{rule}]}}}}]");
+        hub.f.apply("app", "{}", &with(&[objects("db", database)], &policies)).await;
+        hub.f.quiet().await;
+        hub.deploy("{}", &with(&[component("a", "a", "{}")], &policies)).await;
+        hub.expect(expected).await;
+    }
+}
