@@ -115,8 +115,8 @@ pub(crate) struct Deployer {
     pub inputs: BTreeSet<PathBuf>,
     /// The URL, the revision and the settings of each source that the checkout stands for.
     pub revisions: BTreeSet<String>,
-    /// The name in the `Chart.yaml` of a HelmRelease's chart, if that is available.
-    pub chart: Option<String>,
+    /// The `Chart.yaml` of a HelmRelease's chart, if that is available.
+    pub chart: Option<Value>,
     /// An ApplicationSet generates it for the clusters that match any of these.
     pub cluster_selectors: Vec<Labels>,
     /// Whether it fails on a namespaced object without a namespace.
@@ -139,6 +139,13 @@ impl Deployer {
     pub fn root(name: &str) -> Self {
         let site = Site { name: name.to_owned(), is_cluster: false };
         Deployer { name: name.to_owned(), site, ..Deployer::default() }
+    }
+
+    /// Returns whether Flux upgrades this release to `new` even if all of its objects stay the same.
+    pub fn is_upgraded_to(&self, new: &Deployer) -> bool {
+        let is_edited = |key: &&str| self.object.at(&["spec", key]) != new.object.at(&["spec", key]);
+        let [before, after] = [self, new].map(|release| release.chart.as_ref().and_then(|chart| chart.get("version")));
+        new.tool == Tool::Helm && (before != after || ["values", "valuesFrom", "postRenderers"].iter().any(is_edited))
     }
 
     /// Returns the deployer of the plain files in the directory of `file`.
@@ -277,7 +284,11 @@ impl Deployer {
 
     /// Returns whether Flux uninstalls the release of a HelmRelease when that becomes `new`.
     pub fn is_uninstalled_by(&self, new: &Deployer) -> bool {
-        let is_renamed = self.chart.as_ref().zip(new.chart.as_ref()).is_some_and(|(before, after)| before != after);
+        let is_renamed = self
+            .chart
+            .as_ref()
+            .zip(new.chart.as_ref())
+            .is_some_and(|(before, after)| before.get("name") != after.get("name"));
         let is_updated = text(&new.object, &["spec", "upgrade", "chartNameChangeStrategy"]) == "InPlaceUpdate";
         type_of(&self.object).2 == "HelmRelease" && (self.release() != new.release() || is_renamed && !is_updated)
     }

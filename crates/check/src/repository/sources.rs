@@ -188,7 +188,7 @@ impl<'a> Declared<'a> {
             Tool::Helm | Tool::User if flux::is_flux(manifest) => {
                 let release = flux::release(context, references, manifest, &mut declared.build);
                 if context.sources.reviews {
-                    declared.deployer.chart = release.as_ref().and_then(|release| release.name_of_chart(context));
+                    declared.deployer.chart = release.as_ref().and_then(|release| release.metadata_of_chart(context));
                 }
                 declared.add_releases(context, release);
             }

@@ -16,6 +16,7 @@ use crate::input::{Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::servers::defined_type;
 use crate::inventory::{Deployer, Entry, Extent, Identity, Site, Snapshot, Tool, Update, identity};
+use crate::platform;
 use crate::repository::fields::{list, text};
 use crate::secrets::Secrets;
 use crate::settings::Settings;
@@ -168,6 +169,17 @@ impl<'a> Review<'a> {
         loss::of_deletion(old, cause, self.renderings)
     }
 
+    /// Returns why the cluster may reject the update of a current entry although no rejection was seen here.
+    fn doubt_about_update(&self, position: usize) -> Option<&'static str> {
+        let object = &self.new.entries[position].manifest.value;
+        if position >= self.validated {
+            return Some("its kind is skipped");
+        }
+        // The manager's own admission has validated an Application.
+        (is_namespaced(object).is_none() && !platform::is_application(object))
+            .then_some("its operator may have a webhook")
+    }
+
     fn identity(&self, entry: &Entry<'a>) -> Identity<'a> {
         identity(&entry.manifest.value, &self.settings.options.namespace)
     }
@@ -265,22 +277,24 @@ impl<'a> Comparison<'a, '_> {
                 self.record(entry, site, Action::Recreate, fields, review.loss_of_deletion(before, cause));
             } else if (is_sent || is_redefined) && !fields.is_empty() {
                 let is_forced = entry.deployer.request(entry.manifest).update == Update::Force;
-                let loss = match position >= review.validated && is_forced && old.get("spec") != new.get("spec") {
-                    true => review.loss_of_deletion(before, "its kind is skipped, and a rejected update recreates it"),
-                    false => None,
-                };
+                let doubt =
+                    review.doubt_about_update(position).filter(|_| is_forced && old.get("spec") != new.get("spec"));
+                let cause = doubt.map(|doubt| format!("{doubt}, and a rejected update recreates it"));
+                let loss = cause.and_then(|cause| review.loss_of_deletion(before, &cause));
                 let loss = loss.or_else(|| loss::of_update(before, entry, review.renderings));
                 self.record(entry, site, Action::Change, fields, loss);
             }
         }
     }
 
-    /// Returns the deployers that have something to do, because they gain, change or lose an object.
+    /// Returns the deployers that have something to do, because they gain, change or lose an object, or upgrade a release.
     fn synced_deployers(&self) -> HashSet<DeployerKey<'a>> {
         let review = self.review;
         let is_changed = |(position, entry): &(usize, &Entry<'a>)| {
             review.previous(*position).is_none_or(|before| {
-                before.manifest.value != entry.manifest.value || !fate::is_same(before.deployer, entry.deployer)
+                before.manifest.value != entry.manifest.value
+                    || !fate::is_same(before.deployer, entry.deployer)
+                    || before.deployer.is_upgraded_to(entry.deployer)
             })
         };
         let changed = review.new.entries.iter().enumerate().filter(is_changed).map(|(_, entry)| key(entry.deployer));

@@ -179,6 +179,34 @@ fn a_hook_that_starts_to_run_in_upgrades_is_recreated() {
 }
 
 #[test]
+#[ignore = "needs helm"]
+fn an_upgrade_without_a_changed_object_recreates_a_hook() {
+    let hook = CLAIM.replace("name: data", "name: data, annotations: {helm.sh/hook: 'pre-install,pre-upgrade'}");
+    let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, &hook)];
+    for (file, text, is_lost) in [
+        (CHART.0, CHART.1.replace("1.0.0", "1.0.1"), true),
+        ("release.yaml", format!("{RELEASE}  values: {{unused: 1}}"), true),
+        ("release.yaml", format!("{RELEASE}  interval: 1h"), false),
+    ] {
+        expect(&review(&files, &[(file, &text)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn a_forced_update_of_a_custom_resource_with_storage_may_lose_data() {
+    let forcing = APPLICATION.replace("syncPolicy: {", "syncPolicy: {syncOptions: [Force=true], ");
+    let [old, new] = ["10Gi", "5Gi"].map(|size| {
+        format!(
+            "{{apiVersion: db.example/v1, kind: Cluster, metadata: {{name: db}}, spec: {{storage: {{size: {size}}}}}}}"
+        )
+    });
+    for (application, is_lost) in [(forcing.as_str(), true), (APPLICATION, false)] {
+        let report = review(&[("shop.yaml", application), ("apps/a.yaml", &old)], &[("apps/a.yaml", &new)]);
+        expect(&report, "its operator may have a webhook", is_lost);
+    }
+}
+
+#[test]
 fn every_sync_recreates_a_claim_that_is_a_hook() {
     let hook = CLAIM.replace("name: data", "name: data, annotations: {argocd.argoproj.io/hook: PreSync}");
     let files = [("shop.yaml", APPLICATION), ("apps/claim.yaml", &hook)];

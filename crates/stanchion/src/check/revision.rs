@@ -1,7 +1,7 @@
 //! Reads a repository as it was at a Git revision.
 
 use ::check::internal::Sources;
-use object::yaml;
+use object::{Value, yaml};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -123,7 +123,7 @@ fn copy_commit(top: &Path, commit: &str, copy: &Path, index: &Path) -> Result<Ve
 }
 
 /// Copies the archives of `helm dependency build`, which Git does not track, for each chart whose dependencies are the
-/// same in both revisions.
+/// same in both revisions. A local dependency is built from each revision's own directory instead.
 fn copy_built_dependencies(top: &Path, copy: &Path) -> Result<(), Error> {
     let dependencies = |file: PathBuf| yaml::parse(&std::fs::read(file).ok()?).ok()?.remove_at(&["dependencies"]);
     let is_missing = |archive: &&Path| {
@@ -133,7 +133,11 @@ fn copy_built_dependencies(top: &Path, copy: &Path) -> Result<(), Error> {
         });
         // The lock file is often untracked too.
         let is_same = before[..2] == after[..2] && (before[2].is_none() || before[2] == after[2]);
-        is_same && before.iter().any(Option::is_some) && !copy.join(chart).join("charts").exists()
+        let mut listed = before.iter().flatten().filter_map(Value::as_array).flatten();
+        is_same
+            && !listed.any(|dependency| is_built_locally(archive, dependency))
+            && before.iter().any(Option::is_some)
+            && !copy.join(chart).join("charts").exists()
     };
     let untracked =
         git(top, &["ls-files", "-z", "--others", "--", ":(glob)**/charts/*.tgz"], None)?.map_err(Error::Git)?;
@@ -143,6 +147,15 @@ fn copy_built_dependencies(top: &Path, copy: &Path) -> Result<(), Error> {
         std::fs::copy(top.join(archive), copy.join(archive))?;
     }
     Ok(())
+}
+
+/// Returns whether an archive is that of a dependency with a `file://` path.
+fn is_built_locally(archive: &Path, dependency: &Value) -> bool {
+    let [name, repository] = ["name", "repository"].map(|key| dependency.str_at(&[key]).unwrap_or_default());
+    let file = archive.file_name().and_then(|file| file.to_str());
+    let version = file.and_then(|file| file.strip_prefix(name)?.strip_prefix('-'));
+    repository.starts_with("file://")
+        && version.is_some_and(|version| version.starts_with(|c: char| c.is_ascii_digit()))
 }
 
 /// Returns Git's output, or its error message.

@@ -246,15 +246,15 @@ impl Release {
         }
     }
 
-    /// Returns the name in `Chart.yaml`, if the chart is available.
-    pub fn name_of_chart(&self, context: &Context<'_>) -> Option<String> {
+    /// Returns the content of `Chart.yaml`, if the chart is available.
+    pub fn metadata_of_chart(&self, context: &Context<'_>) -> Option<Value> {
         let metadata = match &self.chart {
             Location::Local(directory) => std::fs::read(directory.join("Chart.yaml")).ok()?,
             Location::Remote(chart) => {
                 remote::packed_file(&chart.archive(context.sources.cache.as_ref()?), "Chart.yaml")?
             }
         };
-        yaml::parse(&metadata).ok()?.str_at(&["name"]).map(str::to_owned)
+        yaml::parse(&metadata).ok()
     }
 
     fn files(&self) -> impl Iterator<Item = &PathBuf> {

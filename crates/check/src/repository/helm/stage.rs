@@ -58,7 +58,11 @@ impl Stager<'_> {
         for dependency in listed {
             let name = text(dependency, &["name"]);
             let copies: Vec<_> = present.iter().filter(|path| provides(path, name)).collect();
-            if let Some(copy) = copies.first().filter(|_| copies.iter().all(|path| is_outdated(path, dependency))) {
+            // The deployer builds a local dependency from its directory, unless Git has an archive of it.
+            let is_local = text(dependency, &["repository"]).starts_with("file://");
+            let is_stale =
+                |path: &&PathBuf| is_outdated(path, dependency) || is_local && self.context.work_trees.ignores(path);
+            if let Some(copy) = copies.first().filter(|_| copies.iter().all(is_stale)) {
                 if self.add(chart, dependency, &subcharts, &parents)? {
                     let links = copies.iter().map(|path| subcharts.join(files::name(path)));
                     links.filter(|link| link.exists()).try_for_each(std::fs::remove_file)?;

@@ -349,6 +349,26 @@ fn a_renamed_chart_is_installed_again() {
 
 #[test]
 #[ignore = "needs helm"]
+fn an_ignored_archive_does_not_hide_the_edit_of_a_local_dependency() {
+    let dependency = "dependencies: [{name: db, version: 1.0.0, repository: 'file://../db'}]";
+    let repository = Repository::new(&[
+        ("db/Chart.yaml", &CHART.1.replace("shop", "db")),
+        ("db/templates/claim.yaml", &claim("1Gi")),
+        (CHART.0, &format!("{}{dependency}", CHART.1)),
+        ("shop.yaml", &argo("shop", "source: {path: shop}, syncPolicy: {automated: {prune: true}}")),
+        (".gitignore", "*.tgz"),
+    ]);
+    repository.commit();
+    for _built_before_and_after_the_edit in 0..2 {
+        let packaged = repository.command("helm").args(["package", "db", "-d", "shop/charts"]).output().unwrap();
+        assert!(packaged.status.success());
+        repository.write("db/templates/claim.yaml", &config_map("a"));
+        repository.review("--strict", 1, &["delete PersistentVolumeClaim/a/data (data loss)"]);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
 fn built_dependencies_belong_to_both_revisions() {
     let dependency =
         "dependencies: [{name: db, version: 1.0.0, repository: 'https://charts.example', condition: db.use}]";
