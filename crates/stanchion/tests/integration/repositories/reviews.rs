@@ -363,7 +363,9 @@ fn an_ignored_archive_does_not_hide_the_edit_of_a_local_dependency() {
         let packaged = repository.command("helm").args(["package", "db", "-d", "shop/charts"]).output().unwrap();
         assert!(packaged.status.success());
         repository.write("db/templates/claim.yaml", &config_map("a"));
-        repository.review("--strict", 1, &["delete PersistentVolumeClaim/a/data (data loss)"]);
+        // The dependency is also a chart of its own, which nothing deploys.
+        let deletion = "delete PersistentVolumeClaim/a/data (data loss)";
+        repository.review("--strict", 1, &[deletion, deletion, "add ConfigMap/a/a"]);
     }
 }
 
