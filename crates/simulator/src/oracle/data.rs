@@ -45,7 +45,11 @@ impl Invariant for Data {
             "Namespace" => "checked namespace deletion",
             _ => "checked deletion of other data",
         });
-        if ledger.is_condemned(uid(object)) || ledger.is_doomed(state, id) || belongs_to_stateful_set(object) {
+        // A namespace can join a Tenant while a user deletes that.
+        let is_condemned_tenant = |owner: &Value| owner["kind"] == "Tenant" && ledger.is_condemned(text(owner, "/uid"));
+        let is_requested = ledger.is_condemned(uid(object))
+            || id.kind == "Namespace" && items(object, "/metadata/ownerReferences").iter().any(is_condemned_tenant);
+        if is_requested || ledger.is_doomed(state, id) || belongs_to_stateful_set(object) {
             return;
         }
         let parents: Vec<&Id> = ledger.parents(id).collect();

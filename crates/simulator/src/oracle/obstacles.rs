@@ -120,6 +120,8 @@ pub fn is_in_reach(state: &State, id: &Id, record: &Record) -> bool {
             let has_home = state.living(&Id::new("Namespace", &parent.namespace)).is_some();
             record.tenants.contains(here) && (home == here || !has_home)
         }
+        // An Application in a namespace that has left its tenant acts as nobody.
+        "Application" if state.is_or_was_in_tenant(&parent.namespace) => here.is_empty() || home == here,
         _ => here.is_empty() || home.is_empty() || home == here,
     }
 }
