@@ -9,11 +9,29 @@ import subprocess
 import tempfile
 import urllib.error
 import urllib.request
+from typing import NamedTuple
 
 FLAGS = """# Commands and flags
 
-This page is generated from `stanchion help`.
+This page is generated from `stanchion help`. The flags of a command also apply to its subcommands, and [shared flags](#shared-flags) are listed once.
+Every command accepts `--help`. The output formats `json`, `yaml`, `wide` and `name` are those of kubectl, and `text` is human-readable.
+
+Where a flag has an environment variable, its name is built as in `STANCHION_DATA_DIR` for `--data-dir`.
 """
+
+# A group has the flags that its commands have in common, apart from those of earlier groups.
+GROUPS = {
+    "connection": ["manager", "console"],
+    "server and manager": ["server", "manager"],
+    "Application": ["app", "app up"],
+    "waiting": ["app up", "app delete"],
+    "precondition": ["app rollback", "app prune"],
+    "input": ["check", "charts pull"],
+    "storage": ["export", "import"],
+}
+
+# The introduction of the page explains these values of `--output`.
+FORMATS = {"text", "json", "yaml", "wide", "name"}
 
 METRICS = """# Metrics
 
@@ -108,13 +126,133 @@ def help_of(stanchion, path):
             yield from help_of(stanchion, [*path, name])
 
 
-def flags(stanchion):
-    """The page of all commands and flags."""
-    parts = [FLAGS]
-    for command, text in help_of(stanchion, []):
-        lines = "\n".join(line.rstrip() for line in text.splitlines())
-        parts.append(f"## {command}\n\n```text\n{lines}\n```\n")
-    return "\n".join(parts)
+class Flag(NamedTuple):
+    """A flag or a positional argument. `text` is Markdown, and includes the default and the values."""
+
+    syntax: str
+    text: str
+    has_variable: bool
+
+
+class Command(NamedTuple):
+    """The parts of a command's help. `prose` has the description and any closing paragraphs."""
+
+    prose: list[str]
+    usage: str
+    subcommands: dict[str, str]
+    flags: list[Flag]
+
+
+def markdown(text: str) -> str:
+    """Returns help text as a Markdown sentence, with flags and other literal words as code."""
+    literal = r"`[^`]*`|(?<![^\s(])(?:--[a-z][\w=-]*(?: real| simulated| \d\.\d)?|[^\s`]*[*<$_\[][^\s`]*?(?=[,;.:)]?(?:\s|$)))"
+    text = re.sub(literal, lambda found: f"`{found[0].strip('`')}`", " ".join(text.split()))
+    return text if text.endswith((".", ":")) else f"{text}."
+
+
+def parse_flag(entry: str) -> Flag:
+    """Parses one entry under `Options:` or `Arguments:`, in either of clap's layouts."""
+    syntax, _, text = re.sub(r" {2,}|\n", "\n", entry.strip(), count=1).partition("\n")
+    notes = dict(re.findall(r"\[(env|default|possible values|alias|aliases): (.*?)\](?=\s|$)", text))
+    text = re.sub(r"\[(env|default|possible values|alias|aliases): (.*?)\](?=\s|$)", "", text)
+    text, _, values = text.partition("Possible values:")
+    parts = [markdown(text)]
+    if variable := notes.pop("env", None):
+        name = re.findall(r"--([\w-]+)", syntax)[0]
+        if variable != f"STANCHION_{name.upper().replace('-', '_')}=":
+            raise ValueError(f"the variable of --{name} does not follow the rule that the page states: {variable}")
+    if "<BOOL>" in syntax:
+        notes.pop("possible values", None)
+    for title, value in notes.items():
+        parts.append(f"{title.capitalize()}: {markdown(value if value[0].isalnum() or ' ' in value else f'`{value}`')}")
+    meanings = dict(re.findall(r"- ([\w-]+):? *(.*)", values))
+    if meanings and (set(meanings) <= FORMATS and "--output" in syntax or not any(meanings.values())):
+        parts.append(f"Possible values: {', '.join(meanings)}.")
+        meanings = {}
+    lines = [" ".join(parts), *(f"  - `{value}`: {markdown(meaning)}" for value, meaning in meanings.items())]
+    return Flag(syntax, "\n".join(lines), variable is not None)
+
+
+def parse_command(text: str) -> Command:
+    """Splits the output of `--help` into its parts."""
+    command = Command([], "", {}, [])
+    for section in re.split(r"\n\s*\n(?=\S)", text):
+        title, _, body = section.partition("\n")
+        if title.startswith("Usage: "):
+            command = command._replace(usage=" ".join(section.split()[1:]))
+        elif title == "Commands:":
+            command.subcommands.update(re.findall(r"(?m)^  (?!help )([\w-]+) *(.*)", body))
+        elif title in ("Arguments:", "Options:"):
+            entries = [parse_flag(entry) for entry in re.split(r"\n(?= {2,6}[-<\[])", body)]
+            command.flags.extend(flag for flag in entries if flag.syntax not in ("-h, --help", "-V, --version"))
+        else:
+            command.prose.append(section)
+    return command
+
+
+def flag_list(entries: list[Flag]) -> list[str]:
+    """Returns the paragraphs that list some flags, and say which have an environment variable."""
+    all_have_one = len(entries) > 1 and all(flag.has_variable for flag in entries)
+    lines = [f"- `{flag.syntax}`{' (has a variable)' if flag.has_variable and not all_have_one else ''}: {flag.text}" for flag in entries]
+    return ["Each flag in this list has an environment variable."] * all_have_one + ["\n".join(lines)] * bool(lines)
+
+
+def shared_flags(commands: dict[str, Command]) -> dict[str, list[Flag]]:
+    """Returns the flags of each of `GROUPS`."""
+    groups: dict[str, list[Flag]] = {}
+    for title, members in GROUPS.items():
+        first, *others = (commands[f"stanchion {member}"].flags for member in members)
+        taken = [flag for group in groups.values() for flag in group]
+        groups[title] = [flag for flag in first if flag.syntax.startswith("-") and flag not in taken and all(flag in other for other in others)]
+        if not groups[title]:
+            raise ValueError(f"the commands of the group {title} have no flags in common")
+    return groups
+
+
+def without_server_flags(stand_in: Command, server: Command) -> Command:
+    """Returns the help of the stand-in for kube-apiserver, which is a list of names, without the names that `server` has."""
+    known = {name for flag in server.flags for name in re.findall(r"--[\w-]+", flag.syntax)}
+    description, _, names = stand_in.prose[0].partition("Flags:")
+    further = ", ".join(name for name in names.split() if name not in known)
+    text = f"{description} It accepts the flags of `stanchion server`, and {further}"
+    return stand_in._replace(prose=[text, *stand_in.prose[1:]])
+
+
+def anchor(heading: str) -> str:
+    """Returns the link target of a heading on the same page."""
+    return "#" + heading.lower().replace(" ", "-")
+
+
+def flags(stanchion: str) -> str:
+    """Returns the page of all commands and flags."""
+    commands = {name: parse_command(text) for name, text in help_of(stanchion, [])}
+    groups = shared_flags(commands)
+    commands["stanchion envtest kube-apiserver"] = without_server_flags(commands["stanchion envtest kube-apiserver"], commands["stanchion server"])
+    parts = [FLAGS.rstrip()]
+    for name, command in commands.items():
+        parent_name, _, last = name.rpartition(" ")
+        parent = commands.get(parent_name)
+        description, *closing = map(markdown, command.prose)
+        if parent and (alias := re.search(r"\[alias\w*: (.*)\]", parent.subcommands[last])):
+            description += f" Alias: `{alias[1]}`."
+        parts += [f"{'###' if name.count(' ') > 1 else '##'} {name}", description]
+        if command.subcommands:
+            parts.append("Commands: " + ", ".join(f"[`{below}`]({anchor(f'{name} {below}')})" for below in command.subcommands) + ".")
+        elif (usage := command.usage.replace(" [OPTIONS]", "")) not in ("", name):
+            parts.append(f"Usage: `{usage}`")
+        inherited = parent.flags if parent else []
+        if not all(flag in command.flags for flag in inherited):
+            raise ValueError(f"{name} lacks a flag of {parent_name}, which the page says that it has")
+        own = [flag for flag in command.flags if flag not in inherited]
+        used = [title for title, group in groups.items() if all(flag in own for flag in group)]
+        if used:
+            parts.append("Shared flags: " + ", ".join(f"[{title}]({anchor(f'{title} flags')})" for title in used) + ".")
+        parts += flag_list([flag for flag in own if not any(flag in groups[title] for title in used)])
+        parts += closing
+    parts.append("## Shared flags")
+    for title, group in groups.items():
+        parts += [f"### {title[0].upper()}{title[1:]} flags", *flag_list(group)]
+    return "\n\n".join(parts) + "\n"
 
 
 def scrape(stanchion):
