@@ -218,6 +218,11 @@ def without_server_flags(stand_in: Command, server: Command) -> Command:
     return stand_in._replace(prose=[text, *stand_in.prose[1:]])
 
 
+def is_plain_name(flag: Flag) -> bool:
+    """Returns whether this is an argument such as "<NAME>: Name of the permit", which the usage line already shows."""
+    return flag.syntax.startswith("<NAME") and re.fullmatch(r"Names? of (the )?\w+\.", flag.text) is not None
+
+
 def anchor(heading: str) -> str:
     """Returns the link target of a heading on the same page."""
     return "#" + heading.lower().replace(" ", "-")
@@ -243,7 +248,7 @@ def flags(stanchion: str) -> str:
         inherited = parent.flags if parent else []
         if not all(flag in command.flags for flag in inherited):
             raise ValueError(f"{name} lacks a flag of {parent_name}, which the page says that it has")
-        own = [flag for flag in command.flags if flag not in inherited]
+        own = [flag for flag in command.flags if flag not in inherited and not is_plain_name(flag)]
         used = [title for title, group in groups.items() if all(flag in own for flag in group)]
         if used:
             parts.append("Shared flags: " + ", ".join(f"[{title}]({anchor(f'{title} flags')})" for title in used) + ".")
