@@ -87,6 +87,6 @@ pub mod internal {
     pub use crate::outage::is_transient;
     pub use crate::promise::Declarer;
     pub use crate::slice::{Remainder, Slice};
-    pub use crate::surroundings::{Location, Surroundings, Survey, Territory, namespace_of};
+    pub use crate::surroundings::{Contenders, Location, Search, Surroundings, Survey, Territory, namespace_of};
     pub use crate::{prune, removal, restore};
 }

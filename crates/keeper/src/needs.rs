@@ -14,8 +14,8 @@ use crate::identity::{Identity, Kind, ObjectKey};
 use crate::item::Item;
 use crate::names::Family;
 use crate::prune::{Guard, Rules, holds_values, is_generated};
-use crate::removal::Need;
 use crate::removal::links::{self, NEEDED_BY, Volume, Volumes};
+use crate::removal::{Consumed, Need};
 use crate::run::Work;
 use crate::{managed, tracking};
 
@@ -91,22 +91,59 @@ impl Work<'_> {
             let id = Identity { kind: Kind::new("v1", kind), namespace: namespace.clone(), name: name.clone() };
             let Some(values) = Cluster::get(client, &id).await? else { continue };
             // The manager writes, so the object must provably be the parent's.
-            if is_generated(&id.object(), &values)
-                && managed::applied(&values, manager).is_some()
-                && let Some(annotation) = links::extended(client, &values, &volumes).await?
-            {
-                let mut operations = Vec::new();
-                tracking::add(&values, "annotations", NEEDED_BY, &annotation, &mut operations);
-                Work { cluster: client, ..*self }.patch_tracking(&id, tracking::guarded(&values, operations)).await?;
-                writes += 1;
+            if is_generated(&id.object(), &values) && managed::applied(&values, manager).is_some() {
+                writes += self.record_link(client, &id, &values, &volumes).await?;
             }
         }
         Ok(writes)
     }
 
+    /// Records the volumes of a replication's workload on the Secrets that it uses, before it is deleted. Other parents may
+    /// manage them. Returns the number of writes.
+    pub async fn link_used_secrets(&self, item: &Item, live: &Value, rules: &Rules) -> Result<usize, Error> {
+        let is_linked = self.parent.family == Family::Replications && rules.keeps_passwords();
+        let Some(client) = self.privileged.filter(|_| is_linked) else { return Ok(0) };
+        let volumes = links::used_volumes(&item.identity.object(), live);
+        let mut writes = 0;
+        for name in links::used_secrets(live).into_iter().filter(|_| !volumes.is_empty()) {
+            let id = Identity { kind: Kind::new("v1", "Secret"), name: name.into(), ..item.identity.clone() };
+            if let Some(secret) = Cluster::get(client, &id).await?.filter(links::is_linkable) {
+                writes += self.record_link(client, &id, &secret, &volumes).await?;
+            }
+        }
+        Ok(writes)
+    }
+
+    async fn record_link(
+        &self,
+        client: &Client,
+        id: &Identity,
+        live: &Value,
+        volumes: &Volumes,
+    ) -> Result<usize, Error> {
+        let Some(annotation) = links::extended(client, live, volumes).await? else { return Ok(0) };
+        let mut operations = Vec::new();
+        tracking::add(live, "annotations", NEEDED_BY, &annotation, &mut operations);
+        Work { cluster: client, ..*self }.patch_tracking(id, tracking::guarded(live, operations)).await?;
+        Ok(1)
+    }
+
     /// Returns the data that needs the generated values of an item.
-    pub async fn need(&self, client: &Client, item: &Item, live: &Value, linkable: &Linkable) -> Result<Need, Error> {
+    pub async fn need(
+        &self,
+        client: &Client,
+        item: &Item,
+        live: &Value,
+        linkable: &Linkable,
+        rules: &Rules,
+    ) -> Result<Need, Error> {
         let namespace = live.namespace();
+        if rules.keeps_passwords() && item.identity.kind.kind == "Secret" {
+            let is_leaving = |workload: &ObjectKey| linkable.unreleased.contains_key(workload);
+            if Consumed::read(client, namespace, &is_leaving, false).await?.includes(live.name()) {
+                return Ok(Need::RemainingClaims);
+            }
+        }
         let mut volumes = links::recorded(live);
         volumes.extend(linkable.leaving.get(namespace).into_iter().flatten().cloned());
         volumes.extend(linkable.leaving_cluster.get(&item.tenant).into_iter().flatten().cloned());

@@ -82,9 +82,20 @@ impl Default for Rules {
 }
 
 impl Rules {
+    /// Returns whether the guard is enabled under `--semantics 0.5`.
+    pub fn is_strict(&self) -> bool {
+        self.is_enabled && self.semantics >= Semantics::V0_5
+    }
+
+    /// Returns whether a Secret stays with the claims of any workload that uses it, even when its parent is deleted.
+    pub fn keeps_passwords(&self) -> bool {
+        self.is_strict() || self.keeps_data
+    }
+
     /// Returns whether an object is data, which no rendering can bring back: a volume, a container of other objects, a kind
     /// that the user has listed, a StatefulSet whose claims are deleted with it, a value that was generated once, or a managed
-    /// Application or replication that may have applied any of these.
+    /// Application or replication that may have applied any of these. A parent that keeps its data passes that wish on to all
+    /// of its children, because any of them may have a password.
     pub fn is_data(&self, key: &ObjectKey, object: &Value) -> bool {
         let is_listed = |listed: &String| match listed.split_once('.') {
             Some((kind, group)) => key.kind.eq_ignore_ascii_case(kind) && key.group == group,
@@ -94,7 +105,7 @@ impl Rules {
             || self.data_kinds.iter().any(is_listed)
             || deletes_claims(key, object)
             || is_generated(key, object)
-            || is_managed(object) && self.has_applied_data(key, object)
+            || is_managed(object) && (self.has_applied_data(key, object) || self.keeps_data && is_parent(key))
     }
 
     /// Returns whether an object is an Application or a replication that may have applied data.

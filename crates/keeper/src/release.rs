@@ -20,7 +20,7 @@ use crate::policy::Deletion;
 use crate::promise::{self, Declarer};
 use crate::prune::{Guard, is_generated};
 use crate::removal::{
-    Cause, Content, Contents, Facts, Need, Ownership, Verdict, contains, decide, has_contents, is_container,
+    Cause, Content, Contents, Facts, Need, Ownership, Standing, Verdict, contains, decide, has_contents, is_container,
 };
 use crate::run::{Done, Work, manager};
 use crate::surroundings::{Surroundings, Survey};
@@ -201,7 +201,7 @@ impl Work<'_> {
         // A user can approve held values before their data.
         let is_needable = hold.is_none() && facts.content == Content::Data && is_generated(&key, live);
         let need = match self.privileged.filter(|_| is_needable) {
-            Some(client) => self.need(client, item, live, linkable).await?,
+            Some(client) => self.need(client, item, live, linkable, &prune.guard.rules).await?,
             None => Need::None,
         };
         let facts = Facts {
@@ -242,6 +242,9 @@ impl Work<'_> {
         if is_final && !(verdict.is_deletion() && facts.content == Content::Data) {
             *writes += self.link(item, live, linkable, prune.guard).await?;
         }
+        if verdict.is_deletion() && facts.content != Content::Data && facts.standing == Standing::Own {
+            *writes += self.link_used_secrets(item, live, &prune.guard.rules).await?;
+        }
         match verdict {
             Verdict::Leave => Ok(None),
             Verdict::Hold(reason) => {
@@ -270,16 +273,15 @@ impl Work<'_> {
             Verdict::Orphan | Verdict::HandOver | Verdict::Withdraw => {
                 let target = Target { item, manager, parent: self.parent };
                 self.let_stay(verdict, target, &observed, writes).await?;
-                if let Some(promiser) = promise::promiser(item).filter(|_| verdict == Verdict::Orphan) {
-                    warn("Orphaned", format!("keeping {id}: {promiser} had declared it with the policy Orphan"));
-                }
-                if verdict == Verdict::Orphan && facts.contents == Contents::Forbidden {
-                    warn(
-                        "Orphaned",
-                        format!(
-                            "keeping {id}: the manager is forbidden to read the data that would be deleted with it"
-                        ),
-                    );
+                let reason = match promise::promiser(item) {
+                    Some(promiser) => Some(format!("{promiser} had declared it with the policy Orphan")),
+                    None if facts.contents == Contents::Forbidden => {
+                        Some("the manager is forbidden to read the data that would be deleted with it".to_owned())
+                    }
+                    None => message.filter(|_| facts.has_contender),
+                };
+                if let Some(reason) = reason.filter(|_| verdict == Verdict::Orphan) {
+                    warn("Orphaned", format!("keeping {id}: {reason}"));
                 }
                 Ok(None)
             }

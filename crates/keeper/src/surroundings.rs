@@ -1,5 +1,7 @@
 //! The facts about an object that only the controller of its parent can gather.
 
+use std::sync::Arc;
+
 use client::Error;
 use object::Value;
 
@@ -18,12 +20,24 @@ pub trait Surroundings: Send + Sync {
     fn warn(&self, reason: &str, message: &str);
 }
 
-/// The result of [`Surroundings::survey`].
+/// The parents of one family, as the controller of the other family sees them. The manager connects the two.
+pub trait Contenders: Send + Sync {
+    /// Begins the search for one prune.
+    fn search(self: Arc<Self>) -> Box<dyn Search>;
+}
+
+/// A search among [`Contenders`], which reads them once.
+pub trait Search: Send + Sync {
+    /// Adds to the `facts` about data whether one of the parents declares it.
+    fn survey<'a>(&'a self, id: &'a Identity, facts: Facts) -> Answer<'a, Survey>;
+}
+
+/// The result of a survey.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Survey {
     /// The completed facts.
     pub facts: Facts,
-    /// The reason why the removal has to wait, if it does.
+    /// The reason why the removal has to wait, or why the object stays for a contender.
     pub message: Option<String>,
     /// The parents that declare the object, if it is data and their policy is known.
     pub declarers: Vec<Declarer>,
@@ -33,6 +47,12 @@ impl Survey {
     /// Returns a survey that has found no other parent.
     pub fn of(facts: Facts) -> Self {
         Survey { facts, message: None, declarers: Vec::new() }
+    }
+
+    /// Returns a survey that has found a parent which declares the object and cannot inherit it.
+    pub fn of_contender(facts: Facts, parent: &str) -> Self {
+        let message = Some(format!("{parent} declares it, and can adopt it once it is unmanaged"));
+        Survey { message, ..Survey::of(Facts { has_contender: true, ..facts }) }
     }
 }
 

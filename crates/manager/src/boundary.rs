@@ -3,7 +3,7 @@
 use application::internal::confinement::{ValuesReference, declared_values, executed_kinds, values_references};
 use application::internal::{ALLOWED_CLUSTERS, Tenant};
 use client::{BoxFuture, Error, Resource};
-use keeper::internal::Territory;
+use keeper::internal::{Search, Territory};
 use object::Value;
 use runtime::internal::confinement::UNCONFINE;
 use std::sync::Arc;
@@ -41,6 +41,10 @@ impl application::internal::Boundary for Tenants {
 
     fn territory(&self, home: &str) -> Result<Arc<dyn Territory>, Error> {
         self.0.territory(home)
+    }
+
+    fn replications(&self) -> Box<dyn Search> {
+        self.0.replications()
     }
 }
 

@@ -131,6 +131,9 @@ impl Manager {
             controller.limit(self.limits);
             controller.set_semantics(self.semantics);
             controller.set_prune_rules(self.prune_rules.clone());
+            if let Some(tenancy) = &self.tenancy {
+                tenancy.set_contenders(&(controller.clone() as _));
+            }
             tasks.spawn(in_current_term(controller.clone().run()));
             if self.semantics < Semantics::V0_5 {
                 tasks.spawn(async move { controller.report_unconfined().await });

@@ -76,6 +76,12 @@ impl Controllers {
         self.shared.keeper.set_prune_rules(rules);
     }
 
+    /// Sets the Applications, for which replications leave the data that both declare.
+    #[doc(hidden)]
+    pub fn set_contenders(&self, applications: &Arc<dyn keeper::internal::Contenders>) {
+        *self.shared.contenders.lock() = Some(Arc::downgrade(applications));
+    }
+
     /// Replaces the sizes that govern inventories, so that tests can overflow small ones.
     #[doc(hidden)]
     pub fn with_inventory_limits(self, limits: Limits) -> Self {
@@ -101,6 +107,7 @@ impl Controllers {
         let quotas = Quotas::open(&client);
         let families = options.admission.families();
         let shared = Arc::new(Shared {
+            contenders: Default::default(),
             trust: Arc::new(Trust::new(&client, tenancy.clone(), records, families, options.clock.clone(), semantics)),
             administrators: Default::default(),
             quotas,

@@ -41,6 +41,8 @@ pub(crate) struct Garbage {
     pub(super) inventory: usize,
     pub(super) remainder: Remainder,
     pub(super) semantics: Semantics,
+    /// The value of [`Rules::keeps_passwords`].
+    pub(super) keeps_passwords: bool,
 }
 
 /// An object that is no longer desired.
@@ -170,7 +172,7 @@ impl Item {
 
     /// Returns whether the guard holds the object unless an edit removed it.
     pub fn is_guarded(&self) -> bool {
-        self.part.is_beside_data || self.is_data()
+        self.part.is_beside_data || self.part.is_beside_deployed_data || self.is_data()
     }
 
     /// Returns whether the object is data.
@@ -196,7 +198,11 @@ impl Garbage {
         occasion: Occasion,
         rules: &Rules,
     ) -> Result<Self, Error> {
-        let mut garbage = Garbage { semantics: rules.semantics, ..Garbage::list(writer, trackers, occasion, rules) };
+        let mut garbage = Garbage {
+            semantics: rules.semantics,
+            keeps_passwords: rules.keeps_passwords(),
+            ..Garbage::list(writer, trackers, occasion, rules)
+        };
         // Only a version that was rolled out can lift the protection that an earlier one gave to its objects.
         let is_lifted = occasion == Occasion::Succeeded || writer.orphans;
         let recorded =
@@ -218,6 +224,9 @@ impl Garbage {
         let secrets = garbage.items.iter_mut().filter(is_open);
         side_by_side(secrets.map(|it| (it.entry.cluster.clone(), links::look_outside(writer, it).boxed())).collect())
             .await;
+        if garbage.keeps_passwords {
+            Box::pin(garbage.look_for_consumers(writer)).await;
+        }
         Ok(garbage)
     }
 
@@ -285,6 +294,11 @@ impl Garbage {
         self.items.push(Item { found: Found::Present(live), facts, ..Item::new(entry, None, Cause::Unexplained) });
         self.inventory += 1;
         needs::relate(&mut self.items, &self.remainder, rules.semantics);
+    }
+
+    /// Notes the Secrets that data needs, after more of it has turned out to stay.
+    pub fn update_needs(&mut self) {
+        needs::relate(&mut self.items, &self.remainder, self.semantics);
     }
 
     /// Returns the name of the ApplicationRevision that dispatched an item, or an empty string.

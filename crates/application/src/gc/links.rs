@@ -2,12 +2,14 @@
 //!
 //! The relation is stored on each Secret that stays, so that a later prune still knows it.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use client::Patch;
+use client::resources::SECRETS;
 use keeper::internal::prune::is_parent;
 use keeper::internal::removal::links::{self, NEEDED_BY, Volume, Volumes};
-use keeper::internal::removal::{Cause, Role, Verdict};
+use keeper::internal::removal::{Cause, Consumed, Role, Standing, Verdict};
+use keeper::{Identity, Kind, ObjectKey};
 use object::map;
 use runtime::internal::Semantics;
 
@@ -20,8 +22,8 @@ use crate::dispatch::write::{Writer, patching};
 use crate::tracker::{Entry, ResourceKey};
 
 /// A Secret that outlives a sweep, and the volumes that it has to name before they or their workloads leave.
-pub(super) struct Link<'a> {
-    pub secret: &'a Entry,
+pub(super) struct Link {
+    pub secret: Entry,
     pub volumes: Volumes,
     /// The positions of the items that supply the volumes.
     pub sources: Vec<usize>,
@@ -86,8 +88,47 @@ pub(super) async fn look_outside(writer: Writer<'_>, secret: &mut Item) {
 }
 
 impl Garbage {
+    /// Notes the Secrets that the workloads of others need for their claims.
+    pub(super) async fn look_for_consumers(&mut self, writer: Writer<'_>) {
+        let leaving: HashSet<ResourceKey> = self.items.iter().map(|item| item.entry.key()).collect();
+        let is_open = |item: &&mut Item| {
+            item.part.role == Role::Secret
+                && !item.part.is_beside_data
+                && !matches!(item.cause, Cause::Held(_))
+                && matches!(item.found, Found::Present(_))
+                && item.is_candidate()
+        };
+        let mut places = BTreeMap::<_, Vec<&mut Item>>::new();
+        for secret in self.items.iter_mut().filter(is_open) {
+            places
+                .entry((secret.entry.cluster.clone(), secret.entry.identity.namespace.clone()))
+                .or_default()
+                .push(secret);
+        }
+        for ((cluster, namespace), secrets) in places {
+            let is_own = |object: &ObjectKey| {
+                let key = ResourceKey { cluster: cluster.clone(), object: object.clone() };
+                leaving.contains(&key) || self.remainder.describes(&key)
+            };
+            let read = async {
+                let client = writer.fleet.client_as(&cluster, None).map_err(Error::Cluster)?;
+                Ok::<_, Error>(Consumed::read(&client, &namespace, &is_own, writer.fleet.is_preview()).await?)
+            };
+            let consumed = read.await;
+            for secret in secrets {
+                match &consumed {
+                    Ok(consumed) => secret.part.is_beside_data = consumed.includes(&secret.entry.identity.name),
+                    Err(error) => {
+                        let why = format!("failed to read the workloads in namespace {namespace}: {error}");
+                        secret.found = Found::failed(writer, &cluster, why);
+                    }
+                }
+            }
+        }
+    }
+
     /// Returns the links to store before the `verdicts` are executed.
-    pub(super) fn links(&self, verdicts: &[Verdict]) -> Vec<Link<'_>> {
+    pub(super) fn links(&self, verdicts: &[Verdict]) -> Vec<Link> {
         let mut sources = sources(&self.items, &self.remainder, self.semantics);
         sources.retain(|source| match (verdicts.get(source.position), &source.item.found) {
             (_, Found::Failed(_) | Found::Unreachable(_)) | (None | Some(Verdict::Hold(_) | Verdict::Wait(_)), _) => {
@@ -103,29 +144,56 @@ impl Garbage {
         let undeleted =
             self.items.iter().zip(verdicts).filter(outlives).map(|(item, _)| (&item.entry, &item.part.units));
         let wanted = self.remainder.secrets.iter().map(|(entry, units)| (entry, units));
+        let foreign = self.foreign_secrets(&sources);
         let mut all = Vec::new();
-        for (secret, units) in wanted.chain(undeleted) {
+        let no_units = Vec::new();
+        for (secret, units) in wanted.chain(undeleted).chain(foreign.iter().map(|entry| (entry, &no_units))) {
             let related = Vec::from_iter(sources.iter().filter(|source| source.concerns(secret, units)));
             if !related.is_empty() {
                 let volumes = related.iter().flat_map(|source| source.volumes.iter().cloned()).collect();
-                all.push(Link { secret, volumes, sources: related.iter().map(|source| source.position).collect() });
+                let sources = related.iter().map(|source| source.position).collect();
+                all.push(Link { secret: secret.clone(), volumes, sources });
             }
         }
         all
     }
+
+    /// Returns the Secrets that the `sources` use and the Application does not have. Their parents cannot see the workloads
+    /// once these are deleted.
+    fn foreign_secrets(&self, sources: &[Source<'_>]) -> Vec<Entry> {
+        let own =
+            self.items.iter().map(|item| &item.entry).chain(self.remainder.secrets.iter().map(|(entry, _)| entry));
+        let mut known: BTreeSet<ResourceKey> = own.map(Entry::key).collect();
+        let mut foreign = Vec::new();
+        let is_in_reach =
+            |item: &&Item| matches!(item.found, Found::Present(_)) && item.facts.standing == Standing::Own;
+        for workload in
+            sources.iter().map(|source| source.item).filter(|item| self.keeps_passwords && is_in_reach(item))
+        {
+            for name in links::used_secrets(workload.object()) {
+                let Entry { cluster, identity, .. } = &workload.entry;
+                let identity = Identity { kind: Kind::new("v1", "Secret"), name: name.into(), ..identity.clone() };
+                let entry = Entry { cluster: cluster.clone(), identity, ..Entry::default() };
+                foreign.extend(known.insert(entry.key()).then_some(entry));
+            }
+        }
+        foreign
+    }
 }
 
-impl Link<'_> {
-    /// Stores the link, if the Secret exists and is the Application's.
+impl Link {
+    /// Stores the link, if the Secret exists and has a parent that would respect it.
     pub async fn store(&self, writer: Writer<'_>) -> Result<(), Error> {
-        let Entry { cluster, identity, .. } = self.secret;
-        let Some(live) = writer.owned(self.secret).await.map_err(Error::Cluster)? else { return Ok(()) };
+        let Entry { cluster, identity, .. } = &self.secret;
         let failed = |error| Error::request(identity, error);
         let client = writer.fleet.client_as(cluster, None).map_err(Error::Cluster)?;
+        let live = client.api(&SECRETS).find(&identity.namespace, &identity.name).await.map_err(failed)?;
+        let Some(live) = live.filter(links::is_linkable) else { return Ok(()) };
         let Some(annotation) = links::extended(&client, &live, &self.volumes).await.map_err(failed)? else {
             return Ok(());
         };
-        let metadata = map! { "uid" => live.uid(), "annotations" => map! { NEEDED_BY => annotation } };
+        let metadata =
+            map! { "resourceVersion" => live.resource_version(), "annotations" => map! { NEEDED_BY => annotation } };
         let patch = Patch::Merge(map! { "metadata" => metadata }.into());
         let cluster = writer.finalizer_cluster(cluster).map_err(Error::Cluster)?;
         cluster.patch(identity, &patch, &patching(false)).await.map(drop).map_err(failed)

@@ -6,7 +6,7 @@ use std::collections::{HashMap, HashSet};
 use compact_str::CompactString;
 use keeper::ObjectKey;
 use keeper::internal::prune::{Rules, has_claims};
-use keeper::internal::removal::links::{mounted, used_secrets};
+use keeper::internal::removal::links::{Volume, mounted, used_secrets};
 use keeper::internal::removal::{Cause, Content, Contents, Role};
 use object::Value;
 use runtime::internal::Semantics;
@@ -30,6 +30,10 @@ pub(super) struct Remainder {
     volumes: HashMap<ResourceKey, Option<Vec<String>>>,
     /// The Secrets that a remaining workload with claims uses.
     in_use: HashSet<ResourceKey>,
+    /// Those workloads.
+    consumers: HashSet<ResourceKey>,
+    /// The units that still deploy data.
+    with_deployed_data: HashSet<String>,
     /// The Secrets without their manifests, each with its units.
     pub secrets: Vec<(Entry, Vec<String>)>,
 }
@@ -46,7 +50,12 @@ impl Remainder {
             true => {}
             false => self.deployed.extend(units()),
         }
-        if !is_in_root && (has_claims(&key, object) || mounted(object).next().is_some()) {
+        let may_have_data = Content::of(rules, &key, object).needs_secrets(&key) || Volume::of(&key, object).is_some();
+        if rules.is_strict() && !is_in_root && may_have_data {
+            self.with_deployed_data.extend(units());
+        }
+        if rules.keeps_passwords() && !is_in_root && (has_claims(&key, object) || mounted(object).next().is_some()) {
+            self.consumers.insert(entry.key());
             let secret = |name: &str| ResourceKey {
                 cluster: entry.cluster.clone(),
                 object: ObjectKey { group: "".into(), kind: "Secret".into(), name: name.into(), ..key.clone() },
@@ -61,6 +70,12 @@ impl Remainder {
             let retained = self.volumes.entry(entry.key()).or_insert_with(|| Some(units()));
             retained.take_if(|_| !is_in_root);
         }
+    }
+
+    /// Returns whether the recorded manifest of a workload shows which Secrets its claims need. In a preview, the live object
+    /// does not have that manifest yet.
+    pub fn describes(&self, workload: &ResourceKey) -> bool {
+        self.consumers.contains(workload)
     }
 
     /// Returns whether a claim or a StatefulSet stays in a tracker.
@@ -102,8 +117,10 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder, semantics: Seman
     for item in items.iter_mut().filter(|item| item.part.role != Role::Other) {
         item.part.has_secret =
             item.part.role == Role::Secret || item.part.units.iter().any(|unit| with_secrets.contains(unit));
-        let is_in_use = semantics >= Semantics::V0_5 && remainder.in_use.contains(&item.entry.key());
-        item.part.is_beside_data =
+        let is_in_use = remainder.in_use.contains(&item.entry.key());
+        item.part.is_beside_deployed_data = item.part.role == Role::Secret
+            && item.part.units.iter().any(|unit| remainder.with_deployed_data.contains(unit));
+        item.part.is_beside_data |=
             is_in_use || item.part.units.iter().any(|unit| left.contains(unit)) || places.contains(&place(item));
     }
     postpone(items);
@@ -291,7 +308,8 @@ mod tests {
             let pod = format!("containers: [{{envFrom: [{{secretRef: {{name: {used}}}}}]}}]");
             manifest.set_at(&["spec", "template", "spec"], object::yaml::parse(pod.as_bytes()).unwrap());
             let mut remainder = Remainder::default();
-            remainder.add(&Entry { raw: Some(manifest), ..database.entry }, false, &Rules::default());
+            let rules = Rules { semantics, ..Rules::default() };
+            remainder.add(&Entry { raw: Some(manifest), ..database.entry }, false, &rules);
             let mut items = vec![item(PASSWORD, "db")];
             relate(&mut items, &remainder, semantics);
             let verdicts = Garbage { items, ..Garbage::default() }.decide(&Guard::default());

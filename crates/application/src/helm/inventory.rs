@@ -8,7 +8,7 @@ use std::collections::HashSet;
 use client::resources::SECRETS;
 use client::{Client, DeleteParams, ListParams, Patch, PatchParams};
 use keeper::internal::prune::{Guard, Rules};
-use keeper::internal::removal::{self, Cause, Clearance, Facts, Verdict};
+use keeper::internal::removal::{self, Cause, Clearance, Facts, Verdict, links};
 use keeper::{Cluster, Identity, Scope};
 use object::{Map, Value, map};
 use tokio::sync::Mutex;
@@ -167,11 +167,13 @@ impl Inventory<'_, '_, '_> {
     }
 
     /// Returns the permission to delete an object that has left the manifest, if garbage collection would delete it
-    /// whatever else has left. A Secret stays while its component has a held object, so that is not known yet.
+    /// whatever else has left. A Secret stays while its component has a held object, so that is not known yet. Only
+    /// garbage collection links the Secrets of a workload with its claims.
     pub async fn clear(&self, live: &Value, guard: &Guard) -> Result<Option<Clearance>> {
         let (policies, entry) = (self.writer.policies, self.entry(live)?);
         let is_garbage = self.component.is_some()
             && entry.identity.kind.kind != "Secret"
+            && !(guard.rules.keeps_passwords() && links::is_consumer(&entry.identity.object(), live))
             && !policies.collect.keep_legacy
             && policies.collects(live) == Collect::OnUpdate
             && self.owns(live)

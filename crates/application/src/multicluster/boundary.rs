@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use client::{BoxFuture, Error, Patch, PatchParams, Resource};
-use keeper::internal::Territory;
+use keeper::internal::{Search, Territory};
 use object::Value;
 use runtime::internal::Semantics;
 
@@ -48,6 +48,9 @@ pub trait Boundary: Send + Sync {
 
     /// Returns the namespaces as one clean-up for an Application in `home` sees them.
     fn territory(&self, home: &str) -> Result<Arc<dyn Territory>, Error>;
+
+    /// Begins a search for the replications that declare data which an Application is about to delete.
+    fn replications(&self) -> Box<dyn Search>;
 }
 
 /// Everything that limits Applications.

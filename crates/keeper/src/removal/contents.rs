@@ -30,7 +30,7 @@ const APPLICATION_NAMESPACE: &str = "app.oam.dev/namespace";
 /// The number of objects in one response.
 const PAGE: u32 = 500;
 
-type IsOwn<'a> = &'a (dyn Fn(&ObjectKey) -> bool + Sync);
+pub(super) type IsOwn<'a> = &'a (dyn Fn(&ObjectKey) -> bool + Sync);
 
 /// The objects that a deletion would take with it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -411,7 +411,7 @@ fn hash_in(manager: &str) -> &str {
     manager.split_once('/').map_or(manager, |(hash, _)| hash)
 }
 
-fn key_of(resource: &Resource, object: &Value) -> ObjectKey {
+pub(super) fn key_of(resource: &Resource, object: &Value) -> ObjectKey {
     ObjectKey {
         group: resource.group.as_ref().into(),
         kind: resource.kind.as_ref().into(),

@@ -27,8 +27,8 @@ pub struct Facts {
     pub is_promised: bool,
     /// Who else declares it.
     pub heir: Heir,
-    /// Whether both an Application and a replication or a permit have applied it. Neither sees the other as an heir.
-    pub has_two_families: bool,
+    /// Whether a parent that cannot inherit it has applied it too, or declares it.
+    pub has_contender: bool,
     /// Whether the parent itself declares it for another tenant.
     pub is_redeclared: bool,
     /// The user's decision about its UID. It counts only while the object is held.
@@ -54,7 +54,7 @@ impl Facts {
             is_marked: false,
             is_promised: false,
             heir: Heir::None,
-            has_two_families: false,
+            has_contender: false,
             is_redeclared: false,
             choice: None,
             is_over_limit: false,
@@ -70,7 +70,7 @@ impl Facts {
             Content::Data | Content::Parent => rules.keeps_data || is_marked(object),
             Content::Plain | Content::Access => has_marked_values(key, object),
         };
-        Facts { is_marked, has_two_families: has_two_families(object), ..Facts::new(content, cause) }
+        Facts { is_marked, has_contender: has_two_families(object), ..Facts::new(content, cause) }
     }
 
     /// Returns whether the object is data, or would delete data. A parent in a namespace that has left may grant access to

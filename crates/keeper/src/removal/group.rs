@@ -34,6 +34,8 @@ pub struct Part {
     pub role: Role,
     /// Whether it is a Secret whose unit leaves data behind that is not held, such as the claims of a StatefulSet.
     pub is_beside_data: bool,
+    /// Whether it is a Secret whose unit still deploys data.
+    pub is_beside_deployed_data: bool,
     /// Whether one of its units has a Secret other than a revision, which a new installation might generate again.
     pub has_secret: bool,
     /// The namespaces that are deleted with it, if it is a Tenant.
@@ -154,6 +156,8 @@ impl Candidate<'_> {
             Cause::Edit | Cause::Rollback => self.part.has_secret,
             Cause::Unexplained | Cause::Moved | Cause::Held(_) => true,
         };
-        if self.part.is_beside_data && is_needed { Need::RemainingClaims } else { Need::None }
+        // A chart or a definition that renames a Secret does not change the password of the data.
+        let is_replaced = self.part.is_beside_deployed_data && self.facts.cause == Cause::Unexplained;
+        if self.part.is_beside_data && is_needed || is_replaced { Need::RemainingClaims } else { Need::None }
     }
 }

@@ -17,7 +17,7 @@ use super::Content;
 use super::applied::Applied;
 use super::contents::metadata;
 use crate::identity::ObjectKey;
-use crate::prune::{Rules, STATEFUL_SET, has_claims, kind_of};
+use crate::prune::{APPLICATION_NAME, GENERATED, Rules, STATEFUL_SET, has_claims, kind_of};
 
 /// Annotation of a Secret or a generated ConfigMap: the [`Volume`]s that may need its values, separated by commas.
 pub const NEEDED_BY: &str = "prune.stanchion.dev/needed-by";
@@ -122,6 +122,11 @@ pub fn recorded(secret: &Value) -> Volumes {
     secret.annotation(NEEDED_BY).unwrap_or_default().split(',').filter_map(Volume::parse).collect()
 }
 
+/// Returns whether the annotation would have an effect on a Secret: an Application manages it, or it was generated.
+pub fn is_linkable(secret: &Value) -> bool {
+    secret.label(APPLICATION_NAME).is_some() || secret.annotation(GENERATED) == Some("true")
+}
+
 /// Returns the volumes that an object is or creates, or that it has applied in its own namespace if it is a parent.
 pub fn provided(key: &ObjectKey, object: &Value) -> Volumes {
     let applied = applied_nearby(key, object).filter_map(|it| Volume::of(&it, &Value::Null));
@@ -136,6 +141,16 @@ pub(crate) fn provided_other(rules: &Rules, key: &ObjectKey, object: &Value) -> 
 fn applied_nearby(key: &ObjectKey, parent: &Value) -> impl Iterator<Item = ObjectKey> {
     let applied = Applied::of(key, parent).into_iter().flat_map(|it| it.items).map(|item| item.identity.object());
     applied.filter(|it| it.namespace == key.namespace)
+}
+
+/// Returns the volumes that an object is, creates or mounts.
+pub fn used_volumes(key: &ObjectKey, object: &Value) -> Volumes {
+    Volume::of(key, object).into_iter().chain(mounted(object)).collect()
+}
+
+/// Returns whether an object is a workload with both volumes and Secrets.
+pub fn is_consumer(key: &ObjectKey, object: &Value) -> bool {
+    !used_secrets(object).is_empty() && !used_volumes(key, object).is_empty()
 }
 
 /// Returns the claims that the Pods of a workload mount by name.
@@ -157,6 +172,8 @@ pub fn used_secrets(workload: &Value) -> Vec<&str> {
         let sources = list(volume.get("projected").unwrap_or(&Value::Null), "sources");
         names.extend(sources.iter().filter_map(|source| source.str_at(&["secret", "name"])));
     }
+    // The template of a workload is not validated as strictly as a Pod.
+    names.retain(|name| !name.is_empty() && path_segment(name).is_empty());
     names
 }
 

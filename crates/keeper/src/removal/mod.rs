@@ -4,6 +4,7 @@
 //! [`Clearance`] can be passed to [`delete`]. docs/deletion-reference.md has the same table for users.
 
 pub(crate) mod applied;
+mod consumers;
 mod contents;
 mod facts;
 mod group;
@@ -15,6 +16,7 @@ mod tests;
 use client::{DeleteParams, Error, Patch, PatchParams};
 use object::{Value, map};
 
+pub use consumers::Consumed;
 pub(crate) use contents::contains;
 pub use contents::{Inspection, has_contents, inspect, is_container, read_contents};
 pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Ownership, Standing};

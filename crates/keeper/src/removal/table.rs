@@ -1,6 +1,6 @@
 //! The ordered table of rules. docs/deletion-reference.md has the same rows for users.
 
-use runtime::internal::{Semantics, decisions};
+use runtime::internal::decisions;
 
 use super::facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Ownership, Standing};
 use super::{Clearance, Obstacle, Verdict};
@@ -25,8 +25,8 @@ pub enum Row {
     Declared,
     /// A former heir declared it with the policy `Orphan`.
     Promised,
-    /// It is data of both families of parents.
-    TwoFamilies,
+    /// It is data that another parent wants, but cannot inherit.
+    Contended,
     /// Its parent is deleted, and its contents stay.
     ContentsStay,
     /// Its parent is deleted, and the claims that need it stay.
@@ -68,7 +68,7 @@ impl Row {
         Row::Held,
         Row::Declared,
         Row::Promised,
-        Row::TwoFamilies,
+        Row::Contended,
         Row::ContentsStay,
         Row::ClaimsStay,
         Row::ContentsOfOthers,
@@ -141,7 +141,7 @@ fn first_row(facts: &Facts, guard: &Guard) -> (Row, Verdict) {
 /// Returns the decision about an object that its parent created and that has no heir, unless nothing keeps it.
 fn spare(facts: &Facts, guard: &Guard) -> Option<(Row, Verdict)> {
     let rules = &guard.rules;
-    let is_strict = rules.is_enabled && rules.semantics >= Semantics::V0_5;
+    let is_strict = rules.is_strict();
     let is_data = facts.bears_data();
     let has_claims = facts.need == Need::RemainingClaims;
     let has_other_data = facts.contents == Contents::Forbidden
@@ -152,12 +152,12 @@ fn spare(facts: &Facts, guard: &Guard) -> Option<(Row, Verdict)> {
         Contents::Unmanaged => is_strict,
         Contents::Nothing | Contents::Unknown => false,
     };
-    let is_needed = has_claims && (is_strict || rules.keeps_data || rules.is_enabled && is_data);
+    let is_needed = has_claims && (rules.keeps_passwords() || rules.is_enabled && is_data);
     let orphan = |row| Some((row, Verdict::Orphan));
     let hold = |row, reason| Some((row, Verdict::Hold(reason)));
     match facts.cause {
         _ if facts.is_promised => orphan(Row::Promised),
-        _ if facts.has_two_families && is_data => orphan(Row::TwoFamilies),
+        _ if facts.has_contender && is_data => orphan(Row::Contended),
         _ if facts.need == Need::ReleasedData => orphan(Row::Needed),
         // A hold could not be approved once the parent is gone.
         Cause::Requested if is_in_use => orphan(Row::ContentsStay),

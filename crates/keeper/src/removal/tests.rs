@@ -35,7 +35,7 @@ fn every_fact(content: Content, cause: Cause) -> Vec<Facts> {
     all = vary(all, &[false, true], |it, value| it.is_marked = value);
     // These two have the same effect.
     all = vary(all, &[(false, false), (true, false), (false, true)], |it, value| {
-        (it.is_promised, it.has_two_families) = value;
+        (it.is_promised, it.has_contender) = value;
     });
     all = vary(all, &[Heir::None, Heir::Ready, Heir::Awaited, Heir::Unknown], |it, value| it.heir = value);
     all = vary(all, &[false, true], |it, value| it.is_redeclared = value);
@@ -69,7 +69,7 @@ fn no_combination_of_facts_deletes_data_in_doubt() {
         for guard in &guards {
             for facts in all.iter().filter(|facts| decide(facts, guard).is_deletion()) {
                 let is_own = facts.ownership == Ownership::Created && facts.standing == Standing::Own;
-                let is_kept = facts.is_kept || facts.is_marked || facts.is_promised || facts.has_two_families;
+                let is_kept = facts.is_kept || facts.is_marked || facts.is_promised || facts.has_contender;
                 let is_free = facts.heir == Heir::None && facts.cordon == Cordon::None && !is_kept;
                 let is_known = !matches!(facts.contents, Contents::Forbidden | Contents::Unknown | Contents::Staying);
                 let is_intended = match cause {
@@ -123,8 +123,8 @@ fn each_row_of_the_manual_has_its_verdict() {
         (Facts { standing: Standing::Departed, ..plain }, "Delete", "Delete"),
         (moved, "Orphan", "Orphan"),
         (Facts { is_marked: true, ..requested }, "Orphan", "Orphan"),
-        (Facts { has_two_families: true, ..data }, "Orphan", "Orphan"),
-        (Facts { has_two_families: true, ..plain }, "Delete", "Delete"),
+        (Facts { has_contender: true, ..data }, "Orphan", "Orphan"),
+        (Facts { has_contender: true, ..plain }, "Delete", "Delete"),
         (Facts { is_marked: true, ..plain }, "Orphan", "Orphan"),
         (Facts { is_marked: true, standing: Standing::Departed, ..plain }, "Delete", "Delete"),
         (Facts { contents: Contents::Forbidden, ..requested }, "Orphan", "Orphan"),

@@ -19,5 +19,6 @@ mod replicas;
 mod replications;
 mod restores;
 mod retention;
+mod several_parents;
 mod tables;
 mod unapplied_orphans;

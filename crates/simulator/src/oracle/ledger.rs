@@ -260,10 +260,22 @@ impl Ledger {
             }
             let is_temporary = |obstacle: &Obstacle| matches!(obstacle, Obstacle::Declared | Obstacle::Cordoned);
             entry.may_remain |= !obstacles.iter().flatten().all(is_temporary);
-            // A parent knows of the other family's declaration only once that has been applied.
+            // Before 0.5, a parent knows of the other family's declaration only once that has been applied. Since then, it
+            // orphans the object for a parent that cannot inherit it.
+            let sees_all = self.semantics == Semantics::V0_5;
+            let is_contended = entry.records.keys().zip(&obstacles).any(|(deleter, obstacle)| {
+                let is_contender = |(parent, record): (&Id, &Record)| {
+                    record.end.is_none() && [parent, deleter].iter().any(|id| id.kind == "Application")
+                };
+                obstacle.is_none() && entry.records.iter().any(is_contender)
+            });
+            entry.may_remain |= sees_all && is_contended;
             let is_declared_for = |deleter: &Id| {
                 entry.records.iter().zip(&obstacles).any(|((parent, record), obstacle)| {
-                    *obstacle == Some(Obstacle::Declared) && (record.is_applied || is_same_family(parent, deleter))
+                    *obstacle == Some(Obstacle::Declared)
+                        && (record.is_applied
+                            || is_same_family(parent, deleter)
+                            || sees_all && !is_permit(parent) && !is_permit(deleter))
                 })
             };
             let mut deleters = entry.records.keys().zip(&obstacles).filter(|(_, obstacle)| obstacle.is_none());
@@ -287,6 +299,10 @@ impl Entry {
 
 fn is_same_family(parent: &Id, other: &Id) -> bool {
     (parent.kind == "Application") == (other.kind == "Application")
+}
+
+fn is_permit(parent: &Id) -> bool {
+    parent.kind == "ResourcePermit"
 }
 
 fn is_from_user(created: &Value) -> bool {

@@ -3,11 +3,12 @@
 use super::rejection::Rejection;
 use super::{Admission, confinement};
 use crate::api::subject::is_superuser;
+use crate::replication::successors::Replications;
 use crate::resources::territory::TenantTerritory;
 use crate::shared::Shared;
 use crate::tenant::identity;
 use client::{Error, Resource};
-use keeper::internal::Territory;
+use keeper::internal::{Search, Territory};
 use object::Value;
 use runtime::admission::{Request, STARTING};
 use runtime::internal::confinement::Author;
@@ -84,6 +85,11 @@ impl Boundary {
     /// Admission is not ready.
     pub fn territory(&self, home: &str) -> Result<Arc<dyn Territory>, Error> {
         Ok(Arc::new(TenantTerritory::new(self.shared()?, home)))
+    }
+
+    /// Begins a search for the replications that declare an object.
+    pub fn replications(&self) -> Box<dyn Search> {
+        Box::new(Replications(self.admission.shared.get().cloned()))
     }
 
     fn shared(&self) -> Result<&Arc<Shared>, Error> {

@@ -11,8 +11,8 @@ use crate::index::{TENANT_LABEL, resource_version};
 use crate::shared::Shared;
 use client::{Error, ListParams};
 use keeper::internal::removal::{Facts, Heir};
-use keeper::internal::{Declarer, Survey};
-use keeper::{Deletion, Desired, Identity, ObjectKey};
+use keeper::internal::{Declarer, Search, Survey};
+use keeper::{Answer, Deletion, Desired, Identity, ObjectKey};
 use object::Value;
 use parking_lot::Mutex;
 use runtime::internal::controller::Live;
@@ -167,6 +167,20 @@ impl<'a> Declarations<'a> {
         let rendering: Rendering = collected.ok().map(|all| Arc::new(deletions(&all.desired)));
         self.renderings.lock().insert(key, rendering.clone());
         rendering
+    }
+}
+
+/// The replications, for a prune of an Application. It has none if the manager runs without tenancy.
+pub struct Replications(pub Option<Arc<Shared>>);
+
+impl Search for Replications {
+    fn survey<'a>(&'a self, id: &'a Identity, facts: Facts) -> Answer<'a, Survey> {
+        Box::pin(async move {
+            let Some(shared) = &self.0 else { return Ok(Survey::of(facts)) };
+            let survey = Declarations::new(shared, &Value::Null).of_data(id, facts).await?;
+            let name = survey.declarers.first().map_or("a replication", |declarer| &declarer.name);
+            Ok(if survey.facts.heir == Heir::Awaited { Survey::of_contender(facts, name) } else { survey })
+        })
     }
 }
 

@@ -12,7 +12,7 @@ use crate::resources::territory::is_cordoned;
 use crate::shared::Shared;
 use client::{Cache, Change, Error};
 use keeper::internal::removal::{Cause, Content, Contents, Cordon, Facts, Heir, Ownership, Standing, read_contents};
-use keeper::internal::{Surroundings, Survey, namespace_of};
+use keeper::internal::{Search, Surroundings, Survey, namespace_of};
 use keeper::{Answer, Family, Item, ObjectKey, Parent};
 use object::Value;
 use parking_lot::Mutex;
@@ -20,7 +20,7 @@ use runtime::internal::Semantics;
 use runtime::internal::controller::{Live, is_declared_change};
 use runtime::status::generation;
 use std::collections::HashSet;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 /// The surroundings of one replication or permit, for one run.
 pub struct Neighbourhood<'a> {
@@ -33,6 +33,8 @@ pub struct Neighbourhood<'a> {
     /// Whether the items were selected because their namespaces have left the tenant.
     is_withdrawal: bool,
     declarations: Declarations<'a>,
+    /// The Applications, if the parent is a replication that leaves its data to them.
+    contenders: Option<Box<dyn Search>>,
     /// The namespaces and tenants for which the caches have been current during this run.
     confirmed: Mutex<HashSet<(String, String)>>,
 }
@@ -62,6 +64,11 @@ impl Surroundings for Neighbourhood<'_> {
                 }
                 _ => Survey::of(facts),
             };
+            if let Some(contenders) = self.contenders.as_ref().filter(|_| is_at_stake && awaits_heirs)
+                && survey.facts.heir == Heir::None
+            {
+                survey = contenders.survey(&item.identity, survey.facts).await?;
+            }
             if needs_namespace {
                 (survey.facts.standing, survey.facts.cordon) = (self.standing(item), self.cordon(item));
             }
@@ -99,7 +106,10 @@ impl<'a> Neighbourhood<'a> {
         principal: &'a Principal,
     ) -> Self {
         let declarations = Declarations::new(shared, object);
+        let has_contenders = stored.is_some() && shared.keeper.guard(object).rules.is_strict();
+        let contenders = shared.contenders.lock().as_ref().filter(|_| has_contenders).and_then(Weak::upgrade);
         Neighbourhood {
+            contenders: contenders.map(|applications| applications.search()),
             shared,
             object,
             parent,

@@ -80,6 +80,8 @@ pub(crate) struct Shared {
     pub lacks_admission: AtomicBool,
     /// For each resource whose CRD lacked fields at startup, the warning for its writes.
     pub schema_warnings: OnceLock<HashMap<String, String>>,
+    /// The Applications, while their controller runs.
+    pub contenders: Mutex<Option<std::sync::Weak<dyn keeper::internal::Contenders>>>,
     pub tenant_resources: Arc<Cache>,
     pub global_tenant_resources: Arc<Cache>,
     /// Opened when the first replication has a paged inventory.

@@ -5,7 +5,7 @@ use client::resources::SECRETS;
 use keeper::internal::prune::Rules;
 use runtime::internal::Semantics;
 
-use super::deletion::{CLAIMS, Hub, objects};
+use super::deletion::{CLAIMS, Hub, db, objects};
 use super::fixture::{Fixture, component, spec};
 
 const PASSWORD: &str = "{apiVersion: v1, kind: Secret, metadata: {name: password}}";
@@ -93,4 +93,24 @@ async fn a_password_is_released_with_the_claim_of_another_component() {
     hub.decide(&[], &[hub.held().await["/default/data"].0.clone()]).await;
     hub.expect("/default/data").await;
     assert!(outlives_application(&hub).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_secret_that_a_definition_renames_is_held_beside_its_claim() {
+    for (semantics, held) in [(Semantics::V0_5, "; held /default/old-2 NotRemovedByEdit"), (Semantics::V0_4, "")] {
+        let hub = Hub::new(&[], Rules { semantics, ..Rules::default() }).await;
+        let define = async |secret: &str| {
+            let outputs =
+                format!("true {{outputs: s: {{apiVersion: \"v1\", kind: \"Secret\", metadata: name: {secret}}}}}");
+            hub.define(&format!("{outputs}\nif true"), "name: \"data\"").await;
+        };
+        define("\"old-\\(parameter.value)\"").await;
+        deploy(&hub, "{}", &[db("db", "value: 1")]).await;
+        // The user's own edit renames it first.
+        deploy(&hub, "{}", &[db("db", "value: 2")]).await;
+        hub.f.gone(&SECRETS, "old-1").await;
+        define("\"new\"").await;
+        deploy(&hub, "{}", &[db("db", "value: 3")]).await;
+        hub.expect(&format!("/default/data{held}")).await;
+    }
 }

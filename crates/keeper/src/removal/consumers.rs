@@ -1,0 +1,78 @@
+//! Finds the Secrets that workloads with data use, regardless of who manages either.
+//!
+//! A parent sees only its own workloads. The others are read here, and a parent that deletes a workload first
+//! [records](super::links) its volumes on the Secrets that it uses. A Secret is read before the workloads and is deleted only if
+//! it is unchanged, so its deletion meets either the workload or the record.
+
+use std::collections::HashSet;
+
+use client::resources::{DEPLOYMENTS, PERSISTENT_VOLUME_CLAIMS, PODS, STATEFUL_SETS};
+use client::{Client, Error, ListParams};
+use object::Value;
+use runtime::internal::for_each_served;
+
+use super::contents::{IsOwn, key_of, metadata};
+use super::links::{Volumes, is_consumer, remaining, used_secrets, used_volumes};
+
+/// The Secrets of a namespace that workloads with remaining claims use.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Consumed {
+    /// Those with these names.
+    Named(HashSet<String>),
+    /// Possibly all, because the manager is forbidden to read the workloads.
+    Any,
+}
+
+impl Consumed {
+    /// Reads the workloads of a namespace, except for those that `is_own` selects. A preview ignores what its user may not read.
+    ///
+    /// # Errors
+    ///
+    /// A request fails, and is not forbidden.
+    pub async fn read(client: &Client, namespace: &str, is_own: IsOwn<'_>, is_preview: bool) -> Result<Self, Error> {
+        match Box::pin(read_names(client, namespace, is_own)).await {
+            Err(error) if error.is_forbidden() && is_preview => Ok(Consumed::Named(HashSet::new())),
+            Err(error) if error.is_forbidden() => Ok(Consumed::Any),
+            names => names.map(Consumed::Named),
+        }
+    }
+
+    /// Returns whether the Secret with a name is among them.
+    pub fn includes(&self, name: &str) -> bool {
+        match self {
+            Consumed::Named(names) => names.contains(name),
+            Consumed::Any => true,
+        }
+    }
+}
+
+async fn read_names(client: &Client, namespace: &str, is_own: IsOwn<'_>) -> Result<HashSet<String>, Error> {
+    let mut has_claims = false;
+    for_each_served(&client.api(&PERSISTENT_VOLUME_CLAIMS), namespace, metadata(), |_| has_claims = true).await?;
+    if !has_claims {
+        return Ok(HashSet::new());
+    }
+    let mut consumers: Vec<(Volumes, Vec<String>)> = Vec::new();
+    // The Pods stand for the workloads of operators, whose kinds are unknown.
+    for resource in [STATEFUL_SETS, DEPLOYMENTS, PODS] {
+        let note = |workload: Value| {
+            let key = key_of(&resource, &workload);
+            if is_consumer(&key, &workload) && !is_own(&key) && !is_replica(&workload) {
+                let secrets = used_secrets(&workload).into_iter().map(str::to_owned).collect();
+                consumers.push((used_volumes(&key, &workload), secrets));
+            }
+        };
+        let params = ListParams { metadata_only: false, ..metadata() };
+        for_each_served(&client.api(&resource), namespace, params, note).await?;
+    }
+    let used = consumers.iter().flat_map(|(volumes, _)| volumes).cloned().collect();
+    let existing = remaining(client, namespace, used).await?;
+    consumers.retain(|(volumes, _)| !volumes.is_disjoint(&existing));
+    Ok(consumers.into_iter().flat_map(|(_, secrets)| secrets).collect())
+}
+
+/// Returns whether an object belongs to a built-in workload. Such a Pod may be outdated, and outlives its owner for a while.
+fn is_replica(object: &Value) -> bool {
+    let owners = object.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
+    owners.iter().any(|owner| matches!(owner.str_at(&["apiVersion"]), Some("apps/v1" | "batch/v1")))
+}
