@@ -123,7 +123,8 @@ pub(crate) fn is_shared(live: &Value, manager: &str, field: &str, key: &str) -> 
 }
 
 /// The keys of labels or annotations that an entry owns.
-pub(crate) fn keys(entry: &Value, field: &str) -> Vec<String> {
+#[doc(hidden)]
+pub fn keys(entry: &Value, field: &str) -> Vec<String> {
     let owned = entry.at(&["fieldsV1", "f:metadata", &format!("f:{field}")]).and_then(Value::as_object);
     owned.iter().flat_map(|owned| owned.keys()).filter_map(|key| key.strip_prefix("f:")).map(str::to_owned).collect()
 }

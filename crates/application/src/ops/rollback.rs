@@ -245,14 +245,12 @@ async fn declare(client: &Client, before: &Value, application: Value) -> Result<
     metadata.retain(|key, _| ["name", "namespace", "resourceVersion", "labels", "annotations"].contains(&key));
     // Applying the unchanged keys of other managers would share them, so that a GitOps tool could no longer remove them.
     let applied = keeper::managed::applied(before, FIELD_MANAGER);
-    let own = |field: &str, key: &str| {
-        applied.is_some_and(|entry| {
-            entry.at(&["fieldsV1", "f:metadata", &format!("f:{field}"), &format!("f:{key}")]).is_some()
-        })
-    };
     for (field, unchanged) in [("labels", before.labels()), ("annotations", before.annotations())] {
         let Some(entries) = metadata.get_mut(field).and_then(Value::as_object_mut) else { continue };
-        entries.retain(|key, value| own(field, key) || unchanged.and_then(|all| all.get(key)) != Some(&*value));
+        let own = applied.map(|entry| keeper::managed::keys(entry, field)).unwrap_or_default();
+        entries.retain(|key, value| {
+            own.iter().any(|known| known == key) || unchanged.and_then(|all| all.get(key)) != Some(&*value)
+        });
     }
     let object = map! { "apiVersion" => APPLICATIONS.api_version(), "kind" => "Application", "metadata" => metadata, "spec" => application.spec().cloned() };
     // Applying lets the next `up` remove what its file lacks, but it does not remove the fields of other managers.
