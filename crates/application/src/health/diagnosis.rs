@@ -7,13 +7,15 @@ use object::Value;
 use runtime::status::is_deleted;
 
 use super::rejection::{FAILED_CREATE, FAILED_MOUNT};
-use super::{Basis, is_observed, pods};
+use super::{Basis, Health, is_observed, pods};
+use crate::api::hold::Hold;
 use crate::api::metadata::Object;
 use crate::api::spec::{list, text};
 use crate::api::status;
 use crate::api::view::StatusView;
 use crate::dispatch::located;
 use crate::merge::normalize::is_core;
+use crate::ops::{is_application, summary};
 use crate::tracker::Entry;
 
 /// The reason of an object that is being deleted.
@@ -122,6 +124,9 @@ pub(crate) fn diagnose(live: &Value, worst_pod: Option<&Diagnosis>) -> Diagnosis
         return Diagnosis::new(State::Unhealthy, "JobFailed", "its latest Job did not succeed");
     }
     let health = super::of(live);
+    if is_application(live) && live.annotation(super::DISABLED) != Some("true") {
+        return of_application(live, health);
+    }
     if health.healthy {
         return Diagnosis::new(State::Healthy, "", health.message);
     }
@@ -147,14 +152,39 @@ pub(crate) fn diagnose(live: &Value, worst_pod: Option<&Diagnosis>) -> Diagnosis
     }
 }
 
-/// Returns whether an object is a CronJob whose latest Job has ended without success.
+/// Returns the health of a nested Application, which is that of its own summary if it runs what its parent declares.
+fn of_application(live: &Value, Health { healthy, message }: Health) -> Diagnosis {
+    let reported = StatusView::of(live);
+    if Hold::of(live).is_some() || healthy && reported.condition(status::EDIT_PINNED).is_some() {
+        return Diagnosis::new(
+            State::Unhealthy,
+            status::EDIT_PINNED,
+            "a pin or a hold keeps its spec from being deployed",
+        );
+    }
+    let is_resting = reported.is_in(status::AppPhase::Suspending) || status::pause(live).is_some();
+    match summary::health(live).0 {
+        State::Unhealthy if healthy || reported.condition(OBJECT_FAILED).is_some() => {
+            Diagnosis::new(State::Unhealthy, "", "one of its objects has failed")
+        }
+        State::Unhealthy => Diagnosis::new(State::Unhealthy, "", message),
+        state if healthy && (state == State::Healthy || is_resting) => Diagnosis::new(State::Healthy, "", message),
+        _ => Diagnosis::new(State::Progressing, "", message),
+    }
+}
+
+/// Returns whether an object is a CronJob whose latest Job has ended without success. A Job from before the last update of the
+/// CronJob proves nothing, and the next one may be weeks away.
 fn has_failed_run(live: &Value) -> bool {
     let time = |key| live.str_at(&["status", key]);
+    let writers =
+        list(live, &["metadata", "managedFields"]).iter().filter(|it| it.at(&["fieldsV1", "f:spec"]).is_some());
     live.kind() == "CronJob"
         && live.annotation(super::DISABLED) != Some("true")
         && super::resting_state(live).is_none()
         && list(live, &["status", "active"]).is_empty()
         && time("lastScheduleTime") > time("lastSuccessfulTime")
+        && time("lastScheduleTime") >= writers.filter_map(|entry| entry.str_at(&["time"])).max()
 }
 
 /// Returns the most specific condition that reports a failure of the current generation, with its meaning.
@@ -219,8 +249,33 @@ mod tests {
             ("lastScheduleTime: b, lastSuccessfulTime: c", State::Healthy),
             ("lastScheduleTime: b, lastSuccessfulTime: a", State::Unhealthy),
             ("lastScheduleTime: b", State::Unhealthy),
+            ("lastScheduleTime: a", State::Healthy),
         ] {
-            let live = format!("{{apiVersion: batch/v1, kind: CronJob, status: {{{status}}}}}");
+            let metadata =
+                "{managedFields: [{time: b, fieldsV1: {'f:spec': {}}}, {time: c, fieldsV1: {'f:status': {}}}]}";
+            let live = format!("{{apiVersion: batch/v1, kind: CronJob, metadata: {metadata}, status: {{{status}}}}}");
+            assert_eq!(diagnose(&object::yaml::parse(live.as_bytes()).unwrap(), None).state, expected, "{status}");
+        }
+    }
+
+    #[test]
+    fn a_nested_application_has_its_own_health_if_it_runs_its_spec() {
+        for (status, expected) in [
+            ("", State::Progressing),
+            ("status: running", State::Healthy),
+            ("status: workflowSuspending", State::Healthy),
+            ("status: runningWorkflow", State::Progressing),
+            ("status: unhealthy, services: [{name: a, details: {stanchion.dev/waiting: w}}]", State::Progressing),
+            (
+                "status: running, services: [{name: a, healthy: true, details: {stanchion.dev/waiting: w}}]",
+                State::Progressing,
+            ),
+            ("status: running, conditions: [{type: ObjectFailed, status: 'True'}]", State::Unhealthy),
+            ("status: running, conditions: [{type: EditPinned, status: 'True'}]", State::Unhealthy),
+            ("status: workflowFailed", State::Unhealthy),
+            ("status: workflowTerminated", State::Unhealthy),
+        ] {
+            let live = format!("{{apiVersion: core.oam.dev/v1beta1, kind: Application, status: {{{status}}}}}");
             assert_eq!(diagnose(&object::yaml::parse(live.as_bytes()).unwrap(), None).state, expected, "{status}");
         }
     }

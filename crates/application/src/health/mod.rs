@@ -11,6 +11,8 @@ use runtime::status::{condition, is_deleted};
 
 use crate::api::metadata::Object;
 use crate::api::status::AppPhase;
+use crate::api::view::StatusView;
+use crate::version::publish_version;
 
 /// The health of an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -205,12 +207,16 @@ fn service(live: &Value) -> Health {
     Health::when(!is_balanced || has_address, if is_balanced && !has_address { "no address yet" } else { "" })
 }
 
-/// An Application has no `Ready` condition while its workflow runs.
+/// An Application has no `Ready` condition while its workflow runs, and a new publish version does not change its generation.
 fn application(live: &Value) -> Health {
-    match live.str_at(&["status", "status"]).and_then(AppPhase::parse) {
-        None | Some(AppPhase::Running | AppPhase::Suspending) => by_conditions(live),
+    let status = StatusView::of(live);
+    let health = match status.phase {
+        Some(AppPhase::Running | AppPhase::Suspending) => by_conditions(live),
         Some(phase) => Health::when(false, format!("application is {}", phase.name())),
-    }
+        None => Health::when(false, UNOBSERVED),
+    };
+    let is_other_run = !["", status.run.key].contains(&publish_version(live));
+    if health.healthy && is_other_run { Health::when(false, UNOBSERVED) } else { health }
 }
 
 /// The conditions that report health, in order of precedence.
@@ -290,6 +296,11 @@ mod tests {
                 false,
             ),
             (r#"{"apiVersion":"x.io/v1","kind":"Foo"}"#, true),
+            (r#"{"apiVersion":"core.oam.dev/v1beta1","kind":"Application"}"#, false),
+            (
+                r#"{"apiVersion":"core.oam.dev/v1beta1","kind":"Application","metadata":{"annotations":{"app.oam.dev/publishVersion":"b"}},"status":{"status":"running","workflow":{"appRevision":"a"}}}"#,
+                false,
+            ),
             (r#"{"apiVersion":"core.oam.dev/v1beta1","kind":"Application","status":{"status":"running"}}"#, true),
             (
                 r#"{"apiVersion":"core.oam.dev/v1beta1","kind":"Application","status":{"status":"runningWorkflow"}}"#,

@@ -15,13 +15,15 @@ use super::diagnosis::{
 use super::observe::has_status;
 use super::{Basis, pods, rejection};
 use crate::api::metadata::Object;
+use crate::api::names;
 use crate::api::pod::has_ended;
 use crate::api::spec::{list, text};
 use crate::api::status::Status;
 use crate::dispatch::write::Writer;
 use crate::dispatch::{Dispatcher, side_by_side};
 use crate::merge::normalize::is_core;
-use crate::tracker::Entry;
+use crate::ops::is_application;
+use crate::tracker::{Entry, Tracker};
 
 /// The bounds of the interval at which the Pods of an unready workload are read.
 const MIN_POLL: Duration = Duration::from_secs(2);
@@ -41,6 +43,8 @@ pub(crate) struct Unready<'a> {
     is_final: bool,
     /// When it last changed, if its Pods or Events can change without it.
     unsettled_since: Option<Timestamp>,
+    /// Whether it only follows a change, without an outage.
+    is_adjusting: bool,
 }
 
 /// Returns the unready workloads, and the other unready objects of unhealthy services.
@@ -55,6 +59,7 @@ pub(crate) async fn unready<'a>(dispatcher: &'a Dispatcher<'_>, status: &Status)
             ("apps", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet")
                 | ("batch", "Job" | "CronJob")
                 | ("", "Pod")
+                | ("core.oam.dev", "Application")
         );
         let is_relevant = match unhealthy.iter().find(|it| is_of_component(it, entry)).map(|it| Basis::stored(it)) {
             // The read that has just failed is not repeated. The health of a release is also unknown while Helm runs.
@@ -62,15 +67,9 @@ pub(crate) async fn unready<'a>(dispatcher: &'a Dispatcher<'_>, status: &Status)
             Some(_) => is_workload || entry.raw.as_ref().is_some_and(has_status),
             None => is_workload,
         };
-        // The root tracker has the hooks of all versions. Those of a complete version have succeeded.
-        let is_old_hook = || {
-            let mut current = dispatcher.trackers.current.iter().flat_map(|tracker| &tracker.entries);
-            dispatcher.is_complete
-                && matches!(kind.kind.as_str(), "Job" | "Pod")
-                && crate::helm::is_of_release(entry)
-                && !current.any(|it| it.key() == entry.key())
-        };
-        if is_relevant && !entry.deleted && !is_old_hook() && writer.fleet.trouble(&entry.cluster).is_none() {
+        let complete = dispatcher.trackers.current.as_ref().filter(|_| dispatcher.is_complete);
+        let is_leftover = || complete.is_some_and(|version| !is_part_of(version, entry));
+        if is_relevant && !entry.deleted && !is_leftover() && writer.fleet.trouble(&entry.cluster).is_none() {
             reads.push((entry.cluster.clone(), inspect(writer, entry).boxed()));
         }
     }
@@ -81,6 +80,16 @@ pub(crate) async fn unready<'a>(dispatcher: &'a Dispatcher<'_>, status: &Status)
     }
     all.sort_by_cached_key(|it| (it.entry.cluster.clone(), it.entry.component.clone(), it.entry.key()));
     all
+}
+
+/// Returns whether the health of a complete version depends on an object. The root tracker also has the objects that have
+/// outlived their versions, and the hooks of releases.
+fn is_part_of(version: &Tracker, entry: &Entry) -> bool {
+    let is_own = match &entry.raw {
+        Some(raw) => raw.label(names::APP_REVISION).is_none_or(|it| it == version.label(names::APP_REVISION)),
+        None => !crate::helm::is_of_release(entry),
+    };
+    is_own || version.entries.iter().any(|listed| listed.key() == entry.key())
 }
 
 async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry) -> Option<Unready<'a>> {
@@ -108,6 +117,7 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry) -> Option<Unready<'a>
     Some(Unready {
         entry,
         unsettled_since: unsettled_since(&live, &pods),
+        is_adjusting: is_adjusting(&live, &pods),
         pods,
         diagnosis,
         is_final: is_failed_job(&live),
@@ -148,6 +158,13 @@ async fn list_pods(writer: Writer<'_>, entry: &Entry, workload: &Value) -> Optio
     Some((listed, worst))
 }
 
+/// Returns whether an object that has not failed shows no outage either, like a workload that is being scaled down.
+fn is_adjusting(live: &Value, pods: &[Value]) -> bool {
+    let staying = pods.iter().filter(|pod| !is_deleted(pod) && !has_ended(pod));
+    let are_pods_ready = pods::worst(staying).is_none_or(|worst| worst.state == State::Healthy);
+    is_application(live) || are_pods_ready && (!pods.is_empty() || !super::is_observed(live))
+}
+
 fn unsettled_since(workload: &Value, pods: &[Value]) -> Option<Timestamp> {
     let active = pods.iter().filter(|pod| !has_ended(pod));
     let mut times: Vec<&str> = active.map(|pod| pod.creation_timestamp()).collect();
@@ -163,7 +180,7 @@ pub(crate) fn record(unready: &[Unready<'_>], is_rolled_out: bool, now: Timestam
     // An old Pod that is not ready is an outage, but a Job may run for any time.
     let is_starting = |it: &Unready<'_>| {
         let is_recent = |since| it.entry.identity.kind.kind == "Job" || now.duration_since(since) < START_TIME;
-        is_rolled_out && it.unsettled_since.is_some_and(is_recent)
+        is_rolled_out && (it.is_adjusting || it.unsettled_since.is_some_and(is_recent))
     };
     let cause = |it: &Unready<'_>| -> String { it.diagnosis.cause(it.entry).chars().take(MAX_CAUSE).collect() };
     let has_failed = |it: &&Unready<'_>| it.diagnosis.state == State::Unhealthy;
