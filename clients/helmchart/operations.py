@@ -18,11 +18,12 @@ def as_hook(obj: Json, event: str) -> Json:
     return obj | {"metadata": obj["metadata"] | {"annotations": {"helm.sh/hook": event}}}
 
 
-def run(release: Release, verb: str, *flags: str) -> None:
-    """Runs a command of `stanchion app` for the Application."""
+def run(release: Release, verb: str, *flags: str) -> str:
+    """Runs a command of `stanchion app` for the Application, and returns its output."""
     command = [stanchion(), "app", verb, "app", *flags, f"--namespace={release.namespace}", f"--kubeconfig={release.cluster.kubeconfig('admin')}"]
     result = subprocess.run(command, capture_output=True, text=True, timeout=180, check=False)
     assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
 
 
 def phase(release: Release) -> str:
@@ -67,6 +68,42 @@ def test_a_rollback_restores_the_revision_without_the_repository(e: Environment)
     assert release.helm("history")[-1]["description"] == "Rollback to 1"
     assert release.get("PersistentVolumeClaim", "data")["metadata"]["uid"] == claim
     eventually(lambda: any(it["type"] == "DeletionHeld" for it in release.application()["status"]["conditions"]), False)
+
+
+def sized(size: str) -> Json:
+    return CLAIM | {"spec": CLAIM["spec"] | {"storageClassName": "growing", "resources": {"requests": {"storage": size}}}}
+
+
+def test_a_return_to_a_version_keeps_a_grown_claim_and_autoscaled_replicas(e: Environment) -> None:
+    e.cluster.apply(new("StorageClass", "growing", provisioner="example.com/disk", allowVolumeExpansion=True))
+    release = Release(e.cluster, "grown", e.allowed.publish("grown", "1.0.0"))
+    first = {"color": "red", "objects": [sized("1Gi"), WEB | {"spec": WEB["spec"] | {"replicas": 1}}]}
+    release.deploy(values=first)
+
+    def bind(size: str) -> None:
+        status = {"status": {"phase": "Bound", "capacity": {"storage": size}}}
+        assert e.cluster.send("PATCH", path(new("PersistentVolumeClaim", "grown/data")) + "/status", status, media=MERGE).ok
+
+    def state() -> tuple[str, str, int]:
+        size = release.get("PersistentVolumeClaim", "data")["spec"]["resources"]["requests"]["storage"]
+        return release.settings()["color"], size, release.get("Deployment", "web")["spec"]["replicas"]
+
+    bind("1Gi")
+    target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+    e.cluster.apply(new("HorizontalPodAutoscaler", "grown/web", spec={"maxReplicas": 9, "scaleTargetRef": target}))
+    for size, is_edit in [("2Gi", False), ("3Gi", True)]:
+        release.deploy(values={"color": "green", "objects": [sized(size), WEB | {"spec": WEB["spec"] | {"replicas": 2}}]})
+        assert state() == ("green", size, 2)
+        bind(size)
+        assert e.cluster.patch("Deployment", "grown/web", {"spec": {"replicas": 5}}).ok
+        preview = json.loads(run(release, "rollback", "--to=1", "--dry-run", "--output=json"))
+        assert not {"data", "web"} & {it["object"]["name"] for it in preview["changes"]} and not preview["warnings"], preview
+        if is_edit:
+            release.write(values=first)
+        else:
+            run(release, "rollback", "--to=1")
+        release.wait()
+        assert state() == ("red", size, 5), is_edit
 
 
 def test_a_failed_installation_is_upgraded_on_request_and_keeps_its_hooks(e: Environment) -> None:

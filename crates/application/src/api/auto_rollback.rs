@@ -1,10 +1,11 @@
 //! The annotations with which an Application requests automatic rollbacks.
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use object::Value;
 
 use super::error::Error;
 use super::names::{AUTO_ROLLBACK, AUTO_ROLLBACK_PERIOD};
+use super::rollouts::{Cause, Record};
 
 /// The terms of an Application's automatic rollbacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,5 +37,17 @@ impl AutoRollback {
             ))),
             (None, None) => Ok(None),
         }
+    }
+
+    /// Returns whether the version with this record can be rolled back: only after an edit, and only once.
+    pub fn applies_to(record: &Record) -> bool {
+        record.since_selection().first().is_some_and(|first| first.cause == Cause::Edit)
+            && record.0.iter().all(|entry| !entry.is_reverted)
+    }
+
+    /// Returns for how much longer a failure of a version that has succeeded leads to a rollback.
+    pub fn period_left(self, record: &Record, now: Timestamp) -> Option<SignedDuration> {
+        let left = self.period.saturating_sub(now.duration_since(record.first_success()?));
+        (Self::applies_to(record) && left.is_positive()).then_some(left)
     }
 }

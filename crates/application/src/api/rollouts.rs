@@ -163,6 +163,12 @@ impl Record {
         selection.and_then(|position| self.0.get(position..)).unwrap_or_default()
     }
 
+    /// Returns when the version first succeeded after it was last selected.
+    pub fn first_success(&self) -> Option<Timestamp> {
+        let mut ends = self.since_selection().iter().filter_map(|entry| entry.end);
+        ends.find(|(outcome, _)| *outcome == Outcome::Succeeded).map(|(_, time)| time)
+    }
+
     /// Returns the latest rollout that has succeeded.
     pub fn last_success(&self) -> Option<&Entry> {
         self.0.iter().rfind(|entry| entry.outcome() == Some(Outcome::Succeeded))

@@ -199,6 +199,9 @@ pub fn pause(application: &Value) -> Option<String> {
     (application.label(label) == Some("true")).then(|| format!("paused{end} by the label {label}"))
 }
 
+/// The reason of the condition `Ready` while a version that has been applied waits to become healthy.
+pub(crate) const UNPROVEN: &str = "Progressing";
+
 /// The condition that requests a run for changed values. It stays until the status has that run, so a crash loses nothing.
 pub(crate) const VALUES_CHANGED: &str = "ValuesChanged";
 

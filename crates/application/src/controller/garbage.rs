@@ -21,10 +21,11 @@ use crate::api::status::{self, HELD_DELETIONS, Status};
 use crate::dispatch::record::Slot;
 use crate::dispatch::{Dispatcher, located};
 use crate::gc::Occasion;
-use crate::gc::garbage::{Garbage, Item};
+use crate::gc::garbage::Garbage;
 use crate::gc::sweep::{SOON, Waiting};
 use crate::helm;
 use crate::tracker::Trackers;
+use crate::version::period;
 use crate::version::preview::AnyCluster;
 use crate::version::removal::Renderer;
 use crate::workflow::{Run, RunPhase};
@@ -73,7 +74,7 @@ impl Controller {
         match collected {
             Ok(None) => match (run.phase, Hold::of(pass.application)) {
                 (RunPhase::Succeeded, _) if !is_success => {
-                    status.condition("Ready", false, "Progressing", AWAITS_HEALTH)
+                    status.condition("Ready", false, status::UNPROVEN, AWAITS_HEALTH)
                 }
                 (RunPhase::Succeeded, Some(hold)) => status.condition("Ready", false, "RolledBack", &hold.message()),
                 (RunPhase::Succeeded, None) => status.condition("Ready", true, "ReconcileSuccess", ""),
@@ -110,15 +111,12 @@ impl Controller {
         explained.map_err(|error| Error::within("failed to read the previous revision", error))?;
         Box::pin(self.note_heirs(application, &mut garbage, &guard)).await?;
         let verdicts = garbage.decide(&guard);
-        let is_lost =
-            |(item, verdict): (&Item, &Verdict)| verdict.is_deletion() && item.is_candidate() && item.is_data();
-        let lost = Vec::from_iter(garbage.items.iter().zip(&verdicts).filter(|it| is_lost(*it)).map(|(item, _)| item));
-        // An automatic rollback would find the data of the previous version gone.
-        if standing == Standing::Revocable && lost.iter().any(|item| !matches!(item.cause, Cause::Held(_))) {
+        if standing == Standing::Revocable && period::delays(&garbage, &verdicts) {
             return Ok(None);
         }
         // The cache may lack an edit that declares the data again, or withdraws an approval.
-        if !lost.is_empty() && is_edited(application, &*object.confirm().await?) {
+        let loses_data = period::lost_data(&garbage, &verdicts).next().is_some();
+        if loses_data && is_edited(application, &*object.confirm().await?) {
             return Ok(Some(Waiting { message: "Waiting for the latest edit.".to_owned(), is_away: false }));
         }
         Box::pin(helm::run_delete_hooks(application, &garbage, &verdicts, dispatcher))

@@ -14,7 +14,7 @@ use crate::api::spec::text;
 use crate::api::status::{self, Status, VALUES_CHANGED};
 use crate::api::values::ReleaseValues;
 use crate::api::view::{SpecView, StatusView};
-use crate::dispatch::{self, Dispatcher};
+use crate::dispatch::{self, Dispatcher, lasting};
 use crate::health::survey::Unready;
 use crate::helm::{self, Start, Terms};
 use crate::version::rollback_target;
@@ -46,7 +46,9 @@ impl Controller {
         let (is_pinned, is_rollback) = (is_named || is_published, is_named || is_published && revision.succeeded);
         let components = SpecView::of(&version.application).components.iter().map(|it| it.name.to_owned()).collect();
         let (guard, is_held) = (self.guard(application), Hold::of(application).is_some());
-        self.fleet.releases.set_terms(key, Some(Terms { guard, is_pinned, is_rollback, is_held, components }));
+        let is_return = lasting::is_return(&self.with_metadata(application, revision), &self.revisions(application));
+        let terms = Terms { guard, is_pinned, is_rollback, is_return, is_held, components };
+        self.fleet.releases.set_terms(key, Some(terms));
         match rollout {
             Rollout::Start => {
                 // Under the pin of a rollback, any other run would restore the recorded values again.

@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 
 use crate::api::auto_rollback::AutoRollback;
-use crate::api::rollouts::{Cause, Entry, Outcome, Record};
+use crate::api::rollouts::{Entry, Outcome, Record};
 use crate::health::diagnosis::State;
 use crate::workflow::{Phase, Run, RunPhase};
 
@@ -55,7 +55,7 @@ impl Facts<'_> {
     /// Returns whether the manager rolls the version back.
     pub fn is_reverted(&self, record: &Record) -> bool {
         let rollouts = record.since_selection();
-        let has_failed = match first_success(record) {
+        let has_failed = match record.first_success() {
             Some(_) => self.health == State::Unhealthy && self.period_left(record).is_some(),
             None => rollouts.last().and_then(Entry::outcome) == Some(Outcome::Failed) && self.health != State::Healthy,
         };
@@ -64,17 +64,12 @@ impl Facts<'_> {
 
     /// Returns for how much longer a failure of a version that has succeeded leads to a rollback.
     pub fn period_left(&self, record: &Record) -> Option<SignedDuration> {
-        let elapsed = self.now.duration_since(first_success(record)?);
-        Some(self.terms_for(record)?.period.saturating_sub(elapsed)).filter(SignedDuration::is_positive)
+        self.terms_for(record)?.period_left(record, self.now)
     }
 
-    /// Returns the terms of automatic rollbacks if they apply: only after an edit, and only once for each version. The user
-    /// who terminates a workflow decides what happens next.
+    /// Returns the terms of automatic rollbacks if they apply. The user who terminates a workflow decides what happens next.
     fn terms_for(&self, record: &Record) -> Option<AutoRollback> {
-        let applies = record.since_selection().first()?.cause == Cause::Edit
-            && self.run.phase != RunPhase::Terminated
-            && record.0.iter().all(|entry| !entry.is_reverted);
-        self.terms.filter(|_| applies)
+        self.terms.filter(|_| AutoRollback::applies_to(record) && self.run.phase != RunPhase::Terminated)
     }
 
     /// Returns whether the version is healthy although its latest rollout has failed.
@@ -84,14 +79,10 @@ impl Facts<'_> {
     }
 }
 
-fn first_success(record: &Record) -> Option<Timestamp> {
-    let mut ends = record.since_selection().iter().filter_map(|entry| entry.end);
-    ends.find(|(outcome, _)| *outcome == Outcome::Succeeded).map(|(_, time)| time)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::rollouts::Cause;
     use crate::workflow::StepState;
     use State::{Healthy, Progressing, Unhealthy, Unknown};
 

@@ -7,7 +7,9 @@ use kinds::quantity::Quantity;
 use object::Value;
 
 use crate::api::metadata::Object;
-use crate::api::names;
+use crate::api::revision::Revision;
+use crate::api::rollouts::Record;
+use crate::merge::three_way::owner_of;
 use crate::multicluster::Fleet;
 use crate::policy::Stage;
 use crate::tracker::Entry;
@@ -15,7 +17,16 @@ use crate::tracker::Entry;
 const REPLICAS: [&str; 2] = ["spec", "replicas"];
 const STORAGE: [&str; 4] = ["spec", "resources", "requests", "storage"];
 
-/// Copies those values to `wanted`, unless a new version sets them. Sends a request only if the replicas differ.
+/// Returns whether deploying a revision is a return to it: it has succeeded before, or one of `all` is later. Only a new
+/// version sets those values. The metadata of the revisions is enough.
+pub(crate) fn is_return(revision: &Revision, all: &[Revision]) -> bool {
+    revision.succeeded_at().is_some()
+        || Record::of(&revision.object).last_success().is_some()
+        || all.iter().any(|other| other.number > revision.number)
+}
+
+/// Copies those values to a manifest or a patch with the labels of its Application, unless a new version sets them. Sends a
+/// request only if the replicas differ.
 ///
 /// # Errors
 ///
@@ -27,7 +38,8 @@ pub(crate) async fn keep_live_values(
     live: Option<&Value>,
     wanted: &mut Cow<'_, Value>,
 ) -> Result<(), Error> {
-    let Some(live) = live.filter(|live| stage == Stage::Keep || is_older(wanted, live)) else { return Ok(()) };
+    let is_return = || owner_of(wanted).and_then(|owner| fleet.releases.terms(&owner)).is_some_and(|it| it.is_return);
+    let Some(live) = live.filter(|_| stage == Stage::Keep || is_return()) else { return Ok(()) };
     if let Some(size) = live.at(&STORAGE).filter(|_| has_grown(live, wanted)) {
         wanted.to_mut().set_at(&STORAGE, size.clone());
     }
@@ -36,12 +48,6 @@ pub(crate) async fn keep_live_values(
         wanted.to_mut().set_at(&REPLICAS, replicas.clone());
     }
     Ok(())
-}
-
-/// Returns whether a manifest is of an earlier revision than the live object.
-fn is_older(wanted: &Value, live: &Value) -> bool {
-    let number = |object: &Value| object.label(names::APP_REVISION)?.rsplit_once("-v")?.1.parse::<i64>().ok();
-    number(wanted).zip(number(live)).is_some_and(|(wanted, live)| wanted < live)
 }
 
 /// Returns whether a live object is a claim that is larger than its manifest. The API server lets no claim shrink.

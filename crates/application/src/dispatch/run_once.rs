@@ -19,7 +19,7 @@ use crate::api::pod::has_ended;
 use crate::api::revision::Revision;
 use crate::api::rollouts::Cause;
 use crate::merge::normalize::is_core;
-use crate::tracker::{Entry, ResourceKey, Tracker};
+use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 
 /// Annotation of a tracker: the last restart for which its outcomes were forgotten, as a JSON string.
 const RESTART: &str = "tracker.stanchion.dev/restart";
@@ -81,6 +81,11 @@ fn revision(object: &Value) -> &str {
     object.label(names::APP_REVISION).unwrap_or_default()
 }
 
+/// Returns whether a live workload belongs to another version than its manifest.
+pub(crate) fn is_of_other_version(live: &Value, manifest: &Value) -> bool {
+    revision(live) != revision(manifest)
+}
+
 fn record_key(entry: &Entry) -> String {
     let id = &entry.identity;
     format!("{}/{}/{}/{}", entry.cluster, id.kind.kind, id.namespace, id.name)
@@ -123,6 +128,18 @@ impl Tracker {
     }
 }
 
+impl Trackers {
+    /// Returns whether the workload of an entry has an outcome for the revision of its manifest, so that it is not applied again.
+    pub(crate) fn has_run(&self, entry: &Entry) -> bool {
+        let Some(manifest) = entry.raw.as_ref().filter(|raw| applies_to(raw)) else { return false };
+        self.iter().filter(|tracker| !tracker.is_deleting()).any(|tracker| {
+            let runs = tracker.runs();
+            let finished = runs.get(&record_key(entry)).filter(|run| run.get("outcome").is_some());
+            finished.is_some_and(|run| run.str_at(&["revision"]) == Some(revision(manifest)))
+        })
+    }
+}
+
 impl Writer<'_> {
     /// Returns `manifest` with its final status if the workload has finished for the manifest's revision.
     pub(crate) fn finished(&self, entry: &Entry, manifest: &Value) -> Option<Value> {
@@ -134,7 +151,7 @@ impl Writer<'_> {
     /// gone, or that belongs to another version.
     pub(crate) fn as_run(&self, entry: &Entry, manifest: &Value, live: Option<Value>) -> Option<Value> {
         match live {
-            Some(live) if !is_deleted(&live) && revision(&live) == revision(manifest) => Some(live),
+            Some(live) if !is_deleted(&live) && !is_of_other_version(&live, manifest) => Some(live),
             other => self.finished(entry, manifest).or(other),
         }
     }

@@ -1,6 +1,7 @@
 //! Handles the requests of one Helm operation. An object is recorded before it is written, and a deletion that the
 //! guard might hold is left to garbage collection.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -24,6 +25,8 @@ use super::rollback::name_of;
 use super::sha256;
 use super::tracked::Target;
 use crate::api::spec::text;
+use crate::dispatch::lasting;
+use crate::policy::Stage;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 const MERGE_PATCH: HeaderValue = HeaderValue::from_static("application/merge-patch+json");
@@ -170,6 +173,7 @@ impl Gatekeeper<'_, '_, '_> {
             // A JSON patch is a list.
             if write.body.as_object().is_some() {
                 self.inventory.mark(&mut write.body);
+                self.keep_live_values(live, &mut write.body).await?;
                 if inherited.is_some() {
                     claim(&mut write.body, self.target());
                 }
@@ -200,6 +204,18 @@ impl Gatekeeper<'_, '_, '_> {
             self.progress.lock().deletable.insert(self.inventory.entry(&object)?.key());
         }
         Ok(response)
+    }
+
+    /// Leaves the size of a claim and an autoscaler's replicas as they are, unless Helm deploys a new version.
+    async fn keep_live_values(&self, live: &Value, body: &mut Value) -> Result<()> {
+        let stage = if self.progress.lock().rollback.has_begun { Stage::Keep } else { Stage::Update };
+        let entry = self.inventory.entry(live)?;
+        let mut kept = Cow::Borrowed(&*body);
+        lasting::keep_live_values(self.inventory.writer.fleet, &entry, stage, Some(live), &mut kept).await?;
+        if let Cow::Owned(changed) = kept {
+            *body = changed;
+        }
+        Ok(())
     }
 
     /// Remembers the data of a held Secret before Helm changes it for the first time.
@@ -253,6 +269,7 @@ impl Gatekeeper<'_, '_, '_> {
         // Unless its policy says so, Helm does not replace a hook. After an interruption, every retry would fail.
         if is_restored || role == Role::Hook && !is_run(&live) {
             self.inventory.check_access(&live)?;
+            self.keep_live_values(&live, object).await?;
             (write.method, write.path) = (Method::PATCH, path);
             write.content_type = MERGE_PATCH;
         } else if role == Role::Hook || Record::read(live.clone()).is_none() {

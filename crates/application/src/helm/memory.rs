@@ -33,6 +33,8 @@ pub(crate) struct Terms {
     pub is_pinned: bool,
     /// Whether the user has returned to the version.
     pub is_rollback: bool,
+    /// Whether the version is not a new one, so that it neither shrinks a claim nor overrides an autoscaler.
+    pub is_return: bool,
     /// Whether a hold keeps the Application at the version.
     pub is_held: bool,
     /// The names of the version's components.
@@ -95,7 +97,7 @@ impl Memory {
         });
     }
 
-    pub(super) fn terms(&self, owner: &str) -> Option<Terms> {
+    pub(crate) fn terms(&self, owner: &str) -> Option<Terms> {
         self.edit(owner, |releases| releases.terms.clone())
     }
 

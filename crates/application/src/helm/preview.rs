@@ -263,7 +263,7 @@ impl Previewer<'_> {
     }
 
     /// Returns the ConfigMaps and Secrets among the files, as a server would store them.
-    fn stored_files(&self) -> Vec<Value> {
+    pub fn stored_files(&self) -> Vec<Value> {
         let stored = |file: &Value| {
             let mut file = file.clone();
             let texts = file.remove_at(&["stringData"]).unwrap_or_default();

@@ -21,12 +21,15 @@ pub(super) struct Rollback {
     /// The objects of the revision that a rollback would replace.
     attempted: Option<HashSet<Name>>,
     hidden: HashSet<Name>,
+    /// Whether Helm has begun a rollback, which `atomic` does by itself.
+    pub has_begun: bool,
 }
 
 impl Rollback {
     /// Notes the objects of a revision. Every one after the first is a rollback.
     pub fn note_revision(&mut self, objects: &[Value]) {
         let names: HashSet<Name> = objects.iter().map(name_of).collect();
+        self.has_begun = self.attempted.is_some();
         self.hidden = &names - self.attempted.get_or_insert_with(|| names.clone());
     }
 
@@ -54,9 +57,9 @@ mod tests {
         let [kept, dropped] = ["kept", "dropped"].map(|name| yaml(&format!("{{kind: A, metadata: {{name: {name}}}}}")));
         let mut rollback = Rollback::default();
         rollback.note_revision(std::slice::from_ref(&kept));
-        assert!(!rollback.hides(&kept) && !rollback.hides(&dropped));
+        assert!(!rollback.has_begun && !rollback.hides(&kept) && !rollback.hides(&dropped));
         rollback.note_revision(&[kept.clone(), dropped.clone()]);
         assert!(!rollback.hides(&kept) && rollback.hides(&dropped) && rollback.hides_name("dropped"));
-        assert!(rollback.reveal(&dropped) && !rollback.hides(&dropped));
+        assert!(rollback.has_begun && rollback.reveal(&dropped) && !rollback.hides(&dropped));
     }
 }

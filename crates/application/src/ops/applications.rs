@@ -129,7 +129,7 @@ impl Applications {
     pub fn plan<'a>(&'a self, application: &'a Value, files: &'a [Value]) -> Outcome<'a> {
         Box::pin(async move {
             let connected = self.connect(true).await?;
-            Ok(diff::forecast(&self.client, connected.clusters(), application, files).await?.to_value())
+            Ok(diff::of_apply(&self.client, connected.clusters(), application, files).await?.to_value())
         })
     }
 

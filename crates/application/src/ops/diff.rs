@@ -1,5 +1,6 @@
 //! Comparing the live objects with the dispatched version, or with a version that has not been applied yet.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use client::{Client, PatchParams, WriteParams};
@@ -11,16 +12,18 @@ pub use super::change::Action;
 use super::change::{Change, Effect};
 use super::clusters::{Clusters, entry_of};
 use super::dry_run::check_structure;
-use super::forecast::{self, Forecast};
-use super::{Error, charts, history, namespaced, resources, rollback};
+use super::forecast::{self, Forecast, Successor};
+use super::{Error, charts, history, inputs, namespaced, resources, rollback};
+use crate::api::hold::Hold;
 use crate::api::kinds::APPLICATIONS;
-use crate::api::names;
 use crate::api::revision::Revision;
+use crate::api::rollouts::Cause;
 use crate::api::spec::Component;
 use crate::api::view::StatusView;
+use crate::api::{names, status};
 use crate::dispatch::write::{MANAGER, Writer};
-use crate::dispatch::{located, named};
-use crate::helm::{Installation, Previewer, ValuesMask};
+use crate::dispatch::{lasting, located, named, run_once};
+use crate::helm::{Charts, Installation, Previewer, ValuesMask};
 use crate::merge::normalize;
 use crate::merge::three_way::{self, Access, Change as Write};
 use crate::multicluster::Fleet;
@@ -29,7 +32,7 @@ use crate::policy::{Policies, Stage};
 use crate::tracker::{Entry, ResourceKey, Tracker, TrackerKind, Trackers};
 use crate::version::preview::{Omission, Preview};
 use crate::version::removal::Renderer;
-use crate::version::{Version, pinned_revision, publish_version};
+use crate::version::{Version, period, pinned_revision, publish_version, rollback_target};
 use crate::workflow::upgrade;
 
 /// The difference for one object. The values of Secrets are masked.
@@ -89,6 +92,11 @@ pub(super) fn healed<'a>(
     trackers.kept(StatusView::of(application).run.has_succeeded())
 }
 
+/// Returns the policies under which the objects of a tracker were dispatched.
+pub(super) fn recorded_policies(application: &Value, tracker: &Tracker) -> Result<Policies, Error> {
+    Ok(tracker.policies().transpose().unwrap_or_else(|| Policies::parse(application).map_err(Into::into))?)
+}
+
 /// Returns the change that would correct the drift of a `live` object, or the reason why its policies are invalid.
 pub(super) async fn healing(
     fleet: &Fleet,
@@ -97,13 +105,12 @@ pub(super) async fn healing(
     entry: &Entry,
     live: Option<Value>,
 ) -> Result<Option<Change>, Error> {
-    let policies =
-        &tracker.policies().transpose().unwrap_or_else(|| Policies::parse(application).map_err(Into::into))?;
+    let policies = &recorded_policies(application, tracker)?;
     if policies.apply_once || tracker.has_finished(entry) {
         return Ok(None);
     }
     let writer = Writer { fleet, owner: &client::cache::key(application), policies, orphans: false, actor: None };
-    let mut change = predict(writer, entry, live, Stage::Keep).await;
+    let mut change = predict(writer, entry, live, Stage::Keep, false).await;
     if let Some(change) = change.as_mut().filter(|_| charts::is_written_by_helm(entry)) {
         let mut mask = ValuesMask::new(Redactor::default(), &[application], &[tracker]);
         Box::pin(change.mask_values(&mut mask, fleet)).await;
@@ -119,7 +126,30 @@ pub(super) async fn healing(
 ///
 /// If the Application is invalid, or a request to the control plane fails.
 pub async fn plan(client: &Client, fleet: &Fleet, application: &Value, files: &[Value]) -> Result<Diff, Error> {
-    Ok(forecast(client, Clusters::all(fleet), application, files).await?.into())
+    Ok(of_apply(client, Clusters::all(fleet), application, files).await?.into())
+}
+
+/// Like [`plan`], for the clusters that the caller can see. No apply removes a hold, so it lasts unless the files end it.
+pub(super) async fn of_apply(
+    client: &Client,
+    clusters: Clusters<'_>,
+    application: &Value,
+    files: &[Value],
+) -> Result<Forecast, Error> {
+    check_structure(application)?;
+    let mut applied = Cow::Borrowed(application);
+    if let Some(live) = client.api(&APPLICATIONS).find(application.namespace(), application.name()).await?
+        && let Some(annotation) = live.annotation(names::HOLD)
+    {
+        let mut held = application.clone();
+        held.set_at(&["metadata", "annotations", names::HOLD], annotation.into());
+        if let Some(hold) = Hold::of(&held)
+            && !Box::pin(inputs::would_end_hold(client, &live, &hold, files)).await?
+        {
+            applied = Cow::Owned(held);
+        }
+    }
+    forecast(client, clusters, &applied, files).await
 }
 
 /// Unseals the Secrets of a recorded version, if the user can read the key. Otherwise the preview omits their components,
@@ -140,14 +170,13 @@ async fn unseal_referred(client: &Client, application: &Value, version: &mut Ver
     Ok(warnings)
 }
 
-/// Like [`plan`], for the clusters that the caller can see.
+/// Returns what the manager would do if the Application had the spec and the pins of `application`.
 pub(super) async fn forecast(
     client: &Client,
     clusters: Clusters<'_>,
     application: &Value,
     files: &[Value],
 ) -> Result<Forecast, Error> {
-    check_structure(application)?;
     let (namespace, name, fleet) = (application.namespace(), application.name(), clusters.fleet);
     let live = client.api(&APPLICATIONS).find(namespace, name).await?;
     let mut application = crate::api::semantics::with_default_of(application, live.as_ref());
@@ -175,9 +204,11 @@ pub(super) async fn forecast(
         revision.publish_version == publish_version(application) && version.is_held_by(application, revision)
     };
     let next = revisions.last().map_or(1, |last| last.number.saturating_add(1));
-    let revision = pinned.as_ref().or(revisions.iter().rev().find(holds));
-    let revision = revision.map_or_else(|| format!("{name}-v{next}"), |revision| revision.name.clone());
+    let known = pinned.as_ref().or(revisions.iter().rev().find(holds));
+    let revision = known.map_or_else(|| format!("{name}-v{next}"), |revision| revision.name.clone());
     let mut warnings = Vec::from_iter(rollback::hidden_edit(client, application).await?.into_iter().chain(incomplete));
+    let pause = live.as_ref().and_then(status::pause);
+    warnings.extend(pause.map(|pause| format!("nothing changes while the Application is {pause}")));
     if let Some(live) = &live
         && history::current(live) == revision
         && history::latest(live, &revisions) == revision
@@ -220,6 +251,7 @@ pub(super) async fn forecast(
     let installs =
         |entry: &Entry| entry.identity.kind.kind == "CustomResourceDefinition" || charts::is_written_by_helm(entry);
     let may_add_kinds = !omissions.is_empty() || desired.values().any(installs);
+    let is_return = known.is_some_and(|known| lasting::is_return(known, &revisions));
     for (key, entry) in &desired {
         if !may_add_kinds && is_unserved(fleet, entry).await {
             let version = entry.identity.kind.api_version();
@@ -230,13 +262,20 @@ pub(super) async fn forecast(
         forecast.changes.extend(match clusters.read(entry).await {
             Ok(live) if charts::is_written_by_helm(entry) || live.as_ref().is_some_and(charts::is_orphaned_summary) => {
                 let recorded = deployed.get(key).and_then(|(_, known)| known.raw.as_ref());
-                let change = charts::change(entry, &releases, recorded, live.clone());
-                if change.is_some() {
-                    rejections.extend(Box::pin(charts::rejection(fleet, entry, live.as_ref())).await);
-                }
+                let predicted = Box::pin(predict_helm(fleet, entry, &releases, recorded, live, is_return)).await;
+                let (change, rejection) =
+                    predicted.unwrap_or_else(|error| (Some(Change::unknown(entry, error.to_string().into())), None));
+                rejections.extend(rejection);
                 change
             }
-            Ok(live) => predict(writer, entry, live, Stage::Update).await,
+            Ok(live) if trackers.has_run(entry) => {
+                if live.zip(entry.raw.as_ref()).is_some_and(|(live, raw)| run_once::is_of_other_version(&live, raw)) {
+                    let object = located(entry);
+                    forecast.warnings.push(format!("{object} has already run for {revision}, so it stays as it is"));
+                }
+                None
+            }
+            Ok(live) => predict(writer, entry, live, Stage::Update, is_return).await,
             Err(why) => Some(Change::unknown(entry, why)),
         });
     }
@@ -253,13 +292,27 @@ pub(super) async fn forecast(
     let guard = forecast::guard(&trackers, &next);
     forecast.add_recreations(&guard.rules);
     forecast.add_releases(&releases, clusters, &guard, &policies).await;
-    forecast.add_garbage(&renderer, (clusters, writer), trackers, staying, (&next, &revision)).await?;
+    let period = period::remainder(application, known, cause(application, live.as_ref(), &revision), clock::now());
+    let successor = Successor { application: &next, revision: &revision, entries: Some(staying), period };
+    forecast.add_garbage(&renderer, (clusters, writer), trackers, successor).await?;
     forecast.add_claims();
     for change in &mut forecast.changes {
         Box::pin(change.mask_values(&mut mask, fleet)).await;
     }
     forecast.warnings.extend(rejections.iter().map(|warning| mask.redact(warning)));
     Ok(forecast)
+}
+
+/// Returns why the manager would roll out a revision if the `live` Application became `application`.
+fn cause(application: &Value, live: Option<&Value>, revision: &str) -> Cause {
+    let requested = history::Record::all(application).into_iter().next().map(|record| record.to);
+    if live.is_some_and(|live| history::current(live) == revision) {
+        Cause::Repetition
+    } else if rollback_target(application).or(requested).is_some_and(|target| target == revision) {
+        Cause::Rollback
+    } else {
+        Cause::Edit
+    }
 }
 
 /// Returns whether the cluster of an entry is known not to serve its kind in the version of its manifest.
@@ -308,9 +361,36 @@ fn undecided(trackers: &Trackers, desired: &BTreeMap<ResourceKey, Entry>, omissi
     garbage.into_values().map(|(_, entry)| entry.clone()).collect()
 }
 
+/// Returns what Helm would change in the `live` object, and a warning if that would be rejected.
+async fn predict_helm(
+    fleet: &Fleet,
+    entry: &Entry,
+    releases: &Charts,
+    recorded: Option<&Value>,
+    live: Option<Value>,
+    is_return: bool,
+) -> Result<(Option<Change>, Option<String>), client::Error> {
+    let mut manifests = [entry.raw.as_ref(), recorded].map(|manifest| manifest.map(Cow::Borrowed));
+    for manifest in manifests.iter_mut().flatten().filter(|_| is_return) {
+        lasting::keep_live_values(fleet, entry, Stage::Keep, live.as_ref(), manifest).await?;
+    }
+    let [wanted, recorded] = manifests;
+    let entry = &Entry { raw: wanted.map(Cow::into_owned), ..entry.clone() };
+    let Some(change) = charts::change(entry, releases, recorded.as_deref(), live.clone()) else {
+        return Ok((None, None));
+    };
+    Ok((Some(change), charts::rejection(fleet, entry, live.as_ref()).await))
+}
+
 /// Returns what applying an entry would change in the `live` object.
-async fn predict(writer: Writer<'_>, entry: &Entry, live: Option<Value>, stage: Stage) -> Option<Change> {
-    match simulate(writer, entry, live, stage).await {
+async fn predict(
+    writer: Writer<'_>,
+    entry: &Entry,
+    live: Option<Value>,
+    stage: Stage,
+    is_return: bool,
+) -> Option<Change> {
+    match simulate(writer, entry, live, stage, is_return).await {
         Ok(prediction) => prediction.and_then(|(action, before, after)| Change::new(entry, action, before, after)),
         Err(why) => Some(Change::unknown(entry, why.into())),
     }
@@ -319,14 +399,16 @@ async fn predict(writer: Writer<'_>, entry: &Entry, live: Option<Value>, stage: 
 /// An action with the states before and after it, or `None` if nothing would happen.
 type Prediction = Result<Option<(Action, Option<Value>, Option<Value>)>, String>;
 
-async fn simulate(writer: Writer<'_>, entry: &Entry, live: Option<Value>, stage: Stage) -> Prediction {
+async fn simulate(writer: Writer<'_>, entry: &Entry, live: Option<Value>, stage: Stage, is_return: bool) -> Prediction {
     let (Some(desired), policies) = (&entry.raw, writer.policies) else { return Ok(None) };
     let Access::Write(_) = three_way::access(live.as_ref(), writer.owner, policies.rights(desired), &named(entry))?
     else {
         return Ok(None);
     };
     let Some(mut wanted) = policies.once(desired, live.as_ref(), stage)? else { return Ok(None) };
-    let kept = crate::dispatch::lasting::keep_live_values(writer.fleet, entry, stage, live.as_ref(), &mut wanted).await;
+    // A preview is no reconciliation, so only its caller knows of a return.
+    let stage = if is_return { Stage::Keep } else { stage };
+    let kept = lasting::keep_live_values(writer.fleet, entry, stage, live.as_ref(), &mut wanted).await;
     kept.map_err(|error| error.to_string())?;
     let (cluster, wanted) = (writer.site(&entry.cluster)?.cluster, normalize::manifest(wanted.into_owned()));
     let Some(live) = live else { return Ok(Some((Action::Create, None, Some(wanted)))) };

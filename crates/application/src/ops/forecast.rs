@@ -1,6 +1,7 @@
 //! Predicts what garbage collection and the deletion guard would do. Writes nothing.
 
 use client::Client;
+use jiff::SignedDuration;
 use keeper::internal::prune::{Guard, Rules};
 use keeper::internal::removal::Verdict;
 use object::{Value, map};
@@ -9,12 +10,16 @@ use super::change::{Action, Change, Effect};
 use super::clusters::{Clusters, Unreadable};
 use super::{Error, charts, diff, history, namespaced};
 use crate::api::revision::Revision;
+use crate::api::rollouts::Cause;
+use crate::api::status::UNPROVEN;
+use crate::api::view::StatusView;
 use crate::dispatch::located;
 use crate::dispatch::write::Writer;
 use crate::gc::Occasion;
 use crate::gc::garbage::{Found, Garbage};
 use crate::helm;
 use crate::tracker::{Entry, Tracker, Trackers};
+use crate::version::period;
 use crate::version::removal::Renderer;
 
 /// What the manager would do.
@@ -31,13 +36,24 @@ pub(super) struct Forecast {
     pub is_uncertain: bool,
 }
 
+/// The version after whose success garbage is collected.
+pub(super) struct Successor<'a> {
+    /// The Application with its spec.
+    pub application: &'a Value,
+    pub revision: &'a str,
+    /// Its objects, unless the current tracker already has them.
+    pub entries: Option<Vec<Entry>>,
+    /// The time for which the manager can still roll it back.
+    pub period: Option<SignedDuration>,
+}
+
 /// Returns the guard of the Application `next`, with the rules that the manager has recorded.
 pub(super) fn guard(trackers: &Trackers, next: &Value) -> Guard {
     Guard::of(&trackers.current.as_ref().map(Tracker::prune_rules).unwrap_or_default(), next)
 }
 
 impl Forecast {
-    /// Returns the drift of a deployed Application, and the objects that its next version would move or hold.
+    /// Returns the drift of a deployed Application, its postponed deletions, and the objects that its next version would move or hold.
     pub async fn of_deployed(
         client: &Client,
         clusters: Clusters<'_>,
@@ -59,6 +75,17 @@ impl Forecast {
         let (Some(revision), Some(current)) = (revision, &trackers.current) else { return Ok(forecast) };
         let (catalogue, _) = namespaced::catalogue(client, application.namespace(), files).await?;
         let renderer = Renderer { client, catalogue: &catalogue, fleet, actor: None };
+        let reported = StatusView::of(application);
+        let period = period::remainder(application, Some(&revision), Cause::Repetition, clock::now());
+        let is_unproven = reported.condition("Ready").is_some_and(|ready| ready.reason == UNPROVEN);
+        if reported.run.has_succeeded() && (is_unproven || period.is_some()) {
+            let (owner, policies) = (&client::cache::key(application), &diff::recorded_policies(application, current)?);
+            let writer = Writer { fleet, owner, policies, orphans: false, actor: None };
+            let mut deployed = application.clone();
+            deployed.set_at(&["spec"], revision.spec());
+            let successor = Successor { application: &deployed, revision: name, entries: None, period };
+            Box::pin(forecast.add_garbage(&renderer, (clusters, writer), trackers.clone(), successor)).await?;
+        }
         let Ok(today) = renderer.render(revision.application(), None, name).await else { return Ok(forecast) };
         let rules = current.prune_rules();
         let fate = if rules.is_enabled { "held" } else { "deleted" };
@@ -85,25 +112,31 @@ impl Forecast {
         }
     }
 
-    /// Adds the objects that would be pruned after a version with the `desired` entries has been rolled out. `next` is
-    /// the Application with the spec of that version.
+    /// Adds the objects that would be pruned after a version has been rolled out.
     pub async fn add_garbage(
         &mut self,
         renderer: &Renderer<'_>,
         (clusters, writer): (Clusters<'_>, Writer<'_>),
         mut trackers: Trackers,
-        desired: Vec<Entry>,
-        (next, revision): (&Value, &str),
+        Successor { application: next, revision, entries, period }: Successor<'_>,
     ) -> Result<(), Error> {
         let is_inferred = namespaced::are_inferred(&trackers);
         let guard = guard(&trackers, next);
-        let successor = Tracker { entries: desired, metadata: map! { "name" => "next" }.into(), ..Tracker::default() };
-        trackers.history.extend(trackers.current.replace(successor));
+        if let Some(entries) = entries {
+            let successor = Tracker { entries, metadata: map! { "name" => "next" }.into(), ..Tracker::default() };
+            trackers.history.extend(trackers.current.replace(successor));
+        }
         let found = Garbage::find(writer, &trackers, Occasion::Succeeded, &guard.rules).await;
         let mut garbage = found.map_err(|error| Error::Rejected(error.to_string()))?;
         renderer.explain(&mut garbage, &guard.rules, next, next, revision).await?;
         let (verdicts, known) = (garbage.decide(&guard), self.changes.len());
         self.outlook.extend(helm::describe_uninstallations(next, &garbage, &verdicts));
+        if let Some(period) = period.filter(|_| period::delays(&garbage, &verdicts)) {
+            let period = SignedDuration::from_secs(period.as_secs().max(1));
+            self.outlook.push(format!(
+                "garbage collection deletes data, so it would wait for {period:#} of the rollback period"
+            ));
+        }
         self.losses.extend(garbage.losses(&verdicts));
         for (item, verdict) in garbage.items.iter().zip(verdicts) {
             let entry = &item.entry;

@@ -12,7 +12,7 @@ use crate::api::values::{ReleaseValues, Report};
 use crate::api::view::StatusView;
 use crate::api::{names, status};
 use crate::definition::catalog::Known;
-use crate::helm::{self, declared_values};
+use crate::helm::{self, Previewer, declared_values};
 use crate::merge::three_way::owner_of;
 use crate::version::{auto_updates, publish_version};
 
@@ -36,6 +36,24 @@ pub(super) async fn outdated_reference(
     let known = Known::read(&revision.object);
     let changed = candidates.find(|object| known.is_outdated_by(object));
     Ok(changed.map(|object| format!("{} {}", object.kind(), object.name())))
+}
+
+/// Returns whether applying `files` with an unchanged spec would end the hold of the `live` Application. Writes nothing.
+pub(super) async fn would_end_hold(client: &Client, live: &Value, hold: &Hold, files: &[Value]) -> Result<bool, Error> {
+    if !publish_version(live).is_empty() {
+        return Ok(false);
+    }
+    let held = match Report::of(live) {
+        Some(report) => report.releases,
+        None => ReleaseValues::held(&resources::trackers(client, live).await?),
+    };
+    let stored = Previewer { files, installation: None }.stored_files();
+    for release in held {
+        if release.load(client, &stored, live.namespace()).await.is_ok_and(|digest| digest != release.observed) {
+            return Ok(true);
+        }
+    }
+    Ok(outdated_reference(client, live, &hold.declared, files).await?.is_some())
 }
 
 /// The state of the Helm values that a command has requested. A later variant takes precedence. The texts name the sources.

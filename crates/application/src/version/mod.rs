@@ -5,6 +5,7 @@
 mod deploy_steps;
 mod error;
 mod meaning;
+pub(crate) mod period;
 pub(crate) mod preview;
 pub(crate) mod removal;
 mod transform;

@@ -10,7 +10,7 @@ use super::drift;
 use super::pods::{self, Pods};
 use crate::api::metadata::Object;
 use crate::api::names;
-use crate::dispatch::{located, side_by_side};
+use crate::dispatch::{located, run_once, side_by_side};
 use crate::health::diagnosis::{Diagnosis, State, TERMINATING, diagnose};
 use crate::ops::change::{Action, Change, Effect};
 use crate::ops::clusters::{Clusters, Unreadable, key};
@@ -97,7 +97,11 @@ async fn read<'a>(
     };
     // An inferred entry has no manifest for a Job that may have finished.
     let has_finished = tracker.has_finished(entry) || entry.raw.is_none() && entry.identity.kind.kind == "Job";
+    let is_replaced = |live| entry.raw.as_ref().is_some_and(|raw| run_once::is_of_other_version(live, raw));
     let mut object = match &live {
+        Some(live) if has_finished && is_replaced(live) => {
+            unread(Diagnosis::new(State::Unknown, FINISHED, "it runs once, and another version has replaced it"))
+        }
         None if has_finished => unread(Diagnosis::new(State::Unknown, FINISHED, "it runs once and no longer exists")),
         None => unread(Diagnosis::new(State::Missing, "NotFound", "")),
         Some(live) => {

@@ -13,24 +13,24 @@ use super::deletion::{Hub, objects};
 use super::fixture::{Fixture, component, condition, spec, with};
 use super::safety::{finish_job, job};
 
-const AUTOMATIC: &str = "{app.stanchion.dev/auto-rollback: 1m, app.stanchion.dev/auto-rollback-period: 10m}";
+pub const AUTOMATIC: &str = "{app.stanchion.dev/auto-rollback: 1m, app.stanchion.dev/auto-rollback-period: 10m}";
 /// The seconds after which a restored Application continues without its trackers.
 const WAIT_FOR_TRACKERS: u64 = 120;
-const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
+pub const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
 
-fn settings(value: u32) -> String {
+pub fn settings(value: u32) -> String {
     component("a", "a", &format!("{{value: '{value}'}}"))
 }
 
 /// Returns a component with a Deployment. It has no Pods until [`report`] sets its status.
-fn web() -> String {
+pub fn web() -> String {
     let template = "{metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: web}]}}";
     let spec = format!("{{selector: {{matchLabels: {{app: web}}}}, template: {template}}}");
     objects("web", &format!("{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: web}}, spec: {spec}}}"))
 }
 
-async fn report(f: &Fixture, is_ready: bool) {
+pub async fn report(f: &Fixture, is_ready: bool) {
     f.until("the Deployment exists", async |f: &Fixture| f.get(&DEPLOYMENTS, "web").await).await;
     let (count, progress) = if is_ready { (1, "True") } else { (0, "False") };
     let status = format!(
@@ -40,12 +40,12 @@ async fn report(f: &Fixture, is_ready: bool) {
     f.edit_part(&DEPLOYMENTS, "web", &status, "status").await;
 }
 
-fn operations(hub: &Hub) -> Applications {
+pub fn operations(hub: &Hub) -> Applications {
     Applications::new(hub.f.client.clone(), hub.connector(), "vela-system")
 }
 
 /// Waits until the history has rollouts such as `app-v1 edit succeeded`, oldest first.
-async fn expect_rollouts(hub: &Hub, expected: &[&str]) {
+pub async fn expect_rollouts(hub: &Hub, expected: &[&str]) {
     let describe = |it: &Value| ["revision", "cause", "outcome"].map(|key| it.str_at(&[key]).unwrap()).join(" ");
     hub.f
         .until(&expected.join(", "), async |_| {
@@ -56,11 +56,11 @@ async fn expect_rollouts(hub: &Hub, expected: &[&str]) {
         .await;
 }
 
-async fn pass(seconds: u64) {
+pub async fn pass(seconds: u64) {
     tokio::time::sleep(Duration::from_secs(seconds)).await;
 }
 
-async fn first_version(semantics: Semantics, annotations: &str) -> Hub {
+pub async fn first_version(semantics: Semantics, annotations: &str) -> Hub {
     let hub = Hub::new(&[], Rules { semantics, ..Rules::default() }).await;
     hub.deploy(annotations, &spec(&[settings(1), component("old", "old", "{}")])).await;
     hub

@@ -1,0 +1,35 @@
+//! The wait of garbage collection for the period of automatic rollbacks. Performs no I/O.
+
+use jiff::{SignedDuration, Timestamp};
+use keeper::internal::removal::{Cause, Verdict};
+use object::Value;
+
+use crate::api::auto_rollback::AutoRollback;
+use crate::api::revision::Revision;
+use crate::api::rollouts::{self, Entry, Outcome, Record};
+use crate::gc::garbage::{Garbage, Item};
+
+/// Returns the objects with data that the `verdicts` delete.
+pub(crate) fn lost_data<'a>(garbage: &'a Garbage, verdicts: &'a [Verdict]) -> impl Iterator<Item = &'a Item> {
+    let deleted = garbage.items.iter().zip(verdicts).filter(|(_, verdict)| verdict.is_deletion());
+    deleted.map(|(item, _)| item).filter(|item| item.is_candidate() && item.is_data())
+}
+
+/// Returns whether a prune waits for the end of the period, because an automatic rollback would find data of the previous
+/// version gone. The user has decided about a held object.
+pub(crate) fn delays(garbage: &Garbage, verdicts: &[Verdict]) -> bool {
+    lost_data(garbage, verdicts).any(|item| !matches!(item.cause, Cause::Held(_)))
+}
+
+/// Returns the part of the period that remains if a rollout with this `cause` succeeds `now`. A new version has no `revision`.
+pub(crate) fn remainder(
+    application: &Value,
+    revision: Option<&Revision>,
+    cause: rollouts::Cause,
+    now: Timestamp,
+) -> Option<SignedDuration> {
+    let mut record = revision.map(|revision| Record::of(&revision.object)).unwrap_or_default();
+    record.begin(Entry::new(now, cause, String::new()));
+    record.close(Outcome::Succeeded, now, "");
+    AutoRollback::of(application).ok()??.period_left(&record, now)
+}
