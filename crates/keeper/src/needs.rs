@@ -101,7 +101,7 @@ impl Work<'_> {
     /// Records the volumes of a replication's workload on the Secrets that it uses, before it is deleted. Other parents may
     /// manage them. Returns the number of writes.
     pub async fn link_used_secrets(&self, item: &Item, live: &Value, rules: &Rules) -> Result<usize, Error> {
-        let is_linked = self.parent.family == Family::Replications && rules.keeps_passwords();
+        let is_linked = self.parent.family == Family::Replications && rules.reads_neighbours();
         let Some(client) = self.privileged.filter(|_| is_linked) else { return Ok(0) };
         let volumes = links::used_volumes(&item.identity.object(), live);
         let mut writes = 0;
@@ -138,7 +138,7 @@ impl Work<'_> {
         rules: &Rules,
     ) -> Result<Need, Error> {
         let namespace = live.namespace();
-        if rules.keeps_passwords() && item.identity.kind.kind == "Secret" {
+        if rules.reads_neighbours() && item.identity.kind.kind == "Secret" {
             let is_leaving = |workload: &ObjectKey| linkable.unreleased.contains_key(workload);
             if Consumed::read(client, namespace, &is_leaving, false).await?.includes(live.name()) {
                 return Ok(Need::RemainingClaims);

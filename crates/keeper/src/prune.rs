@@ -87,8 +87,9 @@ impl Rules {
         self.is_enabled && self.semantics >= Semantics::V0_5
     }
 
-    /// Returns whether a Secret stays with the claims of any workload that uses it, even when its parent is deleted.
-    pub fn keeps_passwords(&self) -> bool {
+    /// Returns whether the guard reads the namespace of an object, to find the workloads of others that need a Secret, and
+    /// the claims that a custom resource owns.
+    pub fn reads_neighbours(&self) -> bool {
         self.is_strict() || self.keeps_data
     }
 

@@ -30,9 +30,17 @@ impl Writer<'_> {
         }
     }
 
+    /// Adds the claims that a custom resource owns to the facts about it.
+    async fn with_owned_claims(&self, entry: &Entry, live: &Value, known: (Facts, &Rules)) -> Result<Facts, Error> {
+        let client = self.fleet.client_as(&entry.cluster, None).map_err(Error::Cluster)?;
+        let key = entry.identity.object();
+        let facts = removal::with_owned_claims(&client, &key, live, known, self.fleet.is_preview()).await;
+        facts.map_err(|error| Error::request(&entry.identity, error))
+    }
+
     /// Returns [`Writer::known_facts`] with the current state of the object's namespace.
     pub(crate) async fn facts(&self, entry: &Entry, live: &Value, rules: &Rules) -> Result<Facts, Error> {
-        let mut facts = self.known_facts(entry, live, rules);
+        let mut facts = self.with_owned_claims(entry, live, (self.known_facts(entry, live, rules), rules)).await?;
         let is_at_home = entry.identity.namespace == self.home();
         if is_at_home && !self.is_confined() && !facts.bears_data() {
             return Ok(facts);
@@ -65,7 +73,8 @@ impl Writer<'_> {
     pub(crate) async fn clear_recreation(&self, entry: &Entry, live: &Value) -> Result<Clearance, Error> {
         let (guard, trackers) = self.read_guard().await?;
         let key = entry.identity.object();
-        let mut facts = Facts::of(&guard.rules, &key, live, Cause::Requested);
+        let known = Facts::of(&guard.rules, &key, live, Cause::Requested);
+        let mut facts = self.with_owned_claims(entry, live, (known, &guard.rules)).await?;
         facts.is_kept = guard.rules.semantics >= Semantics::V0_5 && facts.bears_data() && self.policies.protects(live);
         if removal::has_contents(&key, live) {
             let entries = trackers.iter().flat_map(|tracker| &tracker.entries);

@@ -41,8 +41,8 @@ pub(crate) struct Garbage {
     pub(super) inventory: usize,
     pub(super) remainder: Remainder,
     pub(super) semantics: Semantics,
-    /// The value of [`Rules::keeps_passwords`].
-    pub(super) keeps_passwords: bool,
+    /// The value of [`Rules::reads_neighbours`].
+    pub(super) reads_neighbours: bool,
 }
 
 /// An object that is no longer desired.
@@ -200,7 +200,7 @@ impl Garbage {
     ) -> Result<Self, Error> {
         let mut garbage = Garbage {
             semantics: rules.semantics,
-            keeps_passwords: rules.keeps_passwords(),
+            reads_neighbours: rules.reads_neighbours(),
             ..Garbage::list(writer, trackers, occasion, rules)
         };
         // Only a version that was rolled out can lift the protection that an earlier one gave to its objects.
@@ -224,7 +224,7 @@ impl Garbage {
         let secrets = garbage.items.iter_mut().filter(is_open);
         side_by_side(secrets.map(|it| (it.entry.cluster.clone(), links::look_outside(writer, it).boxed())).collect())
             .await;
-        if garbage.keeps_passwords {
+        if garbage.reads_neighbours {
             Box::pin(garbage.look_for_consumers(writer)).await;
         }
         Ok(garbage)

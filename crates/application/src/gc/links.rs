@@ -168,7 +168,7 @@ impl Garbage {
         let is_in_reach =
             |item: &&Item| matches!(item.found, Found::Present(_)) && item.facts.standing == Standing::Own;
         for workload in
-            sources.iter().map(|source| source.item).filter(|item| self.keeps_passwords && is_in_reach(item))
+            sources.iter().map(|source| source.item).filter(|item| self.reads_neighbours && is_in_reach(item))
         {
             for name in links::used_secrets(workload.object()) {
                 let Entry { cluster, identity, .. } = &workload.entry;

@@ -54,7 +54,7 @@ impl Remainder {
         if rules.is_strict() && !is_in_root && may_have_data {
             self.with_deployed_data.extend(units());
         }
-        if rules.keeps_passwords() && !is_in_root && (has_claims(&key, object) || mounted(object).next().is_some()) {
+        if rules.reads_neighbours() && !is_in_root && (has_claims(&key, object) || mounted(object).next().is_some()) {
             self.consumers.insert(entry.key());
             let secret = |name: &str| ResourceKey {
                 cluster: entry.cluster.clone(),

@@ -173,7 +173,7 @@ impl Inventory<'_, '_, '_> {
         let (policies, entry) = (self.writer.policies, self.entry(live)?);
         let is_garbage = self.component.is_some()
             && entry.identity.kind.kind != "Secret"
-            && !(guard.rules.keeps_passwords() && links::is_consumer(&entry.identity.object(), live))
+            && !(guard.rules.reads_neighbours() && links::is_consumer(&entry.identity.object(), live))
             && !policies.collect.keep_legacy
             && policies.collects(live) == Collect::OnUpdate
             && self.owns(live)

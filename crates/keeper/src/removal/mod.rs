@@ -9,6 +9,7 @@ mod contents;
 mod facts;
 mod group;
 pub mod links;
+mod owners;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -21,6 +22,7 @@ pub(crate) use contents::contains;
 pub use contents::{Inspection, has_contents, inspect, is_container, read_contents};
 pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Ownership, Standing};
 pub use group::{Candidate, Part, Role, decide_all};
+pub use owners::with_owned_claims;
 pub use table::{Row, decide};
 
 use crate::cluster::{Cluster, Deleted};

@@ -152,7 +152,7 @@ fn spare(facts: &Facts, guard: &Guard) -> Option<(Row, Verdict)> {
         Contents::Unmanaged => is_strict,
         Contents::Nothing | Contents::Unknown => false,
     };
-    let is_needed = has_claims && (rules.keeps_passwords() || rules.is_enabled && is_data);
+    let is_needed = has_claims && (rules.reads_neighbours() || rules.is_enabled && is_data);
     let orphan = |row| Some((row, Verdict::Orphan));
     let hold = |row, reason| Some((row, Verdict::Hold(reason)));
     match facts.cause {

@@ -134,3 +134,38 @@ async fn a_claim_outlives_its_parent_while_another_parent_declares_it() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_custom_resource_is_data_if_it_owns_a_claim() {
+    const DATABASE: &str = "db.example/v1/Database";
+    for (owner, is_marked, stays) in [("Database", true, true), ("StatefulSet", true, true), ("Database", false, false)]
+    {
+        let f = Fixture::with_semantics(Semantics::V0_5).await;
+        f.apply(
+            "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: databases.db.example},
+              spec: {group: db.example, scope: Namespaced, names: {kind: Database, plural: databases},
+                     versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}",
+        )
+        .await;
+        let instance = |name| format!("{{apiVersion: db.example/v1, kind: Database, metadata: {{name: {name}}}}}");
+        deploy(&f, "default", "app", &format!("{}, {}, {SECRET}", instance("db"), instance("empty"))).await;
+        let owned_by = async |kind: &str| {
+            let (version, short) = kind.rsplit_once('/').unwrap();
+            let uid = f.find(kind, "default", "db").await.unwrap().meta_str("uid").to_owned();
+            format!(
+                "namespace: default, ownerReferences: [{{apiVersion: {version}, kind: {short}, name: db, uid: {uid}}}]"
+            )
+        };
+        let mut metadata = owned_by(DATABASE).await;
+        if owner == "StatefulSet" {
+            f.apply(&database().replacen("{name: db,", &format!("{{name: db, {metadata},"), 1)).await;
+            metadata = owned_by("apps/v1/StatefulSet").await;
+        }
+        let mark = format!("annotations: {{prune.stanchion.dev/keep: '{is_marked}'}}");
+        f.apply(&CLAIM.replace("name: data", &format!("name: data, {metadata}, {mark}"))).await;
+        delete(&f, "default", "app").await;
+        assert_eq!(f.find(DATABASE, "default", "db").await.is_some(), stays, "{owner} {is_marked}");
+        assert_eq!(has_password(&f, "default").await, stays);
+        assert_eq!(f.find(DATABASE, "default", "empty").await, None);
+    }
+}
