@@ -1,12 +1,25 @@
-//! Recognizes a parent that a backup tool has restored, so that it does not replace records that are restored after it.
+//! Recognizes what a backup tool has restored, so that no parent replaces the records and the data that are restored after it.
 //!
 //! A backup tool skips an object that exists. A parent whose records cannot be derived again, such as a generated password or the
-//! outcome of a Job, therefore has its UID in an annotation. Only a restore changes the UID and retains that annotation.
+//! outcome of a Job, therefore has its UID in an annotation, and so has a namespace with its data. Only a restore changes the UID
+//! and retains that annotation.
 
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use object::Value;
+use object::{Value, map};
+
+use crate::identity::ObjectKey;
+use crate::prune::{Rules, holds_values, is_generated, is_parent};
+use crate::removal::Content;
+use crate::removal::links::Volume;
+
+/// Annotation of a replication that has applied data, and of each namespace in which a parent outside it has: its name and UID at
+/// that time.
+pub const GENERATED_AS: &str = "tenancy.stanchion.dev/generated-as";
+
+/// The most by which the field manager of a create precedes the creation, because both times are in whole seconds.
+const ROUNDING: SignedDuration = SignedDuration::from_secs(1);
 
 /// The time after its creation at which a restored parent continues without its records, because a backup may lack them.
 const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
@@ -32,10 +45,42 @@ pub fn pending<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Optio
     pending_under_any_name(parent, annotation, now).filter(|_| is_marked(parent, annotation))
 }
 
-/// Like [`pending`], for a namespace, whose contents a backup tool can restore under another name.
-pub fn pending_under_any_name<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Option<Restore<'a>> {
+/// Returns the end of the restore that may still bring the data of a namespace. A backup tool can restore it under another name.
+pub fn of_namespace(namespace: &Value, now: Timestamp) -> Option<Timestamp> {
+    pending_under_any_name(namespace, GENERATED_AS, now).map(|restore| restore.until)
+}
+
+/// Returns the merge patch that gives an object the annotation [`GENERATED_AS`].
+pub fn marking(object: &Value) -> Value {
+    map! { "metadata" => map! { "annotations" => map! { GENERATED_AS => mark(object, &[]) } } }.into()
+}
+
+/// Returns whether a declared object is data, or would create some, so that it must not take the place of a saved one. A Namespace
+/// or a CRD is not, because it only contains data. If its parent `allows_edits`, its values may have changed since their creation.
+pub fn is_irreplaceable(rules: &Rules, key: &ObjectKey, object: &Value, allows_edits: bool) -> bool {
+    allows_edits && holds_values(key)
+        || is_generated(key, object)
+        || is_parent(key)
+        || Volume::of(key, object).is_some()
+        || Content::of(rules, key, object).needs_secrets(key)
+}
+
+/// Returns the latest write that an object has had before a backup tool restored it with its field managers, if one did.
+pub fn last_saved_write(object: &Value) -> Option<Timestamp> {
+    let created = object.meta_str("creationTimestamp").parse::<Timestamp>().ok()?;
+    let entries = object.at(&["metadata", "managedFields"])?.as_array()?;
+    let times = entries.iter().filter_map(|entry| entry.str_at(&["time"])?.parse::<Timestamp>().ok());
+    times.filter(|time| created.duration_since(*time) > ROUNDING).max()
+}
+
+/// Returns the time until which the objects that belong to a restored one are expected.
+pub fn deadline(object: &Value) -> Option<Timestamp> {
+    object.meta_str("creationTimestamp").parse::<Timestamp>().ok()?.checked_add(PATIENCE).ok()
+}
+
+fn pending_under_any_name<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Option<Restore<'a>> {
     let mut words = parent.annotation(annotation)?.split(' ').skip(1);
-    let until = parent.meta_str("creationTimestamp").parse::<Timestamp>().ok()?.checked_add(PATIENCE).ok()?;
+    let until = deadline(parent)?;
     let is_pending = words.next()? != parent.meta_str("uid") && now < until;
     is_pending.then(|| Restore { until, left: until.duration_since(now).unsigned_abs(), records: words.collect() })
 }
@@ -48,6 +93,17 @@ pub fn is_marked(parent: &Value, annotation: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_create_at_the_turn_of_a_second_is_no_restore() {
+        for (written, expected) in [("10:00:05", false), ("09:59:59", false), ("09:59:58", true)] {
+            let time = format!("2026-01-01T{written}Z");
+            let object =
+                format!("metadata: {{creationTimestamp: '2026-01-01T10:00:00Z', managedFields: [{{time: '{time}'}}]}}");
+            let saved = last_saved_write(&object::yaml::parse(object.as_bytes()).unwrap());
+            assert_eq!(saved, expected.then(|| time.parse().unwrap()));
+        }
+    }
 
     #[test]
     fn only_the_same_name_with_a_new_uid_waits_and_only_for_two_minutes() {

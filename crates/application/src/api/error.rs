@@ -17,6 +17,8 @@ pub enum Error {
     NoTracker,
     #[error("{} is being deleted", described(.0))]
     Terminating(Box<Identity>),
+    #[error("waiting until {until} for {} to be restored from a backup", described(object))]
+    Restoring { object: Box<Identity>, until: jiff::Timestamp },
     #[error("{0}: another controller keeps reverting this object; backing off")]
     Contested(Box<Identity>),
     #[error("{}: the server has dropped the field {field}; its CRD may lack it", described(object))]
@@ -60,6 +62,7 @@ impl Error {
         match self {
             Error::Client(source) | Error::Request { source, .. } => is_transient(source),
             Error::Tracker { source, .. } => is_transient(source) || source.is_already_exists(),
+            Error::Restoring { .. } => true,
             Error::Within { source, .. } => source.is_transient(),
             Error::Several(errors) => errors.iter().all(Error::is_transient),
             _ => false,

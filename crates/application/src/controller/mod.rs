@@ -129,7 +129,7 @@ pub struct Controller {
     memory: Mutex<Memory>,
     /// Fires when an Application leaves `Memory::unverified`.
     verified: Notify,
-    prune_rules: Mutex<keeper::internal::prune::Rules>,
+    prune_rules: Arc<Mutex<keeper::internal::prune::Rules>>,
     semantics: Mutex<Semantics>,
 }
 
@@ -171,6 +171,7 @@ impl Controller {
             name.into_iter().collect()
         });
         Arc::new(Controller {
+            prune_rules: fleet.prune_rules.clone(),
             fleet,
             catalogue: Catalogue::open(&client),
             recorder: Recorder::new(&client, "Application", options.clock.clone()),
@@ -179,7 +180,6 @@ impl Controller {
             revisions,
             memory: Mutex::default(),
             verified: Notify::new(),
-            prune_rules: Mutex::default(),
             semantics: Mutex::default(),
             options,
             client,

@@ -1,5 +1,6 @@
 //! The inputs of one reconciliation, the state that outlasts it, and the status and the schedule that it produces.
 
+use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ use crate::api::revision::Revision;
 use crate::api::view::StatusView;
 
 use crate::api::status::{AppPhase, Status, run_id};
+use crate::tracker::Tracker;
 use crate::workflow::{Run, backoff, control};
 
 /// The state of an Application that the controller retains between reconciliations.
@@ -36,6 +38,8 @@ pub struct State {
     pub(super) has_surplus: bool,
     /// Since when the Application has been neither paused nor suspended, as far as this process knows.
     pub(super) active_since: Option<jiff::Timestamp>,
+    /// The trackers by name, while a restored Application waits for the objects that they record.
+    pub(super) restored_trackers: HashMap<String, Tracker>,
 }
 
 impl State {

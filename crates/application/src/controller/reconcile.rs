@@ -190,7 +190,15 @@ impl Controller {
 
     /// Emits an Event for each drift correction, and keeps the latest in a condition.
     fn report_drift(&self, application: &Value, status: &mut Status) {
-        for correction in self.fleet.journal.close(&client::cache::key(application)) {
+        let key = client::cache::key(application);
+        for object in self.fleet.journal.take_replaced_data(&key) {
+            let message = format!(
+                "recreated {object} from its manifest, and a backup tool skips an object that exists; \
+                 to restore the saved one, pause the Application and delete the new one"
+            );
+            self.record_event(application, EventType::Warning, "DataRecreated", &message);
+        }
+        for correction in self.fleet.journal.close(&key) {
             self.record_event(application, EventType::Normal, DRIFT_CORRECTED, &correction);
             status.drop_conditions(&[DRIFT_CORRECTED]);
             status.condition(DRIFT_CORRECTED, true, "ReconcileSuccess", &correction);

@@ -4,25 +4,26 @@
 //! new ones under the same names, and the backup tool would then skip the saved ones. The same holds for an empty claim, and
 //! a release would be upgraded without its optional values.
 
+use std::collections::{HashMap, hash_map};
 use std::time::Duration;
 
+use jiff::Timestamp;
 use keeper::Cluster;
-use keeper::internal::prune::{Rules, holds_values};
-use keeper::internal::removal::Content;
-use keeper::internal::removal::links::Volume;
+use keeper::internal::prune::Rules;
 use keeper::internal::restore;
 use object::{Value, map};
 use runtime::internal::controller::Error;
 
 use super::Controller;
 use super::edits::annotating;
-use super::pass::Pass;
+use super::pass::{Pass, Reported};
 use crate::api::error::described;
 use crate::api::kinds::TRACKERS;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::status::AppPhase;
 use crate::helm;
+use crate::policy::Policies;
 use crate::tracker::{Entry, Tracker, Trackers, parts};
 use crate::version::rollback_target;
 
@@ -32,10 +33,12 @@ const INTERVAL: Duration = Duration::from_secs(1);
 impl Controller {
     /// Returns whether an Application has to wait for a record, for data or for Helm values, and reports that.
     pub(super) async fn await_records(&self, pass: &mut Pass<'_>) -> Result<bool, Error> {
+        let mut read = std::mem::take(&mut pass.state.restored_trackers);
         let Some(restore) = restore::pending(pass.application, names::RECORDS, self.now()) else { return Ok(false) };
-        let Some(missing) = Box::pin(self.find_missing(pass.application, &restore.records)).await? else {
+        let Some(missing) = Box::pin(self.find_missing(pass.application, &restore.records, &mut read)).await? else {
             return Ok(false);
         };
+        pass.state.restored_trackers = read;
         let message = format!(
             "waiting until {} for {missing} to be restored; remove the annotation {} to continue without it",
             restore.until,
@@ -47,8 +50,14 @@ impl Controller {
         Ok(true)
     }
 
-    /// Describes one of the `records` that does not exist, or else missing data or Helm values that they record.
-    async fn find_missing(&self, application: &Value, records: &[&str]) -> Result<Option<String>, Error> {
+    /// Describes one of the `records` that does not exist, or else missing data or Helm values that they record. `read` has the
+    /// trackers that earlier calls have read.
+    async fn find_missing(
+        &self,
+        application: &Value,
+        records: &[&str],
+        read: &mut HashMap<String, Tracker>,
+    ) -> Result<Option<String>, Error> {
         let (revisions, key) = (self.revisions(application), client::cache::key(application));
         let trackers = self.trackers.indexed("application", &key);
         let parts = self.trackers.indexed("parts", &key);
@@ -63,14 +72,20 @@ impl Controller {
         let Ok(hub) = hub else { return Ok(None) };
         let (api, rules) = (self.client.api(&TRACKERS), self.guard(application).rules);
         for cached in trackers.iter().filter(|it| records.contains(&it.name())) {
-            let tracker = parts::read(&api, &api.get("", cached.name()).await?).await?;
-            for entry in data(&tracker, &rules) {
+            let tracker = match read.entry(cached.name().to_owned()) {
+                hash_map::Entry::Occupied(known) => known.into_mut(),
+                hash_map::Entry::Vacant(new) => {
+                    new.insert(parts::read(&api, &api.get("", cached.name()).await?).await?)
+                }
+            };
+            let policies = tracker.policies().ok().flatten();
+            for entry in data(tracker, policies.as_ref(), &rules) {
                 // The tenant's permission to read it may still have to be restored too.
                 if !matches!(Cluster::get(&hub, &entry.identity).await, Ok(Some(_))) {
                     return Ok(Some(described(&entry.identity)));
                 }
             }
-            if let Some(sources) = helm::missing_sources(&hub, &tracker, application.namespace()).await {
+            if let Some(sources) = helm::missing_sources(&hub, tracker, application.namespace()).await {
                 return Ok(Some(format!("the Helm values in {sources}")));
             }
         }
@@ -83,10 +98,10 @@ impl Pass<'_> {
     pub async fn name_records(&self, revision: &Revision, trackers: &Trackers, rules: &Rules) -> Result<(), Error> {
         let stored = Vec::from_iter(trackers.current.iter().chain(&trackers.root).filter(|it| it.is_stored()));
         let is_pinned = rollback_target(self.application).is_some() || !revision.publish_version.is_empty();
-        let is_needed = is_pinned || stored.iter().any(|it| is_irreplaceable(it, rules));
+        let has_records = is_pinned || stored.iter().any(|it| is_needed(it, rules));
         let mut records = vec![revision.name.as_str()];
         records.extend(stored.iter().flat_map(|tracker| parts::listed(&tracker.metadata).chain([tracker.name()])));
-        let mark = is_needed.then(|| restore::mark(self.application, &records));
+        let mark = has_records.then(|| restore::mark(self.application, &records));
         let patch = |latest: &Value| {
             let is_changed = latest.annotation(names::RECORDS) != mark.as_deref();
             is_changed.then(|| annotating(map! { names::RECORDS => mark.clone() }))
@@ -95,22 +110,39 @@ impl Pass<'_> {
     }
 }
 
-/// Returns whether a tracker has run-to-completion workloads, Helm releases, data, or objects that outlast their version.
-fn is_irreplaceable(tracker: &Tracker, rules: &Rules) -> bool {
-    tracker.json_annotation(names::RUNS).is_some()
-        || helm::has_releases(tracker)
-        || data(tracker, rules).next().is_some()
-        || tracker.policies().is_ok_and(|policies| policies.is_some_and(|policies| policies.uses_root()))
+/// Returns the names of the trackers that a backup tool has restored next to their live Application: those of an earlier version
+/// that were created after the workflow of a later one had begun.
+pub(super) fn revived_trackers(application: &Value, trackers: &[Tracker]) -> Vec<String> {
+    let run = Reported::read(application).run;
+    let versions = || trackers.iter().filter(|it| !it.label(names::APP_REVISION).is_empty() && !it.is_archived());
+    let of_run =
+        versions().filter(|it| [it.publish_version(), it.label(names::APP_REVISION)].contains(&run.key.as_str()));
+    let Some((latest, begun)) = of_run.map(Tracker::position).max().zip(run.begun) else { return Vec::new() };
+    let is_revived = |tracker: &&Tracker| {
+        let created = tracker.metadata.str_at(&["creationTimestamp"]).and_then(|time| time.parse::<Timestamp>().ok());
+        tracker.position() < latest && created.is_some_and(|created| created > begun)
+    };
+    versions().filter(is_revived).map(|tracker| tracker.name().to_owned()).collect()
 }
 
-/// Returns the entries in the Application's own cluster that store data, create claims, or have values that others may edit.
-fn data<'a>(tracker: &'a Tracker, rules: &'a Rules) -> impl Iterator<Item = &'a Entry> {
-    let allows_edits =
-        tracker.policies().is_ok_and(|policies| policies.is_some_and(|policies| policies.allows_edits()));
+/// Returns whether a tracker has run-to-completion workloads, Helm releases, data, or objects that outlast their version.
+fn is_needed(tracker: &Tracker, rules: &Rules) -> bool {
+    let policies = tracker.policies().ok().flatten();
+    tracker.json_annotation(names::RUNS).is_some()
+        || helm::has_releases(tracker)
+        || data(tracker, policies.as_ref(), rules).next().is_some()
+        || policies.as_ref().is_some_and(Policies::uses_root)
+}
+
+/// Returns the irreplaceable entries in the Application's own cluster. `policies` are those of the tracker.
+fn data<'a>(
+    tracker: &'a Tracker,
+    policies: Option<&Policies>,
+    rules: &'a Rules,
+) -> impl Iterator<Item = &'a Entry> + use<'a> {
+    let allows_edits = policies.is_some_and(Policies::allows_edits);
     tracker.entries.iter().filter(|entry| entry.cluster.is_empty() && !entry.deleted).filter(move |entry| {
-        let (key, object) = (entry.identity.object(), entry.raw.as_ref().unwrap_or(&Value::Null));
-        Volume::of(&key, object).is_some()
-            || Content::of(rules, &key, object).needs_secrets(&key)
-            || allows_edits && holds_values(&key)
+        let object = entry.raw.as_ref().unwrap_or(&Value::Null);
+        restore::is_irreplaceable(rules, &entry.identity.object(), object, allows_edits)
     })
 }

@@ -9,6 +9,7 @@ use runtime::status::is_deleted;
 
 use super::Controller;
 use super::pass::Reported;
+use super::restored::revived_trackers;
 use crate::api::error::Error;
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
 use crate::api::metadata::Object;
@@ -83,22 +84,27 @@ impl Controller {
         parts::delete(&self.client.api(&TRACKERS), unused).await
     }
 
-    /// Adopts the trackers that an earlier Application of the same name has left, as after a restore from a backup.
+    /// Adopts the trackers that an earlier Application of the same name has left, or that a backup has brought back. No edit
+    /// has removed their objects, so their data is held.
     async fn adopt(&self, object: &Handle, trackers: &mut [Tracker]) -> Result<(), Error> {
         let uid = object.seen().uid();
-        if !trackers.iter().any(|tracker| tracker.is_foreign(uid)) {
+        let revived = revived_trackers(object.seen(), trackers);
+        let is_stray = |tracker: &Tracker| tracker.is_foreign(uid) || revived.iter().any(|name| name == tracker.name());
+        if !trackers.iter().any(is_stray) {
             return Ok(());
         }
         // They may be those of a later Application that the cache does not have yet.
         let application = object.confirm().await?;
         trackers.sort_by_key(Tracker::position);
-        for (tracker, sequence) in trackers.iter_mut().zip(1..).filter(|(tracker, _)| tracker.is_foreign(uid)) {
+        for (tracker, sequence) in trackers.iter_mut().zip(1..).filter(|(tracker, _)| is_stray(tracker)) {
+            let origin =
+                if tracker.is_foreign(uid) { "of an earlier Application of this name" } else { "from a backup" };
             let adopt = |tracker: &mut Tracker| {
                 tracker.adopt(uid, sequence);
                 true
             };
             update(&self.client.api(&TRACKERS), tracker, adopt).await?;
-            let message = format!("adopted ResourceTracker {} of an earlier Application of this name", tracker.name());
+            let message = format!("adopted ResourceTracker {} {origin}", tracker.name());
             self.record_event(&application, EventType::Normal, "TrackerAdopted", &message);
         }
         Ok(())

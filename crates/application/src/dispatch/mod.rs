@@ -8,6 +8,7 @@ mod first;
 pub(crate) mod lasting;
 pub(crate) mod record;
 mod removal;
+mod restores;
 pub(crate) mod run_once;
 pub mod write;
 

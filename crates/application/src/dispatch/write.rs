@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use super::{Error, described, drift, dropped, run_once};
+use super::{Error, described, drift, dropped, located, run_once};
 use crate::api::metadata::Object;
 use crate::api::{digest, names};
 use crate::merge::placeholders;
@@ -159,6 +159,10 @@ impl Writer<'_> {
             let is_written = matches!(applied, Applied::Made | Applied::Done { written: true });
             let repaired = stage == Stage::Keep && is_written;
             keeper.settle(self.owner, id, content, repaired);
+            Box::pin(self.mark_namespace(entry, desired)).await;
+        }
+        if stage == Stage::Keep && applied == Applied::Made && self.is_irreplaceable(entry, desired) {
+            self.fleet.journal.note_replaced_data(self.owner, located(entry));
         }
         if !is_copy {
             self.fleet.journal.note_copy(self.owner, entry, live);
@@ -188,6 +192,8 @@ impl Writer<'_> {
                 Err(WriteError::Other(error)) if is_assumed && !error.is_transient() => {
                     Err(WriteError::Conflict(error))
                 }
+                // The object may have been restored already.
+                Err(WriteError::Other(error @ Error::Restoring { .. })) => Err(WriteError::Conflict(error)),
                 outcome => outcome,
             }
         })
@@ -282,6 +288,7 @@ impl Writer<'_> {
         let written = match change {
             Change::None => return Ok((Applied::Done { written: false }, live)),
             Change::Create(mut object) => {
+                Box::pin(self.await_restore(entry, desired)).await?;
                 run_once::hold(&mut object);
                 cluster.create(id, &object, &params).await
             }

@@ -104,6 +104,8 @@ pub struct Fleet {
     pub(crate) watch_opened: Arc<Notify>,
     /// The limits for all Applications.
     pub(crate) limits: OnceLock<super::boundary::Limits>,
+    /// The settings of the deletion guard, which define data. The controller shares them.
+    pub(crate) prune_rules: Arc<Mutex<keeper::internal::prune::Rules>>,
     /// The observations of the running reconciliations.
     pub(crate) journal: Journal,
     /// The Helm operations that are running.
@@ -195,6 +197,7 @@ impl Fleet {
             listener: OnceLock::new(),
             watch_opened: Arc::default(),
             limits: OnceLock::new(),
+            prune_rules: Arc::default(),
             journal: Journal::default(),
             releases: crate::helm::Memory::default(),
             server_versions: Mutex::default(),
@@ -220,6 +223,11 @@ impl Fleet {
             Some(member) => member.site.clone(),
             None => Err(format!("cluster {name} is not registered: Secret {}/{name} not found", self.namespace)),
         }
+    }
+
+    /// Returns the current time.
+    pub(crate) fn now(&self) -> jiff::Timestamp {
+        (self.options.clock)()
     }
 
     /// The cluster of a name, in which `actor` does everything, if there is one.

@@ -20,6 +20,7 @@ struct Observations {
     /// The outcomes of finished workloads, by object and ApplicationRevision.
     outcomes: HashMap<(ResourceKey, String), Value>,
     drift: Vec<String>,
+    replaced_data: Vec<String>,
     warnings: Vec<String>,
     copies: Copies,
     is_first_deployment: bool,
@@ -133,6 +134,17 @@ impl Journal {
     /// Notes a correction of drift.
     pub fn note_drift(&self, owner: &str, description: String) {
         self.0.lock().entry(owner.to_owned()).or_default().drift.push(description);
+    }
+
+    /// Notes the description of an object that healing has recreated without its data.
+    pub fn note_replaced_data(&self, owner: &str, object: String) {
+        self.0.lock().entry(owner.to_owned()).or_default().replaced_data.push(object);
+    }
+
+    /// Removes and returns what [`Journal::note_replaced_data`] has noted.
+    pub fn take_replaced_data(&self, owner: &str) -> Vec<String> {
+        let mut all = self.0.lock();
+        all.get_mut(owner).map(|observations| std::mem::take(&mut observations.replaced_data)).unwrap_or_default()
     }
 
     /// Notes a warning about a Helm release.

@@ -1,6 +1,7 @@
 //! Well-known labels, annotations and finalizers.
 
 pub use keeper::internal::prune::ENDS_WITH_PERMIT;
+pub(crate) use keeper::internal::restore::GENERATED_AS;
 
 /// Names the tenant of an object in a tenant namespace, or of a TenantOwner.
 pub const TENANT: &str = "projectcapsule.dev/tenant";
@@ -89,6 +90,3 @@ pub const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
 /// Annotation of a namespace with the label [`FORMER_TENANT`]: its UID when its TrustRecord existed. With another UID, the
 /// namespace was restored, and a missing record does not mean that an administrator has released it.
 pub(crate) const RECORDED_UID: &str = "tenancy.stanchion.dev/recorded-uid";
-/// Annotation of a replication that has applied data, such as generated values, and of each namespace with that data: its name and
-/// UID at that time. See [`keeper::restore`].
-pub(crate) const GENERATED_AS: &str = "tenancy.stanchion.dev/generated-as";

@@ -191,6 +191,10 @@ impl Replications {
         let Job { handle, stored, .. } = job;
         let metadata = &stored.metadata;
         shared.keeper.set_restricted(&job.parent.key, boundary::is_restricted(handle.seen()));
+        if let Some(delay) = restores::await_tenants(shared, handle.seen(), stored) {
+            *last = None;
+            return Ok(Some(delay));
+        }
         if !stored.is_observed() && stored.spec.has_orphans() && Box::pin(self.record_orphans(job)).await? {
             return Ok(Some(Duration::ZERO));
         }

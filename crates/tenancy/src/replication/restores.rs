@@ -4,19 +4,19 @@
 //! replication and the namespaces of its data are therefore marked, and the restore of either one delays the creation.
 
 use crate::api::labels::GENERATED_AS;
+use crate::api::replication::Stored;
 use crate::index::is_terminating;
 use crate::shared::Shared;
 use client::resources::NAMESPACES;
 use jiff::Timestamp;
-use keeper::internal::prune::{Rules, holds_values, is_generated, is_parent};
-use keeper::internal::removal::Content;
-use keeper::internal::removal::links::Volume;
-use keeper::internal::restore;
+use keeper::internal::prune::Rules;
+use keeper::internal::restore::{self, marking};
 use keeper::{Desired, Identity, Item, ObjectKey};
-use object::{Value, map};
+use object::Value;
 use runtime::internal::controller::{Error, Handle, Live, ignore_gone};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The targets of one run that no rendering brings back.
 pub(super) struct Data {
@@ -30,16 +30,16 @@ pub(super) struct Data {
 impl Data {
     /// Finds the data among the targets of a replication, and the restores that may still bring it.
     pub async fn among(shared: &Shared, parent: &Value, rules: &Rules, targets: &[Desired]) -> Result<Self, Error> {
-        let key_of_data = |target: &Desired| {
-            Identity::of(&target.object).map(|id| id.object()).filter(|key| is_irreplaceable(rules, key, target))
+        let key_of_data = |Desired { object, condition, .. }: &Desired| {
+            let key = Identity::of(object)?.object();
+            restore::is_irreplaceable(rules, &key, object, condition.is_some()).then_some(key)
         };
         let objects: HashSet<ObjectKey> = targets.iter().filter_map(key_of_data).collect();
         let names: BTreeSet<&str> = objects.iter().map(|key| key.namespace.as_str()).collect();
         let mut namespaces = BTreeMap::new();
         for name in names {
-            let end = current_namespace(shared, name).await?.and_then(|namespace| {
-                restore::pending_under_any_name(&namespace, GENERATED_AS, shared.now()).map(|restore| restore.until)
-            });
+            let namespace = current_namespace(shared, name).await?;
+            let end = namespace.and_then(|namespace| restore::of_namespace(&namespace, shared.now()));
             namespaces.insert(name.to_owned(), end);
         }
         let parent = restore::pending(parent, GENERATED_AS, shared.now()).map(|restore| restore.until);
@@ -76,24 +76,18 @@ impl Data {
     }
 }
 
+/// Returns how long a replication that was restored with its status may still wait for a Tenant in it. Without that, it would take
+/// the Tenant for deleted, and orphan its data.
+pub(super) fn await_tenants(shared: &Shared, parent: &Value, stored: &Stored) -> Option<Duration> {
+    let restore = restore::pending(parent, GENERATED_AS, shared.now())?;
+    let is_missing = |name: &String| shared.tenancy.tenant(name).is_none();
+    stored.status.selected_tenants.iter().any(is_missing).then_some(restore.left)
+}
+
 /// Marks a replication that has data. The mark of an earlier UID serves as well, and replacing it would fight a GitOps tool that
 /// declares it.
 pub(super) async fn mark_parent(parent: &Handle) -> Result<(), Error> {
     parent.patch(|latest| (!restore::is_marked(latest, GENERATED_AS)).then(|| marking(latest))).await
-}
-
-fn marking(object: &Value) -> Value {
-    map! { "metadata" => map! { "annotations" => map! { GENERATED_AS => restore::mark(object, &[]) } } }.into()
-}
-
-/// Returns whether a target is data, or would create some. A Namespace or a CRD is not, because it only contains data.
-/// Under a condition, values may have been generated or edited since their creation.
-fn is_irreplaceable(rules: &Rules, key: &ObjectKey, Desired { object, condition, .. }: &Desired) -> bool {
-    holds_values(key) && condition.is_some()
-        || is_generated(key, object)
-        || is_parent(key)
-        || Volume::of(key, object).is_some()
-        || Content::of(rules, key, object).needs_secrets(key)
 }
 
 /// Returns a namespace. It is read from the server if it may have been restored since the cache saw it leave.

@@ -1,0 +1,72 @@
+//! Keeps an Application from creating data in a namespace that a backup tool is restoring without it.
+//!
+//! The tool skips an object that exists, so an empty claim would take the place of the saved one. A namespace with the data of
+//! an Application elsewhere is therefore marked. An Application in the namespace itself is restored too, and waits as a whole.
+
+use client::Patch;
+use keeper::internal::restore::{self, GENERATED_AS};
+use keeper::{Identity, Kind};
+use object::{Status, Value};
+use runtime::status::is_deleted;
+
+use super::write::{Writer, patching};
+use super::{Error, located};
+use crate::tracker::Entry;
+
+impl Writer<'_> {
+    /// Returns whether the object of an entry has content that its `desired` state does not bring back.
+    pub(super) fn is_irreplaceable(&self, entry: &Entry, desired: &Value) -> bool {
+        let rules = self.fleet.prune_rules.lock();
+        restore::is_irreplaceable(&rules, &entry.identity.object(), desired, self.policies.allows_edits())
+    }
+
+    /// Checks that no backup is expected to bring an object that is about to be created.
+    pub(super) async fn await_restore(&self, entry: &Entry, desired: &Value) -> Result<(), Error> {
+        let Some(id) = self.namespace_of_data(entry, desired) else { return Ok(()) };
+        let site = self.fleet.site(&entry.cluster).map_err(Error::Cluster)?;
+        let namespace = match site.cluster.get(&id).await {
+            // These credentials cannot have marked it either.
+            Err(error) if error.is_forbidden() => return Ok(()),
+            read => read.map_err(|error| Error::request(&entry.identity, error))?,
+        };
+        // The create would fail in the same way, unless the namespace is restored in between.
+        let Some(namespace) = namespace else {
+            let status = Status::new(404, "NotFound", format!("namespaces {:?} not found", id.name));
+            return Err(Error::request(&entry.identity, status.into()));
+        };
+        match restore::of_namespace(&namespace, self.fleet.now()) {
+            Some(until) => Err(Error::Restoring { object: Box::new(entry.identity.clone()), until }),
+            None => Ok(()),
+        }
+    }
+
+    /// Marks the namespace of an object that has been applied. An admission policy may forbid that, which must not stop the
+    /// Application.
+    pub(super) async fn mark_namespace(&self, entry: &Entry, desired: &Value) {
+        let Some(id) = self.namespace_of_data(entry, desired) else { return };
+        let Ok(site) = self.fleet.site(&entry.cluster) else { return };
+        let is_unmarked = |namespace: &Value| namespace.annotation(GENERATED_AS).is_none() && !is_deleted(namespace);
+        let marked = async {
+            if let Some(namespace) = site.cluster.get(&id).await?.filter(is_unmarked) {
+                let mut patch = restore::marking(&namespace);
+                patch.set_at(&["metadata", "uid"], namespace.meta_str("uid").into());
+                site.cluster.patch(&id, &Patch::Merge(patch), &patching(false)).await?;
+            }
+            Ok::<_, client::Error>(())
+        };
+        if let Err(error) = marked.await {
+            tracing::warn!(%error, object = located(entry), "failed to mark the namespace of an Application's data");
+        }
+    }
+
+    /// Returns the namespace of an irreplaceable object, unless that is the Application's own.
+    fn namespace_of_data(&self, entry: &Entry, desired: &Value) -> Option<Identity> {
+        let name = &entry.identity.namespace;
+        let is_at_home = entry.cluster.is_empty() && name == self.home();
+        (!name.is_empty() && !is_at_home && self.is_irreplaceable(entry, desired)).then(|| Identity {
+            kind: Kind::new("v1", "Namespace"),
+            namespace: "".into(),
+            name: name.clone(),
+        })
+    }
+}
