@@ -9,9 +9,10 @@
 //! * [`admission`]: defaults, validation and the protection of managed objects.
 //!
 //! A module imports only those before it in this order: `api`, `index`, `generated`, `resources`, `trust`, `shared`, `status`,
-//! `quota`, `pool`, `limits`, `tenant`, `replication`, `permit`, `admission`, `controllers`.
+//! `quota`, `pool`, `limits`, `tenant`, `replication`, `permit`, `abandoned`, `admission`, `controllers`.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
+mod abandoned;
 pub mod admission;
 pub mod api;
 mod controllers;

@@ -220,9 +220,9 @@ async fn list(api: &Api, selection: &Selection, reduce: Reduce) -> Result<(Vec<V
     }
 }
 
-/// Drops `managedFields`, which is large and which no reader of a cache needs.
+/// Drops `managedFields`, which is large and which no reader of a cache needs. Only `reduce` sees it.
 fn trimmed(mut object: Value, reduce: Reduce) -> Value {
-    object.remove_at(&["metadata", "managedFields"]);
     reduce(&mut object);
+    object.remove_at(&["metadata", "managedFields"]);
     object
 }

@@ -528,3 +528,215 @@ async fn an_operator_in_kube_system_cannot_overwrite_a_protected_object() {
     let refusal = f.apply_as(&operator, patch).await.unwrap_err().to_string();
     assert!(refusal.contains("protected by GlobalTenantResource g"), "{refusal}");
 }
+
+/// Waits until no restored object expects another one.
+async fn outwait_restores() {
+    for _ in 0..4 {
+        settle().await;
+    }
+}
+
+/// Returns the Application `a` outside the tenants, with objects in a namespace.
+fn application_in_default(objects: &[&str], namespace: &str) -> String {
+    let placed = objects.join(", ").replace("metadata: {", &format!("metadata: {{namespace: {namespace}, "));
+    application("", &placed, "").replacen("namespace: solar-a", "namespace: default", 1)
+}
+
+/// Deletes a claim, and removes the finalizer for which the fixture has no controller.
+async fn finish_claim(f: &Fixture, namespace: &str) {
+    f.merge("PersistentVolumeClaim", namespace, "data", "{metadata: {finalizers: null}}").await;
+    if f.find("PersistentVolumeClaim", namespace, "data").await.is_some() {
+        f.delete("PersistentVolumeClaim", namespace, "data").await;
+    }
+}
+
+/// Creates a tenant that the fixture lacks, with the namespace `tide-a`.
+async fn add_tide(f: &Fixture) {
+    let kind = "apiVersion: capsule.clastix.io/v1beta2, kind: Tenant";
+    f.apply(&format!("{{{kind}, metadata: {{name: tide}}, spec: {{owners: [{{kind: User, name: bob}}]}}}}")).await;
+    f.namespace("tide-a", "tide").await;
+    settle().await;
+}
+
+async fn events(f: &Fixture, namespace: &str, reason: &str) -> usize {
+    let listed =
+        f.client.get_path(&format!("/api/v1/namespaces/{namespace}/events?fieldSelector=reason={reason}")).await;
+    listed.unwrap().get("items").and_then(Value::as_array).unwrap().len()
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_older_backup_revives_no_binding_that_its_parent_has_given_up() {
+    let (stays, revoked) = (binding("stays", &["dave"]), binding("revoked", &["carol"]));
+    for (kind, namespace, name, is_deleted) in [
+        (GTR, "", "g", true),
+        (GTR, "", "g", false),
+        (APPLICATION, "default", "a", true),
+        (APPLICATION, "default", "a", false),
+    ] {
+        let parent = |objects: &[&str]| match kind {
+            GTR => gtr("g", &block("", &objects.join(", "))),
+            _ => application_in_default(objects, "solar-b"),
+        };
+        let f = Fixture::new().await;
+        f.apply(&parent(&[&stays, &revoked])).await;
+        let saved = f.until(BINDING, "solar-b", "revoked", |it| it.is_some()).await;
+        settle().await;
+        if is_deleted {
+            f.delete(kind, namespace, name).await;
+        } else {
+            f.apply(&parent(&[&stays])).await;
+        }
+        f.until(BINDING, "solar-b", "revoked", |it| it.is_none()).await;
+        settle().await;
+        restore_with_managers(&f, &saved).await;
+        outwait_restores().await;
+        assert_eq!(f.find(BINDING, "solar-b", "revoked").await, None, "{kind} {is_deleted}");
+        assert_eq!(f.find(BINDING, "solar-b", "stays").await.is_none(), is_deleted, "{kind}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_binding_that_is_restored_before_its_parent_stays() {
+    let stays = binding("stays", &["dave"]);
+    let (replication, application) = (gtr("g", &block("", &stays)), application_in_default(&[&stays], "solar-b"));
+    for (kind, namespace, name, parent) in [(GTR, "", "g", replication), (APPLICATION, "default", "a", application)] {
+        let f = Fixture::new().await;
+        f.apply(&parent).await;
+        let saved = f.until(BINDING, "solar-b", "stays", |it| it.is_some()).await;
+        settle().await;
+        let parent = f.find(kind, namespace, name).await.unwrap();
+        f.delete(kind, namespace, name).await;
+        settle().await;
+        restore_with_managers(&f, &saved).await;
+        let restored = f.find(BINDING, "solar-b", "stays").await.unwrap();
+        settle().await;
+        restore(&f, &parent).await;
+        outwait_restores().await;
+        assert_eq!(f.find(BINDING, "solar-b", "stays").await.unwrap().meta_str("uid"), restored.meta_str("uid"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_restored_namespace_of_a_deleted_tenant_grants_its_owners_nothing() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    add_tide(&old).await;
+    let bindings = async |f: &Fixture| {
+        let listed = f.client.get_path("/apis/rbac.authorization.k8s.io/v1/namespaces/tide-a/rolebindings").await;
+        listed.unwrap().get("items").and_then(Value::as_array).unwrap().to_vec()
+    };
+    restore(&new, &old.find("Namespace", "", "tide-a").await.unwrap()).await;
+    let name = bindings(&old).await[0].name().to_owned();
+    restore_with_managers(&new, &old.find(BINDING, "tide-a", &name).await.unwrap()).await;
+    assert_eq!(bindings(&new).await.len(), 1);
+    outwait_restores().await;
+    assert_eq!(bindings(&new).await, []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_abandoned_object_stays_if_it_may_deny_access_or_comes_from_no_backup() {
+    const POLICY: &str = "networking.k8s.io/v1/NetworkPolicy";
+    let deny =
+        "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny}, spec: {podSelector: {}}}";
+    let f = Fixture::new().await;
+    replicate(&f, "g", &block("", &format!("{deny}, {}", binding("left", &["dave"])))).await;
+    let saved = [f.find(POLICY, "solar-b", "deny").await, f.find(BINDING, "solar-b", "left").await].map(Option::unwrap);
+    f.delete(GTR, "", "g").await;
+    settle().await;
+    restore_with_managers(&f, &saved[0]).await;
+    restore(&f, &saved[1]).await;
+    outwait_restores().await;
+    assert!(f.find(POLICY, "solar-b", "deny").await.is_some());
+    assert!(f.find(BINDING, "solar-b", "left").await.is_some());
+    assert_eq!(events(&f, "solar-b", "ParentMissing").await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_live_application_waits_for_its_claim_in_a_restored_namespace() {
+    const KIND: &str = "PersistentVolumeClaim";
+    let namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}";
+    let notes = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}}";
+    for (is_restored, has_claim) in [(true, true), (true, false), (false, false)] {
+        let f = Fixture::new().await;
+        f.apply(namespace).await;
+        f.apply(&application_in_default(&[CLAIM, notes], "shop")).await;
+        settle().await;
+        let saved = [f.find("Namespace", "", "shop").await, f.find(KIND, "shop", "data").await].map(Option::unwrap);
+        f.delete("Namespace", "", "shop").await;
+        finish_claim(&f, "shop").await;
+        f.delete("ConfigMap", "shop", "notes").await;
+        let mut terminating = f.find("Namespace", "", "shop").await.unwrap();
+        terminating.remove_at(&["spec", "finalizers"]);
+        let namespaces = f.client.api(&client::resources::NAMESPACES);
+        namespaces.update_with(&terminating, "finalize", &Default::default()).await.unwrap();
+        f.until("Namespace", "", "shop", |it| it.is_none()).await;
+        if is_restored {
+            restore(&f, &saved[0]).await;
+        } else {
+            f.apply(namespace).await;
+        }
+        settle().await;
+        settle().await;
+        assert!(f.find("ConfigMap", "shop", "notes").await.is_some());
+        assert_eq!(f.find(KIND, "shop", "data").await.is_none(), is_restored);
+        if has_claim {
+            restore_with_managers(&f, &saved[1]).await;
+        }
+        outwait_restores().await;
+        assert!(f.find(KIND, "shop", "data").await.is_some());
+        assert_eq!(events(&f, "default", "DataRecreated").await, usize::from(!has_claim));
+        assert!(runtime::status::is_ready(&f.find(APPLICATION, "default", "a").await.unwrap()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_that_is_restored_after_its_removal_is_held_although_its_tracker_returns_too() {
+    const KIND: &str = "PersistentVolumeClaim";
+    let notes = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}}";
+    let f = Fixture::new().await;
+    f.apply(&application_in_default(&[CLAIM, &binding("revoked", &["carol"]), notes], "solar-b")).await;
+    settle().await;
+    let mut saved = Vec::new();
+    for (kind, namespace, name) in
+        [(KIND, "solar-b", "data"), (BINDING, "solar-b", "revoked"), (TRACKER, "", "a-v1-default")]
+    {
+        saved.push(f.find(kind, namespace, name).await.unwrap());
+    }
+    f.apply(&application_in_default(&[notes], "solar-b")).await;
+    f.until(KIND, "solar-b", "data", |it| it.is_some_and(runtime::status::is_deleted)).await;
+    finish_claim(&f, "solar-b").await;
+    f.until(TRACKER, "", "a-v1-default", |it| it.is_none()).await;
+    settle().await;
+    for object in &saved {
+        restore(&f, object).await;
+    }
+    settle().await;
+    assert!(f.find(KIND, "solar-b", "data").await.is_some_and(|claim| !runtime::status::is_deleted(&claim)));
+    assert_eq!(f.find(BINDING, "solar-b", "revoked").await, None);
+    let application = f.find(APPLICATION, "default", "a").await.unwrap();
+    assert!(runtime::status::condition(&application, "DeletionHeld").is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replication_that_is_restored_with_its_status_before_its_tenant_keeps_its_data() {
+    const KIND: &str = "PersistentVolumeClaim";
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    add_tide(&old).await;
+    let selector = "tenantSelector: {matchLabels: {kubernetes.io/metadata.name: tide}}";
+    replicate(&old, "g", &format!("{selector}\n{}", block("", CLAIM))).await;
+    settle().await;
+    restore(&new, &old.find("Namespace", "", "tide-a").await.unwrap()).await;
+    restore_with_managers(&new, &old.find(KIND, "tide-a", "data").await.unwrap()).await;
+    let saved = old.find(GTR, "", "g").await.unwrap();
+    restore(&new, &saved).await;
+    settle().await;
+    let status = Patch::Merge(object::map! { "status" => saved.get("status").unwrap().clone() }.into());
+    let api = new.client.acting_as("velero", &["system:masters"]).api(&new.resource(&saved).await);
+    api.patch("", "g", &status, &client::PatchParams::status()).await.unwrap();
+    new.merge(GTR, "", "g", "{metadata: {labels: {restored: 'true'}}}").await;
+    settle().await;
+    restore(&new, &old.find(TENANT, "", "tide").await.unwrap()).await;
+    settle().await;
+    new.ready(GTR, "", "g", "True", "").await;
+    let claim = new.find(KIND, "tide-a", "data").await.unwrap();
+    assert_eq!(claim.label("projectcapsule.dev/managed-by"), Some("replications"));
+}

@@ -10,7 +10,6 @@
 pub mod approval;
 pub(crate) mod controller;
 pub(crate) mod deadline;
-mod derived;
 mod granted_kinds;
 pub(crate) mod parameters;
 pub mod phase;

@@ -4,8 +4,8 @@
 //! the removal of the permit's finalizer. The access would otherwise never end.
 
 use super::controller::stored_items;
-use super::derived;
 use super::granted_kinds::{GrantedKinds, USUAL};
+use crate::abandoned;
 use crate::api::PERMITS;
 use crate::api::labels::ENDS_WITH_PERMIT;
 use crate::api::metadata::field_managers;
@@ -33,11 +33,11 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 /// The interval at which a listed object is checked again. That needs no request.
-pub(super) const RECHECK: Duration = Duration::from_secs(30);
+pub(crate) const RECHECK: Duration = Duration::from_secs(30);
 
 /// The longest time that a restored parent gets to adopt its objects, and the interval at which it is checked.
 const ADOPTION: SignedDuration = SignedDuration::from_secs(60);
-pub(super) const ADOPTION_POLL: Duration = Duration::from_secs(2);
+pub(crate) const ADOPTION_POLL: Duration = Duration::from_secs(2);
 
 const ENDED: &str = "the access has ended, because no permit lists this object";
 
@@ -48,7 +48,8 @@ struct Strays {
     objects: Arc<Cache>,
 }
 
-/// Runs a controller for each kind that permits may have written. The keeper must have the inventories of all parents.
+/// Runs a controller for each kind that permits may have written, and those for abandoned objects. The keeper must have the
+/// inventories of all parents.
 pub(crate) async fn run(shared: Arc<Shared>) {
     let (sender, mut changes) = tokio::sync::watch::channel(());
     for templates in [&shared.permit_templates, &shared.global_permit_templates] {
@@ -58,6 +59,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
     let is_watched = |resource: &&Resource| is_parent(&identity(resource, &Value::Null).object());
     let mut resources = Vec::from_iter(USUAL.into_iter().chain(shared.trust.resources().filter(is_watched).cloned()));
     let (mut kinds, mut tasks) = (GrantedKinds::new(&resources), JoinSet::new());
+    abandoned::follow_restores(&mut tasks, &shared);
     loop {
         resources.drain(..).for_each(|resource| start(&mut tasks, &shared, &resource));
         match kinds.discover(&shared).await {
@@ -77,7 +79,7 @@ fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, resource: &Resource) {
     let objects = Cache::open(isolated(&shared.client).api(resource), selection);
     let strays = Arc::new(Strays { shared: shared.clone(), objects });
     controller::start(tasks, strays, &Queue::default(), 1, &shared.metrics);
-    derived::start(tasks, shared, resource);
+    abandoned::follow_permits(tasks, shared, resource);
 }
 
 impl Controller for Strays {
@@ -175,7 +177,7 @@ impl Strays {
 /// Returns whether an object that a permit has created may be deleted without it. The permit may have had time left, so values
 /// and data stay. So does an object that an operator has derived, with the labels of its owner. An object of an earlier release
 /// has no record of its policy, so it is deleted only if it is a role or a binding.
-pub(super) fn is_disposable(rules: &Rules, key: &ObjectKey, live: &Value) -> bool {
+pub(crate) fn is_disposable(rules: &Rules, key: &ObjectKey, live: &Value) -> bool {
     let is_temporary = live.label(ENDS_WITH_PERMIT).is_some() && OwnerReference::of(live).next().is_none();
     key.group == RBAC || is_temporary && !holds_values(key) && Content::of(rules, key, live) != Content::Data
 }
@@ -187,7 +189,7 @@ pub(crate) fn identity(resource: &Resource, object: &Value) -> Identity {
 }
 
 /// Returns whether a restored parent may not have adopted its objects yet. Its deletion would leave them behind.
-pub(super) fn is_adopting(parent: &Value, now: Timestamp) -> bool {
+pub(crate) fn is_adopting(parent: &Value, now: Timestamp) -> bool {
     !is_ready(parent) && is_recent(parent, now)
 }
 

@@ -29,7 +29,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 /// The kinds that grant access, and hold no values.
-const GRANTS: [Resource; 6] = [
+pub(crate) const GRANTS: [Resource; 6] = [
     Resource::known(RBAC, "v1", "rolebindings", "RoleBinding", true),
     Resource::known(RBAC, "v1", "clusterrolebindings", "ClusterRoleBinding", false),
     Resource::known(RBAC, "v1", "roles", "Role", true),

@@ -1,0 +1,264 @@
+//! Ends the access that a replication, an Application or a Tenant has granted, once that parent is gone.
+//!
+//! The parent normally releases its objects itself. But a backup tool can restore one after the parent has been deleted, and the
+//! access would then never end. The objects of a parent that a permit has created end at once. For the others, the parent may
+//! still be restored.
+
+use crate::api::TENANTS;
+use crate::api::labels::{CONTROLLER, ENDS_WITH_PERMIT, ROLE_BINDING, TENANT_LABELS};
+use crate::api::metadata::{Field, label_appliers};
+use crate::api::resources::Metadata;
+use crate::permit::strays::{ADOPTION_POLL, RECHECK, identity, is_adopting, is_disposable, recheck};
+use crate::replication::recovery::{GRANTS, applier, parse_manager};
+use crate::shared::Shared;
+use crate::shared::watches::isolated;
+use client::cache::Selection;
+use client::{Cache, DeleteParams, PatchParams, Queue, Resource};
+use jiff::Timestamp;
+use keeper::internal::prune::{Guard, is_parent};
+use keeper::internal::removal::{self, Cause, Content, Facts, Heir, Ownership, Verdict};
+use keeper::internal::restore;
+use keeper::tracking::{CREATED_BY, MANAGED_BY};
+use keeper::{Family, Identity, managed};
+use object::Value;
+use runtime::internal::controller::{self, Controller, Error, Handle, Live, ignore_gone};
+use runtime::internal::resync_after;
+use runtime::status::is_ready;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::JoinSet;
+
+const APPLICATIONS: Resource = Resource::known("core.oam.dev", "v1beta1", "applications", "Application", true);
+const APPLICATION_NAME: &str = "app.oam.dev/name";
+
+/// The controller for one kind.
+struct Abandoned {
+    shared: Arc<Shared>,
+    /// Only the objects with a [`Term`] have their labels.
+    objects: Arc<Cache>,
+}
+
+/// The reason why an object does not outlast its parent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Term {
+    /// A permit has created the parent.
+    Permit,
+    /// It may grant access, and comes from a backup. It was last written at this time before that.
+    Restored(Timestamp),
+}
+
+/// The state of an object's parent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Parent {
+    /// It manages the object, or is going to.
+    Present,
+    /// It exists, and has yet to show whether it manages the object.
+    Undecided,
+    /// It does not exist, or has given up the object.
+    Gone,
+}
+
+/// Starts the controller for the objects of one kind that end with a permit. The keeper must have the inventories of all parents.
+pub(crate) fn follow_permits(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, resource: &Resource) {
+    start(tasks, shared, resource, ENDS_WITH_PERMIT.into());
+}
+
+/// Starts the controllers for the other objects that grant access. The keeper must have the inventories of all parents.
+pub(crate) fn follow_restores(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
+    let of_tenancy = format!("{MANAGED_BY} in ({},{CONTROLLER})", Family::Replications.label());
+    let of_applications = format!("{APPLICATION_NAME},!{MANAGED_BY}");
+    for resource in &GRANTS {
+        for selector in [&of_tenancy, &of_applications] {
+            start(tasks, shared, resource, format!("{selector},!{ENDS_WITH_PERMIT}"));
+        }
+    }
+}
+
+fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, resource: &Resource, label_selector: String) {
+    let selection = Selection { label_selector, metadata_only: true, ..Selection::default() };
+    let objects = Cache::open_reduced(isolated(&shared.client).api(resource), selection, |object| {
+        if Term::of(object).is_none() {
+            let needed = ["name", "namespace", "uid", "resourceVersion"];
+            object.object_entry("metadata").retain(|field, _| needed.contains(&field));
+        }
+    });
+    let abandoned = Arc::new(Abandoned { shared: shared.clone(), objects });
+    controller::start(tasks, abandoned, &Queue::default(), 1, &shared.metrics);
+}
+
+impl Controller for Abandoned {
+    const NAME: &'static str = "abandoned-objects";
+    type State = ();
+
+    fn sources(&self) -> Vec<&Cache> {
+        vec![&self.objects]
+    }
+
+    async fn reconcile(&self, handle: &Handle, (): &mut ()) -> Result<Option<Duration>, Error> {
+        let (shared, id) = (&*self.shared, identity(handle.api().resource(), handle.seen()));
+        if Field::Labels.of(handle.seen()).is_empty() {
+            return Ok(None);
+        }
+        let deadline = restore::deadline(handle.seen()).filter(|_| handle.seen().label(ENDS_WITH_PERMIT).is_none());
+        if let Some(deadline) = deadline.filter(|deadline| *deadline > shared.now()) {
+            return Ok(Some(deadline.duration_since(shared.now()).unsigned_abs()));
+        }
+        let key = id.object();
+        let was_listed = !shared.keeper.claimants(&key).is_empty();
+        let live = handle.confirm().await?;
+        let Some(term) = Term::of(&live) else { return Ok(None) };
+        let is_listed = was_listed || !shared.keeper.claimants(&key).is_empty();
+        let parent = if is_listed { Parent::Present } else { self.find_parent(&id, &live, term).await? };
+        let has_parent = parent != Parent::Gone;
+        let rules = shared.keeper.guard(&Value::Null).rules;
+        let known = Facts::of(&rules, &key, &live, Cause::Requested);
+        let is_disposable = match term {
+            Term::Permit => is_disposable(&rules, &key, &live),
+            // It may as well deny access.
+            Term::Restored(_) => key.kind != "NetworkPolicy",
+        };
+        let facts = Facts {
+            ownership: if is_created(&live) { Ownership::Created } else { Ownership::Adopted },
+            heir: if has_parent { Heir::Ready } else { Heir::None },
+            is_kept: known.content == Content::Data
+                || !has_parent && !is_disposable && (is_created(&live) || term != Term::Permit),
+            ..known
+        };
+        match removal::decide(&facts, &Guard::default()) {
+            Verdict::Delete(_) if is_parent(&key) && is_adopting(&live, shared.now()) => {
+                return Ok(Some(ADOPTION_POLL));
+            }
+            Verdict::Delete(clearance) => {
+                let Metadata { uid, resource_version, .. } = Metadata::of(&live);
+                let params = DeleteParams { resource_version, ..DeleteParams::default() };
+                let deleted = removal::delete(&shared.client, &id, &uid, clearance, params).await;
+                ignore_gone(deleted.map(drop).map_err(Error::from))?;
+                term.report_end(shared, &live);
+                return Ok(None);
+            }
+            Verdict::Withdraw | Verdict::HandOver if term == Term::Permit || !has_parent => {
+                let manager = deleted_appliers(shared, &id, &live, term)
+                    .find(|it| is_listed || !managed::owns_provenance(&live, it));
+                if let Some(manager) = manager {
+                    let Metadata { resource_version, .. } = Metadata::of(&live);
+                    let version = Some(resource_version.as_str());
+                    removal::withdraw(handle.api().client(), &id, &live, manager, version, &PatchParams::default())
+                        .await?;
+                    term.report_end(shared, &live);
+                    return Ok(Some(Duration::ZERO));
+                }
+            }
+            Verdict::Orphan if term != Term::Permit && !has_parent => {
+                let message = "this object was restored from a backup, and its parent no longer manages it; review it";
+                shared.warn(&live, "ParentMissing", message);
+            }
+            _ => {}
+        }
+        Ok(match (term, parent) {
+            (Term::Permit, Parent::Gone) => Some(recheck(&live, shared.now())),
+            (Term::Permit, _) | (_, Parent::Undecided) => Some(resync_after(RECHECK)),
+            (Term::Restored(_), _) => None,
+        })
+    }
+}
+
+impl Abandoned {
+    /// Finds the parent of an object that no replication and no permit lists.
+    async fn find_parent(&self, id: &Identity, live: &Value, term: Term) -> Result<Parent, Error> {
+        let shared = &*self.shared;
+        if let Some(name) = tenant_of(live) {
+            let tenant = Live::read(&shared.client.api(&TENANTS), "", name).await?;
+            return Ok(if tenant.is_some() { Parent::Present } else { Parent::Gone });
+        }
+        // Such a replication takes the object back into its inventory, and then prunes it as usual.
+        let mut appliers = label_appliers(live, MANAGED_BY);
+        if term != Term::Permit && appliers.any(|manager| applier(shared, id, manager).is_some()) {
+            return Ok(Parent::Undecided);
+        }
+        let Some((namespace, name)) = application_of(live) else { return Ok(Parent::Gone) };
+        Ok(match (Live::read(&shared.client.api(&APPLICATIONS), namespace, name).await?, term) {
+            (None, _) => Parent::Gone,
+            (Some(application), Term::Restored(written)) if !is_replicated(live, MANAGED_BY) => {
+                application_as_parent(&application, id, written)
+            }
+            (Some(_), _) => Parent::Present,
+        })
+    }
+}
+
+impl Term {
+    /// Returns the term of an object that one of the parents manages, unless it has none.
+    fn of(object: &Value) -> Option<Self> {
+        if !is_replicated(object, MANAGED_BY) && application_of(object).is_none() && tenant_of(object).is_none() {
+            return None;
+        }
+        match object.label(ENDS_WITH_PERMIT) {
+            Some(_) => Some(Term::Permit),
+            None => restore::last_saved_write(object).map(Term::Restored),
+        }
+    }
+
+    fn report_end(self, shared: &Shared, object: &Value) {
+        let (reason, cause) = match self {
+            Term::Permit => ("PermitMissing", "the parent that a permit created is gone"),
+            Term::Restored(_) => {
+                ("ParentMissing", "the object was restored from a backup, and its parent no longer manages it")
+            }
+        };
+        shared.warn(object, reason, &format!("the access has ended, because {cause}"));
+    }
+}
+
+/// Returns what an Application is to a restored object that it has `written` before the backup. A younger one was restored too,
+/// with the trackers that list the objects of all its versions.
+fn application_as_parent(application: &Value, id: &Identity, written: Timestamp) -> Parent {
+    let is_younger =
+        application.meta_str("creationTimestamp").parse().is_ok_and(|created: Timestamp| created > written);
+    let applied = application.at(&["status", "appliedResources"]).and_then(Value::as_array).unwrap_or_default();
+    let is_object = |entry: &Value| {
+        let fields = ["kind", "namespace", "name"].map(|field| entry.str_at(&[field]).unwrap_or_default());
+        fields == [&*id.kind.kind, &*id.namespace, &*id.name]
+    };
+    match is_ready(application) {
+        _ if is_younger || applied.iter().any(is_object) => Parent::Present,
+        true => Parent::Gone,
+        false => Parent::Undecided,
+    }
+}
+
+/// Returns the field managers of the replications that the `term` concerns, have not orphaned an object, and are gone.
+fn deleted_appliers<'a>(
+    shared: &'a Shared,
+    id: &'a Identity,
+    live: &'a Value,
+    term: Term,
+) -> impl Iterator<Item = &'a str> {
+    label_appliers(live, MANAGED_BY).filter(move |manager| {
+        parse_manager(manager).is_some()
+            && (term != Term::Permit || label_appliers(live, ENDS_WITH_PERMIT).any(|other| other == *manager))
+            && applier(shared, id, manager).is_none()
+    })
+}
+
+/// Returns the namespace and the name of the Application in this cluster that manages an object.
+fn application_of(object: &Value) -> Option<(&str, &str)> {
+    let is_local = matches!(object.label("app.oam.dev/cluster"), None | Some("" | "local"));
+    object.label("app.oam.dev/namespace").zip(object.label(APPLICATION_NAME)).filter(|_| is_local)
+}
+
+/// Returns the Tenant that has generated a RoleBinding.
+fn tenant_of(object: &Value) -> Option<&str> {
+    let is_generated = object.label(MANAGED_BY) == Some(CONTROLLER) && object.label(ROLE_BINDING).is_some();
+    TENANT_LABELS.iter().find_map(|key| object.label(key)).filter(|_| is_generated)
+}
+
+/// Returns whether a tracking label names the replications.
+fn is_replicated(object: &Value, label: &str) -> bool {
+    object.label(label) == Some(Family::Replications.label())
+}
+
+/// Returns whether the parent of an object has created it, and has not orphaned it.
+fn is_created(object: &Value) -> bool {
+    let is_copy = is_replicated(object, CREATED_BY) && is_replicated(object, MANAGED_BY);
+    is_copy || application_of(object).is_some() || tenant_of(object).is_some()
+}
