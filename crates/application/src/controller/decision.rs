@@ -7,6 +7,7 @@ use super::pass::Reported;
 use super::resolve::run_key;
 use crate::api::names;
 use crate::api::revision::Revision;
+use crate::api::rollouts::{Outcome, Record};
 use crate::api::view::StatusView;
 use crate::helm;
 use crate::tracker::{Tracker, Trackers};
@@ -70,7 +71,8 @@ pub(super) fn decide(observed: Observed<'_>) -> Decision {
     // KubeVela's CRD prunes the selection from the status.
     let current = observed.trackers.current.as_ref();
     let recorded = current.and_then(|current| cluster_names(&current.json_annotation(names::SELECTED_CLUSTERS)?));
-    let (mut rollout, mut run) = resume(&observed, recorded == observed.selected && !observed.has_retired);
+    let is_in_place = recorded == observed.selected && !observed.has_retired && has_reached_selection(&observed);
+    let (mut rollout, mut run) = resume(&observed, is_in_place);
     let Observed { reported, revision, is_restart_due, mut selected, now, .. } = observed;
     let discards_run = reported.is_run_of(revision) && rollout.is_new();
     let last_selected = reported.selected.clone().or(recorded);
@@ -127,6 +129,15 @@ fn resume(
         return (Rollout::Restore, Run { key: key.to_owned(), phase: RunPhase::Succeeded, ..recorded });
     }
     (Rollout::Start, Run::new(key, now))
+}
+
+/// Returns whether a version that has succeeded did so in all selected clusters. A later run records its selection in the tracker
+/// before it has deployed anything.
+fn has_reached_selection(Observed { revision, selected, .. }: &Observed<'_>) -> bool {
+    let record = Record::of(&revision.object);
+    let has_unfinished_rerun = matches!(&record.0[..], [_, .., latest] if latest.outcome() != Some(Outcome::Succeeded));
+    let reached = record.last_success().map_or(&[][..], |success| &success.clusters);
+    !has_unfinished_rerun || selected.iter().flatten().all(|cluster| reached.contains(cluster))
 }
 
 fn difference(all: &[String], without: &[String]) -> Vec<String> {

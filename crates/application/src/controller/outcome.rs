@@ -12,7 +12,7 @@ use crate::api::revision::Revision;
 use crate::api::status::Status;
 
 impl Controller {
-    /// Records the result of a run. A failure does not erase an earlier success of the version, or change its time.
+    /// Records the result of a run. A failure does not replace an earlier success of the version, whose run a rollback restores.
     pub(super) async fn close_revision(
         &self,
         application: &Value,
@@ -20,12 +20,13 @@ impl Controller {
         has_succeeded: bool,
         status: &Status,
     ) -> Result<(), Error> {
-        let earlier = if has_succeeded { None } else { self.success(application, &revision.name).await? };
-        let completed = earlier.as_ref().and_then(Revision::completed_at).unwrap_or_else(|| self.now());
+        if !has_succeeded && self.success(application, &revision.name).await?.is_some() {
+            return Ok(());
+        }
         let status = map! {
-            "succeeded" => has_succeeded || earlier.is_some(),
+            "succeeded" => has_succeeded,
             "workflow" => status.workflow().cloned().unwrap_or_default(),
-            "workflowContext" => map! { names::COMPLETED_AT => completed.to_string() },
+            "workflowContext" => map! { names::COMPLETED_AT => self.now().to_string() },
         };
         self.patch_revision(application, &revision.name, map! { "status" => status }.into(), PatchParams::status())
             .await

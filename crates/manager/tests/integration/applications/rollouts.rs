@@ -9,7 +9,7 @@ use keeper::internal::prune::Rules;
 use object::{Value, json};
 use runtime::internal::Semantics;
 
-use super::deletion::{Hub, objects};
+use super::deletion::{Hub, PROD, objects};
 use super::fixture::{Fixture, component, condition, spec, with};
 use super::safety::{finish_job, job};
 
@@ -164,6 +164,46 @@ async fn healing_does_not_return_to_a_version_before_its_approval() {
     hub.f.data_is("a", r#"{"value":"2"}"#).await;
     resume().await;
     assert_eq!(hub.f.data("a").await, r#"{"value":"1"}"#);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unfinished_run_makes_a_rollback_run_the_workflow_only_if_it_has_missed_a_cluster() {
+    use application::ops::workflow::{self, Control};
+    let steps = "steps: [{name: approve, type: suspend}, {name: deploy, type: deploy, properties: {policies: [prod]}}]";
+    let rest = format!("policies: [{PROD}], workflow: {{{steps}}}");
+    for (has_new_cluster, is_terminated) in [(false, true), (true, true), (true, false)] {
+        let hub = Hub::new(&["eu", "us"], Rules::default()).await;
+        let control = async |control| {
+            hub.f.quiet().await;
+            workflow::control(&hub.f.client, "default", "app", control).await.unwrap();
+            hub.f.quiet().await;
+        };
+        let deploy = async |value| {
+            let published = format!("{{{}: v{value}}}", names::PUBLISH_VERSION);
+            hub.f.apply("app", &published, &with(&[settings(value)], &rest)).await;
+            control(Control::Resume(None)).await;
+        };
+        hub.label("us", if has_new_cluster { "test" } else { "prod" }).await;
+        deploy(1).await;
+        match has_new_cluster {
+            true => hub.label("us", "prod").await,
+            false => _ = workflow::restart(&hub.f.client, "default", "app").await.unwrap(),
+        }
+        hub.f.phase("app", "workflowSuspending").await;
+        if is_terminated {
+            control(Control::Terminate).await;
+        }
+        deploy(2).await;
+        operations(&hub).rollback("default", "app", RollbackRequest::default()).await.unwrap();
+        if has_new_cluster {
+            control(Control::Resume(None)).await;
+        }
+        hub.f.quiet().await;
+        for cluster in ["eu", "us"] {
+            let live = hub.clusters[cluster].api(&CONFIG_MAPS).get("default", "a").await.unwrap();
+            assert_eq!(live.str_at(&["data", "value"]), Some("1"), "{cluster} {has_new_cluster} {is_terminated}");
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]
