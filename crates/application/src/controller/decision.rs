@@ -126,7 +126,10 @@ fn resume(
         && !revision.publish_version.is_empty()
         && trackers.current.as_ref().is_some_and(is_whole)
     {
-        return (Rollout::Restore, Run { key: key.to_owned(), phase: RunPhase::Succeeded, ..recorded });
+        // With its recorded start, the trackers of later versions would seem to have come from a backup.
+        let run =
+            Run { key: key.to_owned(), phase: RunPhase::Succeeded, begun: Some(now), ended: Some(now), ..recorded };
+        return (Rollout::Restore, run);
     }
     (Rollout::Start, Run::new(key, now))
 }

@@ -207,6 +207,22 @@ async fn an_unfinished_run_makes_a_rollback_run_the_workflow_only_if_it_has_miss
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_rollback_retains_the_tracker_of_the_published_version_that_it_leaves() {
+    let hub = Hub::new(&[], Rules { semantics: Semantics::V0_5, ..Rules::default() }).await;
+    hub.f.apply("app", "{app.oam.dev/publishVersion: one}", &spec(&[settings(1), web()])).await;
+    report(&hub.f, true).await;
+    pass(5).await;
+    hub.deploy("{app.oam.dev/publishVersion: two}", &spec(&[settings(2)])).await;
+    hub.f.gone(&DEPLOYMENTS, "web").await;
+    operations(&hub).rollback("default", "app", RollbackRequest::default()).await.unwrap();
+    // Both trackers are active until the Deployment is healthy.
+    pass(5).await;
+    report(&hub.f, true).await;
+    pass(5).await;
+    assert_eq!(hub.f.trackers().await, ["app-one-default", "app-two-default"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rollback_is_not_judged_by_the_failed_job_of_another_version() {
     let hub = Hub::new(&[], Rules { semantics: Semantics::V0_5, ..Rules::default() }).await;
     let exists = async || hub.f.until("the Job exists", async |f: &Fixture| f.get(&JOBS, "migrate").await).await;
