@@ -88,7 +88,7 @@ impl Rules {
     }
 
     /// Returns whether the guard reads the namespace of an object, to find the workloads of others that need a Secret, and
-    /// the claims that a custom resource owns.
+    /// the data that a custom resource owns.
     pub fn reads_neighbours(&self) -> bool {
         self.is_strict() || self.keeps_data
     }
@@ -111,7 +111,14 @@ impl Rules {
 
     /// Returns whether an object is an Application or a replication that may have applied data.
     pub(crate) fn has_applied_data(&self, key: &ObjectKey, object: &Value) -> bool {
-        Applied::of(key, object).is_some_and(|it| !it.is_complete || it.items.iter().any(|item| self.may_be_data(item)))
+        let may_have_data = |item: &Item| self.may_be_data(item) || self.may_own_data(&item.identity.object());
+        Applied::of(key, object).is_some_and(|it| !it.is_complete || it.items.iter().any(may_have_data))
+    }
+
+    /// Returns whether an object is a custom resource whose dependents are searched for data.
+    pub fn may_own_data(&self, key: &ObjectKey) -> bool {
+        let is_custom = key.group.contains('.') && !key.group.ends_with(".k8s.io");
+        self.reads_neighbours() && is_custom && !is_parent(key) && kind_of(key) != TENANT
     }
 
     /// Returns whether the object of an item may be data, for callers that have not read it.

@@ -20,7 +20,8 @@ use crate::policy::Deletion;
 use crate::promise::{self, Declarer};
 use crate::prune::{Guard, is_generated};
 use crate::removal::{
-    Cause, Content, Contents, Facts, Need, Ownership, Standing, Verdict, contains, decide, has_contents, is_container,
+    Cause, Content, Contents, Dependents, Facts, Need, Ownership, Standing, Verdict, contains, decide, has_contents,
+    is_container,
 };
 use crate::run::{Done, Work, manager};
 use crate::surroundings::{Surroundings, Survey};
@@ -212,6 +213,15 @@ impl Work<'_> {
             is_over_limit: prune.is_over_limit,
             is_promised: promise::promiser(item).is_some(),
             ..*facts
+        };
+        let is_at_stake = self.parent.family == Family::Replications && facts.ownership == Ownership::Created;
+        let facts = match self.privileged.filter(|_| is_at_stake) {
+            Some(client) => {
+                let search =
+                    Dependents { client, rules: &prune.guard.rules, content: Content::Owner, is_preview: false };
+                search.add_to(facts, &key, live).await?
+            }
+            None => facts,
         };
         match prune.surroundings {
             Some(surroundings) => surroundings.survey(item, live, facts, is_overdue).await,

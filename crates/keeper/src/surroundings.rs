@@ -51,7 +51,7 @@ impl Survey {
 
     /// Returns a survey that has found a parent which declares the object and cannot inherit it.
     pub fn of_contender(facts: Facts, parent: &str) -> Self {
-        let message = Some(format!("{parent} declares it, and can adopt it once it is unmanaged"));
+        let message = Some(format!("{parent} declares it or may do so, and can adopt it once it is unmanaged"));
         Survey { message, ..Survey::of(Facts { has_contender: true, ..facts }) }
     }
 }

@@ -49,6 +49,8 @@ struct Declared {
 #[derive(Clone, Copy)]
 struct Doomed<'a> {
     entry: &'a Entry,
+    /// The namespace of the Application that prunes it, or an empty string for a replication.
+    home: &'a str,
     is_data: bool,
     /// Whether an Application that shares it can inherit it.
     has_heirs: bool,
@@ -87,6 +89,7 @@ impl Controller {
             }
             let doomed = Doomed {
                 entry: &item.entry,
+                home: application.namespace(),
                 is_data: item.is_data(),
                 has_heirs: is_shared(item),
                 has_contenders: is_contestable(item),
@@ -126,15 +129,13 @@ impl Controller {
             }
             let declared = declared.get_or_try_init(|| self.declared_by(application)).await?;
             let rendered = declared.entries.iter().find(|(entry, _)| self.is_same(entry, doomed.entry));
-            let Identity { namespace, name, .. } = &doomed.entry.identity;
-            let may_declare = !declared.is_complete && doomed.is_data && spec::mentions(application, name);
-            let is_near =
-                namespace.is_empty() || *namespace == application.namespace() || spec::mentions(application, namespace);
+            let is_named = spec::mentions(application, &doomed.entry.identity.name);
+            let may_declare = !declared.is_complete && doomed.is_data;
             let key = || client::cache::key(application);
-            if may_inherit && rendered.map_or(may_declare, |(_, is_shared)| *is_shared) {
+            if may_inherit && rendered.map_or(may_declare && is_named, |(_, is_shared)| *is_shared) {
                 return Ok(Some(Declarer::Heir(key())));
             }
-            if doomed.has_contenders && (rendered.is_some() || may_declare && is_near) {
+            if doomed.has_contenders && (rendered.is_some() || may_declare && is_near(application, doomed)) {
                 contender.get_or_insert_with(key);
             }
         }
@@ -210,7 +211,7 @@ impl Search for Applications {
             let list = || async { self.controller.latest_applications().await.map(pending) };
             let others = self.pending.get_or_try_init(list).await?;
             let entry = Entry { identity: id.clone(), ..Entry::default() };
-            let doomed = Doomed { entry: &entry, is_data: true, has_heirs: false, has_contenders: true };
+            let doomed = Doomed { entry: &entry, home: "", is_data: true, has_heirs: false, has_contenders: true };
             match self.controller.find_declarer(others, doomed).await {
                 Ok(Some(Declarer::Heir(key) | Declarer::Contender(key))) => {
                     Ok(Survey::of_contender(facts, &format!("Application {key}")))
@@ -226,6 +227,15 @@ impl Search for Applications {
 fn pending(applications: impl IntoIterator<Item = Arc<Value>>) -> Vec<Pending> {
     let active = applications.into_iter().filter(|other| !is_deleted(other) && is_worth_awaiting(other, true));
     active.map(|application| Pending { application, declared: OnceCell::new() }).collect()
+}
+
+/// Returns whether an Application may deploy to the place of an object. Its spec need not have the object's name, which a
+/// chart or an input can supply.
+fn is_near(application: &Value, Doomed { entry, home, .. }: Doomed<'_>) -> bool {
+    match entry.identity.namespace.as_str() {
+        "" => application.namespace() == home || spec::mentions(application, &entry.identity.name),
+        namespace => application.namespace() == namespace || spec::mentions(application, namespace),
+    }
 }
 
 /// Returns whether an Application is reconciled and has a `shared-resource` policy.

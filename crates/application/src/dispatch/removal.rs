@@ -4,7 +4,9 @@ use std::collections::HashSet;
 
 use client::{DeleteParams, Patch};
 use keeper::internal::prune::{Guard, KEEP, Rules};
-use keeper::internal::removal::{self, Cause, Clearance, Content, Cordon, Facts, Heir, Obstacle, Standing, Verdict};
+use keeper::internal::removal::{
+    self, Cause, Clearance, Content, Cordon, Dependents, Facts, Heir, Obstacle, Standing, Verdict,
+};
 use keeper::{Deleted, Identity, ObjectKey};
 use object::{Status, Value, map};
 use runtime::internal::Semantics;
@@ -30,17 +32,23 @@ impl Writer<'_> {
         }
     }
 
-    /// Adds the claims that a custom resource owns to the facts about it.
-    async fn with_owned_claims(&self, entry: &Entry, live: &Value, known: (Facts, &Rules)) -> Result<Facts, Error> {
-        let client = self.fleet.client_as(&entry.cluster, None).map_err(Error::Cluster)?;
-        let key = entry.identity.object();
-        let facts = removal::with_owned_claims(&client, &key, live, known, self.fleet.is_preview()).await;
+    /// Adds the data that a custom resource owns to the facts about it.
+    pub(crate) async fn add_dependents(
+        &self,
+        facts: Facts,
+        entry: &Entry,
+        live: &Value,
+        rules: &Rules,
+    ) -> Result<Facts, Error> {
+        let client = &self.fleet.client_as(&entry.cluster, None).map_err(Error::Cluster)?;
+        let search = Dependents { client, rules, content: Content::Data, is_preview: self.fleet.is_preview() };
+        let facts = search.add_to(facts, &entry.identity.object(), live).await;
         facts.map_err(|error| Error::request(&entry.identity, error))
     }
 
     /// Returns [`Writer::known_facts`] with the current state of the object's namespace.
     pub(crate) async fn facts(&self, entry: &Entry, live: &Value, rules: &Rules) -> Result<Facts, Error> {
-        let mut facts = self.with_owned_claims(entry, live, (self.known_facts(entry, live, rules), rules)).await?;
+        let mut facts = self.add_dependents(self.known_facts(entry, live, rules), entry, live, rules).await?;
         let is_at_home = entry.identity.namespace == self.home();
         if is_at_home && !self.is_confined() && !facts.bears_data() {
             return Ok(facts);
@@ -74,7 +82,7 @@ impl Writer<'_> {
         let (guard, trackers) = self.read_guard().await?;
         let key = entry.identity.object();
         let known = Facts::of(&guard.rules, &key, live, Cause::Requested);
-        let mut facts = self.with_owned_claims(entry, live, (known, &guard.rules)).await?;
+        let mut facts = self.add_dependents(known, entry, live, &guard.rules).await?;
         facts.is_kept = guard.rules.semantics >= Semantics::V0_5 && facts.bears_data() && self.policies.protects(live);
         if removal::has_contents(&key, live) {
             let entries = trackers.iter().flat_map(|tracker| &tracker.entries);

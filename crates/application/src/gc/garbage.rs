@@ -12,7 +12,7 @@ use keeper::internal::removal::{
     Candidate, Cause, Content, Contents, Facts, Heir, Ownership, Part, Role, Verdict, decide, decide_all, has_contents,
     inspect,
 };
-use object::Value;
+use object::{Value, map};
 use runtime::internal::Semantics;
 use runtime::status::is_deleted;
 
@@ -25,6 +25,8 @@ use crate::dispatch::write::Writer;
 use crate::dispatch::{Error, located, side_by_side};
 use crate::policy::Policies;
 use crate::tracker::{Entry, ResourceKey, Tracker, TrackerKind, Trackers};
+
+const CLAIM: &str = "PersistentVolumeClaim";
 
 /// The trackers and objects that an Application no longer needs.
 #[derive(Default)]
@@ -131,7 +133,9 @@ impl Item {
         };
         self.facts.is_kept |= recorded.is_some_and(|policies| policies.protects(self.object()));
         let is_protected = |claim: Value| recorded.into_iter().chain([writer.policies]).any(|it| it.protects(&claim));
-        if rules.semantics >= Semantics::V0_5 && self.is_data() && claim_templates(self.object()).any(is_protected) {
+        let owned = rules.may_own_data(&entry.identity.object()).then(|| map! { "kind" => CLAIM }.into());
+        let has_protected_claims = claim_templates(self.object()).chain(owned).any(is_protected);
+        if rules.semantics >= Semantics::V0_5 && self.is_data() && has_protected_claims {
             self.facts.contents = Contents::Staying;
         }
     }
@@ -356,7 +360,7 @@ fn marked<'a>(all: &'a Trackers, doomed: &[(&Tracker, GcDecision)]) -> Cow<'a, T
 fn claim_templates(object: &Value) -> impl Iterator<Item = Value> {
     list(object, &["spec", "volumeClaimTemplates"]).iter().map(|template| {
         let mut claim = template.clone();
-        claim.set_at(&["kind"], "PersistentVolumeClaim".into());
+        claim.set_at(&["kind"], CLAIM.into());
         claim
     })
 }

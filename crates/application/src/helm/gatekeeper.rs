@@ -284,6 +284,7 @@ impl Gatekeeper<'_, '_, '_> {
         };
         let (key, role) = (self.inventory.entry(&live)?.key(), self.inventory.role(&live));
         let clearance = if role == Role::Member { self.inventory.clear(&live, self.guard).await? } else { None };
+        let is_data = self.inventory.is_data(&live, self.guard).await?;
         let is_inherited = self.inherits(&live);
         let deletion = {
             let progress = self.progress.lock();
@@ -295,7 +296,7 @@ impl Gatekeeper<'_, '_, '_> {
                         || self.inventory.owns(&live)
                         || live.namespace() == self.target().namespace),
                 becomes_hook: progress.hooks.contains(&name_of(&live)),
-                is_data: self.guard.rules.is_data(&key.object, &live),
+                is_data,
                 clearance,
             }
         };

@@ -166,6 +166,13 @@ impl Inventory<'_, '_, '_> {
         Ok(dispatcher.forget(Slot::Current, &keys).await?)
     }
 
+    /// Returns whether deleting an object would destroy data.
+    pub async fn is_data(&self, live: &Value, guard: &Guard) -> Result<bool> {
+        let entry = self.entry(live)?;
+        let known = self.writer.known_facts(&entry, live, &guard.rules);
+        Ok(self.writer.add_dependents(known, &entry, live, &guard.rules).await?.bears_data())
+    }
+
     /// Returns the permission to delete an object that has left the manifest, if garbage collection would delete it
     /// whatever else has left. A Secret stays while its component has a held object, so that is not known yet. Only
     /// garbage collection links the Secrets of a workload with its claims.

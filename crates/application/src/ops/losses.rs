@@ -56,7 +56,10 @@ fn may_have_data(trackers: &Trackers) -> bool {
     let rules = trackers.current.as_ref().map(Tracker::prune_rules).unwrap_or_default();
     let may_be_data = |entry: &Entry| {
         let key = entry.identity.object();
-        key.kind == "StatefulSet" || is_parent(&key) || rules.is_data(&key, &entry.to_object())
+        key.kind == "StatefulSet"
+            || is_parent(&key)
+            || rules.may_own_data(&key)
+            || rules.is_data(&key, &entry.to_object())
     };
     resources::entries(trackers).any(may_be_data)
 }

@@ -6,7 +6,7 @@
 
 use std::collections::HashSet;
 
-use client::resources::{DEPLOYMENTS, PERSISTENT_VOLUME_CLAIMS, PODS, STATEFUL_SETS};
+use client::resources::{CRON_JOBS, DAEMON_SETS, DEPLOYMENTS, PERSISTENT_VOLUME_CLAIMS, PODS, STATEFUL_SETS};
 use client::{Client, Error, ListParams};
 use object::Value;
 use runtime::internal::for_each_served;
@@ -54,7 +54,7 @@ async fn read_names(client: &Client, namespace: &str, is_own: IsOwn<'_>) -> Resu
     }
     let mut consumers: Vec<(Volumes, Vec<String>)> = Vec::new();
     // The Pods stand for the workloads of operators, whose kinds are unknown.
-    for resource in [STATEFUL_SETS, DEPLOYMENTS, PODS] {
+    for resource in [STATEFUL_SETS, DEPLOYMENTS, DAEMON_SETS, CRON_JOBS, PODS] {
         let note = |workload: Value| {
             let key = key_of(&resource, &workload);
             if is_consumer(&key, &workload) && !is_own(&key) && !is_replica(&workload) {

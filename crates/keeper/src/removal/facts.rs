@@ -67,16 +67,20 @@ impl Facts {
     pub fn of(rules: &Rules, key: &ObjectKey, object: &Value, cause: Cause) -> Self {
         let content = Content::of(rules, key, object);
         let is_marked = match content {
-            Content::Data | Content::Parent => rules.keeps_data || is_marked(object),
+            Content::Data | Content::Parent | Content::Owner => rules.keeps_data || is_marked(object),
             Content::Plain | Content::Access => has_marked_values(key, object),
         };
         Facts { is_marked, has_contender: has_two_families(object), ..Facts::new(content, cause) }
     }
 
-    /// Returns whether the object is data, or would delete data. A parent in a namespace that has left may grant access to
-    /// the former tenant, so it is deleted without its data instead.
+    /// Returns whether the object is data, or would delete data. A parent or an owner in a namespace that has left may
+    /// grant access to the former tenant, so it is deleted without its data instead.
     pub fn bears_data(&self) -> bool {
-        self.content == Content::Data || self.content == Content::Parent && self.standing != Standing::Departed
+        match self.content {
+            Content::Data => true,
+            Content::Parent | Content::Owner => self.standing != Standing::Departed,
+            Content::Plain | Content::Access => false,
+        }
     }
 }
 
@@ -102,6 +106,9 @@ pub enum Content {
     Data,
     /// The data and the access that an Application or a replication may have applied.
     Parent,
+    /// The data that a replication's custom resource owns. Any member of the tenant can claim that it does, so these
+    /// dependents must not keep the resource in place.
+    Owner,
 }
 
 impl Content {

@@ -14,7 +14,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-use client::{DeleteParams, Error, Patch, PatchParams};
+use client::{DeleteParams, Error, Patch, PatchParams, Propagation};
 use object::{Value, map};
 
 pub use consumers::Consumed;
@@ -22,13 +22,13 @@ pub(crate) use contents::contains;
 pub use contents::{Inspection, has_contents, inspect, is_container, read_contents};
 pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Ownership, Standing};
 pub use group::{Candidate, Part, Role, decide_all};
-pub use owners::with_owned_claims;
+pub use owners::Dependents;
 pub use table::{Row, decide};
 
 use crate::cluster::{Cluster, Deleted};
 use crate::identity::Identity;
 use crate::names::LIFECYCLE_MANAGER;
-use crate::prune::{KEEP, Reason};
+use crate::prune::{KEEP, Reason, is_parent};
 use crate::surroundings::namespace_of;
 
 /// The message of [`Obstacle::Heir`].
@@ -67,7 +67,7 @@ pub enum Obstacle {
 /// The permission to delete an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Clearance {
-    /// Whether the object is a parent that must leave its data behind.
+    /// Whether the object is a parent or an owner that must leave its data behind.
     keeps_data: bool,
 }
 
@@ -109,7 +109,9 @@ pub async fn delete(
     clearance: Clearance,
     mut params: DeleteParams,
 ) -> Result<Deleted, Error> {
-    if clearance.keeps_data {
+    if clearance.keeps_data && !is_parent(&id.object()) {
+        params.propagation = Some(Propagation::Orphan);
+    } else if clearance.keeps_data {
         let mut metadata = map! { "uid" => uid, "annotations" => map! { KEEP => "true" } };
         // The patch changes the version, so it checks that precondition in place of the deletion.
         if !params.resource_version.is_empty() {

@@ -1,93 +1,148 @@
-//! Finds the claims that Kubernetes would delete together with a custom resource, such as an operator's database.
+//! Finds the data that Kubernetes would delete together with a custom resource, such as the claims of an operator's database.
 
 use std::collections::{HashMap, HashSet};
 
-use client::resources::PERSISTENT_VOLUME_CLAIMS;
-use client::{Client, Error};
+use client::resources::{NAMESPACES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, STATEFUL_SETS};
+use client::{Client, Error, ListParams, Resource};
 use object::Value;
-use object::names::path_segment;
 use runtime::internal::for_each_served;
 use runtime::status::is_deleted;
 
-use super::contents::metadata;
+use super::contents::{key_of, metadata, read_contents};
+use super::links::Volume;
 use super::{Content, Contents, Facts};
 use crate::identity::ObjectKey;
-use crate::prune::{Rules, is_marked, is_parent};
+use crate::prune::{Rules, is_marked};
 
-/// Returns the `facts` about an object, which is data if it is a custom resource that owns a claim. If the claims or their
-/// owners may not be read, it counts as data, except in a preview.
-///
-/// # Errors
-///
-/// A request fails in another way.
-pub async fn with_owned_claims(
-    client: &Client,
-    key: &ObjectKey,
-    live: &Value,
-    (facts, rules): (Facts, &Rules),
-    is_preview: bool,
-) -> Result<Facts, Error> {
-    let is_custom = key.group.contains('.') && !key.group.ends_with(".k8s.io");
-    if !rules.reads_neighbours() || !is_custom || key.namespace.is_empty() || is_parent(key) || is_deleted(live) {
-        return Ok(facts);
-    }
-    let data = Facts { content: Content::Data, is_marked: rules.keeps_data || is_marked(live), ..facts };
-    match Box::pin(owned_claims(client, live)).await {
-        Ok(claims) if claims.is_empty() => Ok(facts),
-        Ok(claims) if claims.iter().any(is_marked) => Ok(Facts { contents: Contents::Staying, ..data }),
-        Ok(_) => Ok(data),
-        Err(error) if error.is_forbidden() => Ok(if is_preview { facts } else { data }),
-        Err(error) => Err(error),
-    }
+/// A search for the data among the dependents of an object.
+#[derive(Clone, Copy)]
+pub struct Dependents<'a> {
+    /// A client for the object's cluster.
+    pub client: &'a Client,
+    /// The rules of its parent.
+    pub rules: &'a Rules,
+    /// The content of an object that has such dependents.
+    pub content: Content,
+    /// Whether to ignore what the client may not read. Otherwise that counts as data.
+    pub is_preview: bool,
 }
 
-async fn owned_claims(client: &Client, owner: &Value) -> Result<Vec<Value>, Error> {
-    let mut claims = Vec::new();
-    let note = |claim: Value| claims.extend((!is_deleted(&claim) && owners(&claim).next().is_some()).then_some(claim));
-    for_each_served(&client.api(&PERSISTENT_VOLUME_CLAIMS), owner.namespace(), metadata(), note).await?;
-    let mut known = HashMap::new();
-    let mut owned = Vec::new();
-    for claim in claims {
-        if is_dependent(client, &claim, owner.meta_str("uid"), &mut known).await? {
-            owned.push(claim);
+impl Dependents<'_> {
+    /// Adds the dependents of an object to the facts about it.
+    ///
+    /// # Errors
+    ///
+    /// A request fails, and is not forbidden.
+    pub async fn add_to(self, facts: Facts, key: &ObjectKey, live: &Value) -> Result<Facts, Error> {
+        if !self.rules.may_own_data(key) || is_deleted(live) {
+            return Ok(facts);
         }
+        let contents = match Box::pin(self.read(live)).await {
+            Err(error) if error.is_forbidden() => Some(Contents::Nothing).filter(|_| !self.is_preview),
+            contents => contents?,
+        };
+        let Some(contents) = contents else { return Ok(facts) };
+        let content = if facts.content == Content::Data { Content::Data } else { self.content };
+        let is_marked = self.rules.keeps_data || is_marked(live);
+        Ok(Facts { content, is_marked, contents: contents.max(facts.contents), ..facts })
     }
-    Ok(owned)
-}
 
-/// Returns whether the owners of a claim lead to a UID. `known` has the owner references of the objects that were read.
-async fn is_dependent(
-    client: &Client,
-    claim: &Value,
-    uid: &str,
-    known: &mut HashMap<String, Vec<Value>>,
-) -> Result<bool, Error> {
-    let mut open = Vec::from_iter(owners(claim).cloned());
-    let mut visited = HashSet::new();
-    while let Some(reference) = open.pop() {
-        let field = |name| reference.str_at(&[name]).unwrap_or_default();
-        if field("uid") == uid {
-            return Ok(true);
+    /// Returns the contents of the dependents, or `None` if they have no data.
+    async fn read(self, owner: &Value) -> Result<Option<Contents>, Error> {
+        let mut graph = Graph { client: self.client, owner, references: HashMap::new(), listed: HashSet::new() };
+        let claims = graph.list(&PERSISTENT_VOLUME_CLAIMS).await?;
+        let mut data = graph.select(&PERSISTENT_VOLUME_CLAIMS, &claims).await?;
+        if !claims.is_empty() {
+            // These claims may outlive their StatefulSet, but the owner has their password.
+            for (key, _) in graph.find(&STATEFUL_SETS).await? {
+                let volume = Volume::StatefulSet(key.name.clone());
+                let created = claims.iter().filter(|it| key.namespace == it.namespace() && volume.includes(it.name()));
+                data.extend(created.map(|claim| (key_of(&PERSISTENT_VOLUME_CLAIMS, claim), claim.clone())));
+            }
         }
-        if !visited.insert(field("uid").to_owned()) {
-            continue;
+        if owner.namespace().is_empty() {
+            data.extend(graph.find(&NAMESPACES).await?);
+            data.extend(graph.find(&PERSISTENT_VOLUMES).await?);
         }
-        if !known.contains_key(field("uid")) {
-            let owner = match client.resource_of(field("apiVersion"), field("kind")).await? {
-                Some(resource) if resource.namespaced && path_segment(field("name")).is_empty() => {
-                    client.api(&resource).find(claim.namespace(), field("name")).await?
-                }
-                _ => None,
+        let mut contents = None;
+        for (key, object) in &data {
+            let found = match is_marked(object) {
+                true => Contents::Staying,
+                false => read_contents(self.client, key, object, self.rules, &|_| false, self.is_preview).await?,
             };
-            known.insert(field("uid").to_owned(), owner.iter().flat_map(owners).cloned().collect());
+            contents = contents.max(Some(found));
         }
-        open.extend(known.get(field("uid")).into_iter().flatten().cloned());
+        Ok(contents)
     }
-    Ok(false)
+}
+
+/// The owner references in the namespace of an owner, or in the whole cluster if it has none.
+struct Graph<'a> {
+    client: &'a Client,
+    owner: &'a Value,
+    /// The references of the objects that were listed, by UID.
+    references: HashMap<String, Vec<Value>>,
+    /// The API versions and kinds of those objects.
+    listed: HashSet<(String, String)>,
+}
+
+impl Graph<'_> {
+    async fn list(&self, resource: &Resource) -> Result<Vec<Value>, Error> {
+        let mut objects = Vec::new();
+        let params = ListParams { metadata_only: false, ..metadata() };
+        let note = |object: Value| objects.extend((!is_deleted(&object)).then_some(object));
+        for_each_served(&self.client.api(resource), self.owner.namespace(), params, note).await?;
+        Ok(objects)
+    }
+
+    /// Returns the direct and indirect dependents of one kind.
+    async fn find(&mut self, resource: &Resource) -> Result<Vec<(ObjectKey, Value)>, Error> {
+        let objects = self.list(resource).await?;
+        self.select(resource, &objects).await
+    }
+
+    async fn select(&mut self, resource: &Resource, objects: &[Value]) -> Result<Vec<(ObjectKey, Value)>, Error> {
+        let mut dependents = Vec::new();
+        for object in objects {
+            if self.is_dependent(object).await? {
+                dependents.push((key_of(resource, object), object.clone()));
+            }
+        }
+        Ok(dependents)
+    }
+
+    async fn is_dependent(&mut self, object: &Value) -> Result<bool, Error> {
+        let mut open = references(object);
+        let mut visited = HashSet::new();
+        while let Some(reference) = open.pop() {
+            let field = |name| reference.str_at(&[name]).unwrap_or_default();
+            if field("uid") == self.owner.meta_str("uid") {
+                return Ok(true);
+            }
+            if visited.insert(field("uid").to_owned()) {
+                self.load(field("apiVersion"), field("kind")).await?;
+                open.extend(self.references.get(field("uid")).into_iter().flatten().cloned());
+            }
+        }
+        Ok(false)
+    }
+
+    /// Reads the references of all objects of a kind, once.
+    async fn load(&mut self, api_version: &str, kind: &str) -> Result<(), Error> {
+        if !self.listed.insert((api_version.to_owned(), kind.to_owned())) {
+            return Ok(());
+        }
+        let namespace = self.owner.namespace();
+        // A namespaced object cannot own a cluster-scoped one.
+        let resource = self.client.resource_of(api_version, kind).await?;
+        let Some(resource) = resource.filter(|it| it.namespaced || namespace.is_empty()) else { return Ok(()) };
+        let note = |object: Value| _ = self.references.insert(object.meta_str("uid").to_owned(), references(&object));
+        for_each_served(&self.client.api(&resource), namespace, metadata(), note).await
+    }
 }
 
 /// Returns the owner references of an object. The claim of a Pod is an ephemeral volume, and has no lasting data.
-fn owners(object: &Value) -> impl Iterator<Item = &Value> {
-    let references = object.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
-    references.iter().filter(|reference| reference.str_at(&["kind"]) != Some("Pod"))
+fn references(object: &Value) -> Vec<Value> {
+    let all = object.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
+    all.iter().filter(|reference| reference.str_at(&["kind"]) != Some("Pod")).cloned().collect()
 }

@@ -100,13 +100,13 @@ fn first_row(facts: &Facts, guard: &Guard) -> (Row, Verdict) {
         facts.standing == Standing::Unknown || facts.contents == Contents::Unknown || facts.need == Need::WaitingData;
     let is_cordoned = match facts.cordon {
         Cordon::None => false,
-        Cordon::OfData => is_data,
+        Cordon::OfData => is_data || facts.content == Content::Owner && facts.bears_data(),
         Cordon::OfAll => facts.content != Content::Access,
     };
     let stays_by_mark = match facts.content {
         Content::Data => facts.is_marked,
         // A tenant's credentials do not stay in a namespace that has left it.
-        Content::Plain | Content::Access => facts.is_marked && facts.standing == Standing::Own,
+        Content::Plain | Content::Access | Content::Owner => facts.is_marked && facts.standing == Standing::Own,
         Content::Parent => false,
     };
     match facts.standing {
@@ -124,7 +124,11 @@ fn first_row(facts: &Facts, guard: &Guard) -> (Row, Verdict) {
         (_, _, Heir::Unknown) => return (Row::Declared, Verdict::Wait(Obstacle::Unknown)),
         (_, _, Heir::None) => {}
     }
-    if let Some(decision) = spare(facts, guard).filter(|_| facts.ownership == Ownership::Created) {
+    // An owner can be deleted without its contents.
+    let contents = if facts.content == Content::Owner { Contents::Nothing } else { facts.contents };
+    if let Some(decision) =
+        spare(&Facts { contents, ..*facts }, guard).filter(|_| facts.ownership == Ownership::Created)
+    {
         return decision;
     }
     match facts.ownership {
@@ -132,8 +136,13 @@ fn first_row(facts: &Facts, guard: &Guard) -> (Row, Verdict) {
         _ if is_cordoned => (Row::Cordoned, Verdict::Wait(Obstacle::Cordon)),
         Ownership::Adopted | Ownership::None => (Row::Adopted, Verdict::Withdraw),
         Ownership::Created => {
-            let keeps_data = facts.is_marked || facts.standing == Standing::Departed;
-            (Row::Other, Verdict::Delete(Clearance { keeps_data: keeps_data && facts.content == Content::Parent }))
+            let has_left = facts.standing == Standing::Departed;
+            let keeps_data = match facts.content {
+                Content::Parent => has_left || facts.is_marked,
+                Content::Owner => has_left || facts.contents != Contents::Nothing,
+                Content::Plain | Content::Access | Content::Data => false,
+            };
+            (Row::Other, Verdict::Delete(Clearance { keeps_data }))
         }
     }
 }

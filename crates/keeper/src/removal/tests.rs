@@ -87,11 +87,12 @@ fn no_combination_of_facts_deletes_data_in_doubt() {
 }
 
 #[test]
-fn a_parent_is_deleted_with_its_data_only_if_that_data_would_be() {
+fn a_parent_or_an_owner_is_deleted_with_its_data_only_if_that_data_would_be() {
     let guard = guard(true, Semantics::V0_5);
     for cause in [Cause::Requested, Cause::Edit, Cause::Rollback, Cause::Unexplained] {
+        let all = [Content::Parent, Content::Owner].map(|content| every_fact(content, cause));
         // A parent waits for a cordon by itself.
-        for facts in every_fact(Content::Parent, cause).into_iter().filter(|it| it.cordon == Cordon::None) {
+        for facts in all.into_iter().flatten().filter(|it| it.cordon == Cordon::None) {
             if decide(&facts, &guard) == Verdict::Delete(Clearance { keeps_data: false }) {
                 assert!(decide(&Facts { content: Content::Data, ..facts }, &guard).is_deletion(), "{facts:?}");
             }

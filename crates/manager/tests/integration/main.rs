@@ -11,6 +11,7 @@ mod handovers;
 mod hostile;
 mod inventory_model;
 mod namespaces;
+mod owners;
 mod permit_model;
 mod permits;
 mod pools;

@@ -6,11 +6,11 @@ use crate::common::{Fixture, GTR, gtr};
 use crate::removals::{password, replicate, settle};
 use crate::replications::{CLAIM, block, claim_state};
 
-const APPLICATION: &str = "core.oam.dev/v1beta1/Application";
-const SECRET: &str = "{apiVersion: v1, kind: Secret, metadata: {name: password}}";
+pub const APPLICATION: &str = "core.oam.dev/v1beta1/Application";
+pub const SECRET: &str = "{apiVersion: v1, kind: Secret, metadata: {name: password}}";
 
 /// Returns a StatefulSet that uses the password. No controller starts its Pods or creates its claim.
-fn database() -> String {
+pub fn database() -> String {
     let pod = "{containers: [{name: db, image: db, envFrom: [{secretRef: {name: password}}]}]}";
     let claim = "{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
     let metadata = "{name: db, annotations: {app.oam.dev/disable-health-check: 'true'}}";
@@ -20,7 +20,7 @@ fn database() -> String {
     )
 }
 
-fn application(namespace: &str, name: &str, objects: &str) -> String {
+pub fn application(namespace: &str, name: &str, objects: &str) -> String {
     let component = format!("{{name: {name}, type: k8s-objects, properties: {{objects: [{objects}]}}}}");
     let head = format!(
         "apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {{name: {name}, namespace: {namespace}}}"
@@ -28,12 +28,12 @@ fn application(namespace: &str, name: &str, objects: &str) -> String {
     format!("{{{head}, spec: {{components: [{component}]}}}}")
 }
 
-async fn deploy(f: &Fixture, namespace: &str, name: &str, objects: &str) {
+pub async fn deploy(f: &Fixture, namespace: &str, name: &str, objects: &str) {
     f.apply(&application(namespace, name, objects)).await;
     f.until(APPLICATION, namespace, name, |it| it.is_some_and(runtime::status::is_ready)).await;
 }
 
-async fn delete(f: &Fixture, namespace: &str, name: &str) {
+pub async fn delete(f: &Fixture, namespace: &str, name: &str) {
     f.delete(APPLICATION, namespace, name).await;
     f.until(APPLICATION, namespace, name, |it| it.is_none()).await;
 }
@@ -42,7 +42,7 @@ async fn create_claim(f: &Fixture, namespace: &str) {
     f.apply(&CLAIM.replace("name: data", &format!("name: data-db-0, namespace: {namespace}"))).await;
 }
 
-async fn has_password(f: &Fixture, namespace: &str) -> bool {
+pub async fn has_password(f: &Fixture, namespace: &str) -> bool {
     settle().await;
     f.find("Secret", namespace, "password").await.is_some()
 }
@@ -136,36 +136,18 @@ async fn a_claim_outlives_its_parent_while_another_parent_declares_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_custom_resource_is_data_if_it_owns_a_claim() {
-    const DATABASE: &str = "db.example/v1/Database";
-    for (owner, is_marked, stays) in [("Database", true, true), ("StatefulSet", true, true), ("Database", false, false)]
-    {
+async fn a_claim_stays_for_an_application_that_cannot_be_rendered_in_advance() {
+    for (namespace, stays) in [("solar-b", true), ("solar-a", false)] {
         let f = Fixture::with_semantics(Semantics::V0_5).await;
-        f.apply(
-            "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: databases.db.example},
-              spec: {group: db.example, scope: Namespaced, names: {kind: Database, plural: databases},
-                     versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}",
-        )
-        .await;
-        let instance = |name| format!("{{apiVersion: db.example/v1, kind: Database, metadata: {{name: {name}}}}}");
-        deploy(&f, "default", "app", &format!("{}, {}, {SECRET}", instance("db"), instance("empty"))).await;
-        let owned_by = async |kind: &str| {
-            let (version, short) = kind.rsplit_once('/').unwrap();
-            let uid = f.find(kind, "default", "db").await.unwrap().meta_str("uid").to_owned();
-            format!(
-                "namespace: default, ownerReferences: [{{apiVersion: {version}, kind: {short}, name: db, uid: {uid}}}]"
-            )
-        };
-        let mut metadata = owned_by(DATABASE).await;
-        if owner == "StatefulSet" {
-            f.apply(&database().replacen("{name: db,", &format!("{{name: db, {metadata},"), 1)).await;
-            metadata = owned_by("apps/v1/StatefulSet").await;
-        }
-        let mark = format!("annotations: {{prune.stanchion.dev/keep: '{is_marked}'}}");
-        f.apply(&CLAIM.replace("name: data", &format!("name: data, {metadata}, {mark}"))).await;
-        delete(&f, "default", "app").await;
-        assert_eq!(f.find(DATABASE, "default", "db").await.is_some(), stays, "{owner} {is_marked}");
-        assert_eq!(has_password(&f, "default").await, stays);
-        assert_eq!(f.find(DATABASE, "default", "empty").await, None);
+        deploy(&f, "solar-b", "old", CLAIM).await;
+        let inputs = "inputs: [{from: name, parameterKey: 'objects[0].metadata.name'}]";
+        let steps = format!(
+            "[{{name: gate, type: suspend}}, {{name: db, type: apply-component, {inputs}, properties: {{component: new}}}}]"
+        );
+        let new = application(namespace, "new", &CLAIM.replace("name: data", "name: unknown"));
+        f.apply(&new.replacen("spec: {", &format!("spec: {{workflow: {{steps: {steps}}}, "), 1)).await;
+        f.delete(APPLICATION, "solar-b", "old").await;
+        settle().await;
+        assert_eq!(claim_state(&f).await.is_some(), stays, "{namespace}");
     }
 }

@@ -42,7 +42,7 @@ pub struct Neighbourhood<'a> {
 impl Surroundings for Neighbourhood<'_> {
     fn survey<'a>(&'a self, item: &'a Item, live: &'a Value, facts: Facts, is_overdue: bool) -> Answer<'a, Survey> {
         Box::pin(async move {
-            let is_data = matches!(facts.content, Content::Data | Content::Parent);
+            let is_data = matches!(facts.content, Content::Data | Content::Parent | Content::Owner);
             let is_at_stake = facts.ownership == Ownership::Created && facts.heir != Heir::Ready;
             // No rule about the namespace spares any other object, and a permit's access must end whatever the caches show.
             let needs_namespace = is_data || facts.is_marked || self.acts_for_tenant();
