@@ -26,8 +26,8 @@ use runtime::internal::typed;
 use runtime::status::{is_deleted, rfc3339};
 use std::sync::Arc;
 use std::time::Duration;
-use targets::problems;
 pub(crate) use targets::stored_items;
+use targets::{problems, withdrawn};
 
 /// The prefix of the keys of permits in the keeper.
 pub(crate) const PREFIX: &str = "permit/";
@@ -263,7 +263,7 @@ impl Step<'_> {
     /// Corrects drift of the objects of an active permit.
     async fn heal(&self) -> Result<Option<Duration>, Error> {
         let (problem, retry) = match self.apply(deadline(self.permit), Extent::Part).await {
-            Ok(outcome) => (problems(&outcome), outcome.retry_after),
+            Ok(outcome) => (problems(&outcome).or_else(|| withdrawn(self.permit, &outcome)), outcome.retry_after),
             Err(Trouble::Wait { message, .. } | Trouble::Fail { message, .. }) => (Some(message), None),
             Err(Trouble::Error(error)) => return Err(error),
         };

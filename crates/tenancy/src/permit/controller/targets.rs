@@ -155,6 +155,18 @@ pub(super) fn problems(outcome: &Outcome) -> Option<String> {
     (!all.is_empty()).then(|| all.join("; "))
 }
 
+/// Names the targets without a condition that an active permit has released. They do not return with their namespace.
+pub(super) fn withdrawn(permit: &Permit, outcome: &Outcome) -> Option<String> {
+    let blocks = permit.status.request.resources.iter();
+    let unconditional = blocks.filter(|it| block::condition(&it.policy).is_ok_and(|condition| condition.is_none()));
+    let targets = unconditional.flat_map(|block| &block.targets).filter_map(|target| Identity::of(target));
+    let missing = targets.filter(|target| !outcome.items.iter().any(|item| is_about(item, target)));
+    let names = Vec::from_iter(missing.map(|target| target.to_string()));
+    (!names.is_empty()).then(|| {
+        format!("{}: the namespace has left the tenant or was deleted; request a new permit", names.join(", "))
+    })
+}
+
 /// Returns the targets of a snapshot, or only those that are `applied` according to an inventory.
 pub(super) fn desired(
     blocks: &[RenderedBlock],
