@@ -98,6 +98,10 @@ pub(crate) const BOOKKEEPING: [&str; 2] = [LAST_REVISION, RECORDS];
 pub(crate) const PAUSED_UNTIL: &str = "app.stanchion.dev/paused-until";
 /// Annotation of a revision: its latest rollouts as a JSON list, oldest first.
 pub(crate) const ROLLOUTS: &str = "app.stanchion.dev/rollouts";
+/// The user under whose name the manager records its own rollbacks.
+pub(crate) const ROLLBACK_USER: &str = "stanchion-manager";
+/// Annotation of a revision: the annotations with which an Application is held at it, as JSON.
+pub(crate) const HOLD_COPY: &str = "app.stanchion.dev/hold-copy";
 /// Annotation of an Application: its latest rollbacks as a JSON list, newest first.
 pub(crate) const ROLLBACKS: &str = "app.stanchion.dev/rollbacks";
 /// Annotation of an object in the `referredObjects` of a revision: the component that refers to it.

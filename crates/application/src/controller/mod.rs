@@ -10,6 +10,7 @@ mod finalize;
 mod garbage;
 mod health;
 mod heirs;
+mod holds;
 mod metadata;
 mod outcome;
 mod outputs;

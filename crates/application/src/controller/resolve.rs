@@ -38,6 +38,7 @@ impl Controller {
         let (parsed, unrevised) = (Stopped::at::<Error>("Parsed"), Stopped::at::<Error>("Revision"));
         let application = pass.application;
         let revisions = self.known_revisions(pass).await.map_err(&unrevised)?;
+        Box::pin(self.preserve_hold(pass, &revisions)).await.map_err(&unrevised)?;
         let pinned = version::pinned_revision(&self.client, application, &revisions).await;
         let pinned = pinned.map_err(Stopped::at("Revision"))?;
         self.expire_rollback(pass, pinned.as_ref(), &revisions).await.map_err(&unrevised)?;

@@ -29,8 +29,6 @@ use crate::helm;
 use crate::ops::{history, rollback, summary};
 use crate::workflow::RunPhase;
 
-/// The name under which the manager records its own rollbacks.
-const MANAGER: &str = "stanchion-manager";
 /// The reason of the Event about an automatic rollback.
 const ROLLED_BACK: &str = "RolledBack";
 
@@ -125,6 +123,10 @@ impl Controller {
                 pass.next.poll(Duration::try_from(left).ok());
                 Standing::Revocable
             }
+            None if facts.is_in_doubt() => {
+                pass.next.poll(None);
+                Standing::Revocable
+            }
             None => Standing::Final,
         })
     }
@@ -147,7 +149,7 @@ impl Controller {
         };
         let record = history::Record {
             time: format!("{:.0}", self.now()),
-            user: MANAGER.to_owned(),
+            user: names::ROLLBACK_USER.to_owned(),
             reason: cause.to_owned(),
             from: failed.name.clone(),
             to: target.name.clone(),

@@ -23,7 +23,7 @@ pub(super) struct Facts<'a> {
 pub(super) enum Standing {
     /// It has not succeeded.
     Unproven,
-    /// It has succeeded, but the manager may still roll it back.
+    /// It has succeeded, but the manager may still roll it back, or it is not healthy now.
     Revocable,
     /// It has succeeded, and stays.
     Final,
@@ -65,6 +65,11 @@ impl Facts<'_> {
     /// Returns for how much longer a failure of a version that has succeeded leads to a rollback.
     pub fn period_left(&self, record: &Record) -> Option<SignedDuration> {
         self.terms_for(record)?.period_left(record, self.now)
+    }
+
+    /// Returns whether the data of the previous version stays beyond the period, because a user may have to roll back.
+    pub fn is_in_doubt(&self) -> bool {
+        self.terms.is_some() && self.health != State::Healthy
     }
 
     /// Returns the terms of automatic rollbacks if they apply. The user who terminates a workflow decides what happens next.

@@ -1,20 +1,30 @@
-//! The live values that neither healing nor a rollback takes back: an autoscaler's replicas, and the size of a claim.
+//! The live values that neither healing nor a rollback takes back: an autoscaler's replicas, the size of a claim, and the
+//! fields whose change would destroy data.
 
 use std::borrow::Cow;
+use std::ops::Range;
 
-use client::{Error, ListParams};
+use client::ListParams;
+use keeper::internal::prune::has_claims;
+use keeper::internal::removal::Verdict;
 use kinds::quantity::Quantity;
 use object::Value;
 
+use super::cause::Origin;
+use super::write::Writer;
+use super::{Error, described};
+use crate::api::field;
 use crate::api::metadata::Object;
 use crate::api::revision::Revision;
 use crate::api::rollouts::Record;
-use crate::merge::three_way::owner_of;
+use crate::merge::three_way::{self, Change, owner_of};
 use crate::multicluster::Fleet;
 use crate::policy::Stage;
 use crate::tracker::Entry;
 
 const REPLICAS: [&str; 2] = ["spec", "replicas"];
+const FIRST_ORDINAL: [&str; 3] = ["spec", "ordinals", "start"];
+const WHEN_SCALED: [&str; 3] = ["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"];
 const STORAGE: [&str; 4] = ["spec", "resources", "requests", "storage"];
 
 /// Returns whether deploying a revision is a return to it: it has succeeded before, or one of `all` is later. Only a new
@@ -30,24 +40,86 @@ pub(crate) fn is_return(revision: &Revision, all: &[Revision]) -> bool {
 ///
 /// # Errors
 ///
-/// If the autoscalers cannot be listed for a reason that may pass. The workload must not be scaled down then.
+/// If the autoscalers or the Application cannot be read for a reason that may pass. The workload must not be scaled down then.
 pub(crate) async fn keep_live_values(
-    fleet: &Fleet,
+    writer: Writer<'_>,
     entry: &Entry,
-    stage: Stage,
+    (stage, origin): (Stage, Origin<'_>),
     live: Option<&Value>,
     wanted: &mut Cow<'_, Value>,
 ) -> Result<(), Error> {
+    if let Some(live) = live.filter(|live| loses_claims(entry, live, wanted))
+        && Box::pin(writer.spares_data(origin)).await?
+    {
+        let kept = ordinals(live);
+        if ordinals(wanted).start != kept.start {
+            wanted.to_mut().set_at(&FIRST_ORDINAL, kept.start.into());
+        }
+        wanted.to_mut().set_at(&REPLICAS, live.at(&REPLICAS).cloned().unwrap_or(Value::Int(1)));
+    }
+    let fleet = writer.fleet;
     let is_return = || owner_of(wanted).and_then(|owner| fleet.releases.terms(&owner)).is_some_and(|it| it.is_return);
     let Some(live) = live.filter(|_| stage == Stage::Keep || is_return()) else { return Ok(()) };
     if let Some(size) = live.at(&STORAGE).filter(|_| has_grown(live, wanted)) {
         wanted.to_mut().set_at(&STORAGE, size.clone());
     }
     let Some(replicas) = live.at(&REPLICAS) else { return Ok(()) };
-    if wanted.at(&REPLICAS).is_some_and(|declared| declared != replicas) && is_autoscaled(fleet, entry).await? {
+    if wanted.at(&REPLICAS).is_some_and(|declared| declared != replicas)
+        && is_autoscaled(fleet, entry).await.map_err(|error| Error::request(&entry.identity, error))?
+    {
         wanted.to_mut().set_at(&REPLICAS, replicas.clone());
     }
     Ok(())
+}
+
+/// Returns the write that brings a live object to the `wanted` state. If the deletion table holds its recreation, the fields that
+/// ask for one keep their live values.
+///
+/// # Errors
+///
+/// If the states cannot be compared, or the facts about a recreation cannot be read.
+pub(crate) async fn change(
+    writer: Writer<'_>,
+    entry: &Entry,
+    origin: Origin<'_>,
+    live: Option<&Value>,
+    wanted: &mut Cow<'_, Value>,
+    declared: &Value,
+) -> Result<Change, Error> {
+    let strategy = writer.policies.strategy(declared);
+    let compare = |wanted: &Value| {
+        three_way::change(live, wanted, declared, &strategy)
+            .map_err(|reason| Error::within(described(&entry.identity), reason))
+    };
+    let change = compare(wanted)?;
+    let Some(live) = live.filter(|_| matches!(change, Change::Recreate(_))) else { return Ok(change) };
+    if !matches!(Box::pin(writer.decide_recreation(entry, live, origin)).await?, Verdict::Hold(_)) {
+        return Ok(change);
+    }
+    for name in &strategy.recreate_fields {
+        let path = field::steps(name);
+        if let Some(value) = field::at(live, &path) {
+            field::put(wanted.to_mut(), &path, value.clone());
+        }
+    }
+    compare(wanted)
+}
+
+/// Returns the ordinals of the Pods of a StatefulSet.
+pub(crate) fn ordinals(set: &Value) -> Range<i64> {
+    let number = |path: &[&str]| set.at(path).and_then(Value::as_int);
+    let start = number(&FIRST_ORDINAL).unwrap_or(0);
+    start..start.saturating_add(number(&REPLICAS).unwrap_or(1))
+}
+
+/// Returns whether a manifest or a patch may remove Pods from a live StatefulSet that then deletes their claims.
+fn loses_claims(entry: &Entry, live: &Value, wanted: &Value) -> bool {
+    let before = ordinals(live);
+    let after = ordinals(wanted);
+    wanted.str_at(&WHEN_SCALED).or(live.str_at(&WHEN_SCALED)) == Some("Delete")
+        && has_claims(&entry.identity.object(), live)
+        && !before.is_empty()
+        && (after.start > before.start || after.end < before.end)
 }
 
 /// Returns whether a live object is a claim that is larger than its manifest. The API server lets no claim shrink.
@@ -56,13 +128,13 @@ fn has_grown(live: &Value, wanted: &Value) -> bool {
     live.kind() == "PersistentVolumeClaim" && size(live).zip(size(wanted)).is_some_and(|(live, wanted)| live > wanted)
 }
 
-async fn is_autoscaled(fleet: &Fleet, entry: &Entry) -> Result<bool, Error> {
+async fn is_autoscaled(fleet: &Fleet, entry: &Entry) -> Result<bool, client::Error> {
     let id = &entry.identity;
     if id.namespace.is_empty() {
         return Ok(false);
     }
     // An Application need not have the permission to read autoscalers, and learns nothing else about them.
-    let client = fleet.client_as(&entry.cluster, None).map_err(Error::Content)?;
+    let client = fleet.client_as(&entry.cluster, None).map_err(client::Error::Content)?;
     let Some(resource) = client.resource_of("autoscaling/v1", "HorizontalPodAutoscaler").await? else {
         return Ok(false);
     };

@@ -1,5 +1,6 @@
 //! Records rendered objects in trackers, applies them, and corrects their drift.
 
+pub(crate) mod cause;
 mod confinement;
 mod copies;
 pub(crate) mod drift;

@@ -12,6 +12,7 @@ use object::{Status, Value, map};
 use runtime::internal::Semantics;
 use runtime::status::is_deleted;
 
+use super::cause::{self, Origin};
 use super::write::{Writer, exactly, patching};
 use super::{Error, described};
 use crate::api::kinds::APPLICATIONS;
@@ -77,9 +78,37 @@ impl Writer<'_> {
         Ok(self.execute(entry, live, facts.content, removal::decide(&facts, &guard)).await?)
     }
 
-    /// Returns the permission to delete an object in order to create it again. The policy that asks for this is a request.
-    pub(crate) async fn clear_recreation(&self, entry: &Entry, live: &Value) -> Result<Clearance, Error> {
-        let (guard, trackers) = self.read_guard().await?;
+    /// Returns the permission to delete an object in order to create it again.
+    pub(crate) async fn clear_recreation(
+        &self,
+        entry: &Entry,
+        live: &Value,
+        origin: Origin<'_>,
+    ) -> Result<Clearance, Error> {
+        match self.decide_recreation(entry, live, origin).await? {
+            Verdict::Delete(clearance) => Ok(clearance),
+            _ => Err(Error::Denied(format!(
+                "failed to recreate {}: that would delete data that is kept or belongs to others; \
+                 revert the change of its recreateFields, or remove the annotation {KEEP} or the policy that keeps the data",
+                described(&entry.identity)
+            ))),
+        }
+    }
+
+    /// Returns whether the table keeps a version from destroying data, because a rollback has selected it.
+    pub(super) async fn spares_data(&self, origin: Origin<'_>) -> Result<bool, Error> {
+        let (guard, _, rollback) = self.read_guard(origin).await?;
+        Ok(rollback.is_some_and(|cause| !removal::decide(&Facts::new(Content::Data, cause), &guard).is_deletion()))
+    }
+
+    /// Returns the verdict about a recreation. The policy that asks for it is a request, unless a rollback would delete data.
+    pub(super) async fn decide_recreation(
+        &self,
+        entry: &Entry,
+        live: &Value,
+        origin: Origin<'_>,
+    ) -> Result<Verdict, Error> {
+        let (guard, trackers, rollback) = self.read_guard(origin).await?;
         let key = entry.identity.object();
         let known = Facts::of(&guard.rules, &key, live, Cause::Requested);
         let mut facts = self.add_dependents(known, entry, live, &guard.rules).await?;
@@ -94,22 +123,17 @@ impl Writer<'_> {
             let contents = removal::read_contents(&client, &key, live, &guard.rules, &is_own, is_preview).await;
             facts.contents = contents.map_err(|error| Error::request(&entry.identity, error))?;
         }
-        match removal::decide(&facts, &guard) {
-            Verdict::Delete(clearance) => Ok(clearance),
-            _ => Err(Error::Denied(format!(
-                "failed to recreate {}: that would delete data that is kept or belongs to others; \
-                 revert the change of its recreateFields, or remove the annotation {KEEP} or the policy that keeps the data",
-                described(&entry.identity)
-            ))),
-        }
+        facts.cause = rollback.filter(|_| facts.bears_data()).unwrap_or(facts.cause);
+        Ok(removal::decide(&facts, &guard))
     }
 
-    /// Reads the guard of the Application, with the rules that the manager has recorded, and its active trackers.
-    async fn read_guard(&self) -> Result<(Guard, Vec<Tracker>), Error> {
+    /// Reads the guard of the Application, with the rules that the manager has recorded, its active trackers, and the cause
+    /// of deletions if a rollback has selected the version.
+    async fn read_guard(&self, origin: Origin<'_>) -> Result<(Guard, Vec<Tracker>, Option<Cause>), Error> {
         let client = self.fleet.client_as("", None).map_err(Error::Cluster)?;
         let (namespace, name) = self.owner.split_once('/').unwrap_or_default();
         let Some(application) = client.api(&APPLICATIONS).find(namespace, name).await? else {
-            return Ok((Guard::default(), Vec::new()));
+            return Ok((Guard::default(), Vec::new(), None));
         };
         let stored = match load::list(&client, &application).await {
             // The user of a preview may lack this permission. The manager has it.
@@ -121,7 +145,16 @@ impl Writer<'_> {
         trackers.sort_by_key(Tracker::position);
         // The tracker of a new version gets the rules only after its first objects.
         let rules = trackers.iter().rev().map(Tracker::prune_rules).find(|rules| *rules != Rules::default());
-        Ok((Guard::of(&rules.unwrap_or_default(), &application), trackers))
+        let mut revisions = trackers.iter().rev().map(|tracker| tracker.label(names::APP_REVISION));
+        let revision = match origin.revision {
+            "" => revisions.find(|name| !name.is_empty()).unwrap_or_default(),
+            named => named,
+        };
+        let rollback = match origin.previewed.and_then(|previewed| cause::recorded(previewed, revision)) {
+            None => cause::of_rollback(&client, &application, revision).await?,
+            previewed => previewed,
+        };
+        Ok((Guard::of(&rules.unwrap_or_default(), &application), trackers, rollback))
     }
 
     /// Executes a verdict. Returns whether the object is no longer the Application's.

@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use super::{Error, described, drift, dropped, located, run_once};
+use super::cause::Origin;
+use super::{Error, described, drift, dropped, lasting, located, run_once};
 use crate::api::metadata::Object;
 use crate::api::{digest, names};
 use crate::merge::placeholders;
@@ -243,7 +244,8 @@ impl Writer<'_> {
             }
             live => live,
         };
-        let (wanted, declared) = match access {
+        let origin = Origin::of(desired);
+        let (mut wanted, declared) = match access {
             // No watch tells of what does not carry the labels: it is asked for each time.
             Access::Look => return Ok((Applied::Done { written: false }, None)),
             Access::Join(sharers) => {
@@ -269,8 +271,7 @@ impl Writer<'_> {
                 if stage == Stage::Keep && !is_applied && (live.is_none() || id.kind.kind == "Secret") {
                     self.check_restorable(id).await?;
                 }
-                let kept = super::lasting::keep_live_values(self.fleet, entry, stage, live.as_ref(), &mut wanted).await;
-                kept.map_err(|error| Error::request(id, error))?;
+                lasting::keep_live_values(*self, entry, (stage, origin), live.as_ref(), &mut wanted).await?;
                 placeholders::fill(&mut wanted, live.as_ref());
                 let mut declared = Cow::Borrowed(desired);
                 if let Some(sharers) = sharers {
@@ -281,8 +282,7 @@ impl Writer<'_> {
                 (wanted, declared)
             }
         };
-        let change = three_way::change(live.as_ref(), &wanted, &declared, &self.policies.strategy(desired))
-            .map_err(|reason| Error::within(described(id), reason))?;
+        let change = lasting::change(*self, entry, origin, live.as_ref(), &mut wanted, &declared).await?;
         let is_made = matches!(change, Change::Create(_));
         let params = WriteParams { field_manager: MANAGER.into(), dry_run, ..WriteParams::default() };
         let written = match change {
@@ -296,7 +296,7 @@ impl Writer<'_> {
             Change::Replace(object) => cluster.replace(id, &object, &params).await,
             Change::Recreate(mut object) => {
                 let old = live.clone().unwrap_or_default();
-                let clearance = Box::pin(self.clear_recreation(entry, &old)).await?;
+                let clearance = Box::pin(self.clear_recreation(entry, &old, origin)).await?;
                 // The old object is only deleted if its replacement is valid. It still holds its name, address and quota.
                 match cluster.create(id, &object, &WriteParams { dry_run: true, ..params.clone() }).await {
                     Err(error) if !is_in_use(&error) => return Err(failed(error)),

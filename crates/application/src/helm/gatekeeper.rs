@@ -24,7 +24,9 @@ use super::record::{Record, parse_name};
 use super::rollback::name_of;
 use super::sha256;
 use super::tracked::Target;
+use crate::api::names;
 use crate::api::spec::text;
+use crate::dispatch::cause::Origin;
 use crate::dispatch::lasting;
 use crate::policy::Stage;
 
@@ -206,12 +208,17 @@ impl Gatekeeper<'_, '_, '_> {
         Ok(response)
     }
 
-    /// Leaves the size of a claim and an autoscaler's replicas as they are, unless Helm deploys a new version.
+    /// Leaves the values that a rollback does not take back as they are, unless Helm deploys a new version.
     async fn keep_live_values(&self, live: &Value, body: &mut Value) -> Result<()> {
         let stage = if self.progress.lock().rollback.has_begun { Stage::Keep } else { Stage::Update };
         let entry = self.inventory.entry(live)?;
         let mut kept = Cow::Borrowed(&*body);
-        lasting::keep_live_values(self.inventory.writer.fleet, &entry, stage, Some(live), &mut kept).await?;
+        let revision = {
+            let dispatcher = self.inventory.dispatcher.lock().await;
+            dispatcher.trackers.current.as_ref().map_or("", |current| current.label(names::APP_REVISION)).to_owned()
+        };
+        let origin = Origin { revision: &revision, previewed: None };
+        lasting::keep_live_values(self.inventory.writer, &entry, (stage, origin), Some(live), &mut kept).await?;
         if let Cow::Owned(changed) = kept {
             *body = changed;
         }

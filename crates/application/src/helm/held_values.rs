@@ -1,5 +1,6 @@
 //! The values that the spec of an Application selected when a hold began. Changing them ends the hold.
 
+use client::Client;
 use object::Value;
 
 use super::error::Error;
@@ -7,18 +8,21 @@ use super::short_digest;
 use super::sources::declared_sources;
 use super::tracked::Release;
 use crate::api::hold::Hold;
+use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
-use crate::api::spec::text;
+use crate::api::spec::{list, text};
 use crate::api::values::{ReleaseValues, Report, Source};
+use crate::dispatch::cause::MAX_ANCESTORS;
 use crate::dispatch::record::Slot;
 use crate::dispatch::{self, Dispatcher};
+use crate::merge::three_way::owner_of;
 use crate::tracker::{Tracker, Trackers};
 
 /// Annotation of the root tracker: a [`Report`] on each source at the beginning of a hold, with the digest of that `hold`.
 const HELD_VALUES: &str = "tracker.stanchion.dev/helm-held-values";
 
 /// Records the values at the beginning of a hold, and later returns a source that has changed since. Without a hold, the record
-/// is removed. A source that is missing or invalid has not changed.
+/// is removed. A source that is missing or invalid has not changed, nor has one that the Application writes itself.
 pub(crate) async fn track_held_values(
     dispatcher: &mut Dispatcher<'_>,
     application: &Value,
@@ -46,21 +50,83 @@ pub(crate) async fn track_held_values(
         return Ok(None);
     }
     let hub = dispatcher.writer.fleet.client_as("", dispatcher.writer.actor)?;
+    let known = releases.clone();
     for release in &mut releases {
-        match release.load(&hub, &[], application.namespace()).await {
-            Ok(digest) if is_recorded && digest != release.observed => return Ok(Some(release.describe())),
-            Ok(digest) => release.observed = digest,
+        let writer = dispatcher.writer.owner;
+        match observe(release, is_recorded, [&hub, dispatcher.client], writer, application.namespace()).await {
+            Ok(true) => return Ok(Some(release.describe())),
             // An outage must delay neither a rollback nor healing. The next reconciliation reads the sources again.
             Err(Error::Cluster(_)) => return Ok(None),
-            Err(_) => {}
+            Ok(false) | Err(_) => {}
         }
     }
-    if !is_recorded {
+    if !is_recorded || releases != known {
         let mut record = Report { releases, ..Report::default() }.to_value();
         record.set_at(&["hold"], id.into());
         dispatcher.update(Slot::Root, |root| root.set_json_annotation(HELD_VALUES, &record)).await?;
     }
     Ok(None)
+}
+
+/// Notes the present values of a source. Returns whether they differ from recorded ones because of a write that is not the
+/// Application's own.
+async fn observe(
+    release: &mut ReleaseValues,
+    is_recorded: bool,
+    [hub, manager]: [&Client; 2],
+    owner: &str,
+    namespace: &str,
+) -> Result<bool, Error> {
+    let Some(source) = release.sources.first() else { return Ok(false) };
+    // The values and their writer must come from the same read, because the rollback may prune the source.
+    let Some(mut object) = hub.api(&source.resource()).find(&source.namespace, &source.name).await? else {
+        return Ok(false);
+    };
+    object.set_at(&["kind"], source.kind().into());
+    let digest = release.load(hub, std::slice::from_ref(&object), namespace).await?;
+    if is_recorded && digest != release.observed && !is_written_by(manager, owner, object, &source.key).await? {
+        return Ok(true);
+    }
+    release.observed = digest;
+    Ok(false)
+}
+
+/// Returns whether a key of a source is written by the Application `owner`, by one of its descendants, or for an object of these.
+/// A writer that no longer exists counts too, because the rollback may have pruned it.
+async fn is_written_by(client: &Client, owner: &str, mut object: Value, key: &str) -> Result<bool, client::Error> {
+    // A workflow step can patch an object without owning it.
+    let field = format!("f:{key}");
+    let is_patch = |entry: &Value| {
+        entry.str_at(&["manager"]) == Some(names::MANAGER) && entry.at(&["fieldsV1", "f:data", &field]).is_some()
+    };
+    if owner_of(&object).is_none() && list(&object, &["metadata", "managedFields"]).iter().any(is_patch) {
+        return Ok(true);
+    }
+    for _ in 0..MAX_ANCESTORS {
+        let mut references = list(&object, &["metadata", "ownerReferences"]).iter();
+        let controller = references.find(|reference| reference.get("controller") == Some(&Value::Bool(true)));
+        let parent = match (owner_of(&object), controller) {
+            (Some(parent), _) if parent == owner => return Ok(true),
+            (Some(parent), _) => {
+                let (namespace, name) = parent.split_once('/').unwrap_or_default();
+                client.api(&APPLICATIONS).find(namespace, name).await
+            }
+            (None, Some(reference)) => {
+                match client.resource_of(&text(reference, "apiVersion"), &text(reference, "kind")).await? {
+                    Some(resource) => client.api(&resource).find(object.namespace(), &text(reference, "name")).await,
+                    None => Ok(None),
+                }
+            }
+            (None, None) => return Ok(false),
+        };
+        match parent {
+            Ok(Some(parent)) => object = parent,
+            Ok(None) => return Ok(true),
+            Err(error) if error.is_forbidden() => return Ok(false),
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(false)
 }
 
 /// Returns each source of the version that a hold replaces. Its steps have recorded those that policies or definitions select,

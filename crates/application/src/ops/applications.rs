@@ -6,6 +6,7 @@ use client::{Client, ListParams};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
 use object::{Value, map};
+use runtime::internal::Semantics;
 
 use super::clusters::{Clusters, LOCAL, Unreadable, cluster_name, in_time, part, reported};
 use super::compare::{self, Rendered};
@@ -31,6 +32,7 @@ pub struct Applications {
     pub(super) client: Client,
     connector: Arc<dyn Connector>,
     cluster_namespace: String,
+    semantics: Semantics,
 }
 
 /// A fleet, and the reason why it lacks the member clusters.
@@ -48,7 +50,18 @@ impl Connected {
 impl Applications {
     /// Creates the operations. `cluster_namespace` has the Secrets of member clusters, which `connector` connects to.
     pub fn new(client: Client, connector: Arc<dyn Connector>, cluster_namespace: &str) -> Self {
-        Applications { client, connector, cluster_namespace: cluster_namespace.to_owned() }
+        Applications {
+            client,
+            connector,
+            cluster_namespace: cluster_namespace.to_owned(),
+            semantics: Semantics::default(),
+        }
+    }
+
+    /// Returns the same operations for a client with a value of `--semantics`. A later value of the manager takes precedence.
+    #[must_use]
+    pub fn with_semantics(self, semantics: Semantics) -> Self {
+        Applications { semantics, ..self }
     }
 
     /// Returns the same operations with another client for the local cluster.
@@ -138,7 +151,7 @@ impl Applications {
         Box::pin(async move {
             let application = get(&self.client, namespace, name).await?;
             let revisions = rollback::history(&self.client, &application).await?;
-            let target = rollback::target(&application, &revisions, to)?;
+            let target = rollback::target(&self.client, self.semantics, &application, &revisions, to).await?;
             let (connected, next) = (self.connect(true).await?, rollback::rolled_back(application.clone(), &target));
             let mut preview = diff::forecast(&self.client, connected.clusters(), &next, &[]).await?.to_value();
             let (directory, mut rendered) = (connected.clusters().directory(&application), Vec::new());
@@ -162,11 +175,35 @@ impl Applications {
     /// Rolls back, and records who did so and why.
     pub fn rollback<'a>(&'a self, namespace: &'a str, name: &'a str, request: RollbackRequest<'a>) -> Outcome<'a> {
         Box::pin(async move {
-            let requested = rollback::request(&self.client, namespace, name, request).await?;
+            // A preview that fails must not prevent a rollback, which reports a missing target itself.
+            let forecast =
+                async { self.forecast_rollback(&get(&self.client, namespace, name).await?, request.to).await };
+            if let Some(why) = Box::pin(forecast).await.ok().flatten().and_then(|forecast| forecast.rejection()) {
+                return Err(OperationError::rejected(format!(
+                    "failed to roll back application {name:?}: {why}; nothing was changed; \
+                     delete that object, choose another revision with --to, or edit the spec"
+                )));
+            }
+            let requested = rollback::request(&self.client, self.semantics, namespace, name, request).await?;
             let mut result = requested.record.to_value();
             result.set_at(&["warnings"], requested.warnings.into());
             Ok(named(namespace, name, result))
         })
+    }
+
+    /// Returns what a rollback would do, unless it has no target.
+    pub(super) async fn forecast_rollback(
+        &self,
+        application: &Value,
+        to: Option<&str>,
+    ) -> Result<Option<Forecast>, Error> {
+        let revisions = rollback::history(&self.client, application).await?;
+        let Ok(target) = rollback::target(&self.client, self.semantics, application, &revisions, to).await else {
+            return Ok(None);
+        };
+        let connected = self.connect(true).await?;
+        let next = rollback::rolled_back(application.clone(), &target);
+        Ok(Some(diff::forecast(&self.client, connected.clusters(), &next, &[]).await?))
     }
 
     /// Resumes one step or step group, or with `None` the whole workflow.

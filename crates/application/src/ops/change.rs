@@ -47,6 +47,8 @@ pub(super) struct Change {
     pub effect: Effect,
     pub before: Option<Value>,
     pub after: Option<Value>,
+    /// Whether the effect is an error that the manager would get too.
+    pub is_rejected: bool,
 }
 
 impl Change {
@@ -64,7 +66,7 @@ impl Change {
 
     /// Returns a change without states.
     pub fn bare(entry: &Entry, effect: Effect) -> Self {
-        Change { entry: Entry { raw: None, ..entry.clone() }, effect, before: None, after: None }
+        Change { entry: Entry { raw: None, ..entry.clone() }, effect, before: None, after: None, is_rejected: false }
     }
 
     /// Returns the change of an object whose state is unknown.

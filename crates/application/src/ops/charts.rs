@@ -10,6 +10,7 @@ use super::clusters::{Clusters, in_time};
 use super::forecast::Forecast;
 use crate::api::names;
 use crate::api::spec::list;
+use crate::dispatch::lasting::ordinals;
 use crate::dispatch::located;
 use crate::gc::garbage::Garbage;
 use crate::helm::{Charts, Previewer, ValuesMask};
@@ -150,11 +151,6 @@ pub(super) fn lost_claims(entry: &Entry, before: &Value, after: Option<&Value>) 
     if policy != Some("Delete") || !has_claims(&entry.identity.object(), before) {
         return Vec::new();
     }
-    let ordinals = |set: &Value| {
-        let number = |path: &[&str]| set.at(path).and_then(Value::as_int);
-        let start = number(&["spec", "ordinals", "start"]).unwrap_or(0);
-        start..start.saturating_add(number(&["spec", "replicas"]).unwrap_or(1))
-    };
     let remaining = after.map_or(0..0, ordinals);
     let lost = ordinals(before).take(MAX_REPLICAS).filter(|ordinal| !remaining.contains(ordinal));
     let claim = |template: &Value, ordinal: i64| {

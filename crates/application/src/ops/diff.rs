@@ -21,8 +21,9 @@ use crate::api::rollouts::Cause;
 use crate::api::spec::Component;
 use crate::api::view::StatusView;
 use crate::api::{names, status};
+use crate::dispatch::cause::Origin;
 use crate::dispatch::write::{MANAGER, Writer};
-use crate::dispatch::{lasting, located, named, run_once};
+use crate::dispatch::{self, lasting, located, named, run_once};
 use crate::helm::{Charts, Installation, Previewer, ValuesMask};
 use crate::merge::normalize;
 use crate::merge::three_way::{self, Access, Change as Write};
@@ -110,7 +111,8 @@ pub(super) async fn healing(
         return Ok(None);
     }
     let writer = Writer { fleet, owner: &client::cache::key(application), policies, orphans: false, actor: None };
-    let mut change = predict(writer, entry, live, Stage::Keep, false).await;
+    let origin = Origin { revision: tracker.label(names::APP_REVISION), previewed: None };
+    let mut change = predict(writer, entry, live, (Stage::Keep, origin), false).await;
     if let Some(change) = change.as_mut().filter(|_| charts::is_written_by_helm(entry)) {
         let mut mask = ValuesMask::new(Redactor::default(), &[application], &[tracker]);
         Box::pin(change.mask_values(&mut mask, fleet)).await;
@@ -252,6 +254,7 @@ pub(super) async fn forecast(
         |entry: &Entry| entry.identity.kind.kind == "CustomResourceDefinition" || charts::is_written_by_helm(entry);
     let may_add_kinds = !omissions.is_empty() || desired.values().any(installs);
     let is_return = known.is_some_and(|known| lasting::is_return(known, &revisions));
+    let origin = Origin { revision: &revision, previewed: Some(application) };
     for (key, entry) in &desired {
         if !may_add_kinds && is_unserved(fleet, entry).await {
             let version = entry.identity.kind.api_version();
@@ -262,7 +265,8 @@ pub(super) async fn forecast(
         forecast.changes.extend(match clusters.read(entry).await {
             Ok(live) if charts::is_written_by_helm(entry) || live.as_ref().is_some_and(charts::is_orphaned_summary) => {
                 let recorded = deployed.get(key).and_then(|(_, known)| known.raw.as_ref());
-                let predicted = Box::pin(predict_helm(fleet, entry, &releases, recorded, live, is_return)).await;
+                let predicted =
+                    Box::pin(predict_helm(writer, entry, &releases, recorded, live, origin, is_return)).await;
                 let (change, rejection) =
                     predicted.unwrap_or_else(|error| (Some(Change::unknown(entry, error.to_string().into())), None));
                 rejections.extend(rejection);
@@ -275,7 +279,7 @@ pub(super) async fn forecast(
                 }
                 None
             }
-            Ok(live) => predict(writer, entry, live, Stage::Update, is_return).await,
+            Ok(live) => predict(writer, entry, live, (Stage::Update, origin), is_return).await,
             Err(why) => Some(Change::unknown(entry, why)),
         });
     }
@@ -363,23 +367,24 @@ fn undecided(trackers: &Trackers, desired: &BTreeMap<ResourceKey, Entry>, omissi
 
 /// Returns what Helm would change in the `live` object, and a warning if that would be rejected.
 async fn predict_helm(
-    fleet: &Fleet,
+    writer: Writer<'_>,
     entry: &Entry,
     releases: &Charts,
     recorded: Option<&Value>,
     live: Option<Value>,
+    origin: Origin<'_>,
     is_return: bool,
-) -> Result<(Option<Change>, Option<String>), client::Error> {
+) -> Result<(Option<Change>, Option<String>), dispatch::Error> {
     let mut manifests = [entry.raw.as_ref(), recorded].map(|manifest| manifest.map(Cow::Borrowed));
     for manifest in manifests.iter_mut().flatten().filter(|_| is_return) {
-        lasting::keep_live_values(fleet, entry, Stage::Keep, live.as_ref(), manifest).await?;
+        lasting::keep_live_values(writer, entry, (Stage::Keep, origin), live.as_ref(), manifest).await?;
     }
     let [wanted, recorded] = manifests;
     let entry = &Entry { raw: wanted.map(Cow::into_owned), ..entry.clone() };
     let Some(change) = charts::change(entry, releases, recorded.as_deref(), live.clone()) else {
         return Ok((None, None));
     };
-    Ok((Some(change), charts::rejection(fleet, entry, live.as_ref()).await))
+    Ok((Some(change), charts::rejection(writer.fleet, entry, live.as_ref()).await))
 }
 
 /// Returns what applying an entry would change in the `live` object.
@@ -387,36 +392,58 @@ async fn predict(
     writer: Writer<'_>,
     entry: &Entry,
     live: Option<Value>,
-    stage: Stage,
+    (stage, origin): (Stage, Origin<'_>),
     is_return: bool,
 ) -> Option<Change> {
-    match simulate(writer, entry, live, stage, is_return).await {
+    match simulate(writer, entry, live, (stage, origin), is_return).await {
         Ok(prediction) => prediction.and_then(|(action, before, after)| Change::new(entry, action, before, after)),
-        Err(why) => Some(Change::unknown(entry, why.into())),
+        Err(error) => {
+            Some(Change { is_rejected: is_rejection(&error), ..Change::unknown(entry, error.to_string().into()) })
+        }
+    }
+}
+
+/// Returns whether the manager would get the same error as a preview.
+fn is_rejection(error: &dispatch::Error) -> bool {
+    match error {
+        dispatch::Error::Denied(_) => true,
+        // An admission webhook or policy may deny the user what it allows the manager.
+        dispatch::Error::Client(error) => {
+            error.is_invalid()
+                && !["denied request", "denied the request"].iter().any(|text| error.to_string().contains(text))
+        }
+        _ => false,
     }
 }
 
 /// An action with the states before and after it, or `None` if nothing would happen.
-type Prediction = Result<Option<(Action, Option<Value>, Option<Value>)>, String>;
+type Prediction = Result<Option<(Action, Option<Value>, Option<Value>)>, dispatch::Error>;
 
-async fn simulate(writer: Writer<'_>, entry: &Entry, live: Option<Value>, stage: Stage, is_return: bool) -> Prediction {
+async fn simulate(
+    writer: Writer<'_>,
+    entry: &Entry,
+    live: Option<Value>,
+    (stage, origin): (Stage, Origin<'_>),
+    is_return: bool,
+) -> Prediction {
     let (Some(desired), policies) = (&entry.raw, writer.policies) else { return Ok(None) };
-    let Access::Write(_) = three_way::access(live.as_ref(), writer.owner, policies.rights(desired), &named(entry))?
+    let Access::Write(_) = three_way::access(live.as_ref(), writer.owner, policies.rights(desired), &named(entry))
+        .map_err(dispatch::Error::Denied)?
     else {
         return Ok(None);
     };
     let Some(mut wanted) = policies.once(desired, live.as_ref(), stage)? else { return Ok(None) };
     // A preview is no reconciliation, so only its caller knows of a return.
     let stage = if is_return { Stage::Keep } else { stage };
-    let kept = lasting::keep_live_values(writer.fleet, entry, stage, live.as_ref(), &mut wanted).await;
-    kept.map_err(|error| error.to_string())?;
-    let (cluster, wanted) = (writer.site(&entry.cluster)?.cluster, normalize::manifest(wanted.into_owned()));
-    let Some(live) = live else { return Ok(Some((Action::Create, None, Some(wanted)))) };
+    lasting::keep_live_values(writer, entry, (stage, origin), live.as_ref(), &mut wanted).await?;
+    let cluster = writer.site(&entry.cluster).map_err(dispatch::Error::Cluster)?.cluster;
+    let mut wanted: Cow<'_, Value> = Cow::Owned(normalize::manifest(wanted.into_owned()));
+    let Some(live) = live else { return Ok(Some((Action::Create, None, Some(wanted.into_owned())))) };
     // A server-side dry run adds the defaults of custom resources and the changes of webhooks.
-    let (tried, local) = match three_way::change(Some(&live), &wanted, desired, &policies.strategy(desired))? {
+    let (tried, local) = match lasting::change(writer, entry, origin, Some(&live), &mut wanted, desired).await? {
         Write::None => return Ok(None),
         Write::Create(object) | Write::Recreate(object) => {
-            Box::pin(writer.clear_recreation(entry, &live)).await?;
+            Box::pin(writer.clear_recreation(entry, &live, origin)).await?;
             return Ok(Some((Action::Recreate, Some(live), Some(normalize::stored(object)))));
         }
         Write::Patch(patch) => {
@@ -430,7 +457,7 @@ async fn simulate(writer: Writer<'_>, entry: &Entry, live: Option<Value>, stage:
     };
     let after = match tried {
         Err(error) if error.is_forbidden() || runtime::internal::controller::is_race(&error) => local,
-        tried => tried.map_err(|error| error.to_string())?,
+        tried => tried?,
     };
     Ok(Some((Action::Update, Some(normalize::stored(live)), Some(normalize::stored(after)))))
 }
@@ -438,7 +465,7 @@ async fn simulate(writer: Writer<'_>, entry: &Entry, live: Option<Value>, stage:
 impl From<Forecast> for Diff {
     fn from(Forecast { changes, outlook, mut warnings, is_uncertain, .. }: Forecast) -> Diff {
         let mut differences = Vec::new();
-        for Change { entry, effect, before, after } in changes {
+        for Change { entry, effect, before, after, .. } in changes {
             let object = located(&entry);
             match effect {
                 Effect::Action(action) => differences.push(Difference { object, action, before, after }),

@@ -9,6 +9,7 @@ use object::{Value, map};
 use super::change::{Action, Change, Effect};
 use super::clusters::{Clusters, Unreadable};
 use super::{Error, charts, diff, history, namespaced};
+use crate::api::auto_rollback::AutoRollback;
 use crate::api::revision::Revision;
 use crate::api::rollouts::Cause;
 use crate::api::status::UNPROVEN;
@@ -78,7 +79,8 @@ impl Forecast {
         let reported = StatusView::of(application);
         let period = period::remainder(application, Some(&revision), Cause::Repetition, clock::now());
         let is_unproven = reported.condition("Ready").is_some_and(|ready| ready.reason == UNPROVEN);
-        if reported.run.has_succeeded() && (is_unproven || period.is_some()) {
+        let may_wait = AutoRollback::of(application).is_ok_and(|terms| terms.is_some());
+        if reported.run.has_succeeded() && (is_unproven || may_wait) {
             let (owner, policies) = (&client::cache::key(application), &diff::recorded_policies(application, current)?);
             let writer = Writer { fleet, owner, policies, orphans: false, actor: None };
             let mut deployed = application.clone();
@@ -173,6 +175,21 @@ impl Forecast {
             self.warnings.push(warning.to_owned());
         }
         Ok(())
+    }
+
+    /// Returns the reason why the version is certain to fail. A part that was not compared, or a CRD that changes first, can make
+    /// an object valid.
+    pub fn rejection(&self) -> Option<String> {
+        let changes_schema = self.changes.iter().any(|it| it.entry.identity.kind.kind == "CustomResourceDefinition");
+        let is_certain = |change: &&Change| {
+            change.is_rejected
+                && !self.is_uncertain
+                && !(changes_schema && change.entry.identity.kind.group.contains('.'))
+        };
+        self.changes.iter().filter(is_certain).find_map(|change| match &change.effect {
+            Effect::Action(Action::Error(why)) => Some(format!("{} cannot be applied: {why}", located(&change.entry))),
+            _ => None,
+        })
     }
 
     /// Returns the forecast as a result.

@@ -3,7 +3,7 @@
 use keeper::internal::prune::is_parent;
 
 use super::applications::Applications;
-use super::{Error, diff, forecast, get, resources, rollback};
+use super::{Error, forecast, get, resources};
 use crate::dispatch::write::Writer;
 use crate::gc::Occasion;
 use crate::gc::garbage::Garbage;
@@ -34,14 +34,11 @@ impl Applications {
         if !may_have_data(&trackers) {
             return Ok(Vec::new());
         }
-        let connected = self.connect(true).await?;
         if let Command::Rollback(to) = command {
-            let revisions = rollback::history(&self.client, &application).await?;
             // The rollback itself reports that it has no target.
-            let Ok(target) = rollback::target(&application, &revisions, to) else { return Ok(Vec::new()) };
-            let next = rollback::rolled_back(application.clone(), &target);
-            return Ok(diff::forecast(&self.client, connected.clusters(), &next, &[]).await?.losses);
+            return Ok(self.forecast_rollback(&application, to).await?.unwrap_or_default().losses);
         }
+        let connected = self.connect(true).await?;
         let (owner, guard) = (client::cache::key(&application), forecast::guard(&trackers, &application));
         let policies = Policies::for_deletion(&application).map_err(|error| Error::Rejected(error.to_string()))?;
         let fleet = connected.clusters().fleet;

@@ -2,11 +2,12 @@
 
 use client::{Client, Patch, PatchParams, Resource, WriteParams};
 use object::{Value, map};
+use runtime::internal::Semantics;
 use runtime::status::is_deleted;
 
 use super::history::{self, ROLLBACKS, Record};
 use super::seen::{Aspect, Intent, Seen};
-use super::{Error, FIELD_MANAGER, OperationError, update};
+use super::{Error, FIELD_MANAGER, OperationError, resources, update};
 use crate::api::hold::Hold;
 use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
@@ -96,13 +97,16 @@ pub async fn hidden_edit(client: &Client, application: &Value) -> Result<Option<
 ///
 /// If the revision is missing or damaged, or the Application is being deleted. Nothing is changed in that case.
 pub async fn rollback(client: &Client, namespace: &str, name: &str, to: Option<&str>) -> Result<Rollback, Error> {
-    let requested = request(client, namespace, name, RollbackRequest { to, ..RollbackRequest::default() }).await?;
+    let requested =
+        request(client, Semantics::default(), namespace, name, RollbackRequest { to, ..RollbackRequest::default() })
+            .await?;
     Ok(Rollback { revision: requested.record.to, application: requested.application })
 }
 
 /// Rolls an Application back, and records the rollback in the same write.
 pub(super) async fn request(
     client: &Client,
+    semantics: Semantics,
     namespace: &str,
     name: &str,
     RollbackRequest { to, reason, seen, holds }: RollbackRequest<'_>,
@@ -117,7 +121,7 @@ pub(super) async fn request(
     let (application, record, rival) = update(client, namespace, name, |application| async move {
         seen.map_or(Ok(()), |seen| seen.check(&application, Aspect::Inventory))?;
         let revisions = history(client, &application).await?;
-        let target = target(&application, &revisions, to)?;
+        let target = target(client, semantics, &application, &revisions, to).await?;
         intent.confirm(&application, target.name.as_str())?;
         let record = Record {
             time: format!("{:.0}", clock::now()),
@@ -187,24 +191,75 @@ pub(super) fn rival_warning(application: &Value) -> Option<String> {
 }
 
 /// Returns the decoded revision that `to` names, or else the default target.
-pub(super) fn target(application: &Value, revisions: &[Revision], to: Option<&str>) -> Result<Revision, Error> {
+pub(super) async fn target(
+    client: &Client,
+    semantics: Semantics,
+    application: &Value,
+    revisions: &[Revision],
+    to: Option<&str>,
+) -> Result<Revision, Error> {
     if is_deleted(application) {
         let name = application.name();
         return Err(Error::Rejected(format!("application {name:?} is being deleted, so it cannot be rolled back")));
     }
-    let found = to.map_or_else(|| previous(application, revisions), |to| history::find(application, revisions, to));
-    Ok(Revision::decode(found.map_err(Error::Rejected)?.object.clone())?)
+    let found = match to {
+        Some(to) => history::find(application, revisions, to).map_err(Error::Rejected)?,
+        None => previous(client, semantics, application, revisions).await?,
+    };
+    Ok(Revision::decode(found.object.clone())?)
 }
 
-fn previous<'a>(application: &Value, revisions: &'a [Revision]) -> Result<&'a Revision, String> {
+/// Returns the default target. With `--semantics 0.5`, in the client or in the manager, that is no version that was rolled back.
+async fn previous<'a>(
+    client: &Client,
+    semantics: Semantics,
+    application: &Value,
+    revisions: &'a [Revision],
+) -> Result<&'a Revision, Error> {
     let name = application.name();
     let declared = history::declared(application, revisions).map(|revision| &revision.name);
     // Under a hold, the spec still selects the version that the user has left.
     let left = Hold::of(application).map(|hold| hold.declared);
     let is_other = |revision: &&Revision| ![declared, left.as_ref()].contains(&Some(&revision.name));
-    last_good(revisions.iter().filter(is_other)).ok_or_else(|| {
-        format!("application {name:?} has no earlier revision that succeeded; see `stanchion app history {name}`")
-    })
+    let Some(latest) = last_good(revisions.iter().filter(is_other)) else {
+        return Err(Error::Rejected(format!(
+            "application {name:?} has no earlier revision that succeeded; see `stanchion app history {name}`"
+        )));
+    };
+    if !was_rolled_back(latest, application, revisions) {
+        return Ok(latest);
+    }
+    if semantics < Semantics::V0_5 {
+        let trackers = resources::trackers(client, application).await?;
+        if trackers.iter().all(|tracker| tracker.prune_rules().semantics < Semantics::V0_5) {
+            return Ok(latest);
+        }
+    }
+    last_good(revisions.iter().filter(is_other).filter(|it| !was_rolled_back(it, application, revisions))).ok_or_else(
+        || {
+            Error::Rejected(format!(
+                "application {name:?} has no earlier revision that succeeded and was not rolled back; \
+             choose one from `stanchion app history {name}` with --to"
+            ))
+        },
+    )
+}
+
+/// Returns whether a rollback, and not an edit, has replaced a revision since it was last selected.
+fn was_rolled_back(revision: &Revision, application: &Value, revisions: &[Revision]) -> bool {
+    // The manager may not have begun the latest rollback yet.
+    let declared = history::latest(application, revisions);
+    if Record::all(application).first().is_some_and(|latest| latest.from == revision.name && latest.to == declared) {
+        return true;
+    }
+    let Some(selected) = rollouts::Record::of(&revision.object).since_selection().first().map(|it| it.started) else {
+        return false;
+    };
+    let others = revisions.iter().filter(|other| other.name != revision.name);
+    let later = others.flat_map(|other| rollouts::Record::of(&other.object).0).filter(|entry| {
+        matches!(entry.cause, rollouts::Cause::Edit | rollouts::Cause::Rollback) && entry.started > selected
+    });
+    later.min_by_key(|entry| entry.started).is_some_and(|next| next.cause == rollouts::Cause::Rollback)
 }
 
 /// Returns the revision that succeeded last, except those that the manager has rolled back since.

@@ -42,6 +42,7 @@ impl Session {
     /// Returns the operations that the console uses too.
     pub fn applications(&self) -> Applications {
         Applications::new(self.client.clone(), Arc::new(Connections), &self.cluster_namespace)
+            .with_semantics(self.semantics)
     }
 
     /// Adds the nearest name to an error about an Application that does not exist.

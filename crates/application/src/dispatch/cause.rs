@@ -1,0 +1,79 @@
+//! Finds out whether a rollback has selected a version. The deletion table then decides whether that version may destroy data.
+
+use client::Client;
+use keeper::internal::removal::Cause;
+use object::{Value, json};
+
+use crate::api::hold::Hold;
+use crate::api::kinds::APPLICATIONS;
+use crate::api::names;
+use crate::api::spec::list;
+use crate::merge::three_way::owner_of;
+
+/// The number of parents that are followed. Labels can form a cycle.
+pub(crate) const MAX_ANCESTORS: usize = 8;
+
+/// The version that a manifest belongs to.
+#[derive(Clone, Copy)]
+pub(crate) struct Origin<'a> {
+    /// The name of its revision, or an empty string for the version that was dispatched last.
+    pub revision: &'a str,
+    /// The Application as a preview assumes it.
+    pub previewed: Option<&'a Value>,
+}
+
+impl<'a> Origin<'a> {
+    /// Returns the origin of a rendered manifest.
+    pub fn of(manifest: &'a Value) -> Self {
+        Origin { revision: manifest.label(names::APP_REVISION).unwrap_or_default(), previewed: None }
+    }
+}
+
+/// Returns the cause of the deletions of a revision if a rollback has selected it, or has selected the version of a parent that
+/// declares the Application. No user has asked for an automatic rollback, so its cause is [`Cause::Unexplained`].
+///
+/// # Errors
+///
+/// If a parent cannot be read.
+pub(crate) async fn of_rollback(
+    client: &Client,
+    application: &Value,
+    revision: &str,
+) -> Result<Option<Cause>, client::Error> {
+    let mut cause = recorded(application, revision);
+    let link = |child: &Value| Some((owner_of(child)?, Origin::of(child).revision.to_owned()));
+    let mut next = link(application);
+    for _ in 0..MAX_ANCESTORS {
+        let Some((owner, revision)) = next.filter(|_| cause != Some(Cause::Unexplained)) else { break };
+        let (namespace, name) = owner.split_once('/').unwrap_or_default();
+        let parent = match client.api(&APPLICATIONS).find(namespace, name).await {
+            // The user of a preview may lack this permission. The manager has it.
+            Err(error) if error.is_forbidden() => None,
+            found => found?,
+        };
+        let Some(parent) = parent else { break };
+        // An object that Helm has just written does not name its revision yet.
+        let revision = Hold::of(&parent).filter(|_| revision.is_empty()).map_or(revision, |hold| hold.revision);
+        cause = recorded(&parent, &revision).or(cause);
+        next = link(&parent);
+    }
+    Ok(cause)
+}
+
+/// Returns that cause as far as the Application itself records it. Healing outlasts the pin of a rollback, so the history counts too.
+pub(super) fn recorded(application: &Value, revision: &str) -> Option<Cause> {
+    let cause = |is_automatic| if is_automatic { Cause::Unexplained } else { Cause::Rollback };
+    if let Some(hold) = Hold::of(application).filter(|hold| hold.revision == revision) {
+        return Some(cause(hold.is_automatic));
+    }
+    let annotation = |key| application.annotation(key).unwrap_or_default();
+    let rollbacks = json::parse(annotation(names::ROLLBACKS).as_bytes()).unwrap_or_default();
+    if let Some(latest) = list(&rollbacks, &[]).iter().find(|record| record.str_at(&["to"]) == Some(revision)) {
+        return Some(cause(latest.str_at(&["user"]) == Some(names::ROLLBACK_USER)));
+    }
+    let number = revision.rsplit_once("-v").and_then(|(_, number)| number.parse::<i64>().ok());
+    let last = annotation(names::LAST_REVISION).parse::<i64>().ok();
+    let is_republished =
+        !annotation(names::PUBLISH_VERSION).is_empty() && number.zip(last).is_some_and(|(number, last)| number < last);
+    (is_republished || application.annotation(names::ROLLBACK_TO) == Some(revision)).then_some(Cause::Rollback)
+}
