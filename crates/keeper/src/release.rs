@@ -1,5 +1,6 @@
 //! Releases the items that a parent no longer wants: gathers the facts about each, and executes the verdict.
 
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ use crate::needs::Linkable;
 use crate::plan::{self, DELETING, Heirs, Sharing, Target};
 use crate::policy::Deletion;
 use crate::promise::{self, Declarer};
-use crate::prune::{Guard, is_generated};
+use crate::prune::{Guard, NAMESPACE, is_generated};
 use crate::removal::{
     Cause, Content, Contents, Dependents, Facts, Need, Ownership, Standing, Verdict, contains, decide, has_contents,
     is_container,
@@ -39,6 +40,8 @@ pub(crate) struct Prune<'a> {
     pub surroundings: Option<&'a dyn Surroundings>,
     /// Whether the run would delete more objects than the guard allows.
     pub is_over_limit: bool,
+    /// The data that the run is not going to delete, each as the contents that it is to its containers.
+    pub spared: &'a HashMap<ObjectKey, Contents>,
 }
 
 /// The object of an item, and the facts that the keeper has about it.
@@ -77,6 +80,35 @@ impl Work<'_> {
         let (mut count, items) = (0, Vec::from_iter(new().map(|item| (item.tenant.clone(), item.clone()))));
         in_turns(items, self.keeper.shared.options.width.max(1), may_delete, |it| count += usize::from(it)).await;
         prune.guard.is_exceeded(count, inventory)
+    }
+
+    /// Decides about the data among `items` without acting. Their containers are released first, and must not take any along
+    /// that would stay or wait.
+    pub async fn find_spared(
+        &self,
+        prune: Prune<'_>,
+        items: &[Item],
+        linkable: &Linkable,
+    ) -> HashMap<ObjectKey, Contents> {
+        let rules = &prune.guard.rules;
+        let may_be_data = |item: &&Item| rules.may_be_data(item) || rules.may_own_data(&item.identity.object());
+        let forecast = |item: Item| async move {
+            let manager = manager(self.parent, &item);
+            let observed = self.observe(&item, &manager, prune.guard).await.transpose()?;
+            let survey = async { self.survey(&item, &observed?, prune, linkable, false).await };
+            let contents = match survey.await.map(|it| (it.facts.bears_data(), decide(&it.facts, prune.guard))) {
+                Ok((false, _) | (_, Verdict::Delete(_) | Verdict::Leave)) => return None,
+                Ok((_, Verdict::Wait(_))) | Err(_) => Contents::Unknown,
+                Ok((_, Verdict::Orphan | Verdict::HandOver | Verdict::Withdraw | Verdict::Hold(_))) => {
+                    Contents::Staying
+                }
+            };
+            Some((item.identity.object(), contents))
+        };
+        let data = Vec::from_iter(items.iter().filter(may_be_data).map(|item| (item.tenant.clone(), item.clone())));
+        let mut spared = HashMap::new();
+        in_turns(data, self.keeper.shared.options.width.max(1), forecast, |found| spared.extend(found)).await;
+        spared
     }
 
     /// Releases a target, and drops its item once nothing is left to do. Also returns the hold that the item has afterwards.
@@ -198,6 +230,9 @@ impl Work<'_> {
         let has_staying = has_contents(&key, live)
             && (prune.cause != Cause::Requested && prune.holds.keys().any(is_inside)
                 || self.keeper.shared.index.lock().staying(&self.parent.key).any(is_inside));
+        // The namespaces of a Tenant contain more.
+        let spared = prune.spared.iter().filter(|(other, _)| is_inside(other) || is_inside(&namespace_key(other)));
+        let contents = spared.map(|(_, contents)| *contents).chain(has_staying.then_some(Contents::Staying)).max();
         let hold = prune.holds.get(&key);
         // A user can approve held values before their data.
         let is_needable = hold.is_none() && facts.content == Content::Data && is_generated(&key, live);
@@ -207,7 +242,7 @@ impl Work<'_> {
         };
         let facts = Facts {
             need,
-            contents: if has_staying { Contents::Staying } else { Contents::Nothing },
+            contents: contents.unwrap_or(Contents::Nothing),
             cause: hold.map_or(prune.cause, |hold| Cause::Held(hold.reason)),
             choice: prune.guard.choice(live.meta_str("uid")),
             is_over_limit: prune.is_over_limit,
@@ -376,4 +411,9 @@ impl Work<'_> {
         }
         Ok(true)
     }
+}
+
+fn namespace_key(object: &ObjectKey) -> ObjectKey {
+    let (group, kind) = NAMESPACE;
+    ObjectKey { group: group.into(), kind: kind.into(), namespace: "".into(), name: object.namespace.clone() }
 }

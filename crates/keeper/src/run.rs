@@ -127,6 +127,7 @@ impl Keeper {
             holds: &remainder.holds.clone(),
             surroundings: slice.map(|slice| slice.surroundings),
             is_over_limit: false,
+            spared: &HashMap::new(),
         };
         let mut linkable = work.linkable(&matched.unwanted, &prune.guard.rules);
         prune.is_over_limit = work.exceeds_limit(prune, &matched.unwanted, slice.map_or(0, |slice| slice.total)).await;
@@ -141,6 +142,11 @@ impl Keeper {
         let may_be_generated =
             |item: &mut Item| holds_values(&item.identity.object()) && prune.guard.rules.may_be_data(item);
         let values = Vec::from_iter(others.extract_if(.., may_be_generated));
+        let spared = match containers.is_empty() {
+            true => HashMap::new(),
+            false => Box::pin(work.find_spared(prune, &others, &linkable)).await,
+        };
+        prune.spared = &spared;
         let mut is_undecided = false;
         for mut items in [containers, others, values] {
             let awaits_containers = |item: &mut Item| is_undecided && deletion(item, parent) == Deletion::Orphan;

@@ -2,8 +2,10 @@
 //! state.
 
 use client::Patch;
+use keeper::internal::is_pruning_key;
 use keeper::internal::prune::KEEP;
 use keeper::internal::removal::links::NEEDED_BY;
+use keeper::tracking::is_tracking_label;
 use kinds::{Definition, PatchSchema};
 use object::{Map, Value, json, map};
 use patch::strategic::{Error as StrategicError, Member, Schema, Shape};
@@ -56,7 +58,11 @@ pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy:
         modified.set_at(&["metadata", "annotations", names::LAST_APPLIED], recorded.into());
     }
     let Some(live) = live else { return Ok(Change::Create(modified)) };
-    let (mut patch, merged) = merge(live, &modified)?;
+    let (mut patch, mut merged) = merge(live, &modified)?;
+    for (field, key) in former_tracking(live, &modified) {
+        patch.set_at(&["metadata", field, key], Value::Null);
+        merged.remove_at(&["metadata", field, key]);
+    }
     let [before, after] = [live.clone(), merged].map(|object| {
         let mut object = normalize::stored(object);
         object.object_entry("metadata").object_entry("annotations").remove(names::LAST_APPLIED);
@@ -101,6 +107,20 @@ pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy:
         Some(fixed) => Err(format!("precondition failed: {} may not be changed", fixed.join("."))),
         None => Ok(Change::Patch(Patch::Merge(patch))),
     }
+}
+
+/// Returns the labels and annotations by which the tool that deployed an object would prune it after its adoption.
+fn former_tracking<'a>(live: &'a Value, desired: &Value) -> Vec<(&'static str, &'a str)> {
+    let is_adoption = owner_of(live).is_none() && owner_of(desired).is_some();
+    let mut found = Vec::new();
+    for field in ["labels", "annotations"].into_iter().filter(|_| is_adoption) {
+        let keys = live.at(&["metadata", field]).and_then(Value::as_object).into_iter().flat_map(Map::keys);
+        // A replication that has the object too needs its own labels.
+        let is_of_tool = |key: &&str| *key == KUBECTL_LAST_APPLIED || is_pruning_key(key) && !is_tracking_label(key);
+        let undeclared = keys.filter(is_of_tool).filter(|key| desired.at(&["metadata", field, key]).is_none());
+        found.extend(undeclared.map(|key| (field, key)));
+    }
+    found
 }
 
 /// Returns the three-way patch from `live` to `modified`, and the result of applying it.
@@ -151,9 +171,7 @@ fn recorded(desired: &Value) -> Option<Value> {
     Some(recorded)
 }
 
-/// Returns the last applied manifest of a live object.
-///
-/// Returns the last applied manifest. Adopting an object also adopts the fields that `kubectl apply` declared, except
+/// Returns the last applied manifest of a live object. Adopting an object also adopts the fields that `kubectl apply` declared, except
 /// for the keys of ConfigMaps and Secrets.
 fn original(live: &Value) -> Option<Map> {
     let is_adopted = owner_of(live).is_none() && !is_core(live, "ConfigMap") && !is_core(live, "Secret");

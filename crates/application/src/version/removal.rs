@@ -3,18 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::Client;
+use jiff::Timestamp;
 use keeper::internal::prune::Rules;
 use keeper::internal::removal::Cause;
 use object::{Value, json};
 
 use super::{Version, publish_version, rollback_target};
 use crate::api::error::Error;
-use crate::api::hold::Hold;
 use crate::api::names;
 use crate::api::revision::Revision;
+use crate::api::rollouts::Record;
 use crate::api::spec::list;
 use crate::api::view::SpecView;
 use crate::definition::catalog::Catalogue;
+use crate::dispatch::cause;
 use crate::gc::garbage::{Garbage, Item};
 use crate::helm;
 use crate::multicluster::Fleet;
@@ -37,6 +39,8 @@ pub(crate) struct Rendering {
     keys: Vec<ResourceKey>,
     /// Whether no part was left out.
     pub is_complete: bool,
+    /// The components of which no part was left out.
+    whole: BTreeSet<String>,
 }
 
 impl Rendering {
@@ -76,7 +80,7 @@ impl Renderer<'_> {
         next: &Value,
         revision: &str,
     ) -> Result<(), Error> {
-        let wanted = Rendering { keys: garbage.wanted.clone(), is_complete: true };
+        let wanted = Rendering { keys: garbage.wanted.clone(), is_complete: true, whole: BTreeSet::new() };
         let trackers = &garbage.trackers;
         let has_moved = |rendering: &Rendering, item: &Item| {
             let tracker = item.tracker.and_then(|index| trackers.get(index));
@@ -93,7 +97,7 @@ impl Renderer<'_> {
             return Ok(());
         }
         // No user has asked for an automatic rollback, so it removes no data.
-        if Hold::of(application).is_some_and(|hold| hold.is_automatic) {
+        if cause::of_rollback(self.client, application, revision).await? == Some(Cause::Unexplained) {
             return Ok(());
         }
         let after = unless_invalid(self.render(next, None, revision).await)?.unwrap_or_default();
@@ -103,6 +107,10 @@ impl Renderer<'_> {
                 Ok(None) | Err(client::Error::Content(_)) => continue,
                 Err(error) => return Err(error.into()),
             };
+            // An automatic rollback has removed these objects, even if an edit has superseded it.
+            if Record::of(&previous.object).0.last().is_some_and(|rollout| rollout.is_reverted) {
+                continue;
+            }
             let spec = previous.application();
             // Even the revision in the context is the new one, so that only the specs differ.
             let before = unless_invalid(self.render(spec, None, revision).await)?.unwrap_or_default();
@@ -111,7 +119,9 @@ impl Renderer<'_> {
             if indices.iter().filter_map(|index| garbage.items.get(*index)).any(may_have_moved) {
                 recorded = unless_invalid(self.render(spec, Some(&previous), &name).await)?;
             }
-            let removed = &components(spec) - &components(next);
+            let mut removed = &components(spec) - &components(next);
+            // The rendering shows what such a component would still have had. Release 0.4 counts all of its objects.
+            removed.retain(|name| !(rules.is_strict() && before.whole.contains(name)));
             let is_rollback = is_rollback(application, revision, &previous);
             let policies = if is_rollback { self.past_policies(application, garbage).await? } else { Vec::new() };
             for index in indices {
@@ -162,19 +172,31 @@ impl Renderer<'_> {
         let preview = version.preview(&version.context(revision), self.fleet)?;
         let key = |entry: Entry| ResourceKey { cluster: self.fleet.name_now(&entry.cluster), ..entry.key() };
         let keys = preview.objects.iter().filter_map(Entry::of).map(key).collect();
-        Ok(Rendering { keys, is_complete: preview.omissions.is_empty() })
+        let mut whole = components(application);
+        whole
+            .retain(|name| preview.omissions.iter().all(|it| it.component.as_ref().is_some_and(|other| other != name)));
+        Ok(Rendering { keys, is_complete: preview.omissions.is_empty(), whole })
     }
 }
 
 /// Returns whether the user has rolled back from `previous` to a revision. The pin can expire before the garbage is
-/// collected, so the record of the last rollback counts too.
+/// collected, and an edit can supersede the rollback, so the record of the last one counts too.
 fn is_rollback(application: &Value, revision: &str, previous: &Revision) -> bool {
     let records =
         json::parse(application.annotation(names::ROLLBACKS).unwrap_or_default().as_bytes()).unwrap_or_default();
-    let number = revision.rsplit_once("-v").and_then(|(_, number)| number.parse::<i64>().ok());
+    let number = |name: &str| name.rsplit_once("-v").and_then(|(_, number)| number.parse::<i64>().ok());
+    let started = Record::of(&previous.object).0.last().map(|rollout| rollout.started.as_second());
+    let has_left_previous = |rollback: &Value| {
+        let [from, to] = ["from", "to"].map(|key| rollback.str_at(&[key]).and_then(number));
+        let time = rollback.str_at(&["time"]).and_then(|time| time.parse::<Timestamp>().ok());
+        let has_passed = from == Some(previous.number) || (to..from).contains(&Some(previous.number));
+        has_passed && to != Some(previous.number) && time.map(Timestamp::as_second) >= started
+    };
     rollback_target(application).as_deref() == Some(revision)
-        || list(&records, &[]).first().is_some_and(|last| last.str_at(&["to"]) == Some(revision))
-        || !publish_version(application).is_empty() && number.is_some_and(|number| number < previous.number)
+        || list(&records, &[])
+            .first()
+            .is_some_and(|last| last.str_at(&["to"]) == Some(revision) || has_left_previous(last))
+        || !publish_version(application).is_empty() && number(revision).is_some_and(|number| number < previous.number)
 }
 
 /// Turns a permanent error into `None`.

@@ -2,7 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use client::resources::{NAMESPACES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, STATEFUL_SETS};
+use client::resources::{
+    CONFIG_MAPS, NAMESPACES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, SECRETS, STATEFUL_SETS,
+};
 use client::{Client, Error, ListParams, Resource};
 use object::Value;
 use runtime::internal::for_each_served;
@@ -63,6 +65,19 @@ impl Dependents<'_> {
         if owner.namespace().is_empty() {
             data.extend(graph.find(&NAMESPACES).await?);
             data.extend(graph.find(&PERSISTENT_VOLUMES).await?);
+        }
+        // An operator may generate the password of that data.
+        for resource in [SECRETS, CONFIG_MAPS].iter().filter(|_| !data.is_empty()) {
+            let mut marked = Vec::new();
+            let note = |values: Value| marked.extend(is_marked(&values).then_some(values));
+            match for_each_served(&self.client.api(resource), owner.namespace(), metadata(), note).await {
+                Err(error) if error.is_forbidden() && self.is_preview => {}
+                Err(error) if error.is_forbidden() => return Ok(Some(Contents::Forbidden)),
+                listed => listed?,
+            }
+            if !graph.select(resource, &marked).await?.is_empty() {
+                return Ok(Some(Contents::Staying));
+            }
         }
         let mut contents = None;
         for (key, object) in &data {

@@ -62,6 +62,17 @@ async fn an_application_leaves_the_owner_of_a_marked_claim() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_application_leaves_the_owner_of_a_marked_password() {
+    let f = with_operator().await;
+    deploy(&f, "default", "app", &instance("Database", "db")).await;
+    let owner = owned_by(&f, DATABASE, "default").await;
+    create_claim(&f, "default", &owner).await;
+    f.apply(&SECRET.replace("name: password", &format!("name: password, namespace: default, {owner}, {KEEP}"))).await;
+    delete(&f, "default", "app").await;
+    assert!(f.find(DATABASE, "default", "db").await.is_some());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rule_for_claims_keeps_their_owner() {
     let f = with_operator().await;
     let rule = "{selector: {resourceTypes: [PersistentVolumeClaim]}, strategy: never}";

@@ -151,3 +151,41 @@ async fn a_claim_stays_for_an_application_that_cannot_be_rendered_in_advance() {
         assert_eq!(claim_state(&f).await.is_some(), stays, "{namespace}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_namespace_stays_with_a_claim_that_its_replication_does_not_delete() {
+    for is_application in [false, true] {
+        let f = Fixture::with_semantics(Semantics::V0_5).await;
+        let claim = CLAIM.replace("name: data", "name: data, namespace: store");
+        let objects = format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: store}}}}, {claim}");
+        replicate(&f, "old", &format!("scope: None\n{}", block("", &objects))).await;
+        match is_application {
+            true => f.apply(&application("default", "new", &claim)).await,
+            false => f.apply(&gtr("new", &format!("scope: None\ncordoned: true\n{}", block("", &claim)))).await,
+        };
+        f.delete(GTR, "", "old").await;
+        settle().await;
+        for (kind, namespace, name) in [("Namespace", "", "store"), ("PersistentVolumeClaim", "store", "data")] {
+            let object = f.find(kind, namespace, name).await.unwrap();
+            assert!(!runtime::status::is_deleted(&object), "{kind} {is_application}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_adopted_object_loses_the_keys_by_which_its_former_tool_would_prune_it() {
+    let f = Fixture::new().await;
+    let annotations =
+        "{kubectl.kubernetes.io/last-applied-configuration: '{}', argocd.argoproj.io/tracking-id: a, note: b}";
+    let labels = "{applyset.kubernetes.io/part-of: a, team: b}";
+    let metadata = format!("name: data, namespace: solar-b, annotations: {annotations}, labels: {labels}");
+    f.apply(&CLAIM.replace("name: data", &metadata)).await;
+    let policy = "{name: adopt, type: take-over, properties: {rules: [{selector: {componentNames: [app]}}]}}";
+    f.apply(&application("solar-b", "app", CLAIM).replacen("spec: {", &format!("spec: {{policies: [{policy}], "), 1))
+        .await;
+    f.until(APPLICATION, "solar-b", "app", |it| it.is_some_and(runtime::status::is_ready)).await;
+    let claim = f.find("PersistentVolumeClaim", "solar-b", "data").await.unwrap();
+    let annotations = ["kubectl.kubernetes.io/last-applied-configuration", "argocd.argoproj.io/tracking-id", "note"];
+    assert_eq!(annotations.map(|key| claim.annotation(key)), [None, None, Some("b")]);
+    assert_eq!(["applyset.kubernetes.io/part-of", "team"].map(|key| claim.label(key)), [None, Some("b")]);
+}

@@ -14,6 +14,7 @@ use client::{Client, DeleteParams, ListParams, Patch, PatchParams, Resource, Tra
 use controllers::InProcess;
 use keeper::internal::prune::{APPROVE, Rules};
 use object::{Value, json, map};
+use runtime::internal::Semantics;
 use test_kit::Proxy;
 
 use crate::applications::fixture::{Fixture, component, condition, spec, with};
@@ -518,7 +519,7 @@ async fn a_rule_for_claims_holds_a_stateful_set_that_would_delete_its_own() {
         persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete},
         volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]}}";
     for (kind, expected) in [("PersistentVolumeClaim", "; held /default/db InUse"), ("Service", "")] {
-        let hub = Hub::new(&[], Rules { semantics: runtime::internal::Semantics::V0_5, ..Rules::default() }).await;
+        let hub = Hub::new(&[], Rules { semantics: Semantics::V0_5, ..Rules::default() }).await;
         let rule = format!("{{selector: {{resourceTypes: [{kind}]}}, strategy: never}}");
         let policies = format!("policies: [{{name: gc, type: garbage-collect, properties: {{rules: [{rule}]}}}}]");
         hub.f.apply("app", "{}", &with(&[objects("db", database)], &policies)).await;
@@ -526,4 +527,27 @@ async fn a_rule_for_claims_holds_a_stateful_set_that_would_delete_its_own() {
         hub.deploy("{}", &with(&[component("a", "a", "{}")], &policies)).await;
         hub.expect(expected).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn renaming_a_component_does_not_explain_a_claim_that_its_definition_has_dropped() {
+    let hub = Hub::new(&[], Rules { semantics: Semantics::V0_5, ..Rules::default() }).await;
+    hub.define(WANTED, "name: \"old\"").await;
+    hub.deploy("{}", &spec(&[db("a", "")])).await;
+    hub.define(WANTED, "name: \"new\"").await;
+    hub.deploy("{}", &spec(&[db("b", "")])).await;
+    hub.expect("/default/new, /default/old; held /default/old NotRemovedByEdit").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_edit_that_supersedes_a_rollback_does_not_delete_what_the_rollback_removes() {
+    let mut hub = Hub::new(&[], Rules { semantics: Semantics::V0_5, ..Rules::default() }).await;
+    hub.define(WANTED, NAMED).await;
+    hub.deploy("{}", &spec(&[db("a", "claim: false")])).await;
+    hub.deploy("{}", &spec(&[db("a", "value: 1")])).await;
+    hub.f.running.abort();
+    super::rollouts::operations(&hub).rollback("default", "app", Default::default()).await.unwrap();
+    hub.f.apply("app", "{}", &spec(&[db("a", "claim: false, value: 2")])).await;
+    hub.restart();
+    hub.expect("/default/a-data; held /default/a-data NotRemovedByEdit").await;
 }
