@@ -18,6 +18,9 @@ use crate::removal::links::Volume;
 /// that time.
 pub const GENERATED_AS: &str = "tenancy.stanchion.dev/generated-as";
 
+/// Annotation of a record: the UID with which the manager has written it.
+const WRITTEN_AS: &str = "tenancy.stanchion.dev/written-as";
+
 /// The most by which the field manager of a create precedes the creation, because both times are in whole seconds.
 const ROUNDING: SignedDuration = SignedDuration::from_secs(1);
 
@@ -73,6 +76,23 @@ pub fn last_saved_write(object: &Value) -> Option<Timestamp> {
     times.filter(|time| created.duration_since(*time) > ROUNDING).max()
 }
 
+/// Returns the merge patch that lets [`is_restored`] recognize a copy of a stored record, unless the record has had it.
+pub fn stamping(record: &Value) -> Option<Value> {
+    let metadata = || {
+        let uid = record.meta_str("uid");
+        map! { "uid" => uid, "annotations" => map! { WRITTEN_AS => uid } }
+    };
+    record.annotation(WRITTEN_AS).is_none().then(|| map! { "metadata" => metadata() }.into())
+}
+
+/// Returns whether a backup tool has created a record. For one from an earlier release, only its field managers show that.
+pub fn is_restored(record: &Value) -> bool {
+    match record.annotation(WRITTEN_AS) {
+        Some(uid) => uid != record.meta_str("uid"),
+        None => last_saved_write(record).is_some(),
+    }
+}
+
 /// Returns the time until which the objects that belong to a restored one are expected.
 pub fn deadline(object: &Value) -> Option<Timestamp> {
     object.meta_str("creationTimestamp").parse::<Timestamp>().ok()?.checked_add(PATIENCE).ok()
@@ -93,6 +113,13 @@ pub fn is_marked(parent: &Value, annotation: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stored_record_shows_that_it_was_restored() {
+        let stored = object::json::parse(include_bytes!("restore.fixture.json")).unwrap();
+        let restored: Vec<bool> = stored.as_array().unwrap().iter().map(is_restored).collect();
+        assert_eq!(restored, [false, true, false, true]);
+    }
 
     #[test]
     fn a_create_at_the_turn_of_a_second_is_no_restore() {

@@ -164,3 +164,36 @@ async fn a_full_inventory_is_not_ready_and_keeps_healing() {
     assert!(!runtime::status::is_ready(&model.parent().await));
     controller.abort();
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_page_prunes_nothing() {
+    let model = Model::new().await;
+    let controller = Model::start(model.0.clone()).await;
+    let reach = async |count| {
+        let expected = model.declare(0..count).await;
+        model.until(async || model.has(&expected).await).await;
+    };
+    reach(3).await;
+    reach(7).await;
+    let (pages, maps) = (model.0.api(&PAGES), model.0.api(&CONFIG_MAPS));
+    let (saved_pages, saved_objects) = (model.pages().await, model.managed().await);
+    let saved_maps = maps.list("", &ListParams::default()).await.unwrap().items;
+    reach(3).await;
+    let remaining = model.pages().await.len();
+    assert!(remaining < saved_pages.len());
+    for (api, saved) in [(&maps, saved_maps), (&pages, saved_pages)] {
+        for mut object in saved {
+            object.object_entry("metadata").retain(|key, _| !["uid", "resourceVersion"].contains(&key));
+            if api.find(object.namespace(), object.name()).await.unwrap().is_none() {
+                api.create(object.namespace(), &object).await.unwrap();
+            }
+        }
+    }
+    // The new items need the names of the restored pages.
+    let expected = model.declare(0..4).await;
+    model
+        .until(async || runtime::status::is_observed(&model.parent().await) && model.recorded().await == expected)
+        .await;
+    assert_eq!(model.managed().await, saved_objects);
+    controller.abort();
+}

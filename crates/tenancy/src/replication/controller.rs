@@ -159,6 +159,9 @@ impl Replications {
             Some((uid, inventory)) if !verify || is_current(client, &uid, &inventory).await? => return Ok(inventory),
             _ => {}
         }
+        if stored.status.is_paged() {
+            pages::delete_restored(client, &stored.metadata.uid).await?;
+        }
         Ok(read_inventory(client, object, stored).await?)
     }
 

@@ -9,7 +9,7 @@ use crate::resources::inventory::{status_items, stored_items};
 use crate::resources::pages;
 use client::{BoxFuture, Client, DeleteParams, ListParams, Patch, PatchParams};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use keeper::internal::Holds;
+use keeper::internal::{Holds, restore};
 use keeper::{Item, Journal};
 use kinds::read::Read;
 use object::{Map, Value, json};
@@ -38,7 +38,7 @@ pub async fn read_inventory(client: &Client, parent: &Value, stored: &Stored) ->
 }
 
 fn add_page(inventory: &mut Inventory, page: &Value) {
-    if let Some((number, version)) = pages::version(page) {
+    if let Some((number, version)) = pages::version(page).filter(|_| !restore::is_restored(page)) {
         inventory.add_stored(number, &version, stored_items(page.sub("spec")));
     }
 }
@@ -164,7 +164,7 @@ impl<'a> Store<'a> {
     async fn write_page(&self, Change { number, version, items }: Change) -> Result<(), Error> {
         let (api, is_empty) = (self.parent.api().client().api(&INVENTORY_PAGES), items.is_empty());
         let mut page = pages::build(self.stored, number, items);
-        let written = match (version.as_str(), is_empty) {
+        let mut written = match (version.as_str(), is_empty) {
             ("", true) => Value::Null,
             ("", false) => api.create("", &page).await?,
             (_, true) => {
@@ -173,9 +173,12 @@ impl<'a> Store<'a> {
             }
             (_, false) => {
                 page.set_at(&["metadata", "resourceVersion"], version.into());
-                api.update(&page).await?
+                api.patch("", page.name(), &Patch::Merge(page.clone()), &PatchParams::default()).await?
             }
         };
+        if let Some(stamp) = restore::stamping(&written).filter(|_| !is_empty) {
+            written = api.patch("", page.name(), &Patch::Merge(stamp), &PatchParams::default()).await?;
+        }
         self.inventory.lock().set_version(number, pages::version(&written).unwrap_or_default().1);
         Ok(())
     }

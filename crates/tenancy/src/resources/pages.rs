@@ -4,11 +4,15 @@
 //! status therefore switches between the two forms, and pages that a crash left behind are ignored.
 //!
 //! A page has no owner reference, because the garbage collector would delete it before its items are released.
+//!
+//! A page that a backup tool has restored does not count. Its parent had given it up, so no edit has removed the objects that
+//! have returned with it.
 
 use crate::api::replication::{Page, PageParent, Stored};
 use crate::api::{INVENTORY_PAGES, discovery};
 use crate::generated::ignore_gone;
 use client::{Client, DeleteParams, Error, ListParams};
+use keeper::internal::restore;
 use object::{Value, map};
 use runtime::internal::typed;
 
@@ -50,6 +54,15 @@ pub async fn delete(client: &Client, params: ListParams, is_needed: impl Fn(&str
         if page.label(PARENT).is_some_and(|uid| !is_needed(uid)) {
             ignore_gone(client.api(&INVENTORY_PAGES).delete("", page.name(), &DeleteParams::default()).await)?;
         }
+    }
+    Ok(())
+}
+
+/// Deletes the pages of a parent that a backup tool has restored, which frees their names.
+pub async fn delete_restored(client: &Client, uid: &str) -> Result<(), Error> {
+    for page in list_metadata(client, of_parent(uid)).await?.into_iter().filter(restore::is_restored) {
+        let params = DeleteParams::default().with_uid(page.meta_str("uid"));
+        ignore_gone(client.api(&INVENTORY_PAGES).delete("", page.name(), &params).await)?;
     }
     Ok(())
 }
