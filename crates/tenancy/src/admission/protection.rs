@@ -22,6 +22,7 @@ use keeper::{Item, ObjectKey};
 use kinds::read::Read;
 use object::Value;
 use runtime::admission::Request;
+use runtime::internal::Semantics;
 use runtime::internal::confinement::is_confined;
 use runtime::internal::typed;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -176,11 +177,7 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
         name: request.name.into(),
     };
     let key = format!("{:x}", digest(&target));
-    // Some changes, such as those of immutable fields, can be applied only to a new object.
-    if request.operation == "DELETE"
-        && is_administrator(shared, request)
-        && !indexed(shared, BY_FAILED, &key).is_empty()
-    {
+    if request.operation == "DELETE" && is_administrator(shared, request) && is_replaceable(shared, &key) {
         return Ok(());
     }
     // No rendering brings generated values back, so an administrator has to restore them, and may decide about data.
@@ -208,6 +205,14 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
         return Ok(());
     }
     Err(format!("{message}; an administrator must orphan it before a tenant member can adopt it"))
+}
+
+/// Returns whether an administrator may delete a protected object in order to replace it. Some changes, such as those of immutable
+/// fields, can be applied only to a new object. A backup tool skips an object that exists, and a cordoned parent leaves room for it.
+fn is_replaceable(shared: &Shared, key: &str) -> bool {
+    let parents = all_indexed(shared, BY_PROTECTED, key);
+    let is_cordoned = !parents.is_empty() && parents.iter().all(|parent| parent.sub("spec").flag("cordoned"));
+    !indexed(shared, BY_FAILED, key).is_empty() || is_cordoned && shared.semantics >= Semantics::V0_5
 }
 
 /// Returns the parents for which a request takes an object over from those that are releasing it. Those wait for an heir, so
