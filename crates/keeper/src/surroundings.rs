@@ -9,7 +9,7 @@ use crate::cluster::Answer;
 use crate::identity::Identity;
 use crate::item::Item;
 use crate::promise::Declarer;
-use crate::removal::Facts;
+use crate::removal::{Facts, Heir};
 
 /// The tenants and the declarations of all parents. The keeper itself knows only the parents that have been reconciled.
 pub trait Surroundings: Send + Sync {
@@ -24,6 +24,9 @@ pub trait Surroundings: Send + Sync {
 pub trait Contenders: Send + Sync {
     /// Begins the search for one prune.
     fn search(self: Arc<Self>) -> Box<dyn Search>;
+
+    /// Returns whether one `parent` has recorded an object, only declares it, does neither, or has no records yet.
+    fn claim_of<'a>(&'a self, parent: &'a Value, id: &'a Identity) -> Answer<'a, Heir>;
 }
 
 /// A search among [`Contenders`], which reads them once.

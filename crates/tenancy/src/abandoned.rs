@@ -14,7 +14,6 @@ use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
 use client::{Cache, DeleteParams, PatchParams, Queue, Resource};
-use jiff::Timestamp;
 use keeper::internal::prune::{Guard, is_parent};
 use keeper::internal::removal::{self, Cause, Content, Facts, Heir, Ownership, Verdict};
 use keeper::internal::restore;
@@ -23,8 +22,7 @@ use keeper::{Family, Identity, managed};
 use object::Value;
 use runtime::internal::controller::{self, Controller, Error, Handle, Live, ignore_gone};
 use runtime::internal::resync_after;
-use runtime::status::is_ready;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
@@ -43,8 +41,8 @@ struct Abandoned {
 enum Term {
     /// A permit has created the parent.
     Permit,
-    /// It may grant access, and comes from a backup. It was last written at this time before that.
-    Restored(Timestamp),
+    /// It may grant access, and comes from a backup.
+    Restored,
 }
 
 /// The state of an object's parent.
@@ -115,7 +113,7 @@ impl Controller for Abandoned {
         let is_disposable = match term {
             Term::Permit => is_disposable(&rules, &key, &live),
             // It may as well deny access.
-            Term::Restored(_) => key.kind != "NetworkPolicy",
+            Term::Restored => key.kind != "NetworkPolicy",
         };
         let facts = Facts {
             ownership: if is_created(&live) { Ownership::Created } else { Ownership::Adopted },
@@ -157,7 +155,7 @@ impl Controller for Abandoned {
         Ok(match (term, parent) {
             (Term::Permit, Parent::Gone) => Some(recheck(&live, shared.now())),
             (Term::Permit, _) | (_, Parent::Undecided) => Some(resync_after(RECHECK)),
-            (Term::Restored(_), _) => None,
+            (Term::Restored, _) => None,
         })
     }
 }
@@ -178,10 +176,21 @@ impl Abandoned {
         let Some((namespace, name)) = application_of(live) else { return Ok(Parent::Gone) };
         Ok(match (Live::read(&shared.client.api(&APPLICATIONS), namespace, name).await?, term) {
             (None, _) => Parent::Gone,
-            (Some(application), Term::Restored(written)) if !is_replicated(live, MANAGED_BY) => {
-                application_as_parent(&application, id, written)
+            (Some(application), Term::Restored) if !is_replicated(live, MANAGED_BY) => {
+                self.application_as_parent(&application, id).await?
             }
             (Some(_), _) => Parent::Present,
+        })
+    }
+
+    /// Returns what an Application is to a restored object. Only the controller of Applications can read their trackers.
+    async fn application_as_parent(&self, application: &Value, id: &Identity) -> Result<Parent, Error> {
+        let applications = self.shared.contenders.lock().as_ref().and_then(Weak::upgrade);
+        let Some(applications) = applications else { return Ok(Parent::Undecided) };
+        Ok(match applications.claim_of(application, id).await? {
+            Heir::Ready => Parent::Present,
+            Heir::Awaited | Heir::Unknown => Parent::Undecided,
+            Heir::None => Parent::Gone,
         })
     }
 }
@@ -194,35 +203,18 @@ impl Term {
         }
         match object.label(ENDS_WITH_PERMIT) {
             Some(_) => Some(Term::Permit),
-            None => restore::last_saved_write(object).map(Term::Restored),
+            None => restore::last_saved_write(object).map(|_| Term::Restored),
         }
     }
 
     fn report_end(self, shared: &Shared, object: &Value) {
         let (reason, cause) = match self {
             Term::Permit => ("PermitMissing", "the parent that a permit created is gone"),
-            Term::Restored(_) => {
+            Term::Restored => {
                 ("ParentMissing", "the object was restored from a backup, and its parent no longer manages it")
             }
         };
         shared.warn(object, reason, &format!("the access has ended, because {cause}"));
-    }
-}
-
-/// Returns what an Application is to a restored object that it has `written` before the backup. A younger one was restored too,
-/// with the trackers that list the objects of all its versions.
-fn application_as_parent(application: &Value, id: &Identity, written: Timestamp) -> Parent {
-    let is_younger =
-        application.meta_str("creationTimestamp").parse().is_ok_and(|created: Timestamp| created > written);
-    let applied = application.at(&["status", "appliedResources"]).and_then(Value::as_array).unwrap_or_default();
-    let is_object = |entry: &Value| {
-        let fields = ["kind", "namespace", "name"].map(|field| entry.str_at(&[field]).unwrap_or_default());
-        fields == [&*id.kind.kind, &*id.namespace, &*id.name]
-    };
-    match is_ready(application) {
-        _ if is_younger || applied.iter().any(is_object) => Parent::Present,
-        true => Parent::Gone,
-        false => Parent::Undecided,
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use client::ListParams;
 use client::events::EventType;
 use keeper::internal::prune::Guard;
-use keeper::internal::removal::Facts;
+use keeper::internal::removal::{Facts, Heir};
 use keeper::internal::{Contenders, Search, Survey};
 use keeper::{Answer, Identity};
 use object::Value;
@@ -28,7 +28,7 @@ use crate::api::status::AppPhase;
 use crate::dispatch::located;
 use crate::gc::garbage::{Garbage, Item};
 use crate::policy::Policies;
-use crate::tracker::Entry;
+use crate::tracker::{Entry, load};
 use crate::version::{Version, active_publish_version};
 
 /// An Application that may have objects left to apply.
@@ -197,6 +197,30 @@ impl Contenders for Controller {
     fn search(self: Arc<Self>) -> Box<dyn Search> {
         Box::new(Applications { controller: self, pending: OnceCell::new() })
     }
+
+    fn claim_of<'a>(&'a self, application: &'a Value, id: &'a Identity) -> Answer<'a, Heir> {
+        Box::pin(async move {
+            let stored = load::list(&self.client, application).await?;
+            let trackers = load::decode(&self.client, application.namespace(), &stored).await?;
+            let active = Vec::from_iter(trackers.iter().filter(|tracker| tracker.is_active(&trackers)));
+            if active.is_empty() {
+                return Ok(Heir::Unknown);
+            }
+            let object = Entry { identity: id.clone(), ..Entry::default() };
+            let mut entries = active.into_iter().flat_map(|tracker| &tracker.entries);
+            if entries.any(|entry| !entry.deleted && self.is_same(entry, &object)) {
+                return Ok(Heir::Ready);
+            }
+            let declared = self.declared_by(application).await.map_err(unrendered)?;
+            let is_declared = declared.entries.iter().any(|(entry, _)| self.is_same(entry, &object));
+            let may_declare = !declared.is_complete && spec::mentions(application, &id.name);
+            Ok(if is_declared || may_declare { Heir::Awaited } else { Heir::None })
+        })
+    }
+}
+
+fn unrendered(error: Error) -> client::Error {
+    client::Error::Transport(format!("failed to render an Application: {error}"))
 }
 
 /// The Applications, for one prune of a replication.
@@ -217,7 +241,7 @@ impl Search for Applications {
                     Ok(Survey::of_contender(facts, &format!("Application {key}")))
                 }
                 Ok(None) => Ok(Survey::of(facts)),
-                Err(error) => Err(client::Error::Transport(format!("failed to render an Application: {error}"))),
+                Err(error) => Err(unrendered(error)),
             }
         })
     }

@@ -7,7 +7,6 @@
 use std::collections::{HashMap, hash_map};
 use std::time::Duration;
 
-use jiff::Timestamp;
 use keeper::Cluster;
 use keeper::internal::prune::Rules;
 use keeper::internal::restore;
@@ -16,7 +15,7 @@ use runtime::internal::controller::Error;
 
 use super::Controller;
 use super::edits::annotating;
-use super::pass::{Pass, Reported};
+use super::pass::Pass;
 use crate::api::error::described;
 use crate::api::kinds::TRACKERS;
 use crate::api::names;
@@ -108,21 +107,6 @@ impl Pass<'_> {
         };
         self.object.patch(patch).await
     }
-}
-
-/// Returns the names of the trackers that a backup tool has restored next to their live Application: those of an earlier version
-/// that were created after the workflow of a later one had begun.
-pub(super) fn revived_trackers(application: &Value, trackers: &[Tracker]) -> Vec<String> {
-    let run = Reported::read(application).run;
-    let versions = || trackers.iter().filter(|it| !it.label(names::APP_REVISION).is_empty() && !it.is_archived());
-    let of_run =
-        versions().filter(|it| [it.publish_version(), it.label(names::APP_REVISION)].contains(&run.key.as_str()));
-    let Some((latest, begun)) = of_run.map(Tracker::position).max().zip(run.begun) else { return Vec::new() };
-    let is_revived = |tracker: &&Tracker| {
-        let created = tracker.metadata.str_at(&["creationTimestamp"]).and_then(|time| time.parse::<Timestamp>().ok());
-        tracker.position() < latest && created.is_some_and(|created| created > begun)
-    };
-    versions().filter(is_revived).map(|tracker| tracker.name().to_owned()).collect()
 }
 
 /// Returns whether a tracker has run-to-completion workloads, Helm releases, data, or objects that outlast their version.

@@ -9,7 +9,6 @@ use runtime::status::is_deleted;
 
 use super::Controller;
 use super::pass::Reported;
-use super::restored::revived_trackers;
 use crate::api::error::Error;
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
 use crate::api::metadata::Object;
@@ -88,7 +87,9 @@ impl Controller {
     /// has removed their objects, so their data is held.
     async fn adopt(&self, object: &Handle, trackers: &mut [Tracker]) -> Result<(), Error> {
         let uid = object.seen().uid();
-        let revived = revived_trackers(object.seen(), trackers);
+        let versions = trackers.iter().filter(|it| !it.is_foreign(uid) && !it.label(names::APP_REVISION).is_empty());
+        let revived: Vec<String> =
+            versions.filter(|it| it.is_revived(trackers)).map(|it| it.name().to_owned()).collect();
         let is_stray = |tracker: &Tracker| tracker.is_foreign(uid) || revived.iter().any(|name| name == tracker.name());
         if !trackers.iter().any(is_stray) {
             return Ok(());
@@ -100,6 +101,9 @@ impl Controller {
             let origin =
                 if tracker.is_foreign(uid) { "of an earlier Application of this name" } else { "from a backup" };
             let adopt = |tracker: &mut Tracker| {
+                if !tracker.is_foreign(uid) {
+                    tracker.mark_revived();
+                }
                 tracker.adopt(uid, sequence);
                 true
             };

@@ -133,8 +133,10 @@ impl Dispatcher<'_> {
             return Ok(());
         }
         let sequence = self.trackers.next_sequence();
+        let newest = self.trackers.history.iter().filter_map(Tracker::created).max();
         let activate = |current: &mut Tracker| {
             current.activate(generation, sequence);
+            current.supersede(newest);
             true
         };
         self.update(Slot::Current, activate).await

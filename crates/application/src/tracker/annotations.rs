@@ -1,5 +1,6 @@
 //! State that is stored in the annotations of a tracker, because KubeVela's CRD has no field for it.
 
+use jiff::Timestamp;
 use keeper::internal::prune::Rules;
 use object::{Value, json};
 
@@ -10,6 +11,10 @@ use crate::policy::Policies;
 
 /// Annotation of a tracker: the manager's rules for the deletion guard as JSON, unless they are the default.
 const PRUNE_RULES: &str = "tracker.stanchion.dev/prune-rules";
+/// Annotation of a tracker that became the current one again: the creation time of the newest tracker that it superseded then.
+const SUPERSEDES: &str = "tracker.stanchion.dev/supersedes";
+/// Annotation of an adopted tracker whose objects had been pruned before a backup tool restored it.
+const REVIVED: &str = "tracker.stanchion.dev/revived";
 
 impl Tracker {
     /// Returns an annotation that holds JSON.
@@ -34,6 +39,45 @@ impl Tracker {
         self.generation = generation;
         self.metadata.remove_at(&["annotations", names::ARCHIVED]);
         self.set_json_annotation(names::SEQUENCE, &sequence.into());
+    }
+
+    /// Records that the tracker supersedes those that were created until a time.
+    pub(crate) fn supersede(&mut self, newest: Option<Timestamp>) {
+        if let Some(newest) = newest.filter(|newest| Some(*newest) > self.supersedes()) {
+            self.metadata.object_entry("annotations").insert(SUPERSEDES, newest.to_string());
+        }
+    }
+
+    /// Returns the time by which all the trackers that this one supersedes had been created.
+    fn supersedes(&self) -> Option<Timestamp> {
+        self.created().max(self.text(&["annotations", SUPERSEDES]).parse().ok())
+    }
+
+    /// Returns the creation time of a stored tracker.
+    pub(crate) fn created(&self) -> Option<Timestamp> {
+        self.text(&["creationTimestamp"]).parse().ok()
+    }
+
+    /// Returns whether a backup tool has restored the tracker after its Application had collected it. It is then newer than one of
+    /// the Application's trackers, `all`, that has superseded it.
+    pub(crate) fn is_revived(&self, all: &[Tracker]) -> bool {
+        let has_superseded = |later: &Tracker| {
+            later.label(names::APP_UID) == self.label(names::APP_UID)
+                && later.position() > self.position()
+                && later.supersedes().is_some_and(|time| self.created() > Some(time))
+        };
+        let is_version = !self.label(names::APP_REVISION).is_empty() && !self.is_archived();
+        self.text(&["annotations", REVIVED]) == "true" || is_version && all.iter().any(has_superseded)
+    }
+
+    /// Records the result of [`Tracker::is_revived`], because an adopted tracker no longer has a position that shows it.
+    pub(crate) fn mark_revived(&mut self) {
+        self.metadata.object_entry("annotations").insert(REVIVED, "true");
+    }
+
+    /// Returns whether the Application maintains the objects of the tracker, which is one of `all`.
+    pub(crate) fn is_active(&self, all: &[Tracker]) -> bool {
+        !self.is_deleting() && !self.is_archived() && !self.is_revived(all)
     }
 
     /// Returns whether the tracker was left by an earlier Application of the same name.
@@ -92,7 +136,7 @@ impl Trackers {
     pub(crate) fn select_dispatched(&mut self) {
         self.history.extend(self.current.take());
         self.history.sort_by_key(Tracker::position);
-        let last = self.history.iter().rposition(|tracker| !tracker.is_deleting() && !tracker.is_archived());
+        let last = self.history.iter().rposition(|tracker| tracker.is_active(&[]));
         self.current = last.map(|position| self.history.remove(position));
     }
 
@@ -106,5 +150,18 @@ impl Trackers {
     /// Returns the sequence number that places a tracker after all of the history.
     pub(crate) fn next_sequence(&self) -> i64 {
         self.history.iter().map(|tracker| tracker.position().1).max().unwrap_or_default().saturating_add(1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_stored_tracker_that_is_newer_than_its_successor_is_revived() {
+        let stored = json::parse(include_bytes!("revived.fixture.json")).unwrap();
+        let all: Vec<Tracker> = stored.as_array().unwrap().iter().map(|it| Tracker::read(it).unwrap()).collect();
+        let revived: Vec<&str> = all.iter().filter(|it| it.is_revived(&all)).map(Tracker::name).collect();
+        assert_eq!(revived, ["web-v1-default", "web-v2-default"]);
     }
 }

@@ -404,7 +404,7 @@ impl Trackers {
         let history = self.history.iter().filter(|_| !is_complete).map(|tracker| (tracker, true));
         let now = self.current.iter().chain(&self.root).map(|tracker| (tracker, false));
         let mut kept = BTreeMap::new();
-        for (tracker, is_old) in history.chain(now).filter(|(it, _)| !it.is_deleting() && !it.is_archived()) {
+        for (tracker, is_old) in history.chain(now).filter(|(it, _)| it.is_active(&[])) {
             let entries = tracker.entries.iter().filter(|entry| !(is_old && entry.deleted));
             kept.extend(entries.map(|entry| (entry.key(), (tracker, entry))));
         }

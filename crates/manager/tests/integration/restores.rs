@@ -691,9 +691,8 @@ async fn a_live_application_waits_for_its_claim_in_a_restored_namespace() {
 #[tokio::test(start_paused = true)]
 async fn a_claim_that_is_restored_after_its_removal_is_held_although_its_tracker_returns_too() {
     const KIND: &str = "PersistentVolumeClaim";
-    let notes = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}}";
     let f = Fixture::new().await;
-    f.apply(&application_in_default(&[CLAIM, &binding("revoked", &["carol"]), notes], "solar-b")).await;
+    f.apply(&application_in_default(&[CLAIM, &binding("revoked", &["carol"]), NOTES], "solar-b")).await;
     settle().await;
     let mut saved = Vec::new();
     for (kind, namespace, name) in
@@ -701,7 +700,7 @@ async fn a_claim_that_is_restored_after_its_removal_is_held_although_its_tracker
     {
         saved.push(f.find(kind, namespace, name).await.unwrap());
     }
-    f.apply(&application_in_default(&[notes], "solar-b")).await;
+    f.apply(&application_in_default(&[NOTES], "solar-b")).await;
     f.until(KIND, "solar-b", "data", |it| it.is_some_and(runtime::status::is_deleted)).await;
     finish_claim(&f, "solar-b").await;
     f.until(TRACKER, "", "a-v1-default", |it| it.is_none()).await;
@@ -739,4 +738,98 @@ async fn a_replication_that_is_restored_with_its_status_before_its_tenant_keeps_
     new.ready(GTR, "", "g", "True", "").await;
     let claim = new.find(KIND, "tide-a", "data").await.unwrap();
     assert_eq!(claim.label("projectcapsule.dev/managed-by"), Some("replications"));
+}
+
+/// A workflow that waits for an approval before it applies anything.
+const GATED: &str = "{spec: {workflow: {steps: [{name: ok, type: suspend}, {name: c, type: apply-component, properties: {component: c}}]}}}";
+const NOTES: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}}";
+const INVALID: &str = "{apiVersion: v1, kind: Service, metadata: {name: bad}, spec: {ports: [{port: 99999}]}}";
+
+#[tokio::test(start_paused = true)]
+async fn a_tracker_that_returns_during_a_failing_version_holds_its_claim_and_revives_no_binding() {
+    const KIND: &str = "PersistentVolumeClaim";
+    let f = Fixture::new().await;
+    f.apply(&application_in_default(&[CLAIM, &binding("revoked", &["carol"]), NOTES], "solar-b")).await;
+    settle().await;
+    let mut saved = Vec::new();
+    for (kind, namespace, name) in
+        [(KIND, "solar-b", "data"), (BINDING, "solar-b", "revoked"), (TRACKER, "", "a-v1-default")]
+    {
+        saved.push(f.find(kind, namespace, name).await.unwrap());
+    }
+    f.apply(&application_in_default(&[NOTES], "solar-b")).await;
+    f.until(KIND, "solar-b", "data", |it| it.is_some_and(runtime::status::is_deleted)).await;
+    finish_claim(&f, "solar-b").await;
+    f.until(TRACKER, "", "a-v1-default", |it| it.is_none()).await;
+    f.apply(&application_in_default(&[NOTES, INVALID], "solar-b")).await;
+    settle().await;
+    restore(&f, &saved[0]).await;
+    restore_with_managers(&f, &saved[1]).await;
+    restore(&f, &saved[2]).await;
+    outwait_restores().await;
+    assert_eq!(f.find(BINDING, "solar-b", "revoked").await, None);
+
+    f.apply(&application_in_default(&[&NOTES.replace("notes", "fixed")], "solar-b")).await;
+    f.until(TRACKER, "", "a-v1-default", |it| it.is_none()).await;
+    settle().await;
+    assert!(f.find(KIND, "solar-b", "data").await.is_some_and(|claim| !runtime::status::is_deleted(&claim)));
+    assert!(runtime::status::condition(&f.find(APPLICATION, "default", "a").await.unwrap(), "DeletionHeld").is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_return_to_an_earlier_tracker_takes_the_later_one_for_no_restore() {
+    let f = Fixture::new().await;
+    for objects in [&[NOTES][..], &[NOTES, INVALID], &[NOTES]] {
+        f.apply(&application_in_default(objects, "solar-b")).await;
+        settle().await;
+    }
+    assert!(runtime::status::is_ready(&f.find(APPLICATION, "default", "a").await.unwrap()));
+    assert_eq!(events(&f, "default", "TrackerAdopted").await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_recreated_application_retains_only_the_restored_bindings_that_it_records_or_declares() {
+    let (declared, revoked) = (binding("declared", &["dave"]), binding("revoked", &["carol"]));
+    for is_readable in [true, false] {
+        let f = Fixture::new().await;
+        f.apply(&application_in_default(&[&declared, &revoked], "solar-b")).await;
+        settle().await;
+        let saved = [f.find(BINDING, "solar-b", "declared").await, f.find(BINDING, "solar-b", "revoked").await];
+        f.delete(APPLICATION, "default", "a").await;
+        f.until(APPLICATION, "default", "a", |it| it.is_none()).await;
+        f.apply(&application_in_default(&[NOTES], "solar-b")).await;
+        settle().await;
+        f.merge(APPLICATION, "default", "a", GATED).await;
+        settle().await;
+        f.apply(&application_in_default(&[&declared], "solar-b")).await;
+        settle().await;
+        if !is_readable {
+            f.merge(TRACKER, "", "a-v1-default", "{spec: {compression: {type: gzip, data: damaged}}}").await;
+        }
+        for binding in saved.iter().flatten() {
+            restore_with_managers(&f, binding).await;
+        }
+        outwait_restores().await;
+        assert!(f.find(BINDING, "solar-b", "declared").await.is_some());
+        assert_eq!(f.find(BINDING, "solar-b", "revoked").await.is_none(), is_readable);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_an_administrator_can_delete_the_claim_of_a_cordoned_replication_and_only_with_the_new_semantics() {
+    for (semantics, expected) in [(Semantics::V0_4, false), (Semantics::V0_5, true)] {
+        let f = Fixture::with_semantics(semantics).await;
+        replicate(&f, "g", &block("protect: true", CLAIM)).await;
+        let claims = f.resource(&f.find("PersistentVolumeClaim", "solar-b", "data").await.unwrap()).await;
+        let delete =
+            async |user: &client::Client| user.api(&claims).delete("solar-b", "data", &Default::default()).await;
+        let administrator = f.client.acting_as("root", &["system:masters"]);
+        let owner = f.client.acting_as("solar-owner", &["system:authenticated", "projectcapsule.dev"]);
+        settle().await;
+        assert!(delete(&administrator).await.is_err());
+        f.merge(GTR, "", "g", "{spec: {cordoned: true}}").await;
+        settle().await;
+        assert!(delete(&owner).await.unwrap_err().to_string().contains("protected by GlobalTenantResource g"));
+        assert_eq!(delete(&administrator).await.is_ok(), expected, "{semantics}");
+    }
 }
