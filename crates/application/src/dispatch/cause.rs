@@ -1,4 +1,4 @@
-//! Finds out whether a rollback has selected a version. The deletion table then decides whether that version may destroy data.
+//! Finds out whether a rollback or an edit is behind a version. The deletion table then decides whether that version may destroy data.
 
 use client::Client;
 use keeper::internal::removal::Cause;
@@ -7,6 +7,7 @@ use object::{Value, json};
 use crate::api::hold::Hold;
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
+use crate::api::revision::Revision;
 use crate::api::spec::list;
 use crate::merge::three_way::owner_of;
 
@@ -60,7 +61,39 @@ pub(crate) async fn of_rollback(
     Ok(cause)
 }
 
-/// Returns that cause as far as the Application itself records it. Healing outlasts the pin of a rollback, so the history counts too.
+/// Returns whether an edit can explain the update of a live object: its component or the policies differ from the version that
+/// applied it.
+///
+/// # Errors
+///
+/// If a revision cannot be read.
+pub(super) async fn of_update(
+    client: &Client,
+    application: &Value,
+    live: &Value,
+    origin: Origin<'_>,
+) -> Result<Cause, client::Error> {
+    let fetch = async |name: &str| match name {
+        "" => Ok(None),
+        name => Revision::fetch(client, application.namespace(), name).await,
+    };
+    let previous = match fetch(Origin::of(live).revision).await {
+        // A preview must not promise that data stays, if only its user may not read the revision.
+        Err(error) if error.is_forbidden() => return Ok(Cause::Edit),
+        fetched => fetched?,
+    };
+    let Some(previous) = previous else { return Ok(Cause::Unexplained) };
+    let recorded = if origin.previewed.is_some() { None } else { fetch(origin.revision).await? };
+    let next = origin.previewed.or(recorded.as_ref().map(Revision::application)).unwrap_or(application);
+    let declaration = |application: &Value| {
+        let mut components = list(application, &["spec", "components"]).iter();
+        let component = components.find(|it| it.str_at(&["name"]) == live.label(names::COMPONENT));
+        (component.cloned(), list(application, &["spec", "policies"]).to_vec())
+    };
+    Ok(if declaration(previous.application()) == declaration(next) { Cause::Unexplained } else { Cause::Edit })
+}
+
+/// Returns the cause of a rollback as far as the Application itself records it. Healing outlasts the pin of a rollback, so the history counts too.
 pub(super) fn recorded(application: &Value, revision: &str) -> Option<Cause> {
     let cause = |is_automatic| if is_automatic { Cause::Unexplained } else { Cause::Rollback };
     if let Some(hold) = Hold::of(application).filter(|hold| hold.revision == revision) {

@@ -12,7 +12,7 @@ use object::Value;
 
 use super::cause::Origin;
 use super::write::Writer;
-use super::{Error, described};
+use super::{Error, described, located};
 use crate::api::field;
 use crate::api::metadata::Object;
 use crate::api::revision::Revision;
@@ -25,6 +25,7 @@ use crate::tracker::Entry;
 const REPLICAS: [&str; 2] = ["spec", "replicas"];
 const FIRST_ORDINAL: [&str; 3] = ["spec", "ordinals", "start"];
 const WHEN_SCALED: [&str; 3] = ["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"];
+const WHEN_DELETED: [&str; 3] = ["spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted"];
 const STORAGE: [&str; 4] = ["spec", "resources", "requests", "storage"];
 
 /// Returns whether deploying a revision is a return to it: it has succeeded before, or one of `all` is later. Only a new
@@ -49,8 +50,9 @@ pub(crate) async fn keep_live_values(
     wanted: &mut Cow<'_, Value>,
 ) -> Result<(), Error> {
     if let Some(live) = live.filter(|live| loses_claims(entry, live, wanted))
-        && Box::pin(writer.spares_data(origin)).await?
+        && Box::pin(spares_claims(writer, entry, origin, live, wanted)).await?
     {
+        note_kept(writer, entry, "its replicas, because scaling down would delete claims", "scale it");
         let kept = ordinals(live);
         if ordinals(wanted).start != kept.start {
             wanted.to_mut().set_at(&FIRST_ORDINAL, kept.start.into());
@@ -93,9 +95,14 @@ pub(crate) async fn change(
     };
     let change = compare(wanted)?;
     let Some(live) = live.filter(|_| matches!(change, Change::Recreate(_))) else { return Ok(change) };
-    if !matches!(Box::pin(writer.decide_recreation(entry, live, origin)).await?, Verdict::Hold(_)) {
+    let differs = |applied: &Value| {
+        let mut paths = strategy.recreate_fields.iter().map(|name| field::steps(name));
+        paths.any(|path| field::at(applied, &path) != field::at(declared, &path))
+    };
+    if !matches!(Box::pin(writer.decide_destruction(entry, live, origin, &differs)).await?, Verdict::Hold(_)) {
         return Ok(change);
     }
+    note_kept(writer, entry, "its recreateFields, because recreating it would delete data", "delete it");
     for name in &strategy.recreate_fields {
         let path = field::steps(name);
         if let Some(value) = field::at(live, &path) {
@@ -103,6 +110,26 @@ pub(crate) async fn change(
         }
     }
     compare(wanted)
+}
+
+/// Returns whether the deletion table keeps the claims that scaling down a StatefulSet would delete.
+async fn spares_claims(
+    writer: Writer<'_>,
+    entry: &Entry,
+    origin: Origin<'_>,
+    live: &Value,
+    wanted: &Value,
+) -> Result<bool, Error> {
+    // The table knows these claims as the contents of a StatefulSet that deletes them.
+    let mut doomed = live.clone();
+    doomed.set_at(&WHEN_DELETED, "Delete".into());
+    let differs = |applied: &Value| ordinals(applied) != ordinals(wanted);
+    Ok(!writer.decide_destruction(entry, &doomed, origin, &differs).await?.is_deletion())
+}
+
+fn note_kept(writer: Writer<'_>, entry: &Entry, kept: &str, remedy: &str) {
+    let message = format!("{} keeps {kept}; if you want that, {remedy} yourself", located(entry));
+    writer.fleet.journal.note_kept_data(writer.owner, message);
 }
 
 /// Returns the ordinals of the Pods of a StatefulSet.

@@ -85,7 +85,7 @@ impl Writer<'_> {
         live: &Value,
         origin: Origin<'_>,
     ) -> Result<Clearance, Error> {
-        match self.decide_recreation(entry, live, origin).await? {
+        match self.decide_destruction(entry, live, origin, &|_| true).await? {
             Verdict::Delete(clearance) => Ok(clearance),
             _ => Err(Error::Denied(format!(
                 "failed to recreate {}: that would delete data that is kept or belongs to others; \
@@ -95,20 +95,18 @@ impl Writer<'_> {
         }
     }
 
-    /// Returns whether the table keeps a version from destroying data, because a rollback has selected it.
-    pub(super) async fn spares_data(&self, origin: Origin<'_>) -> Result<bool, Error> {
-        let (guard, _, rollback) = self.read_guard(origin).await?;
-        Ok(rollback.is_some_and(|cause| !removal::decide(&Facts::new(Content::Data, cause), &guard).is_deletion()))
-    }
-
-    /// Returns the verdict about a recreation. The policy that asks for it is a request, unless a rollback would delete data.
-    pub(super) async fn decide_recreation(
+    /// Returns the verdict about an update that destroys a live object or its data, as a recreation does. `differs` returns
+    /// whether an earlier manifest has other values in the fields that cause this.
+    pub(super) async fn decide_destruction(
         &self,
         entry: &Entry,
         live: &Value,
         origin: Origin<'_>,
+        differs: &(dyn Fn(&Value) -> bool + Sync),
     ) -> Result<Verdict, Error> {
-        let (guard, trackers, rollback) = self.read_guard(origin).await?;
+        let (guard, trackers, cause) = self.read_guard(live, origin).await?;
+        let is_declared_change = three_way::original(live).is_none_or(|applied| differs(&applied.into()));
+        let cause = if cause == Cause::Edit && !is_declared_change { Cause::Unexplained } else { cause };
         let key = entry.identity.object();
         let known = Facts::of(&guard.rules, &key, live, Cause::Requested);
         let mut facts = self.add_dependents(known, entry, live, &guard.rules).await?;
@@ -123,17 +121,17 @@ impl Writer<'_> {
             let contents = removal::read_contents(&client, &key, live, &guard.rules, &is_own, is_preview).await;
             facts.contents = contents.map_err(|error| Error::request(&entry.identity, error))?;
         }
-        facts.cause = rollback.filter(|_| facts.bears_data()).unwrap_or(facts.cause);
+        facts.cause = if facts.bears_data() { cause } else { Cause::Requested };
         Ok(removal::decide(&facts, &guard))
     }
 
     /// Reads the guard of the Application, with the rules that the manager has recorded, its active trackers, and the cause
-    /// of deletions if a rollback has selected the version.
-    async fn read_guard(&self, origin: Origin<'_>) -> Result<(Guard, Vec<Tracker>, Option<Cause>), Error> {
+    /// of an update of a live object. Before 0.5, any update but a rollback's is a request.
+    async fn read_guard(&self, live: &Value, origin: Origin<'_>) -> Result<(Guard, Vec<Tracker>, Cause), Error> {
         let client = self.fleet.client_as("", None).map_err(Error::Cluster)?;
         let (namespace, name) = self.owner.split_once('/').unwrap_or_default();
         let Some(application) = client.api(&APPLICATIONS).find(namespace, name).await? else {
-            return Ok((Guard::default(), Vec::new(), None));
+            return Ok((Guard::default(), Vec::new(), Cause::Requested));
         };
         let stored = match load::list(&client, &application).await {
             // The user of a preview may lack this permission. The manager has it.
@@ -154,7 +152,15 @@ impl Writer<'_> {
             None => cause::of_rollback(&client, &application, revision).await?,
             previewed => previewed,
         };
-        Ok((Guard::of(&rules.unwrap_or_default(), &application), trackers, rollback))
+        let guard = Guard::of(&rules.unwrap_or_default(), &application);
+        let cause = match rollback {
+            Some(cause) => cause,
+            None if guard.rules.is_strict() => {
+                cause::of_update(&client, &application, live, Origin { revision, ..origin }).await?
+            }
+            None => Cause::Requested,
+        };
+        Ok((guard, trackers, cause))
     }
 
     /// Executes a verdict. Returns whether the object is no longer the Application's.

@@ -173,7 +173,7 @@ fn recorded(desired: &Value) -> Option<Value> {
 
 /// Returns the last applied manifest of a live object. Adopting an object also adopts the fields that `kubectl apply` declared, except
 /// for the keys of ConfigMaps and Secrets.
-fn original(live: &Value) -> Option<Map> {
+pub(crate) fn original(live: &Value) -> Option<Map> {
     let is_adopted = owner_of(live).is_none() && !is_core(live, "ConfigMap") && !is_core(live, "Secret");
     let text = live.annotation(names::LAST_APPLIED).or(live.annotation(KUBECTL_LAST_APPLIED).filter(|_| is_adopted))?;
     let mut original = normalize::manifest(json::parse(text.as_bytes()).ok()?);

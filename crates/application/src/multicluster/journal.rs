@@ -21,6 +21,7 @@ struct Observations {
     outcomes: HashMap<(ResourceKey, String), Value>,
     drift: Vec<String>,
     replaced_data: Vec<String>,
+    kept_data: Vec<String>,
     warnings: Vec<String>,
     copies: Copies,
     is_first_deployment: bool,
@@ -145,6 +146,17 @@ impl Journal {
     pub fn take_replaced_data(&self, owner: &str) -> Vec<String> {
         let mut all = self.0.lock();
         all.get_mut(owner).map(|observations| std::mem::take(&mut observations.replaced_data)).unwrap_or_default()
+    }
+
+    /// Notes the message about a change that was not applied, because it would destroy data.
+    pub fn note_kept_data(&self, owner: &str, message: String) {
+        self.0.lock().entry(owner.to_owned()).or_default().kept_data.push(message);
+    }
+
+    /// Removes and returns what [`Journal::note_kept_data`] has noted.
+    pub fn take_kept_data(&self, owner: &str) -> Vec<String> {
+        let mut all = self.0.lock();
+        all.get_mut(owner).map(|observations| std::mem::take(&mut observations.kept_data)).unwrap_or_default()
     }
 
     /// Notes a warning about a Helm release.

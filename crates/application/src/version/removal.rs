@@ -41,6 +41,8 @@ pub(crate) struct Rendering {
     pub is_complete: bool,
     /// The components of which no part was left out.
     whole: BTreeSet<String>,
+    /// The components without any object, such as those that no step of the workflow deploys.
+    idle: BTreeSet<String>,
 }
 
 impl Rendering {
@@ -80,7 +82,7 @@ impl Renderer<'_> {
         next: &Value,
         revision: &str,
     ) -> Result<(), Error> {
-        let wanted = Rendering { keys: garbage.wanted.clone(), is_complete: true, whole: BTreeSet::new() };
+        let wanted = Rendering { keys: garbage.wanted.clone(), is_complete: true, ..Rendering::default() };
         let trackers = &garbage.trackers;
         let has_moved = |rendering: &Rendering, item: &Item| {
             let tracker = item.tracker.and_then(|index| trackers.get(index));
@@ -135,6 +137,10 @@ impl Renderer<'_> {
                     && (item.object().annotation(names::PRODUCER) == Some(names::HELM_PRODUCER)
                         || helm::is_of_release(&item.entry)
                         || policies.iter().any(|it| it.rights(item.object()).take_over));
+                // The spec still declares the component, so the user has not removed its data.
+                if rules.is_strict() && after.idle.contains(item.component.as_str()) {
+                    continue;
+                }
                 if may_have_moved(item) && has_moved(recorded.as_ref().unwrap_or(&before), item) {
                     item.cause = Cause::Moved;
                 } else if (before.contains(&key) || has_left) && !after.contains(&key) && !may_be_adopted {
@@ -175,7 +181,9 @@ impl Renderer<'_> {
         let mut whole = components(application);
         whole
             .retain(|name| preview.omissions.iter().all(|it| it.component.as_ref().is_some_and(|other| other != name)));
-        Ok(Rendering { keys, is_complete: preview.omissions.is_empty(), whole })
+        let mut idle = whole.clone();
+        idle.retain(|name| preview.objects.iter().all(|object| object.label(names::COMPONENT) != Some(name)));
+        Ok(Rendering { keys, is_complete: preview.omissions.is_empty(), whole, idle })
     }
 }
 

@@ -170,7 +170,7 @@ impl Hub {
         held::decide(&self.f.client, &self.app().await, approve, release, None).await.unwrap();
     }
 
-    async fn has_event(&self, reason: &str) {
+    pub async fn has_event(&self, reason: &str) {
         self.f
             .until(reason, async |f: &Fixture| {
                 let events = f.client.api(&EVENTS).list("default", &ListParams::default()).await.unwrap().items;

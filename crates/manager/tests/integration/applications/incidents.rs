@@ -7,7 +7,7 @@ use keeper::internal::prune::Rules;
 use object::Value;
 use runtime::internal::Semantics;
 
-use super::deletion::{CLAIMS, Hub, objects};
+use super::deletion::{CLAIMS, Hub, db, objects};
 use super::fixture::{Fixture, component, spec, with};
 use super::rollouts::{AUTOMATIC, CLAIM, first_version, operations, pass, report, settings, web};
 
@@ -206,4 +206,49 @@ async fn a_hold_outlasts_a_replacement_with_the_same_spec() {
     hub.f.data_is("a", r#"{"value":"2"}"#).await;
     hub.f.quiet().await;
     assert_eq!(replace().await, r#"{"value":"2"}"#);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_an_edit_of_the_replicas_deletes_claims_unless_they_are_kept() {
+    const KEEP: &str = "{prune.stanchion.dev/keep: 'true'}";
+    for (semantics, annotations, declared, expected) in [
+        (Semantics::V0_5, "{}", 3, 1),
+        (Semantics::V0_5, "{}", 1, 3),
+        (Semantics::V0_5, "{prune.stanchion.dev/confirm: 'true'}", 3, 3),
+        (Semantics::V0_4, KEEP, 3, 3),
+        (Semantics::V0_4, "{}", 1, 1),
+    ] {
+        let hub = hub(semantics).await;
+        deploy_database(&hub, annotations, &[settings(1), database(declared, "Delete")]).await;
+        hub.f.edit(&STATEFUL_SETS, "db", "{spec: {replicas: 3}}").await;
+        let edited = database(1, "Delete").replace("image: db", "image: 'db:2'");
+        deploy_database(&hub, annotations, &[settings(2), edited]).await;
+        assert_eq!(replicas(&hub).await, expected, "{semantics:?} {annotations} {declared}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_definition_does_not_recreate_a_claim() {
+    let rule =
+        "{selector: {resourceTypes: [PersistentVolumeClaim]}, strategy: {recreateFields: [metadata.labels.class]}}";
+    let policies = format!("policies: [{{name: r, type: resource-update, properties: {{rules: [{rule}]}}}}]");
+    let (hub, mut uids) = (hub(Semantics::V0_5).await, Vec::new());
+    // The third version also edits the component, but not that field.
+    for (class, version, value) in [("a", 1, 0), ("b", 2, 0), ("b", 3, 1)] {
+        hub.define("true", &format!("name: \"data\", labels: class: \"{class}\"")).await;
+        hub.deploy("{}", &with(&[settings(version), db("db", &format!("value: {value}"))], &policies)).await;
+        uids.push(hub.claims().await["/default/data"].meta_str("uid").to_owned());
+    }
+    uids.dedup();
+    assert_eq!(uids.len(), 1);
+    hub.has_event("DataKept").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_workflow_that_omits_a_component_does_not_delete_its_data() {
+    let (hub, components) = (hub(Semantics::V0_5).await, [settings(1), objects("db", CLAIM)]);
+    hub.deploy("{}", &spec(&components)).await;
+    let workflow = "workflow: {steps: [{name: only, type: apply-component, properties: {component: a}}]}";
+    hub.deploy("{}", &with(&components, workflow)).await;
+    hub.expect("/default/data; held /default/data NotRemovedByEdit").await;
 }

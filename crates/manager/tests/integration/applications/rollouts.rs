@@ -187,7 +187,7 @@ async fn an_unfinished_run_makes_a_rollback_run_the_workflow_only_if_it_has_miss
         deploy(1).await;
         match has_new_cluster {
             true => hub.label("us", "prod").await,
-            false => _ = workflow::restart(&hub.f.client, "default", "app").await.unwrap(),
+            false => workflow::restart(&hub.f.client, "default", "app").await.unwrap(),
         }
         hub.f.phase("app", "workflowSuspending").await;
         if is_terminated {
