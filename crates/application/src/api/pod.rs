@@ -1,5 +1,6 @@
 //! Typed views of a Pod's status. A field of the wrong type counts as missing.
 
+use jiff::Timestamp;
 use object::Value;
 
 use super::spec::list;
@@ -15,6 +16,8 @@ pub(crate) struct Container<'a> {
     pub is_ready: bool,
     pub restarts: i64,
     pub waiting: Option<Waiting<'a>>,
+    /// The start of the present run, while it lasts.
+    pub running_since: Option<Timestamp>,
     /// The end of the present run.
     pub exit: Option<Exit<'a>>,
     /// The end of the run before it.
@@ -58,6 +61,7 @@ impl<'a> Container<'a> {
             is_ready: status.get("ready") == Some(&Value::Bool(true)),
             restarts: status.get("restartCount").and_then(Value::as_int).unwrap_or_default(),
             waiting,
+            running_since: status.str_at(&["state", "running", "startedAt"]).and_then(|time| time.parse().ok()),
             exit: status.at(&["state", "terminated"]).map(Exit::of),
             last_exit: status.at(&["lastState", "terminated"]).map(Exit::of),
         }

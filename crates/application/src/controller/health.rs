@@ -1,7 +1,7 @@
 //! Keeping `status.services` up to date.
 
 use object::Value;
-use runtime::internal::resync_after;
+use runtime::internal::{Semantics, resync_after};
 
 use super::Controller;
 use super::pass::Pass;
@@ -16,9 +16,16 @@ use crate::policy::placement::{self, Placement};
 use crate::workflow::execute::Executor;
 
 impl Controller {
-    /// Records which objects have failed, and returns all that are not ready.
-    pub(super) async fn diagnose<'a>(&self, pass: &mut Pass<'_>, dispatcher: &'a Dispatcher<'_>) -> Vec<Unready<'a>> {
-        let unready = survey::unready(dispatcher, &pass.status).await;
+    /// Records which objects have failed, and returns all that are not ready. With `--semantics 0.5`, the containers of a
+    /// rollout that awaits its success also have to stay up.
+    pub(super) async fn diagnose<'a>(
+        &self,
+        pass: &mut Pass<'_>,
+        dispatcher: &'a Dispatcher<'_>,
+        awaits_success: bool,
+    ) -> Vec<Unready<'a>> {
+        let trial = (awaits_success && self.semantics() >= Semantics::V0_5).then(|| self.now());
+        let unready = survey::unready(dispatcher, &pass.status, trial).await;
         survey::record(&unready, dispatcher.is_complete, self.now(), &mut pass.status);
         if let Some(delay) = survey::next_poll(&unready, self.now()) {
             pass.next.poll(resync_after(delay));

@@ -245,7 +245,7 @@ impl Controller {
         &self,
         pass: &mut Pass<'_>,
         declared: &Declared,
-        Progress { run, services, has_ended, .. }: &Progress,
+        progress @ Progress { run, services, has_ended, .. }: &Progress,
         dispatcher: &mut Dispatcher<'_>,
     ) -> Health {
         let application = pass.application;
@@ -261,7 +261,7 @@ impl Controller {
         let fresh = if dispatcher.is_complete { &[] } else { services.as_slice() };
         let are_services_healthy = self.assess(pass, declared, dispatcher, fresh).await;
         pass.status.fields.insert("appliedResources", dispatcher.applied());
-        let unready = Box::pin(self.diagnose(pass, dispatcher)).await;
+        let unready = Box::pin(self.diagnose(pass, dispatcher, rollouts::awaits_success(progress))).await;
         let pods = self.assess_releases(application, dispatcher, &unready, &mut pass.status);
         let health = Health { is_healthy: are_services_healthy && pods != Pods::Failing, pods };
         pass.status.phase(app_phase(run.phase, health.is_healthy));

@@ -140,10 +140,11 @@ impl Controller {
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<(), Error> {
         let application = pass.application;
-        let mut revisions = Revision::list(&self.client, application).await?;
-        revisions.retain(|it| it.name != failed.name && !Record::of(&it.object).is_unproven());
-        let Some(target) = rollback::last_good(&revisions) else {
-            let message = format!("{} is not healthy, and no earlier version has succeeded", failed.name);
+        let revisions = Revision::list(&self.client, application).await?;
+        let proven = revisions.iter().filter(|it| it.name != failed.name && !Record::of(&it.object).is_unproven());
+        let Some(target) = rollback::default_target(proven, application, &revisions) else {
+            let message =
+                format!("{} is not healthy, and no earlier version has succeeded and was not rolled back", failed.name);
             self.record_event(application, EventType::Warning, "FailedRollback", &message);
             return Ok(());
         };
@@ -196,6 +197,13 @@ impl Controller {
         let patch = annotating(map! { names::ROLLOUTS => record.to_annotation() });
         self.patch_revision(application, &revision.name, patch, PatchParams::default()).await
     }
+}
+
+/// Returns whether only its health separates the latest rollout from success, or the version from a recovery.
+pub(super) fn awaits_success(Progress { revision, run, has_ended, .. }: &Progress) -> bool {
+    let is_unproven =
+        || Record::of(&revision.object).0.last().is_some_and(|it| it.outcome() != Some(Outcome::Succeeded));
+    run.phase == RunPhase::Succeeded && (*has_ended || is_unproven())
 }
 
 /// Returns why a rollout of a revision begins in this reconciliation. `stored` has the revision's metadata.

@@ -1,16 +1,60 @@
 //! Finds the Pods of a workload, and the reasons why they are not ready. Performs no I/O.
 
 use client::ListParams;
+use jiff::{SignedDuration, Timestamp};
 use object::Value;
 use runtime::status::is_deleted;
 
 use super::diagnosis::{Diagnosis, State};
 use crate::api::metadata::Object;
-use crate::api::pod::{Container, Exit, containers};
+use crate::api::pod::{Container, Exit, containers, has_ended};
 use crate::api::spec::{list, text};
 
 /// The most Pods that are read for one workload.
 pub(crate) const MAX_READ: u32 = 500;
+/// How long a container has to stay up after a restart.
+const AFTER_RESTART: SignedDuration = SignedDuration::from_secs(30);
+/// How long a container without a probe has to stay up after its first start. It is ready as soon as it runs.
+const AFTER_START: SignedDuration = SignedDuration::from_secs(2);
+
+/// Why the readiness of a Pod proves nothing yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Doubt {
+    /// The time after which the Pod is worth reading again.
+    pub left: SignedDuration,
+    pub reason: &'static str,
+}
+
+impl Doubt {
+    /// The doubt about Pods that could not be listed.
+    pub const UNREAD: Doubt = Doubt { left: AFTER_START, reason: "its Pods could not be read" };
+}
+
+/// Returns the longest doubt about the containers of a Pod, unless all have stayed up for long enough.
+pub(crate) fn doubt(pod: &Value, now: Timestamp) -> Option<Doubt> {
+    const RESTARTED: &str = "a container has exited recently, and has not stayed up for long enough";
+    let is_probed = |name: &str| {
+        let mut declared = ["initContainers", "containers"].into_iter().flat_map(|key| list(pod, &["spec", key]));
+        let own = declared.find(|it| it.str_at(&["name"]) == Some(name));
+        own.is_some_and(|it| it.get("readinessProbe").or(it.get("startupProbe")).is_some())
+    };
+    let of = |container: Container<'_>| {
+        let Some(since) = container.running_since else {
+            let is_down = container.crash().is_some() || container.obstacle().is_some();
+            let has_exited = !container.is_init && container.exit.is_some();
+            return (is_down || has_exited).then_some(Doubt { left: AFTER_START, reason: RESTARTED });
+        };
+        let age = now.duration_since(since);
+        let (left, reason) = match container.last_exit {
+            Some(_) => (AFTER_RESTART.saturating_sub(age), RESTARTED),
+            // A node whose clock is ahead must not delay every rollout.
+            None if is_probed(container.name) || age < -AFTER_START => return None,
+            None => (AFTER_START.saturating_sub(age), "not ready yet"),
+        };
+        left.is_positive().then_some(Doubt { left, reason })
+    };
+    containers(pod).filter(|_| !is_deleted(pod) && !has_ended(pod)).filter_map(of).max()
+}
 
 /// Returns the request that lists at least the Pods of an object, or `None` if it is not a workload.
 pub(crate) fn selection(workload: &Value) -> Option<ListParams> {

@@ -13,6 +13,7 @@ use super::diagnosis::{
     Diagnosis, FAILURE, JOB_FAILED, OBJECT_FAILED, State, WAITING, diagnose, is_failed_job, pod_failure,
 };
 use super::observe::has_status;
+use super::pods::Doubt;
 use super::{Basis, pods, rejection};
 use crate::api::metadata::Object;
 use crate::api::names;
@@ -45,10 +46,17 @@ pub(crate) struct Unready<'a> {
     unsettled_since: Option<Timestamp>,
     /// Whether it only follows a change, without an outage.
     is_adjusting: bool,
+    /// The time until its Pods may have proved themselves, if it only lacks that.
+    proven_in: Option<Duration>,
 }
 
-/// Returns the unready workloads, and the other unready objects of unhealthy services.
-pub(crate) async fn unready<'a>(dispatcher: &'a Dispatcher<'_>, status: &Status) -> Vec<Unready<'a>> {
+/// Returns the unready workloads, and the other unready objects of unhealthy services. While a rollout awaits its success,
+/// `trial` is the present time, and a workload is ready only if its containers have stayed up.
+pub(crate) async fn unready<'a>(
+    dispatcher: &'a Dispatcher<'_>,
+    status: &Status,
+    trial: Option<Timestamp>,
+) -> Vec<Unready<'a>> {
     let services = status.services();
     let unhealthy: Vec<&Value> = services.iter().filter(|service| !is_healthy(service)).collect();
     let (writer, mut reads) = (dispatcher.writer, Vec::new());
@@ -70,7 +78,7 @@ pub(crate) async fn unready<'a>(dispatcher: &'a Dispatcher<'_>, status: &Status)
         let complete = dispatcher.trackers.current.as_ref().filter(|_| dispatcher.is_complete);
         let is_leftover = || complete.is_some_and(|version| !is_part_of(version, entry));
         if is_relevant && !entry.deleted && !is_leftover() && writer.fleet.trouble(&entry.cluster).is_none() {
-            reads.push((entry.cluster.clone(), inspect(writer, entry).boxed()));
+            reads.push((entry.cluster.clone(), inspect(writer, entry, trial).boxed()));
         }
     }
     let mut all: Vec<Unready<'a>> = side_by_side(reads).await.into_iter().flatten().collect();
@@ -92,13 +100,25 @@ fn is_part_of(version: &Tracker, entry: &Entry) -> bool {
     is_own || version.entries.iter().any(|listed| listed.key() == entry.key())
 }
 
-async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry) -> Option<Unready<'a>> {
+async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry, trial: Option<Timestamp>) -> Option<Unready<'a>> {
     let live = writer.read(entry).await.ok()?.filter(|live| !is_deleted(live));
     let live = match &entry.raw {
         Some(manifest) => writer.as_run(entry, manifest, live),
         None => live,
     };
-    let live = live.filter(|it| diagnose(it, None).state != State::Healthy)?;
+    let live = live?;
+    if diagnose(&live, None).state == State::Healthy {
+        let Doubt { left, reason } = doubt(writer, entry, &live, trial?).await?;
+        return Some(Unready {
+            entry,
+            pods: Vec::new(),
+            diagnosis: Diagnosis::new(State::Progressing, "", reason),
+            is_final: false,
+            unsettled_since: None,
+            is_adjusting: true,
+            proven_in: Duration::try_from(left).ok(),
+        });
+    }
     let (pods, worst) = list_pods(writer, entry, &live).await.unwrap_or_default();
     let mut diagnosis = diagnose(&live, worst.as_ref());
     match diagnosis.state {
@@ -121,7 +141,26 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry) -> Option<Unready<'a>
         pods,
         diagnosis,
         is_final: is_failed_job(&live),
+        proven_in: None,
     })
+}
+
+/// Returns why a ready object whose Pods are meant to keep running has not proved that they do.
+async fn doubt(writer: Writer<'_>, entry: &Entry, live: &Value, now: Timestamp) -> Option<Doubt> {
+    if live.annotation(super::DISABLED) == Some("true") || super::resting_state(live).is_some() {
+        return None;
+    }
+    if is_core(live, "Pod") {
+        return pods::doubt(live, now);
+    }
+    let params = pods::selection(live).filter(|_| entry.identity.kind.group == "apps")?;
+    let client = writer.fleet.client_as(&entry.cluster, writer.actor).ok()?;
+    match client.api(&PODS).list(live.namespace(), &params).await {
+        Ok(listed) => {
+            listed.items.iter().filter(|pod| pods::belongs_to(pod, live)).filter_map(|pod| pods::doubt(pod, now)).max()
+        }
+        Err(error) => (!error.is_forbidden() && !error.is_not_found()).then_some(Doubt::UNREAD),
+    }
 }
 
 /// Returns whether a StatefulSet waits for a failing Pod of another revision, as it does after a rollback.
@@ -215,9 +254,10 @@ pub(crate) fn record(unready: &[Unready<'_>], is_rolled_out: bool, now: Timestam
 
 /// Returns when to read the Pods again, because they are not watched. Most failures appear soon after a Pod is created.
 pub(crate) fn next_poll(unready: &[Unready<'_>], now: Timestamp) -> Option<Duration> {
-    let newest = unready.iter().filter_map(|it| it.unsettled_since).max()?;
-    let age = Duration::try_from(now.duration_since(newest)).unwrap_or_default();
-    Some((age / 4).clamp(MIN_POLL, MAX_POLL))
+    let newest = unready.iter().filter_map(|it| it.unsettled_since).max();
+    let age = newest.map(|newest| Duration::try_from(now.duration_since(newest)).unwrap_or_default());
+    let proof = unready.iter().filter_map(|it| it.proven_in).max();
+    age.map(|age| (age / 4).clamp(MIN_POLL, MAX_POLL)).into_iter().chain(proof).min()
 }
 
 fn is_healthy(service: &Value) -> bool {

@@ -47,6 +47,8 @@ pub(super) struct Requested {
     pub application: Value,
     pub record: Record,
     pub warnings: Vec<String>,
+    /// Whether the target was the current revision already.
+    pub is_current: bool,
 }
 
 /// A rollback that has been requested.
@@ -118,11 +120,12 @@ pub(super) async fn request(
     let review = client.api(&SELF_REVIEWS).create("", &map! { "metadata" => map! {} }.into()).await.unwrap_or_default();
     let user = review.str_at(&["status", "userInfo", "username"]).unwrap_or_default();
     let intent = &Intent::default();
-    let (application, record, rival) = update(client, namespace, name, |application| async move {
+    let (application, record, rival, is_current) = update(client, namespace, name, |application| async move {
         seen.map_or(Ok(()), |seen| seen.check(&application, Aspect::Inventory))?;
         let revisions = history(client, &application).await?;
         let target = target(client, semantics, &application, &revisions, to).await?;
         intent.confirm(&application, target.name.as_str())?;
+        let is_current = history::declared(&application, &revisions).is_some_and(|it| it.name == target.name);
         let record = Record {
             time: format!("{:.0}", clock::now()),
             user: user.to_owned(),
@@ -135,25 +138,32 @@ pub(super) async fn request(
             patch.set_at(&["metadata", "resourceVersion"], application.resource_version().into());
             let params = PatchParams { field_manager: HOLD_MANAGER.into(), ..PatchParams::default() };
             let held = client.api(&APPLICATIONS).patch(namespace, name, &Patch::Merge(patch), &params).await?;
-            return Ok((held, record, None));
+            return Ok((held, record, None, is_current));
         }
         let rival = rival_warning(&application);
         let mut next = pinned_to(application.clone(), &target);
         record.add_to(&mut next);
-        Ok::<_, OperationError>((declare(client, &application, next).await?, record, rival))
+        Ok::<_, OperationError>((declare(client, &application, next).await?, record, rival, is_current))
     })
     .await?;
     let pause =
         status::pause(&application).map(|pause| format!("the rollback waits, because the Application is {pause}"));
+    let idle = is_current.then(|| {
+        format!(
+            "{} is the current revision, so nothing changes; to run its workflow again, use `stanchion app restart {name}`",
+            record.to
+        )
+    });
+    let delay = idle.into_iter().chain(pause);
     if holds {
-        return Ok(Requested { application, record, warnings: Vec::from_iter(pause) });
+        return Ok(Requested { application, record, warnings: delay.collect(), is_current });
     }
     let warning = share_record(client, &application).await.err();
     let warning = warning.map(|error| format!("the next `app up` may remove the record of rollbacks: {error}"));
     let unowned = own_fields(client, &application).await.err();
     let warning =
         unowned.map(|error| format!("the next `app up` may keep fields of the restored spec: {error}")).or(warning);
-    Ok(Requested { application, record, warnings: pause.into_iter().chain(rival).chain(warning).collect() })
+    Ok(Requested { application, record, warnings: delay.chain(rival).chain(warning).collect(), is_current })
 }
 
 /// Returns the merge patch that holds an Application at the target of a rollback, and records that.
@@ -235,26 +245,36 @@ async fn previous<'a>(
             return Ok(latest);
         }
     }
-    last_good(revisions.iter().filter(is_other).filter(|it| !was_rolled_back(it, application, revisions))).ok_or_else(
-        || {
-            Error::Rejected(format!(
-                "application {name:?} has no earlier revision that succeeded and was not rolled back; \
+    default_target(revisions.iter().filter(is_other), application, revisions).ok_or_else(|| {
+        Error::Rejected(format!(
+            "application {name:?} has no earlier revision that succeeded and was not rolled back; \
              choose one from `stanchion app history {name}` with --to"
-            ))
-        },
-    )
+        ))
+    })
+}
+
+/// Returns the last good one of the `candidates` that no rollback has left. `revisions` are all that the Application has.
+pub(crate) fn default_target<'a>(
+    candidates: impl Iterator<Item = &'a Revision>,
+    application: &Value,
+    revisions: &[Revision],
+) -> Option<&'a Revision> {
+    last_good(candidates.filter(|it| !was_rolled_back(it, application, revisions)))
 }
 
 /// Returns whether a rollback, and not an edit, has replaced a revision since it was last selected.
 fn was_rolled_back(revision: &Revision, application: &Value, revisions: &[Revision]) -> bool {
-    // The manager may not have begun the latest rollback yet.
+    let selected = rollouts::Record::of(&revision.object).since_selection().first().map(|it| it.started);
+    // The manager may not have begun a rollback yet, or an edit may have superseded it before that.
     let declared = history::latest(application, revisions);
-    if Record::all(application).first().is_some_and(|latest| latest.from == revision.name && latest.to == declared) {
+    let has_left = |(index, record): (usize, &Record)| {
+        let is_later = record.time.parse::<jiff::Timestamp>().ok().zip(selected).is_some_and(|(time, it)| time > it);
+        record.from == revision.name && record.to != revision.name && (is_later || index == 0 && record.to == declared)
+    };
+    if Record::all(application).iter().enumerate().any(has_left) {
         return true;
     }
-    let Some(selected) = rollouts::Record::of(&revision.object).since_selection().first().map(|it| it.started) else {
-        return false;
-    };
+    let Some(selected) = selected else { return false };
     let others = revisions.iter().filter(|other| other.name != revision.name);
     let later = others.flat_map(|other| rollouts::Record::of(&other.object).0).filter(|entry| {
         matches!(entry.cause, rollouts::Cause::Edit | rollouts::Cause::Rollback) && entry.started > selected
@@ -263,7 +283,7 @@ fn was_rolled_back(revision: &Revision, application: &Value, revisions: &[Revisi
 }
 
 /// Returns the revision that succeeded last, except those that the manager has rolled back since.
-pub(crate) fn last_good<'a>(revisions: impl IntoIterator<Item = &'a Revision>) -> Option<&'a Revision> {
+fn last_good<'a>(revisions: impl IntoIterator<Item = &'a Revision>) -> Option<&'a Revision> {
     let good = revisions.into_iter().filter(|it| it.succeeded && !rollouts::Record::of(&it.object).is_rejected());
     good.max_by_key(|revision| (revision.completed_at(), revision.number))
 }

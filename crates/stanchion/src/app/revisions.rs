@@ -109,6 +109,7 @@ impl Session {
         let to = text(&result, &["to"]).to_owned();
         match document {
             Some(document) => print(&document.one(result)),
+            None if result.get("alreadyCurrent").is_some() => say!("{name} is already at {to}"),
             None => say!("{name} rolling back to {to}"),
         }
         if !wait.wait {
