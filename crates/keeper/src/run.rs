@@ -18,7 +18,7 @@ use crate::matching::{Matched, match_items};
 use crate::parent::Parent;
 use crate::plan::deletion;
 use crate::policy::{Deletion, Policy};
-use crate::prune::holds_values;
+use crate::prune::{Guard, holds_values};
 use crate::release::Prune;
 use crate::removal::{Cause, is_container};
 use crate::slice::{Remainder, RestoredBy, Slice, reject_new};
@@ -73,7 +73,10 @@ impl Keeper {
         let mut outcome = Outcome::default();
         let (parent, verify, privileged) = (run.parent, run.verify, slice.map(|slice| slice.manager));
         let restored_by = slice.and_then(|slice| slice.restored_by);
-        let work = Work { keeper: self, cluster, parent, dry_run, verify, needs_proof: false, privileged, restored_by };
+        let default = self.guard(&Value::Null);
+        let guard = slice.map_or(&default, |slice| slice.guard);
+        let work =
+            Work { keeper: self, cluster, parent, dry_run, verify, needs_proof: false, privileged, restored_by, guard };
         let (width, work, mut inherited) = (self.shared.options.width.max(1), &work, false);
         let apply = |group: Vec<(Item, Desired)>| async move {
             let mut done = Vec::with_capacity(group.len());
@@ -120,9 +123,8 @@ impl Keeper {
         }
         let releaser = slice.and_then(|slice| slice.releaser);
         let work = &Work { cluster: releaser.unwrap_or(cluster), needs_proof: releaser.is_some(), ..*work };
-        let default = self.guard(&Value::Null);
         let mut prune = Prune {
-            guard: slice.map_or(&default, |slice| slice.guard),
+            guard,
             cause: slice.map_or(Cause::Requested, |slice| slice.cause),
             holds: &remainder.holds.clone(),
             surroundings: slice.map(|slice| slice.surroundings),
@@ -246,6 +248,7 @@ impl Keeper {
 
 /// The settings that the targets of one run share.
 pub(crate) struct Work<'a> {
+    pub guard: &'a Guard,
     pub keeper: &'a Keeper,
     pub cluster: &'a dyn Cluster,
     pub parent: &'a Parent,

@@ -1,5 +1,7 @@
 //! Finds out whether a rollback or an edit is behind a version. The deletion table then decides whether that version may destroy data.
 
+use std::collections::BTreeMap;
+
 use client::Client;
 use keeper::internal::removal::Cause;
 use object::{Value, json};
@@ -10,6 +12,7 @@ use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::list;
 use crate::merge::three_way::owner_of;
+use crate::tracker::{Entry, ResourceKey};
 
 /// The number of parents that are followed. Labels can form a cycle.
 pub(crate) const MAX_ANCESTORS: usize = 8;
@@ -21,12 +24,14 @@ pub(crate) struct Origin<'a> {
     pub revision: &'a str,
     /// The Application as a preview assumes it.
     pub previewed: Option<&'a Value>,
+    /// The objects of the version that a preview assumes.
+    pub objects: Option<&'a BTreeMap<ResourceKey, Entry>>,
 }
 
 impl<'a> Origin<'a> {
     /// Returns the origin of a rendered manifest.
     pub fn of(manifest: &'a Value) -> Self {
-        Origin { revision: manifest.label(names::APP_REVISION).unwrap_or_default(), previewed: None }
+        Origin { revision: manifest.label(names::APP_REVISION).unwrap_or_default(), previewed: None, objects: None }
     }
 }
 

@@ -2,11 +2,10 @@
 //! fields whose change would destroy data.
 
 use std::borrow::Cow;
-use std::ops::Range;
 
 use client::ListParams;
-use keeper::internal::prune::has_claims;
 use keeper::internal::removal::Verdict;
+use keeper::internal::removal::scaling::{FIRST_ORDINAL, as_deletion, loses_claims, ordinals};
 use kinds::quantity::Quantity;
 use object::Value;
 
@@ -18,14 +17,10 @@ use crate::api::metadata::Object;
 use crate::api::revision::Revision;
 use crate::api::rollouts::Record;
 use crate::merge::three_way::{self, Change, owner_of};
-use crate::multicluster::Fleet;
 use crate::policy::Stage;
-use crate::tracker::Entry;
+use crate::tracker::{Entry, ResourceKey};
 
 const REPLICAS: [&str; 2] = ["spec", "replicas"];
-const FIRST_ORDINAL: [&str; 3] = ["spec", "ordinals", "start"];
-const WHEN_SCALED: [&str; 3] = ["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"];
-const WHEN_DELETED: [&str; 3] = ["spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted"];
 const STORAGE: [&str; 4] = ["spec", "resources", "requests", "storage"];
 
 /// Returns whether deploying a revision is a return to it: it has succeeded before, or one of `all` is later. Only a new
@@ -49,7 +44,7 @@ pub(crate) async fn keep_live_values(
     live: Option<&Value>,
     wanted: &mut Cow<'_, Value>,
 ) -> Result<(), Error> {
-    if let Some(live) = live.filter(|live| loses_claims(entry, live, wanted))
+    if let Some(live) = live.filter(|live| loses_claims(&entry.identity.object(), live, wanted))
         && Box::pin(spares_claims(writer, entry, origin, live, wanted)).await?
     {
         note_kept(writer, entry, "its replicas, because scaling down would delete claims", "scale it");
@@ -67,7 +62,7 @@ pub(crate) async fn keep_live_values(
     }
     let Some(replicas) = live.at(&REPLICAS) else { return Ok(()) };
     if wanted.at(&REPLICAS).is_some_and(|declared| declared != replicas)
-        && is_autoscaled(fleet, entry).await.map_err(|error| Error::request(&entry.identity, error))?
+        && is_autoscaled(writer, entry, origin).await.map_err(|error| Error::request(&entry.identity, error))?
     {
         wanted.to_mut().set_at(&REPLICAS, replicas.clone());
     }
@@ -120,33 +115,13 @@ async fn spares_claims(
     live: &Value,
     wanted: &Value,
 ) -> Result<bool, Error> {
-    // The table knows these claims as the contents of a StatefulSet that deletes them.
-    let mut doomed = live.clone();
-    doomed.set_at(&WHEN_DELETED, "Delete".into());
     let differs = |applied: &Value| ordinals(applied) != ordinals(wanted);
-    Ok(!writer.decide_destruction(entry, &doomed, origin, &differs).await?.is_deletion())
+    Ok(!writer.decide_destruction(entry, &as_deletion(live), origin, &differs).await?.is_deletion())
 }
 
 fn note_kept(writer: Writer<'_>, entry: &Entry, kept: &str, remedy: &str) {
     let message = format!("{} keeps {kept}; if you want that, {remedy} yourself", located(entry));
     writer.fleet.journal.note_kept_data(writer.owner, message);
-}
-
-/// Returns the ordinals of the Pods of a StatefulSet.
-pub(crate) fn ordinals(set: &Value) -> Range<i64> {
-    let number = |path: &[&str]| set.at(path).and_then(Value::as_int);
-    let start = number(&FIRST_ORDINAL).unwrap_or(0);
-    start..start.saturating_add(number(&REPLICAS).unwrap_or(1))
-}
-
-/// Returns whether a manifest or a patch may remove Pods from a live StatefulSet that then deletes their claims.
-fn loses_claims(entry: &Entry, live: &Value, wanted: &Value) -> bool {
-    let before = ordinals(live);
-    let after = ordinals(wanted);
-    wanted.str_at(&WHEN_SCALED).or(live.str_at(&WHEN_SCALED)) == Some("Delete")
-        && has_claims(&entry.identity.object(), live)
-        && !before.is_empty()
-        && (after.start > before.start || after.end < before.end)
 }
 
 /// Returns whether a live object is a claim that is larger than its manifest. The API server lets no claim shrink.
@@ -155,8 +130,9 @@ fn has_grown(live: &Value, wanted: &Value) -> bool {
     live.kind() == "PersistentVolumeClaim" && size(live).zip(size(wanted)).is_some_and(|(live, wanted)| live > wanted)
 }
 
-async fn is_autoscaled(fleet: &Fleet, entry: &Entry) -> Result<bool, client::Error> {
-    let id = &entry.identity;
+/// Returns whether an autoscaler targets a workload. One that the Application is about to prune does not count.
+async fn is_autoscaled(writer: Writer<'_>, entry: &Entry, origin: Origin<'_>) -> Result<bool, client::Error> {
+    let (fleet, id) = (writer.fleet, &entry.identity);
     if id.namespace.is_empty() {
         return Ok(false);
     }
@@ -169,7 +145,20 @@ async fn is_autoscaled(fleet: &Fleet, entry: &Entry) -> Result<bool, client::Err
         Err(error) if error.is_forbidden() => return Ok(false),
         listed => listed?.items,
     };
-    Ok(autoscalers.iter().any(|autoscaler| {
+    // The manager claims the objects of earlier versions until the workflow has shown which ones the current version has.
+    let is_declared = |object: keeper::ObjectKey| match origin.objects {
+        Some(objects) => objects.contains_key(&ResourceKey { object, cluster: entry.cluster.clone() }),
+        None => fleet
+            .site(&entry.cluster)
+            .is_ok_and(|site| site.keeper.claimants(&object).iter().any(|it| &**it == writer.owner)),
+    };
+    let knows_pruned = !writer.policies.collect.keep_legacy && is_declared(id.object());
+    let is_pruned = |autoscaler: &Value| {
+        let (group, kind) = ("autoscaling".into(), "HorizontalPodAutoscaler".into());
+        let key = keeper::ObjectKey { group, kind, namespace: id.namespace.clone(), name: autoscaler.name().into() };
+        knows_pruned && owner_of(autoscaler).as_deref() == Some(writer.owner) && !is_declared(key)
+    };
+    Ok(autoscalers.iter().filter(|it| !is_pruned(it)).any(|autoscaler| {
         let target = |key| autoscaler.str_at(&["spec", "scaleTargetRef", key]).unwrap_or_default();
         let group = target("apiVersion").split_once('/').map_or("", |(group, _)| group);
         (group, target("kind"), target("name")) == (&*id.kind.group, &*id.kind.kind, &*id.name)

@@ -217,7 +217,7 @@ impl Gatekeeper<'_, '_, '_> {
             let dispatcher = self.inventory.dispatcher.lock().await;
             dispatcher.trackers.current.as_ref().map_or("", |current| current.label(names::APP_REVISION)).to_owned()
         };
-        let origin = Origin { revision: &revision, previewed: None };
+        let origin = Origin { revision: &revision, previewed: None, objects: None };
         lasting::keep_live_values(self.inventory.writer, &entry, (stage, origin), Some(live), &mut kept).await?;
         if let Cow::Owned(changed) = kept {
             *body = changed;

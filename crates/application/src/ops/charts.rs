@@ -2,6 +2,7 @@
 
 use client::{Client, WriteParams};
 use keeper::internal::prune::{Guard, has_claims};
+use keeper::internal::removal::scaling::ordinals;
 use keeper::{Identity, Kind};
 use object::{Value, json};
 
@@ -10,7 +11,6 @@ use super::clusters::{Clusters, in_time};
 use super::forecast::Forecast;
 use crate::api::names;
 use crate::api::spec::list;
-use crate::dispatch::lasting::ordinals;
 use crate::dispatch::located;
 use crate::gc::garbage::Garbage;
 use crate::helm::{Charts, Previewer, ValuesMask};

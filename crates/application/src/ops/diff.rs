@@ -111,7 +111,7 @@ pub(super) async fn healing(
         return Ok(None);
     }
     let writer = Writer { fleet, owner: &client::cache::key(application), policies, orphans: false, actor: None };
-    let origin = Origin { revision: tracker.label(names::APP_REVISION), previewed: None };
+    let origin = Origin { revision: tracker.label(names::APP_REVISION), previewed: None, objects: None };
     let mut change = predict(writer, entry, live, (Stage::Keep, origin), false).await;
     if let Some(change) = change.as_mut().filter(|_| charts::is_written_by_helm(entry)) {
         let mut mask = ValuesMask::new(Redactor::default(), &[application], &[tracker]);
@@ -182,9 +182,11 @@ pub(super) async fn forecast(
     let (namespace, name, fleet) = (application.namespace(), application.name(), clusters.fleet);
     let live = client.api(&APPLICATIONS).find(namespace, name).await?;
     let mut application = crate::api::semantics::with_default_of(application, live.as_ref());
-    // The manager owns this part of the version, so an apply retains it.
-    if let Some(count) = live.as_ref().and_then(|live| live.annotation(names::VALUES_REVISION)) {
-        application.set_at(&["metadata", "annotations", names::VALUES_REVISION], count.into());
+    // Others own these annotations, so an apply retains them.
+    for key in [names::VALUES_REVISION, names::ROLLBACKS] {
+        if let Some(value) = live.as_ref().and_then(|live| live.annotation(key)) {
+            application.set_at(&["metadata", "annotations", key], value.into());
+        }
     }
     let application = &application;
     let trackers = match &live {
@@ -254,7 +256,7 @@ pub(super) async fn forecast(
         |entry: &Entry| entry.identity.kind.kind == "CustomResourceDefinition" || charts::is_written_by_helm(entry);
     let may_add_kinds = !omissions.is_empty() || desired.values().any(installs);
     let is_return = known.is_some_and(|known| lasting::is_return(known, &revisions));
-    let origin = Origin { revision: &revision, previewed: Some(application) };
+    let origin = Origin { revision: &revision, previewed: Some(application), objects: Some(&desired) };
     for (key, entry) in &desired {
         if !may_add_kinds && is_unserved(fleet, entry).await {
             let version = entry.identity.kind.api_version();

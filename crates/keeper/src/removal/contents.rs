@@ -90,9 +90,17 @@ pub(crate) fn contains(key: &ObjectKey, object: &Value, other: &ObjectKey) -> bo
         _ => {
             deletes_claims(key, object)
                 && (kind_of(other), &other.namespace) == (CLAIM, &key.namespace)
-                && Volume::StatefulSet(key.name.clone()).includes(&other.name)
+                && is_claim_of(&key.name, object, &other.name)
         }
     }
+}
+
+/// Returns whether a claim has the name `TEMPLATE-SET-ORDINAL` for one of the templates of a StatefulSet.
+fn is_claim_of(name: &str, set: &Value, claim: &str) -> bool {
+    let templates = set.at(&["spec", "volumeClaimTemplates"]).and_then(Value::as_array).unwrap_or_default();
+    claim.rsplit_once('-').is_some_and(|(prefix, ordinal)| {
+        ordinal.parse::<u32>().is_ok() && templates.iter().any(|it| prefix == format!("{}-{name}", it.name()))
+    })
 }
 
 /// Returns the contents that [`inspect`] finds.

@@ -10,6 +10,7 @@ mod facts;
 mod group;
 pub mod links;
 mod owners;
+pub mod scaling;
 mod table;
 #[cfg(test)]
 mod tests;

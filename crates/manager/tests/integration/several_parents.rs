@@ -189,3 +189,22 @@ async fn an_adopted_object_loses_the_keys_by_which_its_former_tool_would_prune_i
     assert_eq!(annotations.map(|key| claim.annotation(key)), [None, None, Some("b")]);
     assert_eq!(["applyset.kubernetes.io/part-of", "team"].map(|key| claim.label(key)), [None, Some("b")]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_replication_does_not_scale_away_a_kept_claim_of_its_statefulset() {
+    for (claim, expected) in [("data-db-1", 2_i64), ("data-orders-db-1", 1)] {
+        let f = Fixture::new().await;
+        let scaled = |replicas: i64| {
+            let fields =
+                format!("spec: {{replicas: {replicas}, persistentVolumeClaimRetentionPolicy: {{whenScaled: Delete}}, ");
+            block("", &database().replacen("spec: {", &fields, 1))
+        };
+        replicate(&f, "g", &scaled(2)).await;
+        let metadata = format!("name: {claim}, namespace: solar-b, annotations: {{prune.stanchion.dev/keep: 'true'}}");
+        f.apply(&CLAIM.replace("name: data", &metadata)).await;
+        f.apply(&gtr("g", &scaled(1))).await;
+        settle().await;
+        let set = f.find("apps/v1/StatefulSet", "solar-b", "db").await.unwrap();
+        assert_eq!(set.at(&["spec", "replicas"]), Some(&expected.into()), "{claim}");
+    }
+}

@@ -19,6 +19,8 @@ use super::fixture::{Fixture, component, with};
 
 const QUEUES: Resource = Resource::known("mq.example", "v1", "queues", "Queue", true);
 const CLUSTERS: [&str; 2] = ["eu", "us"];
+/// The seed of a sequence in which an edit supersedes a rollback that cannot finish.
+const SUPERSEDED_ROLLBACK: u64 = 270;
 /// The number of requests in a sequence.
 const REQUESTS: usize = 5;
 /// The number of polls after which `--wait` times out. They are a second apart.
@@ -374,7 +376,7 @@ async fn patch(client: &Client, resource: &Resource, name: &str, patch: &str) {
 #[test]
 fn previews_and_verdicts_are_true() {
     let count: u64 = std::env::var("ROLLOUT_SEQUENCES").map_or(4, |count| count.parse().unwrap());
-    for seed in (0..count).map(test_seed::vary) {
+    for seed in (0..count).map(test_seed::vary).chain([SUPERSEDED_ROLLBACK]) {
         // The tasks of a sequence end with its runtime.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
         runtime.block_on(Box::pin(async {

@@ -1,7 +1,7 @@
 //! A version is judged by its own objects, and only by what they have done since it was deployed.
 
 use application::api::{kinds, names};
-use application::internal::operations::summary;
+use application::internal::operations::{RollbackRequest, summary};
 use client::Resource;
 use client::resources::{DEPLOYMENTS, PODS};
 use object::Value;
@@ -9,7 +9,7 @@ use runtime::internal::Semantics;
 
 use super::deletion::{Hub, objects};
 use super::fixture::{Fixture, condition, spec, with};
-use super::rollouts::{AUTOMATIC, expect_rollouts, first_version, pass, report, settings, web};
+use super::rollouts::{AUTOMATIC, expect_rollouts, first_version, operations, pass, report, settings, web};
 
 const HOLD: &str = "app.stanchion.dev/hold";
 const CRON_JOBS: Resource = Resource::known("batch", "v1", "cronjobs", "CronJob", true);
@@ -129,4 +129,119 @@ async fn scaling_down_is_no_failure_but_an_old_pod_that_is_not_ready_is() {
     set_ready("False").await;
     pass(70).await;
     assert!(hold(hub.app().await));
+}
+
+/// Deploys a second version whose Deployment is ready, and has a Pod whose container has just started.
+async fn start_container(hub: &Hub, annotations: &str, last_state: &str) {
+    hub.f.apply("app", annotations, &spec(&[settings(2), web()])).await;
+    let owner = "{apiVersion: apps/v1, kind: ReplicaSet, name: web-1, uid: u}";
+    let metadata = format!("{{name: web-1-a, labels: {{app: web}}, ownerReferences: [{owner}]}}");
+    let pod = format!("{{metadata: {metadata}, spec: {{containers: [{{name: web, image: web}}]}}}}");
+    hub.f.client.api(&PODS).create("default", &Fixture::parse(&pod)).await.unwrap();
+    restart_container(hub, last_state).await;
+    report(&hub.f, true).await;
+}
+
+async fn restart_container(hub: &Hub, last_state: &str) {
+    let state = format!("state: {{running: {{startedAt: '{:.0}'}}}}, lastState: {last_state}", clock::now());
+    let container = format!("{{name: web, image: web, imageID: web, ready: true, restartCount: 0, {state}}}");
+    let ready = "phase: Running, conditions: [{type: Ready, status: 'True'}]";
+    hub.f
+        .edit_part(&PODS, "web-1-a", &format!("status: {{{ready}, containerStatuses: [{container}]}}"), "status")
+        .await;
+}
+
+const CRASHED: &str = "{terminated: {exitCode: 1}}";
+
+#[tokio::test(start_paused = true)]
+async fn a_rollout_succeeds_once_its_containers_have_stayed_up() {
+    for (semantics, last_state, seconds) in
+        [(Semantics::V0_4, CRASHED, 0..=0), (Semantics::V0_5, "{}", 1..=2), (Semantics::V0_5, CRASHED, 29..=30)]
+    {
+        let hub = first_version(semantics, "{}").await;
+        let start = clock::now();
+        start_container(&hub, "{}", last_state).await;
+        pass(60).await;
+        let history = operations(&hub).history("default", "app").await.unwrap();
+        let latest = &history.get("rollouts").and_then(Value::as_array).unwrap()[0];
+        assert_eq!(latest.str_at(&["outcome"]), Some("succeeded"));
+        let ended = latest.str_at(&["ended"]).unwrap().parse().unwrap();
+        let waited = -start.duration_since(ended).as_secs();
+        assert!(seconds.contains(&waited), "{semantics:?} {last_state}: {waited}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_container_that_is_ready_between_crashes_prunes_nothing_and_is_rolled_back() {
+    let hub = first_version(Semantics::V0_5, AUTOMATIC).await;
+    start_container(&hub, AUTOMATIC, CRASHED).await;
+    for _ in 0..2 {
+        pass(20).await;
+        assert_eq!(health(&hub).await, "progressing");
+        assert!(hub.f.get(&client::resources::CONFIG_MAPS, "old").await.is_some());
+        restart_container(&hub, CRASHED).await;
+    }
+    pass(30).await;
+    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit failed", "app-v1 rollback succeeded"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_return_keeps_the_replicas_only_if_the_version_has_the_autoscaler() {
+    let target = "scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}";
+    let kind = "apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler";
+    let autoscaler =
+        objects("hpa", &format!("{{{kind}, metadata: {{name: web}}, spec: {{maxReplicas: 9, {target}}}}}"));
+    let fixed = web().replace("spec: {selector", "spec: {replicas: 3, selector");
+    for (had_autoscaler, is_rollback, expected) in [(false, true, 3), (false, false, 3), (true, true, 5)] {
+        let hub = first_version(Semantics::V0_4, "{}").await;
+        let mut components = vec![settings(2), fixed.clone()];
+        components.extend(had_autoscaler.then(|| autoscaler.clone()));
+        for version in [spec(&components), spec(&[settings(3), web(), autoscaler.clone()])] {
+            hub.f.apply("app", "{}", &version).await;
+            pass(10).await;
+        }
+        hub.f.edit(&DEPLOYMENTS, "web", "spec: {replicas: 5}").await;
+        pass(10).await;
+        if is_rollback {
+            let request = RollbackRequest { to: Some("app-v2"), ..RollbackRequest::default() };
+            operations(&hub).rollback("default", "app", request).await.unwrap();
+        } else {
+            hub.f.apply("app", "{}", &spec(&components)).await;
+        }
+        pass(10).await;
+        let replicas = hub.f.get(&DEPLOYMENTS, "web").await.unwrap().at(&["spec", "replicas"]).and_then(Value::as_int);
+        assert_eq!(replicas, Some(expected), "{had_autoscaler} {is_rollback}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_automatic_rollback_skips_a_version_that_the_user_has_left() {
+    let hub = first_version(Semantics::V0_5, AUTOMATIC).await;
+    hub.deploy(AUTOMATIC, &spec(&[settings(2)])).await;
+    pass(10).await;
+    // The next edit supersedes the rollback before the manager has begun it.
+    let paused = "{metadata: {labels: {controller.core.oam.dev/pause: 'true'}}}";
+    hub.f.edit(&kinds::APPLICATIONS, "app", paused).await;
+    let request = RollbackRequest { holds: true, ..RollbackRequest::default() };
+    operations(&hub).rollback("default", "app", request).await.unwrap();
+    hub.f.apply("app", AUTOMATIC, &spec(&[settings(3), web()])).await;
+    hub.f.edit(&kinds::APPLICATIONS, "app", &paused.replace("'true'", "null")).await;
+    pass(80).await;
+    let rollouts =
+        ["app-v1 edit succeeded", "app-v2 edit succeeded", "app-v3 edit failed", "app-v1 rollback succeeded"];
+    expect_rollouts(&hub, &rollouts).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_to_the_current_revision_says_that_nothing_changes() {
+    let hub = first_version(Semantics::V0_4, "{}").await;
+    hub.deploy("{}", &spec(&[settings(2)])).await;
+    for (to, expected) in [("app-v2", true), ("app-v1", false)] {
+        let request = RollbackRequest { to: Some(to), ..RollbackRequest::default() };
+        let result = operations(&hub).rollback("default", "app", request).await.unwrap();
+        let warns = object::json::to_string(&result)
+            .contains("nothing changes; to run its workflow again, use `stanchion app restart app`");
+        assert_eq!((warns, result.get("alreadyCurrent").is_some()), (expected, expected), "{to}");
+        hub.f.quiet().await;
+    }
 }
