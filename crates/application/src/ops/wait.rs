@@ -276,16 +276,22 @@ impl Awaited {
         }
     }
 
+    /// Returns whether success needs health. A manager with `--semantics 0.5` reports that, whatever the client's setting is.
+    fn needs_health(&self, application: &Value) -> bool {
+        self.semantics >= Semantics::V0_5
+            || StatusView::of(application).condition("Ready").is_some_and(|ready| ready.reason == status::UNPROVEN)
+    }
+
     /// Returns whether the health of all objects is awaited. Before 0.5, that applies only to an Application with a Helm release.
     fn awaits_health(&self, application: &Value) -> bool {
-        self.semantics >= Semantics::V0_5
+        self.needs_health(application)
             || SpecView::of(application).components.iter().any(|component| component.kind == "helmchart")
     }
 
     /// Returns the verdict for a running Application that is not healthy yet.
     fn unready(&self, application: &Value) -> Option<Verdict> {
         let drift = status::uncorrected_drift(application);
-        let is_required = self.semantics >= Semantics::V0_5 || drift.is_some();
+        let is_required = self.needs_health(application) || drift.is_some();
         let (health, message) = summary::health(application);
         let message = (health != State::Healthy && self.awaits_health(application)).then_some(message).or(drift)?;
         Some(Verdict::Unready { message, is_required })
@@ -298,7 +304,7 @@ impl Awaited {
         let blocks = |service: &Value| {
             service.get("healthy") != Some(&Value::Bool(true)) && service.str_at(&["details", FAILURE]) == Some(cause)
         };
-        (self.semantics >= Semantics::V0_5 || reported.services.iter().any(blocks)).then(|| cause.to_owned())
+        (self.needs_health(application) || reported.services.iter().any(blocks)).then(|| cause.to_owned())
     }
 }
 
