@@ -16,7 +16,7 @@ pub fn mutate(request: &Request<'_>, object: &mut Value) -> Result<bool, String>
     if object.annotation(SERVICE_ACCOUNT).is_some_and(|account| !account.is_empty()) {
         return Err(format!("the annotation {SERVICE_ACCOUNT} is not permitted where Applications are authenticated"));
     }
-    let before = object.at(&["metadata", "annotations"]).cloned();
+    let before = object.annotations().cloned();
     let kept = request.old.filter(|old| old.spec() == object.spec());
     // Groups are written as a list with commas: one with a comma would become others.
     let groups = request.groups.iter().filter(|group| !group.contains(',')).map(String::as_str);
@@ -32,7 +32,7 @@ pub fn mutate(request: &Request<'_>, object: &mut Value) -> Result<bool, String>
             }
         }
     }
-    Ok(before.as_ref() != object.at(&["metadata", "annotations"]))
+    Ok(before.as_ref() != object.annotations())
 }
 
 /// Returns whether a new Application keeps the author that it names, because its sender could act as that author anyway. A

@@ -15,6 +15,7 @@ pub mod names;
 pub(crate) mod pod;
 pub mod revision;
 pub(crate) mod roles;
+pub(crate) mod rollbacks;
 pub(crate) mod rollouts;
 pub(crate) mod secret;
 pub(crate) mod semantics;

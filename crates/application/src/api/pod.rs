@@ -88,3 +88,10 @@ impl<'a> Exit<'a> {
         self.code != 0
     }
 }
+
+/// Returns whether a container of a Pod has a readiness or a startup probe.
+pub(crate) fn is_probed(pod: &Value, name: &str) -> bool {
+    let mut declared = ["initContainers", "containers"].into_iter().flat_map(|key| list(pod, &["spec", key]));
+    let own = declared.find(|it| it.str_at(&["name"]) == Some(name));
+    own.is_some_and(|it| it.get("readinessProbe").or(it.get("startupProbe")).is_some())
+}

@@ -23,8 +23,8 @@ use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::spec;
-use crate::api::spec::list;
 use crate::api::status::AppPhase;
+use crate::api::view::{SpecView, StatusView};
 use crate::dispatch::located;
 use crate::gc::garbage::{Garbage, Item};
 use crate::policy::Policies;
@@ -264,16 +264,15 @@ fn is_near(application: &Value, Doomed { entry, home, .. }: Doomed<'_>) -> bool 
 
 /// Returns whether an Application is reconciled and has a `shared-resource` policy.
 fn may_share(application: &Value) -> bool {
-    let mut policies = list(application, &["spec", "policies"]).iter();
-    policies.any(|it| it.str_at(&["type"]) == Some("shared-resource")) && !is_ignored(application)
+    SpecView::of(application).policies.iter().any(|policy| policy.kind == "shared-resource") && !is_ignored(application)
 }
 
 /// Returns whether an Application may still apply an object that it declares. Only data waits for an approval or a repair.
 fn is_worth_awaiting(application: &Value, is_data: bool) -> bool {
-    let is_in = |phase: AppPhase| application.str_at(&["status", "status"]) == Some(phase.name());
-    let run = application.str_at(&["status", "workflow", "appRevision"]).unwrap_or_default();
+    let reported = StatusView::of(application);
+    let is_in = |phase: AppPhase| reported.is_in(phase);
     !is_observed(application)
         || is_in(AppPhase::RunningWorkflow)
-        || !["", run].contains(&active_publish_version(application))
+        || !["", reported.run.key].contains(&active_publish_version(application))
         || is_data && !is_in(AppPhase::Running) && !is_in(AppPhase::Unhealthy)
 }

@@ -90,7 +90,7 @@ impl Catalogue {
     pub fn offline(objects: &[Value]) -> Self {
         let of = |resource: &Resource| {
             let is_meant = |object: &&Value| {
-                object.str_at(&["kind"]) == Some(&*resource.kind)
+                object.kind() == &*resource.kind
                     && object.str_at(&["apiVersion"]).is_some_and(|it| it.starts_with("core.oam.dev/"))
             };
             Cache::of(objects.iter().filter(is_meant).cloned().collect())

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use client::Client;
 use keeper::internal::removal::Cause;
-use object::{Value, json};
+use object::Value;
 
 use crate::api::hold::Hold;
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
 use crate::api::revision::Revision;
+use crate::api::rollbacks;
 use crate::api::spec::list;
 use crate::merge::three_way::owner_of;
 use crate::tracker::{Entry, ResourceKey};
@@ -105,9 +106,9 @@ pub(super) fn recorded(application: &Value, revision: &str) -> Option<Cause> {
         return Some(cause(hold.is_automatic));
     }
     let annotation = |key| application.annotation(key).unwrap_or_default();
-    let rollbacks = json::parse(annotation(names::ROLLBACKS).as_bytes()).unwrap_or_default();
-    if let Some(latest) = list(&rollbacks, &[]).iter().find(|record| record.str_at(&["to"]) == Some(revision)) {
-        return Some(cause(latest.str_at(&["user"]) == Some(names::ROLLBACK_USER)));
+    let mut history = rollbacks::Record::all(application).into_iter();
+    if let Some(latest) = history.find(|record| record.to == revision && !revision.is_empty()) {
+        return Some(cause(latest.user == names::ROLLBACK_USER));
     }
     let number = revision.rsplit_once("-v").and_then(|(_, number)| number.parse::<i64>().ok());
     let last = annotation(names::LAST_REVISION).parse::<i64>().ok();

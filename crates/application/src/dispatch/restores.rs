@@ -11,6 +11,7 @@ use runtime::status::is_deleted;
 
 use super::write::{Writer, patching};
 use super::{Error, located};
+use crate::api::metadata::Object;
 use crate::tracker::Entry;
 
 impl Writer<'_> {
@@ -49,7 +50,7 @@ impl Writer<'_> {
         let marked = async {
             if let Some(namespace) = site.cluster.get(&id).await?.filter(is_unmarked) {
                 let mut patch = restore::marking(&namespace);
-                patch.set_at(&["metadata", "uid"], namespace.meta_str("uid").into());
+                patch.set_at(&["metadata", "uid"], namespace.uid().into());
                 site.cluster.patch(&id, &Patch::Merge(patch), &patching(false)).await?;
             }
             Ok::<_, client::Error>(())

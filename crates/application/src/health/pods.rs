@@ -7,7 +7,7 @@ use runtime::status::is_deleted;
 
 use super::diagnosis::{Diagnosis, State};
 use crate::api::metadata::Object;
-use crate::api::pod::{Container, Exit, containers, has_ended};
+use crate::api::pod::{Container, Exit, containers, has_ended, is_probed};
 use crate::api::spec::{list, text};
 
 /// The most Pods that are read for one workload.
@@ -33,11 +33,6 @@ impl Doubt {
 /// Returns the longest doubt about the containers of a Pod, unless all have stayed up for long enough.
 pub(crate) fn doubt(pod: &Value, now: Timestamp) -> Option<Doubt> {
     const RESTARTED: &str = "a container has exited recently, and has not stayed up for long enough";
-    let is_probed = |name: &str| {
-        let mut declared = ["initContainers", "containers"].into_iter().flat_map(|key| list(pod, &["spec", key]));
-        let own = declared.find(|it| it.str_at(&["name"]) == Some(name));
-        own.is_some_and(|it| it.get("readinessProbe").or(it.get("startupProbe")).is_some())
-    };
     let of = |container: Container<'_>| {
         let Some(since) = container.running_since else {
             let is_down = container.crash().is_some() || container.obstacle().is_some();
@@ -48,7 +43,7 @@ pub(crate) fn doubt(pod: &Value, now: Timestamp) -> Option<Doubt> {
         let (left, reason) = match container.last_exit {
             Some(_) => (AFTER_RESTART.saturating_sub(age), RESTARTED),
             // A node whose clock is ahead must not delay every rollout.
-            None if is_probed(container.name) || age < -AFTER_START => return None,
+            None if is_probed(pod, container.name) || age < -AFTER_START => return None,
             None => (AFTER_START.saturating_sub(age), "not ready yet"),
         };
         left.is_positive().then_some(Doubt { left, reason })

@@ -7,6 +7,7 @@ use runtime::internal::Semantics;
 
 use super::error::Result;
 use crate::api::confinement::UNCONFINE;
+use crate::api::metadata::Object;
 use crate::api::secret::secret_data;
 pub(super) use crate::api::values::Source;
 use crate::dispatch::write::Writer;
@@ -88,7 +89,7 @@ pub(super) async fn load_among(
 
 /// Returns the object of a kind and name.
 pub(super) fn among<'a>(files: &'a [Value], kind: &str, namespace: &str, name: &str) -> Option<&'a Value> {
-    files.iter().find(|it| (it.str_at(&["kind"]), it.namespace(), it.name()) == (Some(kind), namespace, name))
+    files.iter().find(|it| (it.kind(), it.namespace(), it.name()) == (kind, namespace, name))
 }
 
 /// Merges maps recursively. Any other value replaces the earlier one; so does null, which unsets a default of the chart.

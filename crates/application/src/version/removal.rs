@@ -6,14 +6,14 @@ use client::Client;
 use jiff::Timestamp;
 use keeper::internal::prune::Rules;
 use keeper::internal::removal::Cause;
-use object::{Value, json};
+use object::Value;
 
 use super::{Version, publish_version, rollback_target};
 use crate::api::error::Error;
 use crate::api::names;
 use crate::api::revision::Revision;
+use crate::api::rollbacks;
 use crate::api::rollouts::Record;
-use crate::api::spec::list;
 use crate::api::view::SpecView;
 use crate::definition::catalog::Catalogue;
 use crate::dispatch::cause;
@@ -190,20 +190,18 @@ impl Renderer<'_> {
 /// Returns whether the user has rolled back from `previous` to a revision. The pin can expire before the garbage is
 /// collected, and an edit can supersede the rollback, so the record of the last one counts too.
 fn is_rollback(application: &Value, revision: &str, previous: &Revision) -> bool {
-    let records =
-        json::parse(application.annotation(names::ROLLBACKS).unwrap_or_default().as_bytes()).unwrap_or_default();
     let number = |name: &str| name.rsplit_once("-v").and_then(|(_, number)| number.parse::<i64>().ok());
     let started = Record::of(&previous.object).0.last().map(|rollout| rollout.started.as_second());
-    let has_left_previous = |rollback: &Value| {
-        let [from, to] = ["from", "to"].map(|key| rollback.str_at(&[key]).and_then(number));
-        let time = rollback.str_at(&["time"]).and_then(|time| time.parse::<Timestamp>().ok());
+    let has_left_previous = |rollback: &rollbacks::Record| {
+        let [from, to] = [number(&rollback.from), number(&rollback.to)];
+        let time = rollback.time.parse::<Timestamp>().ok();
         let has_passed = from == Some(previous.number) || (to..from).contains(&Some(previous.number));
         has_passed && to != Some(previous.number) && time.map(Timestamp::as_second) >= started
     };
     rollback_target(application).as_deref() == Some(revision)
-        || list(&records, &[])
+        || rollbacks::Record::all(application)
             .first()
-            .is_some_and(|last| last.str_at(&["to"]) == Some(revision) || has_left_previous(last))
+            .is_some_and(|last| last.to == revision || has_left_previous(last))
         || !publish_version(application).is_empty() && number(revision).is_some_and(|number| number < previous.number)
 }
 

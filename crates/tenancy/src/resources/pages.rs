@@ -8,6 +8,7 @@
 //! A page that a backup tool has restored does not count. Its parent had given it up, so no edit has removed the objects that
 //! have returned with it.
 
+use crate::api::metadata::Uid;
 use crate::api::replication::{Page, PageParent, Stored};
 use crate::api::{INVENTORY_PAGES, discovery};
 use crate::generated::ignore_gone;
@@ -61,7 +62,7 @@ pub async fn delete(client: &Client, params: ListParams, is_needed: impl Fn(&str
 /// Deletes the pages of a parent that a backup tool has restored, which frees their names.
 pub async fn delete_restored(client: &Client, uid: &str) -> Result<(), Error> {
     for page in list_metadata(client, of_parent(uid)).await?.into_iter().filter(restore::is_restored) {
-        let params = DeleteParams::default().with_uid(page.meta_str("uid"));
+        let params = DeleteParams::default().with_uid(page.uid());
         ignore_gone(client.api(&INVENTORY_PAGES).delete("", page.name(), &params).await)?;
     }
     Ok(())

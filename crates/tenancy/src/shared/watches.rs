@@ -1,6 +1,7 @@
 //! Caches of the objects that quotas count. Only the process that runs the controllers has them, and it opens each on
 //! first use.
 
+use crate::api::metadata::Uid;
 use client::cache::{Monitor, Selection};
 use client::resources::{PERSISTENT_VOLUME_CLAIMS, PODS, SERVICES};
 use client::{Cache, Change, Client, Error, ListParams, Resource};
@@ -159,7 +160,7 @@ impl Watch {
                 let mut deleted = deleted.lock();
                 let outdated = deleted.partition_point(|(time, _)| time.elapsed() > REMEMBERED);
                 deleted.drain(..outdated);
-                deleted.push_back((Instant::now(), old.meta_str("uid").to_owned()));
+                deleted.push_back((Instant::now(), old.uid().to_owned()));
             }
             let paths: [&[&str]; 5] = [
                 &["metadata", "uid"],

@@ -6,6 +6,7 @@
 use super::owners::{self, Owners};
 use crate::api::TENANTS;
 use crate::api::labels::ROLE_BINDING;
+use crate::api::metadata::Uid;
 use crate::api::objects::RoleBinding;
 use crate::api::subject::Subject;
 use crate::api::tenant::Tenant;
@@ -71,7 +72,7 @@ pub async fn prepare(shared: &Shared, principal: &Principal) -> Result<bool, Err
 /// Ensures that a tenant's user has its RoleBindings in one namespace. Returns whether they had to be awaited.
 pub async fn grant(shared: &Shared, tenant: &Arc<Value>, namespace: &Value) -> Result<bool, Error> {
     let tenant = &*shared.tenancy.parse(tenant).map_err(|error| Error::Content(error.to_string()))?;
-    let (uid, roles) = (namespace.meta_str("uid"), roles(tenant, &donors(shared, tenant), namespace));
+    let (uid, roles) = (namespace.uid(), roles(tenant, &donors(shared, tenant), namespace));
     if is_requested(tenant) && shared.granted.lock().get(uid) == Some(&roles) {
         return Ok(false);
     }
