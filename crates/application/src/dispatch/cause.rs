@@ -6,6 +6,7 @@ use client::Client;
 use keeper::internal::removal::Cause;
 use object::Value;
 
+use super::lineage::MAX_ANCESTORS;
 use crate::api::hold::Hold;
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
@@ -14,9 +15,6 @@ use crate::api::rollbacks;
 use crate::api::spec::list;
 use crate::merge::three_way::owner_of;
 use crate::tracker::{Entry, ResourceKey};
-
-/// The number of parents that are followed. Labels can form a cycle.
-pub(crate) const MAX_ANCESTORS: usize = 8;
 
 /// The version that a manifest belongs to.
 #[derive(Clone, Copy)]
@@ -46,6 +44,7 @@ pub(crate) async fn of_rollback(
     client: &Client,
     application: &Value,
     revision: &str,
+    is_preview: bool,
 ) -> Result<Option<Cause>, client::Error> {
     let mut cause = recorded(application, revision);
     let link = |child: &Value| Some((owner_of(child)?, Origin::of(child).revision.to_owned()));
@@ -53,12 +52,8 @@ pub(crate) async fn of_rollback(
     for _ in 0..MAX_ANCESTORS {
         let Some((owner, revision)) = next.filter(|_| cause != Some(Cause::Unexplained)) else { break };
         let (namespace, name) = owner.split_once('/').unwrap_or_default();
-        let parent = match client.api(&APPLICATIONS).find(namespace, name).await {
-            // The user of a preview may lack this permission. The manager has it.
-            Err(error) if error.is_forbidden() => None,
-            found => found?,
-        };
-        let Some(parent) = parent else { break };
+        let parent = if_visible(client.api(&APPLICATIONS).find(namespace, name).await, is_preview)?;
+        let Some(parent) = parent.flatten() else { break };
         // An object that Helm has just written does not name its revision yet.
         let revision = Hold::of(&parent).filter(|_| revision.is_empty()).map_or(revision, |hold| hold.revision);
         cause = recorded(&parent, &revision).or(cause);
@@ -78,15 +73,15 @@ pub(super) async fn of_update(
     application: &Value,
     live: &Value,
     origin: Origin<'_>,
+    is_preview: bool,
 ) -> Result<Cause, client::Error> {
     let fetch = async |name: &str| match name {
         "" => Ok(None),
         name => Revision::fetch(client, application.namespace(), name).await,
     };
-    let previous = match fetch(Origin::of(live).revision).await {
-        // A preview must not promise that data stays, if only its user may not read the revision.
-        Err(error) if error.is_forbidden() => return Ok(Cause::Edit),
-        fetched => fetched?,
+    // A preview must not promise that data stays, if only its user may not read the revision.
+    let Some(previous) = if_visible(fetch(Origin::of(live).revision).await, is_preview)? else {
+        return Ok(Cause::Edit);
     };
     let Some(previous) = previous else { return Ok(Cause::Unexplained) };
     let recorded = if origin.previewed.is_some() { None } else { fetch(origin.revision).await? };
@@ -97,6 +92,15 @@ pub(super) async fn of_update(
         (component.cloned(), list(application, &["spec", "policies"]).to_vec())
     };
     Ok(if declaration(previous.application()) == declaration(next) { Cause::Unexplained } else { Cause::Edit })
+}
+
+/// Turns a forbidden read into `None` in a preview, whose user may lack a permission of the manager. For the manager it stays an
+/// error, because data must not be destroyed for want of a record.
+pub(super) fn if_visible<T>(read: client::Result<T>, is_preview: bool) -> client::Result<Option<T>> {
+    match read {
+        Err(error) if is_preview && error.is_forbidden() => Ok(None),
+        read => read.map(Some),
+    }
 }
 
 /// Returns the cause of a rollback as far as the Application itself records it. Healing outlasts the pin of a rollback, so the history counts too.

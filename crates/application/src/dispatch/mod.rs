@@ -7,6 +7,7 @@ pub(crate) mod drift;
 mod dropped;
 mod first;
 pub(crate) mod lasting;
+pub(crate) mod lineage;
 pub(crate) mod record;
 mod removal;
 mod restores;

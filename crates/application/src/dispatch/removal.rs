@@ -133,11 +133,8 @@ impl Writer<'_> {
         let Some(application) = client.api(&APPLICATIONS).find(namespace, name).await? else {
             return Ok((Guard::default(), Vec::new(), Cause::Requested));
         };
-        let stored = match load::list(&client, &application).await {
-            // The user of a preview may lack this permission. The manager has it.
-            Err(error) if error.is_forbidden() => Vec::new(),
-            listed => listed?,
-        };
+        let is_preview = self.fleet.is_preview();
+        let stored = cause::if_visible(load::list(&client, &application).await, is_preview)?.unwrap_or_default();
         let mut trackers = load::decode(&client, namespace, &stored).await?;
         trackers.retain(|tracker| !tracker.is_archived());
         trackers.sort_by_key(Tracker::position);
@@ -149,14 +146,14 @@ impl Writer<'_> {
             named => named,
         };
         let rollback = match origin.previewed.and_then(|previewed| cause::recorded(previewed, revision)) {
-            None => cause::of_rollback(&client, &application, revision).await?,
+            None => cause::of_rollback(&client, &application, revision, is_preview).await?,
             previewed => previewed,
         };
         let guard = Guard::of(&rules.unwrap_or_default(), &application);
         let cause = match rollback {
             Some(cause) => cause,
             None if guard.rules.is_strict() => {
-                cause::of_update(&client, &application, live, Origin { revision, ..origin }).await?
+                cause::of_update(&client, &application, live, Origin { revision, ..origin }, is_preview).await?
             }
             None => Cause::Requested,
         };

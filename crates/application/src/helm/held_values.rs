@@ -8,11 +8,10 @@ use super::short_digest;
 use super::sources::declared_sources;
 use super::tracked::Release;
 use crate::api::hold::Hold;
-use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
 use crate::api::spec::{list, text};
 use crate::api::values::{ReleaseValues, Report, Source};
-use crate::dispatch::cause::MAX_ANCESTORS;
+use crate::dispatch::lineage::descends_from;
 use crate::dispatch::record::Slot;
 use crate::dispatch::{self, Dispatcher};
 use crate::merge::three_way::owner_of;
@@ -91,9 +90,8 @@ async fn observe(
     Ok(false)
 }
 
-/// Returns whether a key of a source is written by the Application `owner`, by one of its descendants, or for an object of these.
-/// A writer that no longer exists counts too, because the rollback may have pruned it.
-async fn is_written_by(client: &Client, owner: &str, mut object: Value, key: &str) -> Result<bool, client::Error> {
+/// Returns whether a key of a source is written by the Application `owner`, or on its behalf.
+async fn is_written_by(client: &Client, owner: &str, object: Value, key: &str) -> Result<bool, client::Error> {
     // A workflow step can patch an object without owning it.
     let field = format!("f:{key}");
     let is_patch = |entry: &Value| {
@@ -102,31 +100,7 @@ async fn is_written_by(client: &Client, owner: &str, mut object: Value, key: &st
     if owner_of(&object).is_none() && list(&object, &["metadata", "managedFields"]).iter().any(is_patch) {
         return Ok(true);
     }
-    for _ in 0..MAX_ANCESTORS {
-        let mut references = list(&object, &["metadata", "ownerReferences"]).iter();
-        let controller = references.find(|reference| reference.get("controller") == Some(&Value::Bool(true)));
-        let parent = match (owner_of(&object), controller) {
-            (Some(parent), _) if parent == owner => return Ok(true),
-            (Some(parent), _) => {
-                let (namespace, name) = parent.split_once('/').unwrap_or_default();
-                client.api(&APPLICATIONS).find(namespace, name).await
-            }
-            (None, Some(reference)) => {
-                match client.resource_of(&text(reference, "apiVersion"), &text(reference, "kind")).await? {
-                    Some(resource) => client.api(&resource).find(object.namespace(), &text(reference, "name")).await,
-                    None => Ok(None),
-                }
-            }
-            (None, None) => return Ok(false),
-        };
-        match parent {
-            Ok(Some(parent)) => object = parent,
-            Ok(None) => return Ok(true),
-            Err(error) if error.is_forbidden() => return Ok(false),
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(false)
+    descends_from(client, owner, object).await
 }
 
 /// Returns each source of the version that a hold replaces. Its steps have recorded those that policies or definitions select,

@@ -99,7 +99,8 @@ impl Renderer<'_> {
             return Ok(());
         }
         // No user has asked for an automatic rollback, so it removes no data.
-        if cause::of_rollback(self.client, application, revision).await? == Some(Cause::Unexplained) {
+        let rollback = cause::of_rollback(self.client, application, revision, self.fleet.is_preview()).await?;
+        if rollback == Some(Cause::Unexplained) {
             return Ok(());
         }
         let after = unless_invalid(self.render(next, None, revision).await)?.unwrap_or_default();
