@@ -14,6 +14,8 @@ use crate::api::revision::{self, Revision};
 use crate::api::view::SpecView;
 
 use crate::api::{digest, names};
+use crate::definition::catalog::Known;
+use crate::dispatch::lineage::descends_from;
 use crate::render::Context;
 use crate::version::{self, Stopped, Version, auto_updates, publish_version};
 
@@ -195,7 +197,8 @@ impl Controller {
         Err(controller::Error::Stale(pass.object.describe()).into())
     }
 
-    /// Returns whether the unchanged spec of a held Application declares another version, as after an edit of its Policy.
+    /// Returns whether the unchanged spec of a held Application declares another version, as after an edit of its Policy. An
+    /// object that the Application writes itself does not count, because the rollback has changed it.
     async fn has_new_references(&self, pass: &Pass<'_>, hold: &Hold, revisions: &[Revision]) -> Result<bool, Error> {
         let declared = revisions.iter().find(|it| it.name == hold.declared && it.publish_version.is_empty());
         let Some(declared) = declared.filter(|_| publish_version(pass.application).is_empty()) else {
@@ -207,9 +210,18 @@ impl Controller {
             return Ok(false);
         }
         let declared = Revision::fetch(&self.client, pass.application.namespace(), &declared.name).await?;
-        Ok(declared.is_some_and(|it| {
-            version::has_spec_of(pass.application, &it) && !version.is_held_by(pass.application, &it)
-        }))
+        let declared = declared
+            .filter(|it| version::has_spec_of(pass.application, it) && !version.is_held_by(pass.application, it));
+        let Some(declared) = declared else { return Ok(false) };
+        let recorded = Known::read(&declared.object);
+        let changed = version.definitions.changed_since(&recorded);
+        let owner = client::cache::key(pass.application);
+        for object in &changed {
+            if !descends_from(&self.client, &owner, Value::clone(object)).await? {
+                return Ok(true);
+            }
+        }
+        Ok(changed.is_empty())
     }
 
     /// Returns the revisions of an Application, including those it names that the cache does not have yet.

@@ -518,6 +518,16 @@ impl Known {
         !self.components.keys().chain(self.traits.keys()).any(is_fixed) && self.loaded().any(differs)
     }
 
+    /// Returns the Policies, Workflows and definitions that have changed since a revision `recorded` them, and the Policies that
+    /// only one of the two has.
+    pub(crate) fn changed_since<'a>(&'a self, recorded: &'a Known) -> Vec<&'a Value> {
+        let only_in = |one: &'a Known, other: &'a Known| {
+            one.policies.iter().filter(|(name, _)| other.policies.get(name).is_none()).map(|(_, policy)| policy)
+        };
+        let changed = self.loaded().filter(|object| recorded.is_outdated_by(object));
+        changed.chain(only_in(self, recorded)).chain(only_in(recorded, self)).collect()
+    }
+
     /// Returns whether `other` has the same definitions of components, traits and policies that output objects.
     pub(crate) fn has_same_templates(&self, other: &Known) -> bool {
         are_among(&self.components, &other.components)

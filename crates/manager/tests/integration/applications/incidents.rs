@@ -87,6 +87,28 @@ async fn only_values_that_others_write_end_a_hold() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_a_policy_that_others_write_ends_a_hold() {
+    let policy = |name: &str, selector: &str| {
+        format!(
+            "{{apiVersion: core.oam.dev/v1alpha1, kind: Policy, metadata: {{name: {name}}}, type: override,
+              properties: {{selector: [{selector}]}}}}"
+        )
+    };
+    let hub = hub(Semantics::V0_4).await;
+    hub.put(&kinds::POLICIES, "external", Fixture::parse(&policy("external", "a, own"))).await;
+    hub.deploy("{}", &spec(&[settings(0), objects("own", &policy("own", "a, own"))])).await;
+    let workflow = "workflow: {steps: [{name: all, type: deploy, properties: {policies: [own, external]}}]}";
+    hub.deploy("{}", &with(&[settings(2), objects("own", &policy("own", "own, a"))], workflow)).await;
+    pass(10).await;
+    let request = RollbackRequest { to: Some("app-v1"), holds: true, ..Default::default() };
+    operations(&hub).rollback("default", "app", request).await.unwrap();
+    pass(700).await;
+    assert_eq!(hub.f.data("a").await, r#"{"value":"0"}"#);
+    hub.put(&kinds::POLICIES, "external", Fixture::parse(&policy("external", "own, a"))).await;
+    hub.f.data_is("a", r#"{"value":"2"}"#).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rollback_keeps_the_replicas_whose_claims_would_be_deleted() {
     for (semantics, is_automatic, [first, second], expected) in [
         (Semantics::V0_4, true, ["Delete", "Delete"], 3),
