@@ -17,6 +17,7 @@ pub mod revision;
 pub(crate) mod roles;
 pub(crate) mod rollbacks;
 pub(crate) mod rollouts;
+pub(crate) mod runs;
 pub(crate) mod secret;
 pub(crate) mod semantics;
 pub mod spec;

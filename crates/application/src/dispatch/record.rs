@@ -32,6 +32,7 @@ impl Dispatcher<'_> {
     /// Records entries in the tracker that their policy selects, and then removes them from the other one.
     pub(super) async fn record(&mut self, entries: &[Entry]) -> Result<(), Error> {
         let policies = self.writer.policies;
+        let runs = self.expected_runs(entries).await?;
         let (mut of_version, mut of_root) = (Vec::new(), Vec::new());
         for entry in entries {
             let collects = entry.raw.as_ref().map(|raw| policies.collects(raw)).unwrap_or_default();
@@ -48,7 +49,7 @@ impl Dispatcher<'_> {
                 tracker.record(added)
                     | tracker.set_holds(&holds)
                     | tracker.set_json_annotation(names::POLICIES, &policies.to_list())
-                    | tracker.expect_runs(entries)
+                    | tracker.expect_runs(&runs)
             };
             if !keys.is_empty() {
                 self.update(slot, add).await?;

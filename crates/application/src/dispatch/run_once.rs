@@ -5,6 +5,9 @@
 //!
 //! A Job with a TTL could finish and disappear unobserved. It is therefore created with a finalizer, which is removed
 //! after the outcome is stored.
+//!
+//! A new version does not run a finished workload that still exists. Backup tools omit such workloads, so after a restore the
+//! new version inherits the outcome instead.
 
 use client::{Patch, PatchParams};
 use object::{Map, Value, map};
@@ -18,24 +21,17 @@ use crate::api::names;
 use crate::api::pod::has_ended;
 use crate::api::revision::Revision;
 use crate::api::rollouts::Cause;
+use crate::api::runs::{self, Run, Runs, has_ttl, is_job};
 use crate::merge::normalize::is_core;
 use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 
 /// Annotation of a tracker: the last restart for which its outcomes were forgotten, as a JSON string.
 const RESTART: &str = "tracker.stanchion.dev/restart";
 
-fn is_job(object: &Value) -> bool {
-    object.api_version() == "batch/v1" && object.kind() == "Job"
-}
-
 /// Returns whether an object runs to completion.
 pub(crate) fn applies_to(object: &Value) -> bool {
     is_job(object)
         || is_core(object, "Pod") && matches!(object.str_at(&["spec", "restartPolicy"]), Some("Never" | "OnFailure"))
-}
-
-fn has_ttl(object: &Value) -> bool {
-    is_job(object) && object.at(&["spec", "ttlSecondsAfterFinished"]).is_some_and(|ttl| !ttl.is_null())
 }
 
 /// Adds the finalizer to a Job with a TTL that is about to be created.
@@ -92,31 +88,35 @@ fn record_key(entry: &Entry) -> String {
 }
 
 impl Tracker {
-    /// Returns the run records by workload. Each has a `revision`; after the run it has an `outcome`, and `held` until
-    /// the finalizer is removed.
-    fn runs(&self) -> Map {
-        self.json_annotation(names::RUNS).and_then(|runs| runs.as_object().cloned()).unwrap_or_default()
+    fn runs(&self) -> Runs {
+        runs::read(&self.json_annotation(names::RUNS).unwrap_or_default())
     }
 
-    /// Opens a run record for each listed workload that has none for its revision. Returns whether it opened any.
-    pub(super) fn expect_runs(&mut self, entries: &[Entry]) -> bool {
+    fn set_runs(&mut self, runs: &Runs) -> bool {
+        !runs.is_empty() && self.set_json_annotation(names::RUNS, &runs::to_value(runs))
+    }
+
+    /// Stores the `expected` record of each listed workload that has none for its revision. Returns whether it stored any.
+    pub(super) fn expect_runs(&mut self, expected: &Runs) -> bool {
+        if expected.is_empty() {
+            return false;
+        }
         let mut runs = self.runs();
-        for entry in entries {
-            let Some(raw) = entry.raw.as_ref().filter(|raw| applies_to(raw)) else { continue };
-            let known = runs.get(&record_key(entry)).and_then(|run| run.str_at(&["revision"]));
-            if known != Some(revision(raw)) && self.entries.iter().any(|listed| listed.key() == entry.key()) {
-                runs.insert(record_key(entry), map! { "revision" => revision(raw) });
+        for (key, run) in self.entries.iter().filter_map(|entry| expected.get_key_value(&record_key(entry))) {
+            if runs.get(key).is_none_or(|known| known.revision != run.revision) {
+                runs.insert(key.clone(), run.clone());
             }
         }
-        !runs.is_empty() && self.set_json_annotation(names::RUNS, &runs.into())
+        self.set_runs(&runs)
     }
 
     /// Forgets the outcomes, unless that was already done for this restart. Returns whether anything changed.
     fn reset_runs(&mut self, restart: &str) -> bool {
-        let (is_new, mut runs) = (self.set_json_annotation(RESTART, &restart.into()), self.runs());
-        if is_new && !runs.is_empty() {
-            runs.values_mut().for_each(|run| drop(run.remove_at(&["outcome"])));
-            self.set_json_annotation(names::RUNS, &runs.into());
+        let is_new = self.set_json_annotation(RESTART, &restart.into());
+        if is_new {
+            let mut runs = self.runs();
+            runs.values_mut().for_each(|run| run.outcome = None);
+            self.set_runs(&runs);
         }
         is_new
     }
@@ -124,7 +124,7 @@ impl Tracker {
     /// Returns whether the workload of an entry has finished.
     pub(crate) fn has_finished(&self, entry: &Entry) -> bool {
         matches!(entry.identity.kind.kind.as_str(), "Job" | "Pod")
-            && self.runs().get(&record_key(entry)).is_some_and(|run| run.get("outcome").is_some())
+            && self.runs().get(&record_key(entry)).is_some_and(|run| run.outcome.is_some())
     }
 }
 
@@ -132,11 +132,27 @@ impl Trackers {
     /// Returns whether the workload of an entry has an outcome for the revision of its manifest, so that it is not applied again.
     pub(crate) fn has_run(&self, entry: &Entry) -> bool {
         let Some(manifest) = entry.raw.as_ref().filter(|raw| applies_to(raw)) else { return false };
-        self.iter().filter(|tracker| !tracker.is_deleting()).any(|tracker| {
-            let runs = tracker.runs();
-            let finished = runs.get(&record_key(entry)).filter(|run| run.get("outcome").is_some());
-            finished.is_some_and(|run| run.str_at(&["revision"]) == Some(revision(manifest)))
-        })
+        self.runs_of(entry).any(|(_, run)| run.outcome.is_some() && run.revision == revision(manifest))
+    }
+
+    /// Returns the outcome that a version inherits for a workload if that does not exist: a restore has omitted it, and its Pod
+    /// template has not changed.
+    pub(crate) fn inheritable_outcome(&self, entry: &Entry) -> Option<Value> {
+        let manifest = entry.raw.as_ref().filter(|raw| applies_to(raw))?;
+        let next = Run::of(manifest, revision(manifest));
+        if self.runs_of(entry).any(|(_, run)| run.revision == next.revision) {
+            return None;
+        }
+        let active = self.runs_of(entry).filter(|(tracker, _)| !tracker.is_archived());
+        let (tracker, latest) = active.max_by_key(|(tracker, _)| tracker.position())?;
+        let is_inheritable = latest.is_omitted(tracker.uid()) && latest.template == next.template;
+        latest.outcome.filter(|_| is_inheritable)
+    }
+
+    fn runs_of(&self, entry: &Entry) -> impl Iterator<Item = (&Tracker, Run)> {
+        let key = record_key(entry);
+        let trackers = self.iter().filter(|tracker| !tracker.is_deleting());
+        trackers.filter_map(move |tracker| Some((tracker, tracker.runs().remove(&key)?)))
     }
 }
 
@@ -196,9 +212,15 @@ impl Writer<'_> {
     }
 
     /// Brings a run record up to date. Returns the live workload if it had to be read and exists.
-    async fn update_run(&self, entry: &Entry, run: &mut Value, is_legacy: bool) -> Result<Option<Value>, Error> {
+    async fn update_run(
+        &self,
+        entry: &Entry,
+        run: &mut Run,
+        tracker_uid: &str,
+        is_legacy: bool,
+    ) -> Result<Option<Value>, Error> {
         let journal = &self.fleet.journal;
-        let revision = run.str_at(&["revision"]).unwrap_or_default().to_owned();
+        let revision = run.revision.clone();
         let note = |outcome: Value| {
             if entry.raw.is_none() {
                 // An entry without a manifest is looked up without a revision.
@@ -206,9 +228,9 @@ impl Writer<'_> {
             }
             journal.note_outcome(self.owner, entry.key(), &revision, outcome);
         };
-        if let Some(outcome) = run.get("outcome") {
+        if let Some(outcome) = &run.outcome {
             note(outcome.clone());
-            if run.get("held").is_none() {
+            if !run.is_held {
                 return Ok(None);
             }
         }
@@ -219,13 +241,11 @@ impl Writer<'_> {
             (None, _) => {}
         }
         if let Some(outcome) = journal.outcome(self.owner, entry.key(), &revision) {
-            run.set_at(&["outcome"], outcome.clone());
+            run.outcome = Some(outcome.clone());
             note(outcome);
-            if live.as_ref().is_some_and(|live| live.finalizers().contains(&names::RUN_FINALIZER)) {
-                run.set_at(&["held"], true.into());
-            } else {
-                run.remove_at(&["held"]);
-            }
+            run.is_held = live.as_ref().is_some_and(|live| live.finalizers().contains(&names::RUN_FINALIZER));
+            let seen_in = if live.is_some() { tracker_uid } else { "" };
+            run.seen_in = run.template.is_some().then(|| seen_in.to_owned());
         }
         Ok(live)
     }
@@ -242,6 +262,25 @@ impl Dispatcher<'_> {
             // Those that were restored as well must be found.
             self.writer.fleet.journal.set_first_deployment(self.writer.owner, false);
         }
+    }
+
+    /// Returns the records that the workloads among `entries` begin with, and notes the outcomes that they inherit.
+    pub(super) async fn expected_runs(&self, entries: &[Entry]) -> Result<Runs, Error> {
+        let Writer { fleet, owner, .. } = self.writer;
+        let mut runs = Runs::new();
+        for entry in entries {
+            let Some(manifest) = entry.raw.as_ref().filter(|raw| applies_to(raw)) else { continue };
+            let mut run = Run::of(manifest, revision(manifest));
+            if let Some(outcome) = self.trackers.inheritable_outcome(entry)
+                && fleet.live(entry).await.map_err(Error::Cluster)?.is_none()
+            {
+                fleet.journal.note_outcome(owner, entry.key(), &run.revision, outcome.clone());
+                run.outcome = Some(outcome);
+                run.seen_in = Some(String::new());
+            }
+            runs.insert(record_key(entry), run);
+        }
+        Ok(runs)
     }
 
     /// Stores the outcomes of the workloads that have finished, and then removes their finalizers.
@@ -262,10 +301,10 @@ impl Dispatcher<'_> {
             for entry in tracker.entries.iter().filter(|entry| !entry.deleted) {
                 let (mut run, is_legacy) = match (runs.get(&record_key(entry)), &entry.raw) {
                     (Some(run), _) => (run.clone(), false),
-                    (None, Some(raw)) if applies_to(raw) => (map! { "revision" => revision(raw) }.into(), true),
+                    (None, Some(raw)) if applies_to(raw) => (Run::of(raw, revision(raw)), true),
                     (None, _) => continue,
                 };
-                match writer.update_run(entry, &mut run, is_legacy).await {
+                match writer.update_run(entry, &mut run, tracker.uid(), is_legacy).await {
                     Ok(Some(live))
                         if is_deleted(&live) || outcome(&live).is_some() || finished.contains(&entry.key()) =>
                     {
@@ -274,12 +313,12 @@ impl Dispatcher<'_> {
                     Err(error) if writer.fleet.trouble(&entry.cluster).is_none() => errors.push(error),
                     _ => {}
                 }
-                if run.get("outcome").is_some() {
+                if run.outcome.is_some() {
                     runs.insert(record_key(entry), run);
                 }
             }
             if runs != tracker.runs() {
-                update(&api, tracker, |it| it.set_json_annotation(names::RUNS, &runs.into())).await?;
+                update(&api, tracker, |it| it.set_runs(&runs)).await?;
             }
         }
         for (entry, live) in held {
@@ -292,7 +331,7 @@ impl Dispatcher<'_> {
     /// does not watch a workload that has finished for it. Returns the entries for which this failed.
     pub(crate) async fn release_runs<'t>(&self, obsolete: &'t Tracker) -> Vec<(&'t Entry, Error)> {
         let (runs, mut failures) = (obsolete.runs(), Vec::new());
-        let is_open = |run: &Value| run.get("outcome").is_none() || run.get("held").is_some();
+        let is_open = |run: &Run| run.outcome.is_none() || run.is_held;
         for entry in obsolete.entries.iter().filter(|entry| runs.get(&record_key(entry)).is_some_and(is_open)) {
             if self.trackers.current.as_ref().is_some_and(|current| current.has_finished(entry)) {
                 let released = match self.writer.owned(entry).await {

@@ -274,6 +274,7 @@ pub(super) async fn forecast(
                 rejections.extend(rejection);
                 change
             }
+            Ok(None) if trackers.inheritable_outcome(entry).is_some() => None,
             Ok(live) if trackers.has_run(entry) => {
                 if live.zip(entry.raw.as_ref()).is_some_and(|(live, raw)| run_once::is_of_other_version(&live, raw)) {
                     let object = located(entry);

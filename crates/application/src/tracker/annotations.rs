@@ -34,6 +34,11 @@ impl Tracker {
         (self.generation, self.json_annotation(names::SEQUENCE).and_then(|number| number.as_int()).unwrap_or_default())
     }
 
+    /// Returns the UID, or an empty string if the tracker is not stored.
+    pub(crate) fn uid(&self) -> &str {
+        self.text(&["uid"])
+    }
+
     /// Marks the tracker as the most recently dispatched one, for a generation of the Application.
     pub(crate) fn activate(&mut self, generation: i64, sequence: i64) {
         self.generation = generation;

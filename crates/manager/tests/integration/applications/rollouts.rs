@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use application::api::{kinds, names};
 use application::internal::operations::{Applications, Awaited, RollbackRequest, Verdict, pause};
+use application::ops::workflow::{self, Control};
 use client::resources::{CONFIG_MAPS, DEPLOYMENTS, JOBS, PERSISTENT_VOLUME_CLAIMS};
 use keeper::internal::prune::Rules;
 use object::{Value, json};
@@ -11,7 +12,7 @@ use runtime::internal::Semantics;
 
 use super::deletion::{Hub, PROD, objects};
 use super::fixture::{Fixture, component, condition, spec, with};
-use super::safety::{finish_job, job};
+use super::safety::{complete_job, finish_job, job};
 
 pub const AUTOMATIC: &str = "{app.stanchion.dev/auto-rollback: 1m, app.stanchion.dev/auto-rollback-period: 10m}";
 /// The seconds after which a restored Application continues without its trackers.
@@ -168,7 +169,6 @@ async fn healing_does_not_return_to_a_version_before_its_approval() {
 
 #[tokio::test(start_paused = true)]
 async fn an_unfinished_run_makes_a_rollback_run_the_workflow_only_if_it_has_missed_a_cluster() {
-    use application::ops::workflow::{self, Control};
     let steps = "steps: [{name: approve, type: suspend}, {name: deploy, type: deploy, properties: {policies: [prod]}}]";
     let rest = format!("policies: [{PROD}], workflow: {{{steps}}}");
     for (has_new_cluster, is_terminated) in [(false, true), (true, true), (true, false)] {
@@ -374,7 +374,10 @@ async fn a_field_that_the_server_drops_is_reported_and_applied_later() {
 
 /// Creates an object of one cluster in another, as a backup tool does.
 async fn restore(from: &Hub, to: &Hub, resource: &client::Resource, name: &str) {
-    let mut saved = from.f.get(resource, name).await.unwrap();
+    restore_object(to, resource, from.f.get(resource, name).await.unwrap()).await;
+}
+
+async fn restore_object(to: &Hub, resource: &client::Resource, mut saved: Value) {
     saved.remove_at(&["status"]);
     saved.object_entry("metadata").retain(|key, _| ["name", "namespace", "labels", "annotations"].contains(&key));
     to.f.client.api(resource).create(saved.namespace(), &saved).await.unwrap();
@@ -394,6 +397,35 @@ async fn a_restored_version_does_not_run_its_job_again_whatever_the_time_is() {
     pass(WAIT_FOR_TRACKERS).await;
     expect_rollouts(&new, &["app-v1 edit succeeded", "app-v1 repetition succeeded"]).await;
     assert_eq!(new.f.get(&JOBS, "migrate").await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_a_restore_has_omitted_runs_again_only_if_it_changes_or_is_restarted() {
+    let lasting = job("migrate").replace("ttlSecondsAfterFinished: 0, ", "");
+    let changed = lasting.replace("image: i", "image: j");
+    for (has_tracker, restarts) in [(true, false), (false, false), (true, true)] {
+        let (old, new) = (Hub::new(&[], Rules::default()).await, Hub::new(&[], Rules::default()).await);
+        old.f.apply("app", "{}", &spec(&[settings(1), lasting.clone()])).await;
+        old.f.until("the Job exists", async |f: &Fixture| f.get(&JOBS, "migrate").await).await;
+        complete_job(&old.f, "migrate", true).await;
+        expect_rollouts(&old, &["app-v1 edit succeeded"]).await;
+        restore(&old, &new, &kinds::REVISIONS, "app-v1").await;
+        if has_tracker {
+            let tracker = old.f.client.api(&kinds::TRACKERS).get("", "app-v1-default").await.unwrap();
+            restore_object(&new, &kinds::TRACKERS, tracker).await;
+        }
+        restore(&old, &new, &kinds::APPLICATIONS, "app").await;
+        pass(WAIT_FOR_TRACKERS).await;
+        for value in [2, 3] {
+            new.deploy("{}", &spec(&[settings(value), lasting.clone()])).await;
+            assert_eq!(new.f.get(&JOBS, "migrate").await, None, "{has_tracker} {value}");
+        }
+        match restarts {
+            true => workflow::restart(&new.f.client, "default", "app").await.unwrap(),
+            false => new.f.apply("app", "{}", &spec(&[settings(3), changed.clone()])).await,
+        }
+        new.f.until("the Job runs again", async |f: &Fixture| f.get(&JOBS, "migrate").await).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -493,7 +525,6 @@ async fn a_rollback_after_a_restore_runs_its_job() {
 
 #[tokio::test(start_paused = true)]
 async fn a_terminated_workflow_stays_terminated_after_a_restore() {
-    use application::ops::workflow::{self, Control};
     let (old, new) = (first_version(Semantics::V0_4, "{}").await, Hub::new(&[], Rules::default()).await);
     let steps = "workflow: {steps: [{name: wait, type: suspend, properties: {duration: 1h}},
         {name: a, type: apply-component, properties: {component: a}}]}";
@@ -533,7 +564,7 @@ async fn the_labels_of_a_restore_do_not_apply_an_object_once_more() {
     hub.f.edit(&CONFIG_MAPS, "a", "{data: {value: rotated}}").await;
     let labels = "{metadata: {labels: {velero.io/backup-name: b, velero.io/restore-name: r}}}";
     hub.f.edit(&kinds::APPLICATIONS, "app", labels).await;
-    application::ops::workflow::restart(&hub.f.client, "default", "app").await.unwrap();
+    workflow::restart(&hub.f.client, "default", "app").await.unwrap();
     expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v1 restart succeeded"]).await;
     assert_eq!(hub.f.data("a").await, r#"{"value":"rotated"}"#);
 }
@@ -577,6 +608,6 @@ async fn each_run_has_an_identity_of_its_own() {
     let hub = first_version(Semantics::V0_4, "{}").await;
     let id = async || hub.app().await.str_at(&["status", "workflow", "id"]).map(str::to_owned);
     let first = id().await.unwrap();
-    application::ops::workflow::restart(&hub.f.client, "default", "app").await.unwrap();
+    workflow::restart(&hub.f.client, "default", "app").await.unwrap();
     hub.f.until("another run has begun", async |_| id().await.filter(|id| *id != first)).await;
 }

@@ -28,14 +28,19 @@ pub fn job(name: &str) -> String {
     )
 }
 
-/// Simulates the Job and TTL controllers.
-pub async fn finish_job(f: &Fixture, name: &str, succeeds: bool) {
+/// Simulates the Job controller.
+pub async fn complete_job(f: &Fixture, name: &str, succeeds: bool) {
     let outcome = if succeeds {
         "succeeded: 1, completionTime: '2026-01-01T00:00:01Z', conditions: [{type: SuccessCriteriaMet, status: 'True'}, {type: Complete, status: 'True'}]"
     } else {
         "failed: 1, conditions: [{type: FailureTarget, status: 'True'}, {type: Failed, status: 'True', message: out of retries}]"
     };
     f.edit_part(&JOBS, name, &format!("{{status: {{startTime: '2026-01-01T00:00:00Z', {outcome}}}}}"), "status").await;
+}
+
+/// Simulates the Job and TTL controllers.
+pub async fn finish_job(f: &Fixture, name: &str, succeeds: bool) {
+    complete_job(f, name, succeeds).await;
     let params = DeleteParams { propagation: Some(Propagation::Background), ..DeleteParams::default() };
     f.client.api(&JOBS).delete(&f.namespace, name, &params).await.unwrap();
 }
