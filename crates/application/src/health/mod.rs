@@ -3,12 +3,14 @@
 pub(crate) mod diagnosis;
 pub mod observe;
 pub(crate) mod pods;
+mod proof;
 pub(crate) mod rejection;
 pub(crate) mod survey;
 
 use object::Value;
 use runtime::status::{condition, is_deleted};
 
+use crate::api::crd;
 use crate::api::metadata::Object;
 use crate::api::status::AppPhase;
 use crate::api::view::StatusView;
@@ -121,7 +123,7 @@ pub(crate) fn takes_time(manifest: &Value) -> bool {
     let takes_time = match (group, manifest.kind()) {
         ("apps", _) | ("batch", "Job") | ("", "Pod") => true,
         ("", "Service") => manifest.str_at(&["spec", "type"]) == Some("LoadBalancer"),
-        _ => group.contains('.') && !group.ends_with(".k8s.io"),
+        _ => crd::is_third_party(group),
     };
     takes_time && manifest.annotation(DISABLED) != Some("true") && resting_state(manifest).is_none()
 }

@@ -14,7 +14,8 @@ use super::diagnosis::{
 };
 use super::observe::has_status;
 use super::pods::Doubt;
-use super::{Basis, pods, rejection};
+use super::{Basis, pods, proof, rejection};
+use crate::api::crd::{has_reported, is_third_party};
 use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::pod::has_ended;
@@ -46,12 +47,12 @@ pub(crate) struct Unready<'a> {
     unsettled_since: Option<Timestamp>,
     /// Whether it only follows a change, without an outage.
     is_adjusting: bool,
-    /// The time until its Pods may have proved themselves, if it only lacks that.
+    /// The time until it may have proved its health, if it only lacks that.
     proven_in: Option<Duration>,
 }
 
 /// Returns the unready workloads, and the other unready objects of unhealthy services. While a rollout awaits its success,
-/// `trial` is the present time, and a workload is ready only if its containers have stayed up.
+/// `trial` is the present time, and an object is ready only if it has proved that.
 pub(crate) async fn unready<'a>(
     dispatcher: &'a Dispatcher<'_>,
     status: &Status,
@@ -77,8 +78,15 @@ pub(crate) async fn unready<'a>(
         };
         let complete = dispatcher.trackers.current.as_ref().filter(|_| dispatcher.is_complete);
         let is_leftover = || complete.is_some_and(|version| !is_part_of(version, entry));
-        if is_relevant && !entry.deleted && !is_leftover() && writer.fleet.trouble(&entry.cluster).is_none() {
-            reads.push((entry.cluster.clone(), inspect(writer, entry, trial).boxed()));
+        // The service of a custom resource may follow the rule of a definition, so only its proof is checked here.
+        let custom_trial = trial.filter(|_| is_third_party(&kind.group));
+        let read = match custom_trial {
+            _ if is_relevant => inspect(writer, entry, trial).boxed(),
+            Some(now) => async move { unproven(writer, entry, &writer.read(entry).await.ok()??, now).await }.boxed(),
+            None => continue,
+        };
+        if !entry.deleted && !is_leftover() && writer.fleet.trouble(&entry.cluster).is_none() {
+            reads.push((entry.cluster.clone(), read));
         }
     }
     let mut all: Vec<Unready<'a>> = side_by_side(reads).await.into_iter().flatten().collect();
@@ -108,16 +116,7 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry, trial: Option<Timesta
     };
     let live = live?;
     if diagnose(&live, None).state == State::Healthy {
-        let Doubt { left, reason } = doubt(writer, entry, &live, trial?).await?;
-        return Some(Unready {
-            entry,
-            pods: Vec::new(),
-            diagnosis: Diagnosis::new(State::Progressing, "", reason),
-            is_final: false,
-            unsettled_since: None,
-            is_adjusting: true,
-            proven_in: Duration::try_from(left).ok(),
-        });
+        return unproven(writer, entry, &live, trial?).await;
     }
     let (pods, worst) = list_pods(writer, entry, &live).await.unwrap_or_default();
     let mut diagnosis = diagnose(&live, worst.as_ref());
@@ -145,22 +144,18 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry, trial: Option<Timesta
     })
 }
 
-/// Returns why a ready object whose Pods are meant to keep running has not proved that they do.
-async fn doubt(writer: Writer<'_>, entry: &Entry, live: &Value, now: Timestamp) -> Option<Doubt> {
-    if live.annotation(super::DISABLED) == Some("true") || super::resting_state(live).is_some() {
-        return None;
-    }
-    if is_core(live, "Pod") {
-        return pods::doubt(live, now);
-    }
-    let params = pods::selection(live).filter(|_| entry.identity.kind.group == "apps")?;
-    let client = writer.fleet.client_as(&entry.cluster, writer.actor).ok()?;
-    match client.api(&PODS).list(live.namespace(), &params).await {
-        Ok(listed) => {
-            listed.items.iter().filter(|pod| pods::belongs_to(pod, live)).filter_map(|pod| pods::doubt(pod, now)).max()
-        }
-        Err(error) => (!error.is_forbidden() && !error.is_not_found()).then_some(Doubt::UNREAD),
-    }
+/// Returns an object that looks ready, if it has not proved that.
+async fn unproven<'a>(writer: Writer<'_>, entry: &'a Entry, live: &Value, now: Timestamp) -> Option<Unready<'a>> {
+    let Doubt { left, reason } = proof::doubt(writer, entry, live, now).await?;
+    Some(Unready {
+        entry,
+        pods: Vec::new(),
+        diagnosis: Diagnosis::new(State::Progressing, "", reason),
+        is_final: false,
+        unsettled_since: None,
+        is_adjusting: true,
+        proven_in: Duration::try_from(left).ok(),
+    })
 }
 
 /// Returns whether a StatefulSet waits for a failing Pod of another revision, as it does after a rollback.
@@ -185,8 +180,7 @@ fn without_environment(message: &str, workload: &Value) -> String {
 /// Returns the Pods of a workload with their worst diagnosis.
 async fn list_pods(writer: Writer<'_>, entry: &Entry, workload: &Value) -> Option<(Vec<Value>, Option<Diagnosis>)> {
     // This saves a request for each new Deployment. The Pods of a release are always read, because they decide its phase.
-    let is_new = workload.get("status").and_then(Value::as_object).is_none_or(|status| status.is_empty());
-    if is_new && entry.identity.kind.kind == "Deployment" && !crate::helm::is_of_release(entry) {
+    if !has_reported(workload) && entry.identity.kind.kind == "Deployment" && !crate::helm::is_of_release(entry) {
         return None;
     }
     let params = pods::selection(workload)?;

@@ -3,7 +3,7 @@
 use application::api::{kinds, names};
 use application::internal::operations::{RollbackRequest, summary};
 use client::Resource;
-use client::resources::{DEPLOYMENTS, PODS};
+use client::resources::{CUSTOM_RESOURCE_DEFINITIONS, DEPLOYMENTS, PODS};
 use object::Value;
 use runtime::internal::Semantics;
 
@@ -243,5 +243,34 @@ async fn a_rollback_to_the_current_revision_says_that_nothing_changes() {
             .contains("nothing changes; to run its workflow again, use `stanchion app restart app`");
         assert_eq!((warns, result.get("alreadyCurrent").is_some()), (expected, expected), "{to}");
         hub.f.quiet().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollout_waits_for_the_status_that_a_crd_promises() {
+    const QUEUES: Resource = Resource::known("mq.example", "v1", "queues", "Queue", true);
+    for (semantics, path, waits) in [
+        (Semantics::V0_5, ".status.phase", true),
+        (Semantics::V0_5, ".spec.size", false),
+        (Semantics::V0_4, ".status.phase", false),
+    ] {
+        let hub = first_version(semantics, "{}").await;
+        let crd = format!(
+            "{{metadata: {{name: queues.mq.example}}, spec: {{group: mq.example, scope: Namespaced, names: {{kind: Queue, plural: queues}},
+              versions: [{{name: v1, served: true, storage: true, subresources: {{status: {{}}}},
+                additionalPrinterColumns: [{{name: State, type: string, jsonPath: {path}}}],
+                schema: {{openAPIV3Schema: {{type: object, x-kubernetes-preserve-unknown-fields: true}}}}}}]}}}}"
+        );
+        hub.f.client.api(&CUSTOM_RESOURCE_DEFINITIONS).create("", &Fixture::parse(&crd)).await.unwrap();
+        hub.f
+            .apply("app", "{}", &spec(&[objects("q", "{apiVersion: mq.example/v1, kind: Queue, metadata: {name: q}}")]))
+            .await;
+        pass(100).await;
+        if waits {
+            expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit "]).await;
+            assert_eq!(health(&hub).await, "progressing");
+            hub.f.edit_part(&QUEUES, "q", "{status: {phase: Running}}", "status").await;
+        }
+        expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded"]).await;
     }
 }
