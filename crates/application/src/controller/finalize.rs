@@ -11,6 +11,7 @@ use runtime::internal::controller::{self, Handle, ignore_gone};
 use super::pass::{Pass, State};
 use super::{Controller, is_edited};
 use crate::api::error::Error;
+use crate::api::hold::Hold;
 use crate::api::kinds::{REVISIONS, TRACKERS};
 use crate::api::metadata::Object;
 use crate::api::names;
@@ -40,6 +41,9 @@ impl Controller {
         // The deletion guard needs the revisions of the trackers that are still being collected.
         let pending = dispatcher.trackers.history.iter().filter(|it| !it.is_archived() && !policy.keep_legacy);
         let in_use = pending.map(|tracker| tracker.label(names::APP_REVISION)).chain([current.name.as_str()]);
+        // A hold ends when the spec no longer selects the revision that it has replaced.
+        let hold = Hold::of(pass.application);
+        let in_use = in_use.chain(hold.as_ref().map(|hold| hold.declared.as_str()));
         let surplus = gc::surplus(&names, limit, &in_use.collect());
         let collect = async {
             for revision in revisions.iter().filter(|revision| surplus.contains(&revision.name.as_str())) {

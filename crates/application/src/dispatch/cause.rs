@@ -110,8 +110,9 @@ pub(super) fn recorded(application: &Value, revision: &str) -> Option<Cause> {
         return Some(cause(hold.is_automatic));
     }
     let annotation = |key| application.annotation(key).unwrap_or_default();
-    let mut history = rollbacks::Record::all(application).into_iter();
-    if let Some(latest) = history.find(|record| record.to == revision && !revision.is_empty()) {
+    let mut history = rollbacks::Record::all(application).into_iter().filter(|_| !revision.is_empty());
+    // A rollback to the revision that runs already promises to change nothing, so the one that selected it still counts.
+    if let Some(latest) = history.find(|record| record.to == revision && record.from != revision) {
         return Some(cause(latest.user == names::ROLLBACK_USER));
     }
     let number = revision.rsplit_once("-v").and_then(|(_, number)| number.parse::<i64>().ok());

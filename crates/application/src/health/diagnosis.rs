@@ -22,6 +22,8 @@ use crate::tracker::Entry;
 pub(crate) const TERMINATING: &str = "Terminating";
 /// The condition of an Application that names its first failed object. It is absent if there is none.
 pub(crate) const OBJECT_FAILED: &str = "ObjectFailed";
+/// The condition that names the first object which is not ready, and which no service reports, such as one of a workflow step.
+pub(crate) const OBJECT_PENDING: &str = "ObjectPending";
 /// The key in the `details` of a service that names its failed object. KubeVela's CRD would prune a new field.
 pub(crate) const FAILURE: &str = "stanchion.dev/failure";
 /// The key that names a workload which is still starting, although the workflow does not wait for it.

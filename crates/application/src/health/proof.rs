@@ -13,7 +13,9 @@ use crate::tracker::Entry;
 /// A watch reports the status when it arrives, so the interval is only a safety net.
 const UNREPORTED: Doubt =
     Doubt { left: SignedDuration::from_secs(60), reason: "its controller has not reported a status" };
-const UNREAD_CRD: Doubt = Doubt { left: SignedDuration::from_secs(2), reason: "its CRD could not be read" };
+const UNREAD_CRD: Doubt = Doubt { reason: "its CRD could not be read", ..Doubt::UNREAD };
+/// The doubt about an object whose read has failed.
+pub(super) const UNREAD: Doubt = Doubt { reason: "it could not be read", ..Doubt::UNREAD };
 
 /// Returns the doubt about an object that looks ready, if there is one.
 pub(super) async fn doubt(writer: Writer<'_>, entry: &Entry, live: &Value, now: Timestamp) -> Option<Doubt> {

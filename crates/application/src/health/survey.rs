@@ -10,7 +10,7 @@ use object::Value;
 use runtime::status::is_deleted;
 
 use super::diagnosis::{
-    Diagnosis, FAILURE, JOB_FAILED, OBJECT_FAILED, State, WAITING, diagnose, is_failed_job, pod_failure,
+    Diagnosis, FAILURE, JOB_FAILED, OBJECT_FAILED, OBJECT_PENDING, State, WAITING, diagnose, is_failed_job, pod_failure,
 };
 use super::observe::has_status;
 use super::pods::Doubt;
@@ -51,7 +51,22 @@ pub(crate) struct Unready<'a> {
     proven_in: Option<Duration>,
 }
 
-/// Returns the unready workloads, and the other unready objects of unhealthy services. While a rollout awaits its success,
+impl<'a> Unready<'a> {
+    /// Returns an object that shows no failure, but lacks a proof of its health.
+    fn doubted(entry: &'a Entry, Doubt { left, reason }: Doubt) -> Self {
+        Unready {
+            entry,
+            pods: Vec::new(),
+            diagnosis: Diagnosis::new(State::Progressing, "", reason),
+            is_final: false,
+            unsettled_since: None,
+            is_adjusting: true,
+            proven_in: Duration::try_from(left).ok(),
+        }
+    }
+}
+
+/// Returns the unready workloads, and the other unready objects of unhealthy services or of none. While a rollout awaits its success,
 /// `trial` is the present time, and an object is ready only if it has proved that.
 pub(crate) async fn unready<'a>(
     dispatcher: &'a Dispatcher<'_>,
@@ -74,16 +89,18 @@ pub(crate) async fn unready<'a>(
             // The read that has just failed is not repeated. The health of a release is also unknown while Helm runs.
             Some(Basis::Unknown) => is_workload && crate::helm::is_of_release(entry),
             Some(_) => is_workload || entry.raw.as_ref().is_some_and(has_status),
+            // Nothing else assesses the objects that steps and policies apply.
+            None if dispatcher.is_complete && !has_service(services, entry) => {
+                is_workload || entry.raw.as_ref().is_some_and(super::takes_time)
+            }
             None => is_workload,
         };
         let complete = dispatcher.trackers.current.as_ref().filter(|_| dispatcher.is_complete);
         let is_leftover = || complete.is_some_and(|version| !is_part_of(version, entry));
-        // The service of a custom resource may follow the rule of a definition, so only its proof is checked here.
-        let custom_trial = trial.filter(|_| is_third_party(&kind.group));
-        let read = match custom_trial {
+        let read = match trial {
             _ if is_relevant => inspect(writer, entry, trial).boxed(),
-            Some(now) => async move { unproven(writer, entry, &writer.read(entry).await.ok()??, now).await }.boxed(),
-            None => continue,
+            Some(now) if is_third_party(&kind.group) => unproven(writer, entry, now).boxed(),
+            _ => continue,
         };
         if !entry.deleted && !is_leftover() && writer.fleet.trouble(&entry.cluster).is_none() {
             reads.push((entry.cluster.clone(), read));
@@ -109,14 +126,18 @@ fn is_part_of(version: &Tracker, entry: &Entry) -> bool {
 }
 
 async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry, trial: Option<Timestamp>) -> Option<Unready<'a>> {
-    let live = writer.read(entry).await.ok()?.filter(|live| !is_deleted(live));
+    let live = match writer.read(entry).await {
+        Ok(live) => live.filter(|live| !is_deleted(live)),
+        // An object that has not been read has proved nothing.
+        Err(error) => return error.is_transient().then(|| Unready::doubted(entry, proof::UNREAD)),
+    };
     let live = match &entry.raw {
         Some(manifest) => writer.as_run(entry, manifest, live),
         None => live,
     };
     let live = live?;
     if diagnose(&live, None).state == State::Healthy {
-        return unproven(writer, entry, &live, trial?).await;
+        return Some(Unready::doubted(entry, proof::doubt(writer, entry, &live, trial?).await?));
     }
     let (pods, worst) = list_pods(writer, entry, &live).await.unwrap_or_default();
     let mut diagnosis = diagnose(&live, worst.as_ref());
@@ -144,18 +165,10 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry, trial: Option<Timesta
     })
 }
 
-/// Returns an object that looks ready, if it has not proved that.
-async fn unproven<'a>(writer: Writer<'_>, entry: &'a Entry, live: &Value, now: Timestamp) -> Option<Unready<'a>> {
-    let Doubt { left, reason } = proof::doubt(writer, entry, live, now).await?;
-    Some(Unready {
-        entry,
-        pods: Vec::new(),
-        diagnosis: Diagnosis::new(State::Progressing, "", reason),
-        is_final: false,
-        unsettled_since: None,
-        is_adjusting: true,
-        proven_in: Duration::try_from(left).ok(),
-    })
+/// Returns a custom resource that has not proved its health. Its service may follow the rule of a definition, so it is not diagnosed.
+async fn unproven<'a>(writer: Writer<'_>, entry: &'a Entry, now: Timestamp) -> Option<Unready<'a>> {
+    let live = writer.read(entry).await.ok()??;
+    Some(Unready::doubted(entry, proof::doubt(writer, entry, &live, now).await?))
 }
 
 /// Returns whether a StatefulSet waits for a failing Pod of another revision, as it does after a rollback.
@@ -224,6 +237,11 @@ pub(crate) fn record(unready: &[Unready<'_>], is_rolled_out: bool, now: Timestam
         }
         None => status.drop_conditions(&[OBJECT_FAILED]),
     }
+    let is_unreported = |it: &&Unready<'_>| is_rolled_out && !has_service(status.services(), it.entry);
+    match unready.iter().filter(|it| !has_failed(it)).find(is_unreported) {
+        Some(pending) => status.condition(OBJECT_PENDING, true, OBJECT_PENDING, &cause(pending)),
+        None => status.drop_conditions(&[OBJECT_PENDING]),
+    }
     let Some(services) = status.fields.get_mut("services").and_then(Value::as_array_mut) else { return };
     for service in services.iter_mut() {
         for key in [FAILURE, WAITING] {
@@ -256,6 +274,10 @@ pub(crate) fn next_poll(unready: &[Unready<'_>], now: Timestamp) -> Option<Durat
 
 fn is_healthy(service: &Value) -> bool {
     service.get("healthy") == Some(&Value::Bool(true))
+}
+
+fn has_service(services: &[Value], entry: &Entry) -> bool {
+    services.iter().any(|service| is_of_component(service, entry))
 }
 
 fn is_of_component(service: &Value, entry: &Entry) -> bool {

@@ -120,7 +120,7 @@ pub(super) async fn request(
     let review = client.api(&SELF_REVIEWS).create("", &map! { "metadata" => map! {} }.into()).await.unwrap_or_default();
     let user = review.str_at(&["status", "userInfo", "username"]).unwrap_or_default();
     let intent = &Intent::default();
-    let (application, record, rival, is_current) = update(client, namespace, name, |application| async move {
+    let (application, record, consequences, is_current) = update(client, namespace, name, |application| async move {
         seen.map_or(Ok(()), |seen| seen.check(&application, Aspect::Inventory))?;
         let revisions = history(client, &application).await?;
         let target = target(client, semantics, &application, &revisions, to).await?;
@@ -138,19 +138,21 @@ pub(super) async fn request(
             patch.set_at(&["metadata", "resourceVersion"], application.resource_version().into());
             let params = PatchParams { field_manager: HOLD_MANAGER.into(), ..PatchParams::default() };
             let held = client.api(&APPLICATIONS).patch(namespace, name, &Patch::Merge(patch), &params).await?;
-            return Ok((held, record, None, is_current));
+            return Ok((held, record, Vec::new(), is_current));
         }
-        let rival = rival_warning(&application);
+        let ending =
+            Hold::of(&application).map(|_| format!("the hold has ended, and the spec is now that of {}", target.name));
+        let consequences = Vec::from_iter(ending.into_iter().chain(rival_warning(&application)));
         let mut next = pinned_to(application.clone(), &target);
         record.add_to(&mut next);
-        Ok::<_, OperationError>((declare(client, &application, next).await?, record, rival, is_current))
+        Ok::<_, OperationError>((declare(client, &application, next).await?, record, consequences, is_current))
     })
     .await?;
     let pause =
         status::pause(&application).map(|pause| format!("the rollback waits, because the Application is {pause}"));
     let idle = is_current.then(|| {
         format!(
-            "{} is the current revision, so nothing changes; to run its workflow again, use `stanchion app restart {name}`",
+            "{} is the current revision, so no object changes; to run its workflow again, use `stanchion app restart {name}`",
             record.to
         )
     });
@@ -163,7 +165,7 @@ pub(super) async fn request(
     let unowned = own_fields(client, &application).await.err();
     let warning =
         unowned.map(|error| format!("the next `app up` may keep fields of the restored spec: {error}")).or(warning);
-    Ok(Requested { application, record, warnings: delay.chain(rival).chain(warning).collect(), is_current })
+    Ok(Requested { application, record, warnings: delay.chain(consequences).chain(warning).collect(), is_current })
 }
 
 /// Returns the merge patch that holds an Application at the target of a rollback, and records that.
@@ -171,7 +173,10 @@ pub(crate) fn holding_patch(application: &Value, record: &Record, is_automatic: 
     let mut recorded = application.clone();
     record.add_to(&mut recorded);
     let running = application.annotation(names::ROLLBACK_TO).is_none().then(|| record.from.clone());
-    let declared = Hold::of(application).map(|earlier| earlier.declared).or(running).unwrap_or_default();
+    let earlier = Hold::of(application);
+    // Repeating a hold must not release the data that the automatic one has kept.
+    let is_automatic = is_automatic || earlier.as_ref().is_some_and(|it| it.is_automatic && it.revision == record.to);
+    let declared = earlier.map(|earlier| earlier.declared).or(running).unwrap_or_default();
     let hold = Hold { revision: record.to.clone(), is_automatic, declared };
     let annotations =
         map! { names::HOLD => hold.to_annotation(application), ROLLBACKS => recorded.annotation(ROLLBACKS) };
@@ -290,8 +295,10 @@ fn last_good<'a>(revisions: impl IntoIterator<Item = &'a Revision>) -> Option<&'
 
 /// Returns an Application as a rollback would leave it. The deletion guard recognizes a rollback by its record.
 pub(super) fn rolled_back(application: Value, target: &Revision) -> Value {
+    let record =
+        Record { from: history::current(&application).to_owned(), to: target.name.clone(), ..Record::default() };
     let mut next = pinned_to(application, target);
-    Record { to: target.name.clone(), ..Record::default() }.add_to(&mut next);
+    record.add_to(&mut next);
     next
 }
 

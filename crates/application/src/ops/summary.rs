@@ -10,7 +10,7 @@ use crate::api::metadata::Object;
 use crate::api::spec::{list, text};
 use crate::api::status::{self, AppPhase};
 use crate::api::view::{SpecView, StatusView};
-use crate::health::diagnosis::{OBJECT_FAILED, State, reported_message};
+use crate::health::diagnosis::{OBJECT_FAILED, OBJECT_PENDING, State, reported_message};
 use crate::version::publish_version;
 
 /// The most characters of a message.
@@ -124,6 +124,7 @@ fn reported(application: &Value, status: &StatusView<'_>, worst: Option<State>) 
         Some(pause) => return (State::Unknown, pause),
         None => {}
     }
+    let worst = worst.max(status.condition(OBJECT_PENDING).map(|_| State::Progressing));
     let state = match status.phase {
         Some(AppPhase::Deleting) => State::Progressing,
         _ if is_unprocessed(application, status) => return (State::Progressing, UNPROCESSED.to_owned()),
@@ -167,6 +168,7 @@ fn message(application: &Value, status: &StatusView<'_>) -> Option<String> {
     };
     let failure = status::failure(application).or_else(object).or_else(|| service(State::Unhealthy));
     let wait = || service(State::Unknown).or_else(suspension).or_else(|| service(State::Progressing));
+    let wait = || wait().or_else(|| status.message(OBJECT_PENDING).map(str::to_owned));
     let pin = || status.message(status::EDIT_PINNED).map(str::to_owned);
     failure.or_else(wait).or_else(step).or_else(ready).or_else(|| status::uncorrected_drift(application)).or_else(pin)
 }

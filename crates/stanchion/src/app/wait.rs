@@ -135,8 +135,9 @@ impl Session {
                 Err(error) if runtime::internal::controller::is_transient(&error) && !is_overdue => Value::Null,
                 Err(error) => return Err(error.into()),
             };
-            if let Some(message) = status::condition(&application, "Ready").and_then(|ready| ready.str_at(&["message"]))
-            {
+            let pause = status::pause(&application).map(|pause| format!("the deletion waits, because it is {pause}"));
+            let ready = status::condition(&application, "Ready").and_then(|ready| ready.str_at(&["message"]));
+            if let Some(message) = pause.as_deref().or(ready) {
                 progress.say(message);
             }
             let is_held = progress.said().starts_with(status::DELETION_ON_HOLD) && begin.elapsed() > FINAL_AFTER;

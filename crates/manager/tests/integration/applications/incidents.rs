@@ -132,6 +132,21 @@ async fn a_rollback_keeps_the_replicas_whose_claims_would_be_deleted() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_rollback_to_the_held_revision_keeps_what_the_automatic_one_has_kept() {
+    for holds in [false, true] {
+        let hub = hub(Semantics::V0_4).await;
+        deploy_database(&hub, AUTOMATIC, &[settings(1), database(1, "Delete")]).await;
+        deploy_database(&hub, AUTOMATIC, &[settings(2), database(3, "Delete"), web()]).await;
+        pass(100).await;
+        assert!(hub.app().await.annotation(HOLD).is_some());
+        let request = RollbackRequest { to: Some("1"), holds, ..Default::default() };
+        operations(&hub).rollback("default", "app", request).await.unwrap();
+        pass(700).await;
+        assert_eq!((replicas(&hub).await, hub.app().await.annotation(HOLD).is_some()), (3, holds));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rollback_does_not_recreate_a_claim() {
     let rule = "{selector: {resourceTypes: [PersistentVolumeClaim]}, strategy: {recreateFields: [spec.accessModes]}}";
     let policies = format!("policies: [{{name: r, type: resource-update, properties: {{rules: [{rule}]}}}}]");

@@ -240,7 +240,7 @@ async fn a_rollback_to_the_current_revision_says_that_nothing_changes() {
         let request = RollbackRequest { to: Some(to), ..RollbackRequest::default() };
         let result = operations(&hub).rollback("default", "app", request).await.unwrap();
         let warns = object::json::to_string(&result)
-            .contains("nothing changes; to run its workflow again, use `stanchion app restart app`");
+            .contains("no object changes; to run its workflow again, use `stanchion app restart app`");
         assert_eq!((warns, result.get("alreadyCurrent").is_some()), (expected, expected), "{to}");
         hub.f.quiet().await;
     }
@@ -272,5 +272,30 @@ async fn a_rollout_waits_for_the_status_that_a_crd_promises() {
             hub.f.edit_part(&QUEUES, "q", "{status: {phase: Running}}", "status").await;
         }
         expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded"]).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_workload_that_a_step_applies_decides_the_rollout() {
+    let value = Fixture::parse(&web()).at(&["properties", "objects"]).unwrap().as_array().unwrap()[0].clone();
+    let step = format!("{{name: o, type: apply-object, properties: {{value: {}}}}}", object::json::to_string(&value));
+    let version = with(&[], &format!("workflow: {{steps: [{step}]}}"));
+    for (semantics, annotations, is_ready) in
+        [(Semantics::V0_5, "{}", true), (Semantics::V0_4, AUTOMATIC, true), (Semantics::V0_4, AUTOMATIC, false)]
+    {
+        let hub = first_version(semantics, annotations).await;
+        hub.f.apply("app", annotations, &version).await;
+        pass(20).await;
+        expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit "]).await;
+        assert_eq!(health(&hub).await, "progressing");
+        assert!(hub.f.get(&client::resources::CONFIG_MAPS, "old").await.is_some());
+        if is_ready {
+            report(&hub.f, true).await;
+            expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded"]).await;
+            assert_eq!(health(&hub).await, "healthy");
+        } else {
+            pass(60).await;
+            expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit failed", "app-v1 rollback succeeded"]).await;
+        }
     }
 }
