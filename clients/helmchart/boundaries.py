@@ -52,6 +52,20 @@ def test_a_chart_has_only_the_permissions_of_its_tenant(e: Environment) -> None:
     assert release.names() == set()
 
 
+def test_a_release_adopts_nothing_that_its_tenant_may_not_delete(e: Environment) -> None:
+    c = e.cluster
+    tenant(c, "guest")
+    catalog = new("ConfigMap", "default/catalog", data={"platform": "a"})
+    catalog["metadata"]["labels"] = {"app.kubernetes.io/managed-by": "Helm"}
+    catalog["metadata"]["annotations"] = {"meta.helm.sh/release-name": "shop", "meta.helm.sh/release-namespace": "guest-1"}
+    rules = [{"apiGroups": [""], "resources": ["configmaps"], "resourceNames": ["catalog"], "verbs": ["get", "patch", "update"]}]
+    c.apply(catalog, new("ClusterRole", "catalog", rules=rules), binding("default/catalog", "catalog", user("system:stanchion:tenant:guest")))
+    release = Release(c, "guest-1", e.allowed.publish("guest", "1.0.0", new("ConfigMap", "default/catalog", data={"guest": "b"})), "guest")
+    release.deploy("may not delete it")
+    release.delete()
+    assert c.get("ConfigMap", "default/catalog")["data"] == {"platform": "a"}
+
+
 def test_a_tenant_reads_no_values_from_another_namespace(e: Environment) -> None:
     tenant(e.cluster, "wind")
     e.cluster.apply(new("Secret", "default/wind", stringData={"values.yaml": "color: confidential"}))

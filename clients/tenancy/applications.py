@@ -156,6 +156,20 @@ def test_labels_do_not_prove_that_an_object_was_applied(c: Cluster) -> None:
     assert c.get("ConfigMap", "proof-1/c")["data"] == {"a": "b"}
 
 
+def test_an_adopted_object_stays_unless_the_tenant_may_delete_it(c: Cluster) -> None:
+    tenant(c, "guest")
+    for name, verbs in [("patched", ["get", "patch"]), ("owned", ["get", "patch", "delete"])]:
+        rules = [{"apiGroups": [""], "resources": ["configmaps"], "resourceNames": [name], "verbs": verbs}]
+        c.apply(new("ConfigMap", f"default/{name}", data={"platform": "a"}), new("ClusterRole", f"guest-{name}", rules=rules))
+        c.apply(binding(f"default/guest-{name}", f"guest-{name}", user("system:stanchion:tenant:guest")))
+    targets = [new("ConfigMap", f"default/{name}", data={"guest": "b"}) for name in ("patched", "owned")]
+    deploy(c, application("guest-1/a", objects(*targets), policies=[take_over()]), "guest")
+    assert c.delete("Application", "guest-1/a", "guest").ok
+    eventually(lambda: c.get("Application", "guest-1/a"), {})
+    assert c.get("ConfigMap", "default/patched")["data"] == {"platform": "a", "guest": "b"}
+    assert not c.get("ConfigMap", "default/owned")
+
+
 def test_a_managed_cluster_has_to_allow_the_tenant_twice(c: Cluster) -> None:
     tenant(c, "far")
     with Cluster() as remote:

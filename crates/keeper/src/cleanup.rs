@@ -112,7 +112,11 @@ fn forbidden(message: String) -> Error {
 
 /// Checks with the API server whether the user of a client has the permission for a verb on an object. A 403 alone does
 /// not distinguish a missing permission from a rejection by admission.
-async fn is_authorized(client: &Client, verb: &str, id: &Identity) -> Result<bool, Error> {
+///
+/// # Errors
+///
+/// The kind is not served, or the review fails.
+pub async fn is_authorized(client: &Client, verb: &str, id: &Identity) -> Result<bool, Error> {
     let resource = client.preferred_resource(&id.kind.group, &id.kind.kind).await?;
     let resource = resource.ok_or_else(|| Error::Content(format!("the kind {} is not served", id.kind)))?;
     // A request for a Namespace is authorized in that namespace.

@@ -80,10 +80,10 @@ pub use resync::jittered;
 /// Items that other crates of this workspace need. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::cleanup::Cleanup;
+    pub use crate::cleanup::{Cleanup, is_authorized};
     pub use crate::displaced::undo as undo_permits;
     pub use crate::hold::{Hold, Holds};
-    pub use crate::names::{is_pruning_key, permit_uid};
+    pub use crate::names::{is_pruning_key, permit_slot, permit_uid};
     pub use crate::outage::is_transient;
     pub use crate::promise::Declarer;
     pub use crate::slice::{Remainder, Slice};

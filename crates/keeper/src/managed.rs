@@ -97,6 +97,12 @@ pub(crate) fn has_two_families(live: &Value) -> bool {
         && !applied_labels.any(|label| label == APPLICATION_NAME)
 }
 
+/// Returns whether a parent has withdrawn from a binding, and owns only its immutable role, which it could not give up.
+pub(crate) fn has_left_role(live: &Value, manager: &str) -> bool {
+    let fields = applied(live, manager).and_then(|entry| entry.get("fieldsV1")?.as_object());
+    names::is_keeper_manager(manager) && fields.is_some_and(|fields| fields.keys().eq(["f:roleRef"]))
+}
+
 /// Returns whether an entry owns fields outside the metadata.
 pub(crate) fn has_body(entry: &Value) -> bool {
     entry.get("fieldsV1").and_then(Value::as_object).is_some_and(|fields| fields.keys().any(|key| key != "f:metadata"))

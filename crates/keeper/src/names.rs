@@ -146,6 +146,12 @@ pub fn permit_uid(manager: &str) -> Option<&str> {
     manager.strip_prefix(PERMIT_PREFIX)?.split('/').next()
 }
 
+/// Returns the slot in the field manager of a permit.
+pub fn permit_slot(manager: &str) -> u32 {
+    let slot = manager.strip_prefix(PERMIT_PREFIX).and_then(|rest| rest.split_once('/')?.1.parse().ok());
+    slot.unwrap_or_default()
+}
+
 /// Returns whether a field manager has the form of those that the keeper writes with.
 pub(crate) fn is_keeper_manager(manager: &str) -> bool {
     is_replication_manager(manager) || is_permit_manager(manager) || manager == LIFECYCLE_MANAGER

@@ -95,7 +95,7 @@ pub(crate) fn is_unrecorded(live: &Value, Target { manager, parent, .. }: Target
 }
 
 /// Returns whether a field conflict may be forced although the policy does not request it. That is the case if the
-/// other owners only edited an object that this parent created (drift), changed only tracking, or are leaving. A
+/// other owners only edited an object that this parent created (drift), changed only tracking, or are leaving or have left. A
 /// manager that applies or scales keeps its fields.
 pub fn is_drift(
     live: &Value,
@@ -107,6 +107,7 @@ pub fn is_drift(
         && conflicts.iter().all(|conflict| {
             tracking::is_tracking_field(conflict.field)
                 || is_leaving(conflict.manager)
+                || managed::has_left_role(live, conflict.manager)
                 || created && !conflict.with_subresource && !managed::is_declarative(live, conflict.manager)
         })
 }

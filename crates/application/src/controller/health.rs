@@ -1,7 +1,7 @@
 //! Keeping `status.services` up to date.
 
 use object::Value;
-use runtime::internal::{Semantics, resync_after};
+use runtime::internal::resync_after;
 
 use super::Controller;
 use super::pass::Pass;
@@ -16,15 +16,15 @@ use crate::policy::placement::{self, Placement};
 use crate::workflow::execute::Executor;
 
 impl Controller {
-    /// Records which objects have failed, and returns all that are not ready. With `--semantics 0.5`, the containers of a
-    /// rollout that awaits its success also have to stay up.
+    /// Records which objects have failed, and returns all that are not ready. If the rollout `is_on_trial`, its objects
+    /// also have to prove their health.
     pub(super) async fn diagnose<'a>(
         &self,
         pass: &mut Pass<'_>,
         dispatcher: &'a Dispatcher<'_>,
-        awaits_success: bool,
+        is_on_trial: bool,
     ) -> Vec<Unready<'a>> {
-        let trial = (awaits_success && self.semantics() >= Semantics::V0_5).then(|| self.now());
+        let trial = is_on_trial.then(|| self.now());
         let unready = survey::unready(dispatcher, &pass.status, trial).await;
         survey::record(&unready, dispatcher.is_complete, self.now(), &mut pass.status);
         if let Some(delay) = survey::next_poll(&unready, self.now()) {

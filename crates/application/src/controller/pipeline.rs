@@ -192,7 +192,7 @@ impl Controller {
             dispatcher.store_current().await?;
         }
         if rollout != Rollout::Finished {
-            pass.name_records(&declared.revision, &dispatcher.trackers, &self.guard(application).rules).await?;
+            pass.name_records(&declared.revision, dispatcher, &self.guard(application).rules).await?;
         }
         record_selection(selected, &mut pass.status, dispatcher).await?;
         self.report_deselected(application, &deselected, &dispatcher.trackers);
@@ -261,10 +261,15 @@ impl Controller {
         let fresh = if dispatcher.is_complete { &[] } else { services.as_slice() };
         let are_services_healthy = self.assess(pass, declared, dispatcher, fresh).await;
         pass.status.fields.insert("appliedResources", dispatcher.applied());
-        let unready = Box::pin(self.diagnose(pass, dispatcher, rollouts::awaits_success(progress))).await;
+        let is_on_trial = self.semantics() >= runtime::internal::Semantics::V0_5 && rollouts::awaits_success(progress);
+        let unready = Box::pin(self.diagnose(pass, dispatcher, is_on_trial)).await;
         let pods = self.assess_releases(application, dispatcher, &unready, &mut pass.status);
         let health = Health { is_healthy: are_services_healthy && pods != Pods::Failing, pods };
-        pass.status.phase(app_phase(run.phase, health.is_healthy));
+        pass.status.phase(match app_phase(run.phase, health.is_healthy) {
+            // Clients take that phase for a success.
+            AppPhase::Running if is_on_trial && !unready.is_empty() => AppPhase::RunningWorkflow,
+            phase => phase,
+        });
         self.report_run(application, &declared.version.plan, run, *has_ended, &mut pass.status);
         health
     }

@@ -21,9 +21,10 @@ use crate::api::kinds::TRACKERS;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::status::AppPhase;
+use crate::dispatch::Dispatcher;
 use crate::helm;
 use crate::policy::Policies;
-use crate::tracker::{Entry, Tracker, Trackers, parts};
+use crate::tracker::{Entry, Tracker, parts};
 use crate::version::rollback_target;
 
 /// The interval between two checks. No watch reports a revision, the part of a tracker, data or a source of values.
@@ -94,10 +95,19 @@ impl Controller {
 
 impl Pass<'_> {
     /// Names the revision and the trackers in the Application, if running it without them would have another result.
-    pub async fn name_records(&self, revision: &Revision, trackers: &Trackers, rules: &Rules) -> Result<(), Error> {
-        let stored = Vec::from_iter(trackers.current.iter().chain(&trackers.root).filter(|it| it.is_stored()));
+    pub async fn name_records(
+        &self,
+        revision: &Revision,
+        dispatcher: &Dispatcher<'_>,
+        rules: &Rules,
+    ) -> Result<(), Error> {
+        let (trackers, policies) = (&dispatcher.trackers, dispatcher.writer.policies);
+        let keeps_legacy = policies.collect.keep_legacy;
+        let legacy = trackers.history.iter().filter(|it| keeps_legacy && !it.is_archived() && !it.is_deleting());
+        let stored =
+            Vec::from_iter(trackers.current.iter().chain(&trackers.root).chain(legacy).filter(|it| it.is_stored()));
         let is_pinned = rollback_target(self.application).is_some() || !revision.publish_version.is_empty();
-        let has_records = is_pinned || stored.iter().any(|it| is_needed(it, rules));
+        let has_records = is_pinned || keeps_legacy || stored.iter().any(|it| is_needed(it, rules));
         let mut records = vec![revision.name.as_str()];
         records.extend(stored.iter().flat_map(|tracker| parts::listed(&tracker.metadata).chain([tracker.name()])));
         let mark = has_records.then(|| restore::mark(self.application, &records));

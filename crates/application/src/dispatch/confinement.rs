@@ -1,13 +1,13 @@
 //! What a confined Application may record, clean up and connect to.
 //!
 //! Clean-up falls back to the manager's permissions if the tenant's are gone. A tracker entry therefore has to prove
-//! that the Application was allowed to write the object. Its labels prove nothing, since members can set them.
+//! that the Application has created the object, or was allowed to delete it. Its labels prove nothing, since members can set them.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
 use client::{Patch, PatchParams};
-use keeper::internal::{Cleanup, Location, namespace_of};
+use keeper::internal::{Cleanup, Location, is_authorized, namespace_of};
 use keeper::tracking::{MANAGED_BY, OF_ANOTHER, PROTECTED_BY, PROTECTION_PREFIX};
 use keeper::{Cluster, Identity};
 use object::{Map, Status, Value};
@@ -44,6 +44,15 @@ impl Writer<'_> {
             Err(_) => None,
         };
         Ok(Arc::new(Cleanup { tenant, manager }))
+    }
+
+    /// Returns whether clean-up may later delete an object that exists already. The permission to write it does not imply that.
+    pub(crate) async fn may_delete(&self, entry: &Entry) -> Result<bool, Error> {
+        if !self.is_confined() {
+            return Ok(true);
+        }
+        let client = self.fleet.client_as(&entry.cluster, self.actor).map_err(Error::Cluster)?;
+        is_authorized(&client, "delete", &entry.identity).await.map_err(|error| Error::request(&entry.identity, error))
     }
 
     /// Returns a cluster in which the controller can remove its own finalizer from a recorded object, even in a cordon.
@@ -98,8 +107,8 @@ impl Writer<'_> {
     }
 }
 
-/// Verifies that a confined Application may write the objects that it is about to record, unless the dry run in `tried` or
-/// an earlier record shows it. Objects that it only reads are excluded from garbage collection instead.
+/// Verifies that a confined Application may write the objects that it is about to record, unless the dry run in `tried` would
+/// create them or an earlier record shows it. Those that it only reads or may not delete are excluded from garbage collection.
 pub(super) async fn prove(
     writer: Writer<'_>,
     dispatcher: &Mutex<&mut Dispatcher<'_>>,
@@ -109,9 +118,8 @@ pub(super) async fn prove(
     if !writer.is_confined() {
         return Ok(());
     }
-    let written =
-        tried.iter().filter(|(_, applied)| matches!(applied, Applied::Made | Applied::Done { written: true }));
-    let mut proven: HashSet<ResourceKey> = written.map(|(key, _)| key.clone()).collect();
+    let created = tried.iter().filter(|(_, applied)| *applied == Applied::Made);
+    let mut proven: HashSet<ResourceKey> = created.map(|(key, _)| key.clone()).collect();
     {
         let dispatcher = dispatcher.lock().await;
         let live = dispatcher.trackers.iter().filter(|tracker| !tracker.is_archived());
@@ -126,7 +134,7 @@ pub(super) async fn prove(
             let cluster = writer.site(&entry.cluster).map_err(Error::Cluster)?.cluster;
             match cluster.patch(&entry.identity, &nothing, &params).await {
                 Err(error) if !error.is_not_found() => return Err(Error::request(&entry.identity, error)),
-                _ => {}
+                _ => entry.skip_gc |= !writer.may_delete(entry).await?,
             }
         }
     }

@@ -171,6 +171,7 @@ impl Gatekeeper<'_, '_, '_> {
         let inherited = live.as_ref().filter(|live| self.inherits(live));
         if let Some(live) = &live {
             self.inventory.check_access(live)?;
+            self.inventory.check_adoption(live).await?;
             self.note_held_data(&write.path, live).await?;
             // A JSON patch is a list.
             if write.body.as_object().is_some() {

@@ -103,6 +103,21 @@ impl Inventory<'_, '_, '_> {
         }
     }
 
+    /// Checks that a live object may enter the trackers, from which it would be deleted with the release.
+    pub async fn check_adoption(&self, live: &Value) -> Result<()> {
+        let entry = self.entry(live)?;
+        let is_known =
+            self.role(live) == Role::Prerequisite || is_tracked(&self.dispatcher.lock().await.trackers, &entry);
+        if is_known || self.writer.may_delete(&entry).await? {
+            return Ok(());
+        }
+        Err(format!(
+            "the release cannot adopt {}, because the Application may not delete it",
+            described(&entry.identity)
+        )
+        .into())
+    }
+
     /// Returns the entry of an object as the cluster has returned it.
     pub fn entry(&self, object: &Value) -> Result<Entry> {
         let identity = Identity::of(object).ok_or("an object has no apiVersion, kind or name")?;
@@ -289,6 +304,7 @@ impl Inventory<'_, '_, '_> {
             let entry = self.entry(live)?;
             if !self.owns(live) || !is_tracked(&self.dispatcher.lock().await.trackers, &entry) {
                 self.check_access(live)?;
+                self.check_adoption(live).await?;
                 self.label(live, true).await?;
                 new.push(live.clone());
             }

@@ -191,7 +191,9 @@ impl Awaited {
         if !self.is_reported(application) || !self.has_inputs(client, application).await? {
             return Ok(Verdict::Pending);
         }
-        let verdict = match (reported.phase, failure.or_else(|| self.failed_job(application))) {
+        let is_on_trial = reported.is_in(AppPhase::RunningWorkflow) && is_unproven(application);
+        let phase = if is_on_trial { Some(AppPhase::Running) } else { reported.phase };
+        let verdict = match (phase, failure.or_else(|| self.failed_job(application))) {
             (Some(AppPhase::Running), failure) => match (self.unready(application), failure) {
                 (Some(_), Some(why)) => Verdict::Failed(why),
                 (Some(unready), None) => unready,
@@ -278,8 +280,7 @@ impl Awaited {
 
     /// Returns whether success needs health. A manager with `--semantics 0.5` reports that, whatever the client's setting is.
     fn needs_health(&self, application: &Value) -> bool {
-        self.semantics >= Semantics::V0_5
-            || StatusView::of(application).condition("Ready").is_some_and(|ready| ready.reason == status::UNPROVEN)
+        self.semantics >= Semantics::V0_5 || is_unproven(application)
     }
 
     /// Returns whether the health of all objects is awaited. Before 0.5, that applies only to an Application with a Helm release.
@@ -312,6 +313,11 @@ impl Awaited {
 fn pin(application: &Value) -> Option<&str> {
     let keys = [names::PUBLISH_VERSION, names::ROLLBACK_TO];
     keys.into_iter().filter_map(|key| application.annotation(key)).find(|pin| !pin.is_empty())
+}
+
+/// Returns whether the manager reports that only its health separates the version from success.
+fn is_unproven(application: &Value) -> bool {
+    StatusView::of(application).condition("Ready").is_some_and(|ready| ready.reason == status::UNPROVEN)
 }
 
 fn run_key(application: &Value) -> Option<&str> {

@@ -492,6 +492,61 @@ async fn the_binding_that_a_permit_has_forced_into_a_tenant_ends_with_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_subject_that_a_permit_has_merged_into_the_binding_of_a_replication_ends_without_it() {
+    let guest = binding("ops", &["dave", "guest"]).replace("name: ops", "name: ops, namespace: solar-b");
+    for is_parent_first in [false, true] {
+        let (old, new) = (Fixture::new().await, Fixture::new().await);
+        replicate(&old, "g", &block("", &binding("ops", &["dave"]))).await;
+        activate_globally(&old, &guest).await;
+        let (parent, saved) =
+            (old.find(GTR, "", "g").await.unwrap(), old.find(BINDING, "solar-b", "ops").await.unwrap());
+        assert!(object::json::to_string(saved.get("subjects").unwrap()).contains("guest"));
+        restore_with_managers(&new, &saved).await;
+        let uid = new.find(BINDING, "solar-b", "ops").await.unwrap().meta_str("uid").to_owned();
+        if !is_parent_first {
+            settle().await;
+        }
+        restore(&new, &parent).await;
+        outwait_restores().await;
+        new.ready(GTR, "", "g", "True", "").await;
+        let restored = new.find(BINDING, "solar-b", "ops").await.unwrap();
+        let subjects = restored.get("subjects").and_then(Value::as_array).unwrap();
+        assert_eq!(Vec::from_iter(subjects.iter().filter_map(|it| it.str_at(&["name"]))), ["dave"]);
+        assert_eq!(restored.meta_str("uid"), uid);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tenant_that_a_permit_has_created_stays_without_its_owners() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    let tenant = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: hotel},
+        spec: {owners: [{kind: User, name: guest}], nodeSelector: {pool: guests},
+        additionalRoleBindings: [{clusterRoleName: admin, subjects: [{kind: User, name: guest}]}]}}";
+    activate_globally(&old, tenant).await;
+    global_template(&new, tenant).await;
+    restore_with_managers(&new, &old.find(TENANT, "", "hotel").await.unwrap()).await;
+    settle().await;
+    let spec = object::json::to_string(new.find(TENANT, "", "hotel").await.unwrap().get("spec").unwrap());
+    assert!(spec.contains("guests") && !spec.contains("\"guest\""), "{spec}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_application_waits_for_the_trackers_of_its_legacy_objects() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    let policies = "policies: [{name: gc, type: garbage-collect, properties: {keepLegacyResource: true}}]";
+    for name in ["legacy", "current"] {
+        old.apply(&application("", &binding(name, &["dave"]), policies)).await;
+        settle().await;
+    }
+    let saved = old.find(APPLICATION, "solar-a", "a").await.unwrap();
+    let records = saved.annotation("app.stanchion.dev/records").unwrap();
+    assert!(records.contains("a-v1-solar-a") && records.contains("a-v2-solar-a"), "{records}");
+    restore(&new, &saved).await;
+    settle().await;
+    assert_eq!(new.find(BINDING, "solar-a", "current").await, None);
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_administrator_can_put_a_saved_password_back() {
     let f = Fixture::new().await;
     replicate(&f, "g", &format!("resources: [{}]", password(""))).await;

@@ -201,6 +201,21 @@ impl TenantOwner {
     }
 }
 
+/// Returns the merge patch that removes everything by which a Tenant grants access. Its limits stay.
+pub(crate) fn revoking_patch(tenant: &Value) -> Value {
+    let mut rules = tenant.at(&["spec", "rules"]).cloned().unwrap_or_default();
+    for rule in rules.as_array_mut().into_iter().flatten() {
+        rule.remove_at(&["permissions"]);
+    }
+    let spec = object::map! {
+        "owners" => Vec::<Value>::new(),
+        "permissions" => Value::Null,
+        "additionalRoleBindings" => Value::Null,
+        "rules" => rules,
+    };
+    object::map! { "spec" => spec }.into()
+}
+
 fn owner_roles() -> Vec<String> {
     vec!["admin".to_owned(), DELETER.to_owned()]
 }

@@ -6,12 +6,15 @@
 use super::controller::stored_items;
 use super::granted_kinds::{GrantedKinds, USUAL};
 use crate::abandoned;
-use crate::api::PERMITS;
 use crate::api::labels::ENDS_WITH_PERMIT;
-use crate::api::metadata::field_managers;
+use crate::api::metadata::label_appliers;
 use crate::api::objects::OwnerReference;
 use crate::api::permit::Permit;
+use crate::api::resources::Metadata;
 use crate::api::subject::RBAC;
+use crate::api::tenant::revoking_patch;
+use crate::api::{PERMITS, TENANTS};
+use crate::replication::recovery::parse_manager;
 use crate::replication::surroundings::Neighbourhood;
 use crate::resources::principal::Principal;
 use crate::shared::Shared;
@@ -20,9 +23,9 @@ use client::cache::Selection;
 use client::{BoxFuture, Cache, ListParams, Queue, Resource};
 use jiff::{SignedDuration, Timestamp};
 use keeper::internal::prune::{Rules, holds_values, is_parent};
-use keeper::internal::removal::Content;
-use keeper::internal::{Slice, permit_uid, undo_permits};
-use keeper::tracking::{CREATED_BY, MANAGED_BY};
+use keeper::internal::removal::{Content, Facts, Heir};
+use keeper::internal::{Slice, Surroundings, Survey, permit_slot, permit_uid, undo_permits};
+use keeper::tracking::{APPLICATION, CREATED_BY, MANAGED_BY};
 use keeper::{Deletion, Extent, Family, Identity, Item, Journal, Kind, Naming, ObjectKey, Parent, Policy, Run, State};
 use object::Value;
 use runtime::internal::controller::{self, Controller, Error, Handle, Live};
@@ -44,9 +47,19 @@ const ENDED: &str = "the access has ended, because no permit lists this object";
 /// The controller for one kind.
 struct Strays {
     shared: Arc<Shared>,
-    /// The objects that have the label of permits.
+    /// The objects whose labels show that a permit has written them.
     objects: Arc<Cache>,
 }
+
+/// The field managers of the permits that had applied an object in one of its versions. The cache lacks them.
+#[derive(Default)]
+struct Appliers {
+    resource_version: String,
+    managers: Vec<String>,
+}
+
+/// The surroundings of an object that another parent has applied too. That parent may not have been restored yet.
+struct WithHeir;
 
 /// Runs a controller for each kind that permits may have written, and those for abandoned objects. The keeper must have the
 /// inventories of all parents.
@@ -74,32 +87,51 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 }
 
 fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, resource: &Resource) {
-    let label_selector = format!("{MANAGED_BY}={}", Family::ResourcePermit.label());
-    let selection = Selection { label_selector, metadata_only: true, ..Selection::default() };
-    let objects = Cache::open(isolated(&shared.client).api(resource), selection);
-    let strays = Arc::new(Strays { shared: shared.clone(), objects });
-    controller::start(tasks, strays, &Queue::default(), 1, &shared.metrics);
+    let of_permits = format!("{MANAGED_BY}={}", Family::ResourcePermit.label());
+    // A permit that merges into the object of a replication leaves the label of that family.
+    let application = Family::ResourcePermit.application().unwrap_or_default();
+    let of_replications = format!("{MANAGED_BY}={},{APPLICATION}={application}", Family::Replications.label());
+    for label_selector in [of_permits, of_replications] {
+        let selection = Selection { label_selector, metadata_only: true, ..Selection::default() };
+        let objects = Cache::open(isolated(&shared.client).api(resource), selection);
+        let strays = Arc::new(Strays { shared: shared.clone(), objects });
+        controller::start(tasks, strays, &Queue::default(), 1, &shared.metrics);
+    }
     abandoned::follow_permits(tasks, shared, resource);
 }
 
 impl Controller for Strays {
     const NAME: &'static str = "permit-grants";
-    type State = ();
+    type State = Appliers;
 
     fn sources(&self) -> Vec<&Cache> {
         vec![&self.objects]
     }
 
-    async fn reconcile(&self, handle: &Handle, (): &mut ()) -> Result<Option<Duration>, Error> {
+    async fn reconcile(&self, handle: &Handle, known: &mut Appliers) -> Result<Option<Duration>, Error> {
         let identity = identity(handle.api().resource(), handle.seen());
-        if !self.shared.keeper.claimants(&identity.object()).is_empty() {
+        let is_current = known.resource_version == Metadata::of(handle.seen()).resource_version;
+        let cached = self.shared.permits.list();
+        if is_current && self.find_stray(&identity, &known.managers, cached.iter().map(Arc::as_ref)).is_none() {
             return Ok(Some(resync_after(RECHECK)));
         }
-        // A permit records an object before it writes it, so the list that follows this read has it.
         let live = handle.confirm().await?;
-        if live.label(MANAGED_BY) != Some(Family::ResourcePermit.label()) || self.is_listed(&identity).await? {
+        let managers = Vec::from_iter(permit_managers(&live).map(str::to_owned));
+        *known = Appliers { resource_version: Metadata::of(&live).resource_version, managers };
+        let is_written = live.label(MANAGED_BY) == Some(Family::ResourcePermit.label()) || !known.managers.is_empty();
+        if !is_written || self.find_stray(&identity, &known.managers, cached.iter().map(Arc::as_ref)).is_none() {
             return Ok(Some(resync_after(RECHECK)));
         }
+        // A permit records an object before it writes it, so a list that follows the read has it.
+        let permits = Live::list(&self.shared.client.api(&PERMITS), "", &ListParams::default()).await?;
+        let Some(manager) = self.find_stray(&identity, &known.managers, permits.iter().map(|permit| &**permit)) else {
+            return Ok(Some(resync_after(RECHECK)));
+        };
+        let is_stray = |manager: &str| {
+            self.find_stray(&identity, &[manager.to_owned()], permits.iter().map(|permit| &**permit)).is_some()
+        };
+        let has_heir = label_appliers(&live, MANAGED_BY)
+            .any(|other| parse_manager(other).is_some() || permit_uid(other).is_some() && !is_stray(other));
         if is_parent(&identity.object()) && is_adopting(&live, self.shared.now()) {
             return Ok(Some(ADOPTION_POLL));
         }
@@ -108,30 +140,45 @@ impl Controller for Strays {
             self.shared.warn(&live, "PermitMissing", ENDED);
             return Ok(None);
         }
-        self.release(identity, &live).await
+        self.release(handle, &live, manager, has_heir).await
     }
 }
 
 impl Strays {
-    /// Returns whether a permit lists an object. One that cannot be read may do so.
-    async fn is_listed(&self, identity: &Identity) -> Result<bool, Error> {
-        let permits = Live::list(&self.shared.client.api(&PERMITS), "", &ListParams::default()).await?;
-        let lists =
-            |permit: Permit| stored_items(&permit).iter().any(|item| item.identity.object() == identity.object());
-        Ok(permits.iter().any(|permit| typed::read(permit).map_or(true, lists)))
+    /// Returns one of the field `managers` whose permit does not list an object. If the object has none, and no parent lists it,
+    /// the result is an empty string. A permit that cannot be read may list it.
+    fn find_stray<'a, 'p>(
+        &self,
+        identity: &Identity,
+        managers: &'a [String],
+        permits: impl Iterator<Item = &'p Value> + Clone,
+    ) -> Option<&'a str> {
+        let key = identity.object();
+        let has_item = |permit: Permit| stored_items(&permit).iter().any(|item| item.identity.object() == key);
+        let lists = |permit: &Value| typed::read(permit).map_or(true, has_item);
+        if managers.is_empty() {
+            return (self.shared.keeper.claimants(&key).is_empty() && !permits.clone().any(lists)).then_some("");
+        }
+        let is_listed = |manager: &str| {
+            permits.clone().any(|permit| permit_uid(manager) == Some(permit.meta_str("uid")) && lists(permit))
+        };
+        managers.iter().map(String::as_str).find(|manager| !is_listed(manager))
     }
 
-    /// Releases an object as its permit would have done.
-    async fn release(&self, identity: Identity, live: &Value) -> Result<Option<Duration>, Error> {
+    /// Releases an object as the permit with a field `manager` would have done.
+    async fn release(
+        &self,
+        handle: &Handle,
+        live: &Value,
+        manager: &str,
+        has_heir: bool,
+    ) -> Result<Option<Duration>, Error> {
+        let identity = identity(handle.api().resource(), live);
         let shared = &*self.shared;
         let parent = &Parent {
             key: format!("stray/{identity}").into(),
             family: Family::ResourcePermit,
-            naming: Naming::permit(
-                field_managers(live).find_map(permit_uid).unwrap_or_default(),
-                live.namespace(),
-                live.name(),
-            ),
+            naming: Naming::permit(permit_uid(manager).unwrap_or_default(), live.namespace(), live.name()),
             owner_reference: None,
             service_account: None,
             prune_without_policy: true,
@@ -139,17 +186,23 @@ impl Strays {
         let guard = shared.keeper.guard(&Value::Null);
         let is_removed = is_disposable(&guard.rules, &identity.object(), live);
         let created = live.label(CREATED_BY) == Some(Family::ResourcePermit.label());
-        let deletion = if created && !is_removed { Deletion::Orphan } else { Deletion::Remove };
+        let deletion = if created && !is_removed && !has_heir { Deletion::Orphan } else { Deletion::Remove };
+        // A temporary Tenant stays for its data, but its access ends.
+        if deletion == Deletion::Orphan && identity.kind.kind == TENANTS.kind && live.label(ENDS_WITH_PERMIT).is_some()
+        {
+            handle.patch(|tenant| Some(revoking_patch(tenant))).await?;
+        }
         let state = State {
             created,
             last_apply: Some(rfc3339(shared.now()).into()),
             policy: Some(Policy { deletion, ..Policy::default() }),
             ..State::default()
         };
-        let inventory = vec![Item { identity, state, ..Item::default() }];
+        let inventory = vec![Item { identity, slot: permit_slot(manager), state, ..Item::default() }];
         let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
-        let surroundings = Neighbourhood::new(shared, live, parent, None, &Principal::Manager);
-        let slice = Slice::releasing(&guard, &surroundings, &shared.client);
+        let neighbourhood = Neighbourhood::new(shared, live, parent, None, &Principal::Manager);
+        let surroundings: &dyn Surroundings = if has_heir { &WithHeir } else { &neighbourhood };
+        let slice = Slice::releasing(&guard, surroundings, &shared.client);
         let released = shared.keeper.reconcile_slice(&shared.client, run, &NoJournal, &slice).await;
         shared.keeper.forget(&parent.key);
         let (outcome, _) = released?;
@@ -172,6 +225,25 @@ impl Strays {
         }
         Ok(outcome.retry_after)
     }
+}
+
+impl Surroundings for WithHeir {
+    fn survey<'a>(
+        &'a self,
+        _: &'a Item,
+        _: &'a Value,
+        facts: Facts,
+        _: bool,
+    ) -> BoxFuture<'a, Result<Survey, client::Error>> {
+        Box::pin(async move { Ok(Survey::of(Facts { heir: Heir::Ready, ..facts })) })
+    }
+
+    fn warn(&self, _: &str, _: &str) {}
+}
+
+/// Returns the field managers of the permits that have applied an object, and have not orphaned it.
+fn permit_managers(object: &Value) -> impl Iterator<Item = &str> {
+    label_appliers(object, MANAGED_BY).filter(|manager| permit_uid(manager).is_some())
 }
 
 /// Returns whether an object that a permit has created may be deleted without it. The permit may have had time left, so values

@@ -269,6 +269,7 @@ async fn a_rollout_waits_for_the_status_that_a_crd_promises() {
         if waits {
             expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit "]).await;
             assert_eq!(health(&hub).await, "progressing");
+            hub.f.phase("app", "runningWorkflow").await;
             hub.f.edit_part(&QUEUES, "q", "{status: {phase: Running}}", "status").await;
         }
         expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded"]).await;
