@@ -70,6 +70,25 @@ def test_a_rollback_restores_the_revision_without_the_repository(e: Environment)
     eventually(lambda: any(it["type"] == "DeletionHeld" for it in release.application()["status"]["conditions"]), False)
 
 
+def test_a_rollback_restores_the_values_with_which_its_target_last_succeeded(e: Environment) -> None:
+    # No controller runs the Deployment, so a release that has it never becomes healthy.
+    release = Release(e.cluster, "proven", e.allowed.publish("proven", "1.0.0"))
+    e.cluster.apply(new("ConfigMap", "proven/values", data={"values.yaml": "color: red"}))
+    release.deploy(valuesFrom=[{"kind": "ConfigMap", "name": "values"}])
+    eventually(lambda: outcomes(release), ["succeeded"])
+    e.cluster.apply(new("ConfigMap", "proven/values", data={"values.yaml": json.dumps({"color": "green", "objects": [WEB]})}))
+    run(release, "restart")
+    eventually(lambda: release.settings()["color"], "green")
+    release.deploy(values={"color": "blue", "objects": []})
+    run(release, "rollback", "--to=1")
+    eventually(lambda: release.helm("history")[-1]["description"], "Rollback to 1")
+    assert release.settings()["color"] == "red"
+
+
+def outcomes(release: Release) -> list[str]:
+    return [rollout["outcome"] for rollout in json.loads(run(release, "history", "--full", "--output=json"))["rollouts"]]
+
+
 def sized(size: str) -> Json:
     return CLAIM | {"spec": CLAIM["spec"] | {"storageClassName": "growing", "resources": {"requests": {"storage": size}}}}
 

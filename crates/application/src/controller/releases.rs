@@ -46,7 +46,8 @@ impl Controller {
         let (is_pinned, is_rollback) = (is_named || is_published, is_named || is_published && revision.succeeded);
         let components = SpecView::of(&version.application).components.iter().map(|it| it.name.to_owned()).collect();
         let (guard, is_held) = (self.guard(application), Hold::of(application).is_some());
-        let is_return = lasting::is_return(&self.with_metadata(application, revision), &self.revisions(application));
+        let revisions = self.revisions(application);
+        let is_return = lasting::is_return(&self.with_metadata(application, revision), &revisions);
         let terms = Terms { guard, is_pinned, is_rollback, is_return, is_held, components };
         self.fleet.releases.set_terms(key, Some(terms));
         match rollout {
@@ -64,7 +65,7 @@ impl Controller {
                     _ if is_pinned => Start::Selection,
                     _ => Start::Edit,
                 };
-                helm::begin_run(dispatcher, &revision.name, start).await?;
+                helm::begin_run(dispatcher, &revision.name, start, &revisions).await?;
                 ReleaseValues::record(dispatcher, false).await?;
             }
             Rollout::Finished | Rollout::Restore => self.fleet.releases.retain_version(key, &revision.name),

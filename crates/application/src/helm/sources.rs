@@ -9,7 +9,7 @@ use runtime::internal::for_each_served;
 
 use super::tracked::{RELEASES, Release};
 use super::values::{self, Source};
-use super::versions::Deployed;
+use super::versions::{Deployed, Proven};
 use crate::api::confinement::is_confined;
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
 use crate::api::names;
@@ -130,7 +130,13 @@ impl ReleaseValues {
             return Ok(());
         };
         let stored = root.json_annotation(DEPLOYED_SOURCES).unwrap_or_else(|| Map::new().into());
-        let digests = deployed_sources(&stored, &Deployed::all(root), current, is_current);
+        let mut digests = deployed_sources(&stored, &Deployed::all(root), current, is_current);
+        // These records may return.
+        for key in Proven::of(root).records.iter().map(record_key) {
+            if let Some(digest) = stored.get(&key).filter(|_| digests.get(&key).is_none()) {
+                digests.set_at(&[&key], digest.clone());
+            }
+        }
         if digests == stored {
             return Ok(());
         }

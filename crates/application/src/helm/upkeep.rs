@@ -9,7 +9,9 @@ use super::error::Error;
 use super::inventory::Inventory;
 use super::tracked::{Release, Target};
 use super::values;
-use super::versions::{Deployed, Failure};
+use super::versions::{Deployed, Failure, Proven};
+use crate::api::revision::Revision;
+use crate::api::rollouts;
 use crate::dispatch::record::Slot;
 use crate::dispatch::write::Writer;
 use crate::dispatch::{self, Dispatcher};
@@ -61,11 +63,12 @@ pub(crate) enum Start {
     Repetition,
 }
 
-/// Prepares the releases of a version for a new run of its workflow.
+/// Prepares the releases of a version for a new run of its workflow. `revisions` have the metadata of the Application's.
 pub(crate) async fn begin_run(
     dispatcher: &mut Dispatcher<'_>,
     version: &str,
     start: Start,
+    revisions: &[Revision],
 ) -> Result<(), dispatch::Error> {
     let Writer { fleet, owner, .. } = dispatcher.writer;
     fleet.releases.begin_run(owner);
@@ -73,8 +76,17 @@ pub(crate) async fn begin_run(
     let repeats_rollback = fleet.releases.terms(owner).is_some_and(|terms| terms.is_held)
         || dispatcher.trackers.current.as_ref().is_some_and(Failure::has_rollback);
     let has_records = dispatcher.trackers.root.as_ref().is_some_and(|root| !Deployed::all(root).is_empty());
-    if has_records && (start == Start::Edit || start == Start::Restart && !repeats_rollback) {
-        dispatcher.update(Slot::Root, |root| Deployed::forget(root, version)).await?;
+    if has_records {
+        let last_success = |name: &str| {
+            let revision = revisions.iter().find(|revision| revision.name == name)?;
+            Some(rollouts::Record::of(&revision.object).last_success()?.started.to_string())
+        };
+        let forgets = start == Start::Edit || start == Start::Restart && !repeats_rollback;
+        let prepare = |root: &mut Tracker| {
+            Proven::update(root, version, start != Start::Selection, &last_success)
+                | (forgets && Deployed::forget(root, version))
+        };
+        dispatcher.update(Slot::Root, prepare).await?;
     }
     let mut releases = releases(dispatcher);
     if releases.is_empty() {

@@ -11,6 +11,8 @@ use crate::tracker::Tracker;
 const VERSIONS: &str = "tracker.stanchion.dev/helm-versions";
 /// Annotation of a version's tracker: the [`Failure`] of each release that has not been deployed since, as JSON.
 const FAILURES: &str = "tracker.stanchion.dev/helm-failures";
+/// Annotation of the root tracker: the [`Proven`] records, as JSON.
+const PROVEN: &str = "tracker.stanchion.dev/helm-proven";
 /// The size of [`VERSIONS`] above which the oldest records are dropped, in bytes. All annotations share 256 KiB.
 const MAX_SIZE: usize = 96 << 10;
 /// The number of versions that are remembered for one release.
@@ -126,6 +128,59 @@ impl Deployed {
     }
 }
 
+/// The records with which the current version last succeeded. A later rollout of the same version replaces its records before it
+/// has an outcome, and a rollback must not restore one that has failed.
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Proven {
+    /// The start of the rollout that succeeded.
+    rollout: String,
+    pub records: Vec<Deployed>,
+}
+
+impl Proven {
+    pub fn of(root: &Tracker) -> Self {
+        let stored = root.json_annotation(PROVEN).unwrap_or_default();
+        Proven {
+            rollout: text(&stored, "rollout"),
+            records: list(&stored, &["releases"]).iter().map(Deployed::read).collect(),
+        }
+    }
+
+    /// Prepares the records for a rollout of a `version`. The version that it replaces gets its proven records back, unless it has
+    /// succeeded again since. `last_success` returns the start of a version's latest rollout that succeeded, and `may_change`
+    /// is set if this one can deploy other values or charts. Returns whether that changed the tracker.
+    pub fn update(
+        root: &mut Tracker,
+        version: &str,
+        may_change: bool,
+        last_success: &dyn Fn(&str) -> Option<String>,
+    ) -> bool {
+        let stored = Proven::of(root);
+        let mut is_changed = false;
+        if let Some(earlier) = stored.records.first().map(|record| record.version.clone()) {
+            let is_latest = last_success(&earlier).as_ref() == Some(&stored.rollout);
+            if is_latest && earlier == version {
+                return false;
+            }
+            for record in stored.records.into_iter().filter(|_| is_latest) {
+                record.store(root);
+            }
+            is_changed = root.metadata.remove_at(&["annotations", PROVEN]).is_some();
+        }
+        let mut records = Deployed::all(root);
+        records.retain(|record| record.version == version);
+        let rollout = last_success(version).filter(|_| may_change && !records.is_empty());
+        rollout.is_some_and(|rollout| Proven { rollout, records }.store(root)) || is_changed
+    }
+
+    fn store(&self, root: &mut Tracker) -> bool {
+        let releases = Vec::from_iter(self.records.iter().map(Deployed::to_value));
+        let stored = map! { "rollout" => self.rollout.as_str(), "releases" => releases }.into();
+        // The records of a very large fleet do not fit twice.
+        json::to_vec(&stored).len() < MAX_SIZE / 2 && root.set_json_annotation(PROVEN, &stored)
+    }
+}
+
 fn store_all(root: &mut Tracker, all: &[Deployed]) -> bool {
     let mut size = 0;
     let fits = |record: &Value| {
@@ -234,6 +289,20 @@ mod tests {
         assert!(Failure::of(&version, &all[1].target).is_some_and(|it| !it.is_final && it.attempts == 0));
         assert!(Failure::remove(&mut version, &all[1].target) && !Failure::has_rollback(&version));
         assert!(Failure::clear(&mut version) && Failure::of(&version, &all[1].target).is_none());
+    }
+
+    #[test]
+    fn a_version_is_left_with_the_records_of_its_last_success() {
+        let stored = object::json::parse(include_bytes!("fixtures/proven.json")).unwrap();
+        for (latest, expected) in [("2026-12-31T10:00:00Z", 2), ("2026-12-31T11:00:00Z", 3)] {
+            let mut root = fixture("root");
+            assert!(Proven::update(&mut root, "shop-v2", true, &|_| Some("2026-12-31T10:00:00Z".to_owned())));
+            assert_eq!(root.json_annotation(PROVEN).unwrap(), stored);
+            Deployed { revision: 3, ..Deployed::all(&root).remove(1) }.store(&mut root);
+            assert!(!Proven::update(&mut root, "shop-v2", true, &|_| Some("2026-12-31T10:00:00Z".to_owned())));
+            assert!(Proven::update(&mut root, "shop-v3", true, &|it| (it == "shop-v2").then(|| latest.to_owned())));
+            assert_eq!((Deployed::all(&root)[1].revision, Proven::of(&root)), (expected, Proven::default()));
+        }
     }
 
     #[test]
