@@ -472,3 +472,19 @@ def test_an_inquiry_names_only_the_namespaces_of_its_sender(c: Cluster) -> None:
     assert c.create(ordinary, dry_run=True).ok
     assert c.create(ordinary, "curious").body["metadata"]["labels"]["capsule.clastix.io/tenant"] == "curious"
     eventually(lambda: owned("curious"), {"curious": ["curious-1", "curious-2", "stanchion-owned-namespaces"]})
+
+
+def test_a_user_cannot_forge_the_records_of_a_permit(c: Cluster) -> None:
+    c.tenant("forger", 1)
+    c.apply(binding("default/forger", "admin", user("forger")))
+    pods, everything = ([{"apiGroups": [group], "resources": [resource], "verbs": [verb]}] for group, resource, verb in [("", "pods", "get"), "***"])
+    label = {"projectcapsule.dev/managed-by": "resource-permit"}
+    annotation = {"displaced.stanchion.dev/1": json.dumps([{"path": ["rules"], "before": everything, "after": pods}])}
+    for key in ("forger-1/r", "default/forger"):
+        role = new("Role", key, rules=pods)
+        role["metadata"]["annotations"] = annotation
+        eventually(lambda role=role: c.create(role, "forger").message, "")  # type: ignore[misc]
+        assert "displaced.stanchion.dev/* are set by the controller" in c.patch("Role", key, {"metadata": {"labels": label}}, "forger").message
+        other = new("Role", key + "-2", label, rules=pods)
+        url = f"{path(other)}?fieldManager=projectcapsule.dev/resource/resourcepermit/1"
+        assert "is used by the controller only" in c.send("PATCH", url, other, "forger", APPLY).message

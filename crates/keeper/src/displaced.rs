@@ -8,11 +8,8 @@
 use object::{Map, Value, json, map};
 
 use crate::managed;
-use crate::names::{is_tracking_label, permit_uid};
+use crate::names::{DISPLACED as PREFIX, is_tracking_label, permit_uid};
 use crate::tracking::{Operations, guarded, operation};
-
-/// The start of the annotation, which the permit's UID completes. Its value is a JSON list of `path`, `before` and `after`.
-const PREFIX: &str = "displaced.stanchion.dev/";
 
 /// One replaced value. Both values are null if the object already had the permit's, which a correction may replace later.
 /// Only `before` is null if the permit has added it.
@@ -89,6 +86,24 @@ pub fn undo(namespace: &Value) -> Option<Value> {
         patch.set_at(&["metadata", "labels", key], Value::Null);
     }
     Some(patch)
+}
+
+/// Returns whether an object has values that would be restored.
+pub fn has_records(object: &Value) -> bool {
+    of_others(object, "").next().is_some()
+}
+
+/// Returns whether each value that a write adds to the records is one that this write replaces. The manager restores such values
+/// with its own permissions, so they must not lead to a state that the object never had. `trusted` has the earlier records.
+pub fn is_truthful(old: &Value, trusted: &Value, new: &Value) -> bool {
+    let known = Vec::from_iter(of_others(trusted, ""));
+    let has = |object, path: &[String], value: &Value| find(object, path).unwrap_or(&Value::Null) == value;
+    let is_true = |record: &Displaced| {
+        let was_there = has(old, &record.path, &record.before)
+            || known.iter().any(|earlier| earlier.path == record.path && earlier.before == record.before);
+        record.before.is_null() && record.after.is_null() || was_there && has(new, &record.path, &record.after)
+    };
+    of_others(new, "").all(|record| known.contains(&record) || is_true(&record))
 }
 
 pub(crate) fn is_namespace(object: &Value) -> bool {
@@ -237,6 +252,25 @@ mod tests {
         assert_eq!(raised(&stored, "0b6e", "20").annotation(&key), stored.annotation(&key));
         stored.set_at(&["spec", "hard", "pods"], "2".into());
         assert_eq!(restored(&raised(&stored, "0b6e", "20"), "0b6e"), [r#"/spec/hard/pods "2""#]);
+    }
+
+    #[test]
+    fn a_record_is_truthful_only_in_the_write_that_it_describes() {
+        let quota =
+            |pods: &str| object::yaml::parse(format!("{{spec: {{hard: {{pods: '{pods}'}}}}}}").as_bytes()).unwrap();
+        let (first, other) = (raised(&quota("2"), "a", "20"), raised(&quota("999"), "a", "20"));
+        let second = raised(&first, "b", "50");
+        for (old, new, expected) in [
+            (&quota("2"), &first, true),
+            (&first, &first, true),
+            (&first, &second, true),
+            (&quota("2"), &other, false),
+            (&first, &other, false),
+            (&Value::Null, &first, false),
+        ] {
+            assert_eq!(is_truthful(old, old, new), expected, "{old:?} {new:?}");
+        }
+        assert!(!is_truthful(&first, &Value::Null, &first));
     }
 
     #[test]

@@ -81,9 +81,9 @@ pub use resync::jittered;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::cleanup::{Cleanup, is_authorized};
-    pub use crate::displaced::undo as undo_permits;
+    pub use crate::displaced::{has_records as has_displaced, is_truthful, undo as undo_permits};
     pub use crate::hold::{Hold, Holds};
-    pub use crate::names::{is_pruning_key, permit_slot, permit_uid};
+    pub use crate::names::{DISPLACED, PERMIT_PREFIX, is_pruning_key, permit_slot, permit_uid};
     pub use crate::outage::is_transient;
     pub use crate::promise::Declarer;
     pub use crate::slice::{Remainder, Slice};

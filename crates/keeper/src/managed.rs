@@ -10,6 +10,12 @@ pub fn applied<'a>(live: &'a Value, manager: &str) -> Option<&'a Value> {
     entries(live).iter().find(|entry| is_applied_by(entry, manager))
 }
 
+/// Returns the fields that an entry owns.
+#[doc(hidden)]
+pub fn fields(entry: &Value) -> &Value {
+    entry.get("fieldsV1").unwrap_or(&Value::Null)
+}
+
 /// Returns the time at which an apply by `manager` last changed the object.
 pub fn last_apply<'a>(live: &'a Value, manager: &str) -> Option<&'a str> {
     applied(live, manager)?.get("time")?.as_str()

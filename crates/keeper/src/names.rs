@@ -24,6 +24,10 @@ pub const APPLICATION: &str = "app.kubernetes.io/managed-by";
 /// Label of targets of versions before server-side apply.
 pub const LEGACY: &str = "capsule.clastix.io/resources";
 
+/// The start of the annotation with the values that a permit has replaced, which its UID completes. The value is a JSON list of
+/// `path`, `before` and `after`.
+pub const DISPLACED: &str = "displaced.stanchion.dev/";
+
 /// The origin of a target that is a copy of an existing object.
 pub(crate) const REPLICA: &str = "replica";
 
@@ -51,7 +55,7 @@ const PRUNING_KEYS: [&str; 7] = [
 /// Returns whether a label or annotation would make a GitOps tool, a replication or a permit take an object for its own, and
 /// so delete it. No object inherits such a key from its parent or from its source.
 pub fn is_pruning_key(key: &str) -> bool {
-    is_tracking_label(key) || PRUNING_KEYS.iter().any(|start| key.starts_with(start))
+    is_tracking_label(key) || key.starts_with(DISPLACED) || PRUNING_KEYS.iter().any(|start| key.starts_with(start))
 }
 
 /// Whether a label belongs to the tracking.
@@ -107,7 +111,7 @@ pub enum Naming {
 }
 
 /// The prefix of every permit's field manager.
-const PERMIT_PREFIX: &str = "projectcapsule.dev/resource/resourcepermit/";
+pub const PERMIT_PREFIX: &str = "projectcapsule.dev/resource/resourcepermit/";
 
 impl Naming {
     /// The naming of a permit; one without uid is identified by its namespace and name.

@@ -517,6 +517,24 @@ async fn the_subject_that_a_permit_has_merged_into_the_binding_of_a_replication_
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_permit_ends_when_its_namespace_moves_to_another_tenant() {
+    let f = Fixture::new().await;
+    add_tide(&f).await;
+    activate_globally(&f, &binding("guest", &["dave"])).await;
+    f.merge(
+        "capsule.clastix.io/v1beta2/ResourcePermit",
+        "solar-a",
+        "p",
+        "{metadata: {annotations: {permit.stanchion.dev/tenant: tide}}}",
+    )
+    .await;
+    assert_eq!(phase(&f, "p", "Active").await.annotation("permit.stanchion.dev/tenant"), Some("solar"));
+    f.merge("Namespace", "", "solar-a", "{metadata: {labels: {capsule.clastix.io/tenant: tide}}}").await;
+    phase(&f, "p", "Expired").await;
+    f.until(BINDING, "solar-a", "guest", |it| it.is_none()).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_tenant_that_a_permit_has_created_stays_without_its_owners() {
     let (old, new) = (Fixture::new().await, Fixture::new().await);
     let tenant = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: hotel},

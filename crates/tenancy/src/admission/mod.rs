@@ -8,7 +8,7 @@
 //! * `pools`: defaults and guards for resource pools and their claims;
 //! * `confinement`: the record that a replication or a permit template is confined;
 //! * `trust`: the record that an administrator has written the content that a controller executes;
-//! * `protection`, `autoscaling`, `generated`: objects that only the controllers may change;
+//! * `protection`, `permit_records`, `autoscaling`, `generated`: objects that only the controllers may change;
 //! * [`webhooks`]: the requests that an external API server has to send here.
 
 mod autoscaling;
@@ -21,6 +21,7 @@ mod generated;
 pub(crate) mod inquiry;
 pub(crate) mod namespaces;
 mod nodes;
+mod permit_records;
 mod permits;
 mod pools;
 mod protection;

@@ -1,6 +1,6 @@
 //! Permits, before they are written.
 
-use crate::api::labels::SIGNATURE;
+use crate::api::labels::{REQUESTED_IN, SIGNATURE};
 use crate::api::permit::{Permit, Template};
 use crate::index::is_terminating;
 use crate::permit::deadline::time;
@@ -23,7 +23,12 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, sub: &str, object: 
             let requester = request.old.map_or_else(|| request.actor(), stored);
             let changed = object.at(&["spec", "requester"]) != Some(&requester);
             object.set_at(&["spec", "requester"], requester);
-            Ok(changed | (!shared.is_controller(request.user) && restore_marks(request.old, object)))
+            let changed = changed | (!shared.is_controller(request.user) && restore_marks(request.old, object));
+            let tenant = shared.tenancy.tenant_of(request.namespace).filter(|_| request.old.is_none());
+            if let Some(tenant) = &tenant {
+                object.set_at(&["metadata", "annotations", REQUESTED_IN], tenant.as_str().into());
+            }
+            Ok(changed || tenant.is_some())
         }
         ("UPDATE", "status") if !shared.is_controller(request.user) => {
             let Some(old) = request.old else { return Ok(false) };
@@ -37,11 +42,15 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, sub: &str, object: 
     }
 }
 
-/// Undoes a change to the signature of a permit, and to the label with which the controller confines it.
+/// Undoes a change to the signature and the tenant of a permit, and to the label with which the controller confines it.
 /// Returns whether the permit changed.
 fn restore_marks(old: Option<&Value>, permit: &mut Value) -> bool {
     let mut changed = false;
-    for path in [["metadata", "labels", CONFINED], ["metadata", "annotations", SIGNATURE]] {
+    for path in [
+        ["metadata", "labels", CONFINED],
+        ["metadata", "annotations", SIGNATURE],
+        ["metadata", "annotations", REQUESTED_IN],
+    ] {
         let stored = old.and_then(|old| old.at(&path));
         changed |= permit.at(&path) != stored;
         match stored {

@@ -157,6 +157,9 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     if let Some(object) = object.filter(|_| !is_account && !is_restore) {
         forged(request.old, object)?;
     }
+    if let Some(object) = object.filter(|_| !is_administrator(shared, request)) {
+        super::permit_records::check(request.old, object, is_account)?;
+    }
     if request.operation == "CREATE" && request.subresource.is_empty() {
         return Ok(());
     }

@@ -100,7 +100,9 @@ pub fn validating(user: &str) -> Vec<Value> {
             .when("is-checked", format!("{is_probe} || {is_checked}"))
             .for_tenant_users_or(&format!("{is_probe} || {}", in_a_tenant())),
         accounts("accounts").in_namespaces(TENANT_LABEL),
-        Hook::new("protection", "*", &["*/*"], ALL).for_users(user).when("is-marked", is_marked()),
+        Hook::new("protection", "*", &["*/*"], ALL)
+            .for_users(user)
+            .when("is-marked", format!("{} || {}", is_marked(), super::permit_records::is_concerned())),
         unlabelled("subresources").in_namespaces(TENANT_LABEL),
         Hook::new("tenant-deletion", GROUP, &["tenants"], &["DELETE"]).when(
             "is-protected",

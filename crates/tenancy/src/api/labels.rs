@@ -52,6 +52,8 @@ pub const RELABEL: &str = "tenancy.stanchion.dev/relabel";
 pub const HAS_TENANT: &str = "tenancy.stanchion.dev/has-tenant";
 /// The annotation of a namespace that has come from another tenant. The Applications outside its tenant leave its data alone.
 pub const MOVED: &str = "tenancy.stanchion.dev/moved";
+/// The annotation of a permit with the tenant in which it was requested.
+pub const REQUESTED_IN: &str = "permit.stanchion.dev/tenant";
 /// The annotations of a namespace that only the manager and admission set.
 pub const BOOKKEEPING: [&str; 3] = [UNRECORDED, RELABEL, HAS_TENANT];
 /// The annotation of a permit with the manager's signature of its snapshot.

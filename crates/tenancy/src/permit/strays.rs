@@ -24,7 +24,7 @@ use client::{BoxFuture, Cache, ListParams, Queue, Resource};
 use jiff::{SignedDuration, Timestamp};
 use keeper::internal::prune::{Rules, holds_values, is_parent};
 use keeper::internal::removal::{Content, Facts, Heir};
-use keeper::internal::{Slice, Surroundings, Survey, permit_slot, permit_uid, undo_permits};
+use keeper::internal::{Slice, Surroundings, Survey, has_displaced, permit_slot, permit_uid, undo_permits};
 use keeper::tracking::{APPLICATION, CREATED_BY, MANAGED_BY};
 use keeper::{Deletion, Extent, Family, Identity, Item, Journal, Kind, Naming, ObjectKey, Parent, Policy, Run, State};
 use object::Value;
@@ -42,6 +42,7 @@ pub(crate) const RECHECK: Duration = Duration::from_secs(30);
 const ADOPTION: SignedDuration = SignedDuration::from_secs(60);
 pub(crate) const ADOPTION_POLL: Duration = Duration::from_secs(2);
 
+const CHANGED: &str = "a permit has changed this object, and no permit lists it; review it";
 const ENDED: &str = "the access has ended, because no permit lists this object";
 
 /// The controller for one kind.
@@ -132,6 +133,11 @@ impl Controller for Strays {
         };
         let has_heir = label_appliers(&live, MANAGED_BY)
             .any(|other| parse_manager(other).is_some() || permit_uid(other).is_some() && !is_stray(other));
+        // Anyone may have written those values.
+        if self.shared.lacks_admission() && has_displaced(&live) {
+            self.shared.warn(&live, "PermitMissing", CHANGED);
+            return Ok(Some(resync_after(RECHECK)));
+        }
         if is_parent(&identity.object()) && is_adopting(&live, self.shared.now()) {
             return Ok(Some(ADOPTION_POLL));
         }
@@ -216,11 +222,7 @@ impl Strays {
                 "PermitMissing",
                 "a permit has created this object, and no permit lists it; review it",
             ),
-            (None, 0) => shared.warn(
-                live,
-                "PermitMissing",
-                "a permit has changed this object, and no permit lists it; review it",
-            ),
+            (None, 0) => shared.warn(live, "PermitMissing", CHANGED),
             (None, _) => shared.warn(live, "PermitMissing", ENDED),
         }
         Ok(outcome.retry_after)

@@ -10,6 +10,7 @@ use super::approval;
 use super::deadline::{self, deadline, time};
 use super::record::{phase, reason_by};
 use crate::api::labels::FINALIZER;
+use crate::api::labels::REQUESTED_IN;
 use crate::api::permit::{Actor, Failure, Permit, Phase, Stage, Transition};
 use crate::index::{TENANT_LABEL, is_terminating};
 use crate::resources::boundary;
@@ -33,6 +34,7 @@ use targets::{problems, withdrawn};
 pub(crate) const PREFIX: &str = "permit/";
 /// Annotation of a permit: the UID that it had when the controller first saw it.
 const ORIGINAL_UID: &str = "tenancy.stanchion.dev/original-uid";
+const MOVED: &str = "its namespace has moved to another tenant; request a new permit";
 /// The message of a permit that expires because its UID has changed.
 const RESTORED: &str = "the permit was restored or copied, and may have been revoked since; request a new one";
 /// The longest message about a problem, in characters.
@@ -139,12 +141,20 @@ impl Permits {
         let permit: Permit = typed::read(&object).map_err(Error::permanent)?;
         // Only the metadata survives a restore, so it has to show that the permit has had a life under another UID.
         let is_restored = object.annotation(ORIGINAL_UID).is_some_and(|uid| uid != permit.metadata.uid);
-        if object.annotation(ORIGINAL_UID).is_none() && !is_deleted(&object) {
-            let patch: Value =
-                map! { "metadata" => map! { "annotations" => map! { ORIGINAL_UID => permit.metadata.uid.as_str() } } }
-                    .into();
-            handle.patch(|latest| latest.annotation(ORIGINAL_UID).is_none().then(|| patch.clone())).await?;
+        let tenancy = &self.shared.tenancy;
+        if matches!(permit.status.phase, Phase::Approved | Phase::Retrying) {
+            tenancy.catch_up(&tenancy.namespaces, object.namespace()).await?;
         }
+        let tenant = tenancy.tenant_of(object.namespace());
+        let has_moved = object.annotation(REQUESTED_IN).zip(tenant.as_deref()).is_some_and(|(then, now)| then != now);
+        // Admission has not recorded the tenant of a permit that is older than its namespace's, or from an earlier release.
+        let origin = |latest: &Value| {
+            let mut missing = map! { ORIGINAL_UID => permit.metadata.uid.as_str(), REQUESTED_IN => tenant.as_deref() };
+            missing.retain(|key, value| !value.is_null() && latest.annotation(key).is_none());
+            (!missing.is_empty() && !is_deleted(latest))
+                .then(|| map! { "metadata" => map! { "annotations" => missing } }.into())
+        };
+        handle.patch(origin).await?;
         let (transitions, now) = (Mutex::new(permit.status.transitions.clone()), self.shared.now());
         let step = Step { shared: &self.shared, handle, object: &object, permit: &permit, transitions, now };
         if is_deleted(&object) || permit.status.phase == Phase::Expired {
@@ -155,6 +165,7 @@ impl Permits {
             _ if deadline.is_some_and(|deadline| deadline <= now) => step.expire("").await.map(|()| None),
             Phase::New => step.created().await.map(|()| None),
             _ if is_restored => step.expire(RESTORED).await.map(|()| None),
+            _ if has_moved => step.expire(MOVED).await.map(|()| None),
             Phase::Created | Phase::Approved | Phase::Retrying => step.run_stage().await,
             Phase::Active => step.heal().await,
             waiting => step.set_status(step.conditions_of(waiting)).await.map(|()| None),
@@ -167,15 +178,13 @@ impl Permits {
     }
 }
 
-/// Queues the permits of a tenant when one of its namespaces leaves it.
+/// Queues the permits of a namespace whose tenant changes, and those of the tenant that it has left.
 pub(crate) fn follow_namespaces(shared: &Arc<Shared>, queue: &Queue) {
     let (weak, queue) = (Arc::downgrade(shared), queue.clone());
     shared.tenancy.namespaces.subscribe(move |change| {
         let [old, new] = [&change.old, &change.new].map(|it| it.as_ref().and_then(|it| it.label(TENANT_LABEL)));
-        let Some((shared, former)) = weak.upgrade().zip(old).filter(|_| old != new && change.new.is_some()) else {
-            return;
-        };
-        let remaining = shared.tenancy.all_namespaces(former);
+        let Some(shared) = weak.upgrade().filter(|_| old != new && change.new.is_some()) else { return };
+        let remaining = old.map(|former| shared.tenancy.all_namespaces(former)).unwrap_or_default();
         for namespace in remaining.iter().map(|it| it.name()).chain([change.object().name()]) {
             shared.permits.in_namespace(namespace).iter().for_each(|permit| queue.add(client::cache::key(permit)));
         }

@@ -1,0 +1,51 @@
+//! Users cannot forge what a permit has done to an object.
+//!
+//! When a permit ends or is missing, the manager removes the fields of its field manager, and restores the values in its annotation.
+//! It does so with its own permissions, and without the rules of the tenant.
+
+use crate::api::labels::MANAGED_BY;
+use crate::api::metadata::field_managers;
+use keeper::internal::{DISPLACED, PERMIT_PREFIX, is_truthful, permit_uid};
+use keeper::managed;
+use object::Value;
+
+/// Returns the CEL expression that matches the writes which [`check`] can reject. The others work while no manager runs.
+pub(super) fn is_concerned() -> String {
+    let is_managed =
+        |object: &str| format!("{object} != null && {object}.?metadata.?labels[?'{MANAGED_BY}'].hasValue()");
+    let (is_managed, was_managed) = (is_managed("object"), is_managed("oldObject"));
+    format!(
+        "{is_managed} && (object.metadata.?annotations.orValue({{}}).exists(k, k.startsWith('{DISPLACED}') \
+         && !({was_managed} && oldObject.metadata.?annotations[?k].orValue('') == object.metadata.annotations[k])) \
+         || object.metadata.?managedFields.orValue([]).exists(f, f.?manager.orValue('').startsWith('{PERMIT_PREFIX}') \
+         && !({was_managed} && f in oldObject.metadata.?managedFields.orValue([]))))"
+    )
+}
+
+/// Rejects a write that invents a displaced value, or that gives fields to a permit although no parent sends it.
+pub(super) fn check(old: Option<&Value>, new: &Value, is_of_parent: bool) -> Result<(), String> {
+    let (old, is_managed) = (old.unwrap_or(&Value::Null), |object: &Value| object.label(MANAGED_BY).is_some());
+    if !is_managed(new) {
+        return Ok(());
+    }
+    // Nothing has checked the records of an object without the label.
+    let trusted = if is_managed(old) { old } else { &Value::Null };
+    if !is_truthful(old, trusted, new) {
+        return Err(format!("the annotations {DISPLACED}* are set by the controller only"));
+    }
+    let mut permits = field_managers(new).filter(|manager| !is_of_parent && permit_uid(manager).is_some());
+    match permits.find(|manager| !is_within(fields_of(new, manager), fields_of(trusted, manager))) {
+        Some(manager) => Err(format!("the field manager {manager} is used by the controller only")),
+        None => Ok(()),
+    }
+}
+
+fn fields_of<'a>(object: &'a Value, manager: &str) -> &'a Value {
+    managed::applied(object, manager).map_or(&Value::Null, managed::fields)
+}
+
+/// Returns whether a set of fields, in the format of `managedFields`, is a subset of another.
+fn is_within(fields: &Value, other: &Value) -> bool {
+    let mut children = fields.as_object().into_iter().flat_map(object::Map::iter);
+    children.all(|(key, child)| other.get(key).is_some_and(|known| is_within(child, known)))
+}
