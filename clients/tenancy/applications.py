@@ -170,6 +170,18 @@ def test_an_adopted_object_stays_unless_the_tenant_may_delete_it(c: Cluster) -> 
     assert not c.get("ConfigMap", "default/owned")
 
 
+def test_an_application_that_becomes_confined_deletes_only_what_its_tenant_may(c: Cluster) -> None:
+    tenant(c, "late")
+    c.apply(new("Namespace", "late-2"))
+    deploy(c, application("late-2/a", objects(new("ConfigMap", "default/late"), new("ConfigMap", "late-2/own"))))
+    assert c.patch("Namespace", "late-2", {"metadata": {"labels": {TENANT: "late"}}}).ok
+    eventually(lambda: c.patch("Application", "late-2/a", {"metadata": {"labels": {"edited": "yes"}}, "spec": {"policies": []}}, "late").ok)
+    eventually(lambda: c.can("system:stanchion:tenant:late", "delete", "configmaps", "late-2"))
+    assert c.delete("Application", "late-2/a", "late").ok
+    eventually(lambda: c.get("Application", "late-2/a"), {})
+    assert c.get("ConfigMap", "default/late") and not c.get("ConfigMap", "late-2/own")
+
+
 def test_a_managed_cluster_has_to_allow_the_tenant_twice(c: Cluster) -> None:
     tenant(c, "far")
     with Cluster() as remote:

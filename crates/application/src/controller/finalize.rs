@@ -126,6 +126,7 @@ impl Controller {
         let actor = self.fleet.actor_of(application);
         let writer = Writer { fleet: &self.fleet, owner: &key, policies: &policies, orphans, actor: actor.as_ref() };
         let mut dispatcher = Dispatcher { writer, client: &self.client, trackers, is_complete: true };
+        dispatcher.note_unproven();
         let mut waiting = self.delete_objects(application, &mut dispatcher).await?;
         if waiting.is_none() {
             for revision in revisions {

@@ -121,6 +121,7 @@ impl Controller {
         };
         let is_complete = trackers.current.as_ref().is_some_and(|current| has_succeeded(&pass.reported.run, current));
         let mut dispatcher = Dispatcher { writer, client: &self.client, trackers, is_complete };
+        dispatcher.note_unproven();
         super::repair::disinherit(application, &mut dispatcher).await?;
         let outcome = match declared {
             Ok(declared) => self.run_pipeline(pass, declared, &mut dispatcher).await,

@@ -17,7 +17,7 @@ use super::write::{Applied, MANAGER, Writer};
 use super::{Dispatcher, Error};
 use crate::api::metadata::Object;
 use crate::multicluster::actor::Actor;
-use crate::tracker::{Entry, ResourceKey};
+use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 
 impl Writer<'_> {
     /// Checks a write or a deletion against the limits for all Applications.
@@ -51,8 +51,12 @@ impl Writer<'_> {
         if !self.is_confined() {
             return Ok(true);
         }
-        let client = self.fleet.client_as(&entry.cluster, self.actor).map_err(Error::Cluster)?;
-        is_authorized(&client, "delete", &entry.identity).await.map_err(|error| Error::request(&entry.identity, error))
+        // The tenant may not use the cluster, or the manager may not act as the tenant there.
+        let Ok(client) = self.fleet.client_as(&entry.cluster, self.actor) else { return Ok(false) };
+        match is_authorized(&client, "delete", &entry.identity).await {
+            Err(error) if error.is_forbidden() => Ok(false),
+            reviewed => reviewed.map_err(|error| Error::request(&entry.identity, error)),
+        }
     }
 
     /// Returns a cluster in which the controller can remove its own finalizer from a recorded object, even in a cordon.
@@ -107,6 +111,24 @@ impl Writer<'_> {
     }
 }
 
+impl Dispatcher<'_> {
+    /// Notes the objects that the Application recorded only before it was confined. The manager's permissions were used for those.
+    pub(crate) fn note_unproven(&self) {
+        if !self.writer.is_confined() || self.trackers.iter().all(Tracker::is_confined) {
+            return;
+        }
+        let proven = proven_keys(&self.trackers);
+        let all = self.trackers.iter().flat_map(|tracker| &tracker.entries).map(Entry::key);
+        self.writer.fleet.journal.note_unproven(self.writer.owner, all.filter(|key| !proven.contains(key)).collect());
+    }
+}
+
+/// Returns the objects that a confined Application has created, or was permitted to delete.
+fn proven_keys(trackers: &Trackers) -> HashSet<ResourceKey> {
+    let confined = trackers.iter().filter(|tracker| tracker.is_confined() && !tracker.is_archived());
+    confined.flat_map(|tracker| &tracker.entries).filter(|entry| !entry.skip_gc).map(Entry::key).collect()
+}
+
 /// Verifies that a confined Application may write the objects that it is about to record, unless the dry run in `tried` would
 /// create them or an earlier record shows it. Those that it only reads or may not delete are excluded from garbage collection.
 pub(super) async fn prove(
@@ -120,11 +142,7 @@ pub(super) async fn prove(
     }
     let created = tried.iter().filter(|(_, applied)| *applied == Applied::Made);
     let mut proven: HashSet<ResourceKey> = created.map(|(key, _)| key.clone()).collect();
-    {
-        let dispatcher = dispatcher.lock().await;
-        let live = dispatcher.trackers.iter().filter(|tracker| !tracker.is_archived());
-        proven.extend(live.flat_map(|tracker| &tracker.entries).filter(|entry| !entry.skip_gc).map(Entry::key));
-    }
+    proven.extend(proven_keys(&dispatcher.lock().await.trackers));
     let nothing = Patch::Merge(Map::new().into());
     let params = PatchParams { field_manager: MANAGER.into(), dry_run: true, ..PatchParams::default() };
     for entry in entries {

@@ -26,6 +26,12 @@ impl Dispatcher<'_> {
             Slot::Current => &mut self.trackers.current,
             Slot::Root => &mut self.trackers.root,
         };
+        let is_confined = self.writer.is_confined();
+        let change = |tracker: &mut Tracker| {
+            let is_changed = change(tracker);
+            tracker.note_writer(is_confined);
+            is_changed
+        };
         update(&api, tracker.as_mut().ok_or(Error::NoTracker)?, change).await
     }
 

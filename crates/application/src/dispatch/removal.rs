@@ -60,6 +60,10 @@ impl Writer<'_> {
         } else if location.has_left && entry.cluster.is_empty() && (self.is_confined() || !is_at_home) {
             facts.standing = Standing::Departed;
         }
+        // The tenant has no permissions left in a namespace that it has lost, so only its standing decides there.
+        if facts.standing == Standing::Own && !facts.is_kept && self.fleet.journal.is_unproven(self.owner, entry) {
+            facts.is_kept = !is_deleted(live) && !self.may_delete(entry).await?;
+        }
         if location.is_cordoned && !is_deleted(live) {
             facts.cordon = if self.is_confined() { Cordon::OfAll } else { Cordon::OfData };
         }

@@ -1,6 +1,6 @@
 //! Observations that the concurrent reads and writes of one reconciliation pass to each other.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use compact_str::CompactString;
@@ -27,6 +27,8 @@ struct Observations {
     is_first_deployment: bool,
     /// The ApplicationRevision that had succeeded before it was restored from a backup.
     restored_success: Option<String>,
+    /// The objects for which no tracker proves that the tenant may delete them.
+    unproven: HashSet<ResourceKey>,
     redactor: Arc<Mutex<Redactor>>,
     disclosures: usize,
 }
@@ -93,6 +95,16 @@ impl Journal {
         self.0.lock().get(owner).is_some_and(|it| it.restored_success.as_deref() == Some(revision))
     }
 
+    /// Notes the objects for which no tracker proves that the tenant may delete them.
+    pub fn note_unproven(&self, owner: &str, keys: HashSet<ResourceKey>) {
+        self.0.lock().entry(owner.to_owned()).or_default().unproven = keys;
+    }
+
+    /// Returns whether [`Journal::note_unproven`] has noted an object.
+    pub fn is_unproven(&self, owner: &str, entry: &Entry) -> bool {
+        self.0.lock().get(owner).is_some_and(|it| it.unproven.contains(&entry.key()))
+    }
+
     /// Notes that a run-to-completion workload has finished for a revision.
     pub fn note_outcome(&self, owner: &str, key: ResourceKey, revision: &str, outcome: Value) {
         self.0.lock().entry(owner.to_owned()).or_default().outcomes.insert((key, revision.to_owned()), outcome);
@@ -135,6 +147,11 @@ impl Journal {
     /// Notes a correction of drift.
     pub fn note_drift(&self, owner: &str, description: String) {
         self.0.lock().entry(owner.to_owned()).or_default().drift.push(description);
+    }
+
+    /// Returns whether drift has been corrected.
+    pub fn has_drift(&self, owner: &str) -> bool {
+        self.0.lock().get(owner).is_some_and(|observations| !observations.drift.is_empty())
     }
 
     /// Notes the description of an object that healing has recreated without its data.

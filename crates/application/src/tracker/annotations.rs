@@ -15,8 +15,24 @@ const PRUNE_RULES: &str = "tracker.stanchion.dev/prune-rules";
 const SUPERSEDES: &str = "tracker.stanchion.dev/supersedes";
 /// Annotation of an adopted tracker whose objects had been pruned before a backup tool restored it.
 const REVIVED: &str = "tracker.stanchion.dev/revived";
+/// Annotation of a tracker whose entries were all recorded with the permissions of a tenant.
+const CONFINED: &str = "tracker.stanchion.dev/confined";
 
 impl Tracker {
+    /// Returns whether a confined Application has recorded all entries.
+    pub(crate) fn is_confined(&self) -> bool {
+        self.text(&["annotations", CONFINED]) == "true"
+    }
+
+    /// Notes who is about to store the tracker. One that the manager has written with its own permissions never becomes confined.
+    pub(crate) fn note_writer(&mut self, is_confined: bool) {
+        if !is_confined {
+            self.metadata.remove_at(&["annotations", CONFINED]);
+        } else if !self.is_stored() {
+            self.metadata.set_at(&["annotations", CONFINED], "true".into());
+        }
+    }
+
     /// Returns an annotation that holds JSON.
     pub(crate) fn json_annotation(&self, key: &str) -> Option<Value> {
         json::parse(self.metadata.str_at(&["annotations", key])?.as_bytes()).ok()
