@@ -24,7 +24,7 @@ use crate::api::revision::Revision;
 use crate::api::rollouts::{Cause, Entry, Outcome, Record};
 use crate::api::status::VALUES_CHANGED;
 use crate::dispatch::Dispatcher;
-use crate::health::diagnosis::State;
+use crate::health::diagnosis::{State, has_suspended_child};
 use crate::helm;
 use crate::ops::{history, rollback, summary};
 use crate::workflow::RunPhase;
@@ -84,13 +84,19 @@ impl Controller {
             None => {}
         }
         let has_succeeded = |record: &Record| record.0.last().is_none_or(|it| it.outcome() == Some(Outcome::Succeeded));
-        let (health, message) = match has_succeeded(&record) && terms.is_none() {
-            true => (State::Healthy, String::new()),
-            false => summary::health(&with_status(pass)),
-        };
-        let facts =
-            Facts { run, health, terms, active_since: *pass.state.active_since.get_or_insert(began), now: self.now() };
-        pass.state.active_since.take_if(|_| run.phase == RunPhase::Suspending);
+        let reported = (!has_succeeded(&record) || terms.is_some()).then(|| with_status(pass));
+        let (health, message) = reported.as_ref().map_or((State::Healthy, String::new()), summary::health);
+        let is_suspended = run.phase == RunPhase::Suspending || reported.as_ref().is_some_and(has_suspended_child);
+        if self.fleet.journal.has_drift(dispatcher.writer.owner) {
+            pass.state.repaired_at = Some(began);
+        }
+        let active_since = *pass.state.active_since.get_or_insert(began);
+        let repaired_at = pass.state.repaired_at;
+        let facts = Facts { run, is_suspended, health, terms, active_since, repaired_at, now: self.now() };
+        pass.state.active_since.take_if(|_| is_suspended);
+        if let Some(left) = facts.grace_left(&record) {
+            pass.next.poll(Duration::try_from(left).ok());
+        }
         if facts.has_recovered(&record) {
             record.begin(Entry::new(facts.now, Cause::Recovery, String::new()));
         }

@@ -10,11 +10,15 @@ use crate::workflow::{Phase, Run, RunPhase};
 /// What is known about the latest rollout of the declared version.
 pub(super) struct Facts<'a> {
     pub run: &'a Run,
+    /// Whether its workflow or that of a descendant waits for an approval.
+    pub is_suspended: bool,
     /// The health of the Application, as its summary has it.
     pub health: State,
     pub terms: Option<AutoRollback>,
     /// Since when the manager has worked on the Application without a pause or a suspension.
     pub active_since: Timestamp,
+    /// When the manager last corrected drift.
+    pub repaired_at: Option<Timestamp>,
     pub now: Timestamp,
 }
 
@@ -44,7 +48,7 @@ impl Facts<'_> {
     /// Returns the time until the deadline of an open rollout. It counts from the last progress of the workflow, and begins
     /// again after an interruption.
     pub fn time_left(&self, entry: &Entry) -> Option<SignedDuration> {
-        let terms = self.terms.filter(|_| self.run.phase != RunPhase::Suspending)?;
+        let terms = self.terms.filter(|_| !self.is_suspended)?;
         let steps = self.run.steps.values();
         let progress = steps.filter_map(|step| if step.phase == Phase::Succeeded { step.tried } else { step.begun });
         Some(terms.deadline.saturating_sub(
@@ -56,7 +60,11 @@ impl Facts<'_> {
     pub fn is_reverted(&self, record: &Record) -> bool {
         let rollouts = record.since_selection();
         let has_failed = match record.first_success() {
-            Some(_) => self.health == State::Unhealthy && self.period_left(record).is_some(),
+            Some(_) => {
+                self.health == State::Unhealthy
+                    && self.period_left(record).is_some()
+                    && self.grace_left(record).is_none()
+            }
             None => rollouts.last().and_then(Entry::outcome) == Some(Outcome::Failed) && self.health != State::Healthy,
         };
         has_failed && self.terms_for(record).is_some()
@@ -65,6 +73,16 @@ impl Facts<'_> {
     /// Returns for how much longer a failure of a version that has succeeded leads to a rollback.
     pub fn period_left(&self, record: &Record) -> Option<SignedDuration> {
         self.terms_for(record)?.period_left(record, self.now)
+    }
+
+    /// Returns the time that a version which has succeeded still has to recover from drift, which is not its own fault. That is
+    /// its deadline, and at most half of what remained of the period.
+    pub fn grace_left(&self, record: &Record) -> Option<SignedDuration> {
+        let terms = self.terms_for(record)?;
+        let repaired_at =
+            self.repaired_at.filter(|time| record.first_success().is_some_and(|success| *time >= success))?;
+        let grace = terms.deadline.min(terms.period_left(record, repaired_at)?.checked_div(2)?);
+        Some(grace.saturating_sub(self.now.duration_since(repaired_at))).filter(SignedDuration::is_positive)
     }
 
     /// Returns whether the data of the previous version stays beyond the period, because a user may have to roll back.
@@ -98,6 +116,22 @@ mod tests {
         Timestamp::from_second(second).unwrap()
     }
 
+    fn facts(run: &Run, health: State) -> Facts<'_> {
+        let is_suspended = run.phase == RunPhase::Suspending;
+        Facts { run, is_suspended, health, terms: Some(TERMS), active_since: at(0), repaired_at: None, now: at(1000) }
+    }
+
+    #[test]
+    fn a_version_has_time_to_recover_from_drift() {
+        let run = Run { phase: RunPhase::Succeeded, ..Run::default() };
+        let success =
+            Entry { end: Some((Outcome::Succeeded, at(800))), ..Entry::new(at(0), Cause::Edit, String::new()) };
+        for (repaired, expected) in [(990, false), (930, true), (700, true)] {
+            let facts = Facts { repaired_at: Some(at(repaired)), ..facts(&run, Unhealthy) };
+            assert_eq!(facts.is_reverted(&Record(vec![success.clone()])), expected, "{repaired}");
+        }
+    }
+
     #[test]
     fn success_needs_health_and_only_a_requested_deadline_fails() {
         for (phase, health, terms, step_begun, expected) in [
@@ -113,11 +147,8 @@ mod tests {
         ] {
             let step = StepState { begun: Some(at(step_begun)), ..StepState::default() };
             let run = Run { phase, steps: [("deploy".to_owned(), step)].into(), ..Run::default() };
-            let outcome = Facts { run: &run, health, terms, active_since: at(0), now: at(100) }.outcome(&Entry::new(
-                at(0),
-                Cause::Edit,
-                String::new(),
-            ));
+            let facts = Facts { terms, now: at(100), ..facts(&run, health) };
+            let outcome = facts.outcome(&Entry::new(at(0), Cause::Edit, String::new()));
             assert_eq!(outcome, expected, "{phase:?} {health:?} {terms:?} {step_begun}");
         }
     }
@@ -153,7 +184,7 @@ mod tests {
             (vec![edit(Outcome::Succeeded, 600)], RunPhase::Succeeded, Unhealthy, false),
         ] {
             let (run, record) = (Run { phase, ..Run::default() }, Record(entries));
-            let facts = Facts { run: &run, health, terms: Some(TERMS), active_since: at(0), now: at(1000) };
+            let facts = facts(&run, health);
             assert_eq!(facts.is_reverted(&record), expected, "{record:?} {phase:?} {health:?}");
             assert!(!Facts { terms: None, ..facts }.is_reverted(&record));
         }

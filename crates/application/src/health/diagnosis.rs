@@ -23,7 +23,10 @@ pub(crate) const TERMINATING: &str = "Terminating";
 /// The condition of an Application that names its first failed object. It is absent if there is none.
 pub(crate) const OBJECT_FAILED: &str = "ObjectFailed";
 /// The condition that names the first object which is not ready, and which no service reports, such as one of a workflow step.
+/// A suspended Application takes precedence.
 pub(crate) const OBJECT_PENDING: &str = "ObjectPending";
+/// The reason of a nested Application that waits for an approval, and of [`OBJECT_PENDING`] in its parent.
+pub(crate) const SUSPENDED: &str = "Suspended";
 /// The key in the `details` of a service that names its failed object. KubeVela's CRD would prune a new field.
 pub(crate) const FAILURE: &str = "stanchion.dev/failure";
 /// The key that names a workload which is still starting, although the workflow does not wait for it.
@@ -111,10 +114,10 @@ impl Diagnosis {
     }
 }
 
-/// Returns the health of a live object, given that of its worst Pod.
+/// Returns the health of a live object, given its manifest if that is recorded, and the health of its worst Pod.
 ///
 /// The result has only the Pod's reason, because a user who can read an Application may be unable to read its Pods.
-pub(crate) fn diagnose(live: &Value, worst_pod: Option<&Diagnosis>) -> Diagnosis {
+pub(crate) fn diagnose(live: &Value, manifest: Option<&Value>, worst_pod: Option<&Diagnosis>) -> Diagnosis {
     if is_deleted(live) {
         let message = match live.finalizers().join(", ") {
             finalizers if finalizers.is_empty() => "is being deleted".to_owned(),
@@ -125,7 +128,7 @@ pub(crate) fn diagnose(live: &Value, worst_pod: Option<&Diagnosis>) -> Diagnosis
     if has_failed_run(live) {
         return Diagnosis::new(State::Unhealthy, "JobFailed", "its latest Job did not succeed");
     }
-    let health = super::of(live);
+    let health = super::of_declared(manifest.unwrap_or(live), live);
     if is_application(live) && live.annotation(super::DISABLED) != Some("true") {
         return of_application(live, health);
     }
@@ -164,15 +167,23 @@ fn of_application(live: &Value, Health { healthy, message }: Health) -> Diagnosi
             "a pin or a hold keeps its spec from being deployed",
         );
     }
-    let is_resting = reported.is_in(status::AppPhase::Suspending) || status::pause(live).is_some();
+    let is_paused = status::pause(live).is_some();
     match summary::health(live).0 {
         State::Unhealthy if healthy || reported.condition(OBJECT_FAILED).is_some() => {
             Diagnosis::new(State::Unhealthy, "", "one of its objects has failed")
         }
         State::Unhealthy => Diagnosis::new(State::Unhealthy, "", message),
-        state if healthy && (state == State::Healthy || is_resting) => Diagnosis::new(State::Healthy, "", message),
+        _ if reported.is_in(status::AppPhase::Suspending) || has_suspended_child(live) => {
+            Diagnosis::new(State::Progressing, SUSPENDED, "its workflow or that of a child is suspended")
+        }
+        state if healthy && (state == State::Healthy || is_paused) => Diagnosis::new(State::Healthy, "", message),
         _ => Diagnosis::new(State::Progressing, "", message),
     }
+}
+
+/// Returns whether the status of an Application reports that a descendant waits for an approval.
+pub(crate) fn has_suspended_child(application: &Value) -> bool {
+    StatusView::of(application).condition(OBJECT_PENDING).is_some_and(|condition| condition.reason == SUSPENDED)
 }
 
 /// Returns whether an object is a CronJob whose latest Job has ended without success. A Job from before the last update of the
@@ -256,7 +267,11 @@ mod tests {
             let metadata =
                 "{managedFields: [{time: b, fieldsV1: {'f:spec': {}}}, {time: c, fieldsV1: {'f:status': {}}}]}";
             let live = format!("{{apiVersion: batch/v1, kind: CronJob, metadata: {metadata}, status: {{{status}}}}}");
-            assert_eq!(diagnose(&object::yaml::parse(live.as_bytes()).unwrap(), None).state, expected, "{status}");
+            assert_eq!(
+                diagnose(&object::yaml::parse(live.as_bytes()).unwrap(), None, None).state,
+                expected,
+                "{status}"
+            );
         }
     }
 
@@ -265,7 +280,7 @@ mod tests {
         for (status, expected) in [
             ("", State::Progressing),
             ("status: running", State::Healthy),
-            ("status: workflowSuspending", State::Healthy),
+            ("status: workflowSuspending", State::Progressing),
             ("status: runningWorkflow", State::Progressing),
             ("status: unhealthy, services: [{name: a, details: {stanchion.dev/waiting: w}}]", State::Progressing),
             (
@@ -278,7 +293,11 @@ mod tests {
             ("status: workflowTerminated", State::Unhealthy),
         ] {
             let live = format!("{{apiVersion: core.oam.dev/v1beta1, kind: Application, status: {{{status}}}}}");
-            assert_eq!(diagnose(&object::yaml::parse(live.as_bytes()).unwrap(), None).state, expected, "{status}");
+            assert_eq!(
+                diagnose(&object::yaml::parse(live.as_bytes()).unwrap(), None, None).state,
+                expected,
+                "{status}"
+            );
         }
     }
 
@@ -307,7 +326,7 @@ mod tests {
                   status: {{observedGeneration: {observed}, conditions: [{conditions}]}}}}"
             );
             let pod = pod.map(|reason| Diagnosis::new(State::Unhealthy, reason, "only for readers of the Pod"));
-            let found = diagnose(&object::yaml::parse(live.as_bytes()).unwrap(), pod.as_ref());
+            let found = diagnose(&object::yaml::parse(live.as_bytes()).unwrap(), None, pod.as_ref());
             assert_eq!(joined(&[found.state.name(), &found.reason, &found.message]), expected);
         }
     }

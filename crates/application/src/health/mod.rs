@@ -165,6 +165,8 @@ fn workload(live: &Value, wanted: i64) -> Health {
     let healthy = observed && ready == wanted && updated >= updates(live, wanted) && count("replicas") == wanted;
     // During a rollout, the ready pods may all be old ones.
     let rollout = if !healthy && ready >= wanted { " (rollout in progress)" } else { "" };
+    let is_stuck = !healthy && resting_state(live) == Some("paused");
+    let rollout = if is_stuck { " (paused; run `kubectl rollout resume`)" } else { rollout };
     Health::when(healthy, format!("Ready:{ready}/{wanted}{rollout}"))
 }
 

@@ -10,7 +10,8 @@ use object::Value;
 use runtime::status::is_deleted;
 
 use super::diagnosis::{
-    Diagnosis, FAILURE, JOB_FAILED, OBJECT_FAILED, OBJECT_PENDING, State, WAITING, diagnose, is_failed_job, pod_failure,
+    Diagnosis, FAILURE, JOB_FAILED, OBJECT_FAILED, OBJECT_PENDING, SUSPENDED, State, WAITING, diagnose, is_failed_job,
+    pod_failure,
 };
 use super::observe::has_status;
 use super::pods::Doubt;
@@ -136,11 +137,11 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry, trial: Option<Timesta
         None => live,
     };
     let live = live?;
-    if diagnose(&live, None).state == State::Healthy {
+    if diagnose(&live, entry.raw.as_ref(), None).state == State::Healthy {
         return Some(Unready::doubted(entry, proof::doubt(writer, entry, &live, trial?).await?));
     }
     let (pods, worst) = list_pods(writer, entry, &live).await.unwrap_or_default();
-    let mut diagnosis = diagnose(&live, worst.as_ref());
+    let mut diagnosis = diagnose(&live, entry.raw.as_ref(), worst.as_ref());
     match diagnosis.state {
         State::Unhealthy if is_core(&live, "Pod") => diagnosis.message = pod_failure(&diagnosis.reason).to_owned(),
         State::Unhealthy => {
@@ -151,6 +152,7 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry, trial: Option<Timesta
                     "; that Pod has an earlier template, and the StatefulSet replaces it only if you delete it";
             }
         }
+        _ if diagnosis.reason == SUSPENDED => {}
         // The stages of a normal start are not worth a write each.
         _ => diagnosis = Diagnosis::new(State::Progressing, "", "not ready yet"),
     }
@@ -238,9 +240,11 @@ pub(crate) fn record(unready: &[Unready<'_>], is_rolled_out: bool, now: Timestam
         None => status.drop_conditions(&[OBJECT_FAILED]),
     }
     let is_unreported = |it: &&Unready<'_>| is_rolled_out && !has_service(status.services(), it.entry);
-    match unready.iter().filter(|it| !has_failed(it)).find(is_unreported) {
-        Some(pending) => status.condition(OBJECT_PENDING, true, OBJECT_PENDING, &cause(pending)),
-        None => status.drop_conditions(&[OBJECT_PENDING]),
+    let suspended = unready.iter().find(|it| it.diagnosis.reason == SUSPENDED);
+    match (suspended, unready.iter().filter(|it| !has_failed(it)).find(is_unreported)) {
+        (Some(child), _) => status.condition(OBJECT_PENDING, true, SUSPENDED, &cause(child)),
+        (None, Some(pending)) => status.condition(OBJECT_PENDING, true, OBJECT_PENDING, &cause(pending)),
+        (None, None) => status.drop_conditions(&[OBJECT_PENDING]),
     }
     let Some(services) = status.fields.get_mut("services").and_then(Value::as_array_mut) else { return };
     for service in services.iter_mut() {

@@ -106,7 +106,8 @@ async fn read<'a>(
         None => unread(Diagnosis::new(State::Missing, "NotFound", "")),
         Some(live) => {
             let pods = pods::of(clusters, entry, live).await;
-            let mut object = unread(diagnose(live, pods.as_ref().and_then(|pods| pods.worst.as_ref())));
+            let mut object =
+                unread(diagnose(live, entry.raw.as_ref(), pods.as_ref().and_then(|pods| pods.worst.as_ref())));
             if object.component.is_empty() {
                 object.component = live.label(names::COMPONENT).unwrap_or_default().to_owned();
             }

@@ -300,3 +300,18 @@ async fn a_workload_that_a_step_applies_decides_the_rollout() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_parent_neither_succeeds_nor_fails_while_its_child_awaits_an_approval() {
+    let hub = first_version(Semantics::V0_5, AUTOMATIC).await;
+    let steps = "[{name: gate, type: suspend}, {name: a, type: apply-component, properties: {component: inner}}]";
+    let inner = super::fixture::component("inner", "inner", "{}");
+    let content = format!("metadata: {{name: child}}, spec: {{components: [{inner}], workflow: {{steps: {steps}}}}}");
+    let gated = objects("child", &format!("{{apiVersion: core.oam.dev/v1beta1, kind: Application, {content}}}"));
+    hub.f.apply("app", AUTOMATIC, &spec(&[gated])).await;
+    pass(300).await;
+    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit "]).await;
+    let resume = application::ops::workflow::Control::Resume(None);
+    application::ops::workflow::control(&hub.f.client, "default", "child", resume).await.unwrap();
+    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded"]).await;
+}
