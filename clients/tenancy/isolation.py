@@ -488,3 +488,10 @@ def test_a_user_cannot_forge_the_records_of_a_permit(c: Cluster) -> None:
         other = new("Role", key + "-2", label, rules=pods)
         url = f"{path(other)}?fieldManager=projectcapsule.dev/resource/resourcepermit/1"
         assert "is used by the controller only" in c.send("PATCH", url, other, "forger", APPLY).message
+
+
+def test_a_user_cannot_mark_an_object_for_a_deletion_that_is_forbidden(c: Cluster) -> None:
+    rules = [{"apiGroups": [""], "resources": ["serviceaccounts"], "verbs": ["get", "patch"]}]
+    c.apply(new("ServiceAccount", "default/marked"), new("ClusterRole", "marker", rules=rules), binding("default/marker", "marker", user("marker")))
+    patch = {"metadata": {"labels": {"app.oam.dev/name": "none", "app.oam.dev/namespace": "default", "permit.stanchion.dev/deleted-at-expiry": "true"}}}
+    eventually(lambda: "requires the permission to delete" in c.patch("ServiceAccount", "default/marked", patch, "marker").message)

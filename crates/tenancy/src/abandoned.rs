@@ -8,7 +8,8 @@ use crate::api::TENANTS;
 use crate::api::labels::{CONTROLLER, ENDS_WITH_PERMIT, ROLE_BINDING, TENANT_LABELS};
 use crate::api::metadata::{Field, label_appliers};
 use crate::api::resources::Metadata;
-use crate::permit::strays::{ADOPTION_POLL, RECHECK, identity, is_adopting, is_disposable, recheck};
+use crate::api::tenant::revoking_patch;
+use crate::permit::strays::{ADOPTION_POLL, RECHECK, identity, is_adopting, is_disposable, leaving_data, recheck};
 use crate::replication::recovery::{GRANTS, applier, parse_manager};
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
@@ -27,6 +28,8 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 const APPLICATIONS: Resource = Resource::known("core.oam.dev", "v1beta1", "applications", "Application", true);
+const REVOKED: &str =
+    "the owners and bindings were removed, because the permit that created this Tenant is gone; review it";
 const APPLICATION_NAME: &str = "app.oam.dev/name";
 
 /// The controller for one kind.
@@ -74,14 +77,18 @@ pub(crate) fn follow_restores(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
 
 fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, resource: &Resource, label_selector: String) {
     let selection = Selection { label_selector, metadata_only: true, ..Selection::default() };
-    let objects = Cache::open_reduced(isolated(&shared.client).api(resource), selection, |object| {
-        if Term::of(object).is_none() {
-            let needed = ["name", "namespace", "uid", "resourceVersion"];
-            object.object_entry("metadata").retain(|field, _| needed.contains(&field));
-        }
-    });
+    let reduce: fn(&mut Value) = if *resource == TENANTS { |_| {} } else { retain_identity };
+    let objects = Cache::open_reduced(isolated(&shared.client).api(resource), selection, reduce);
     let abandoned = Arc::new(Abandoned { shared: shared.clone(), objects });
     controller::start(tasks, abandoned, &Queue::default(), 1, &shared.metrics);
+}
+
+/// Reduces a cached object that has no [`Term`].
+fn retain_identity(object: &mut Value) {
+    if Term::of(object).is_none() {
+        let needed = ["name", "namespace", "uid", "resourceVersion"];
+        object.object_entry("metadata").retain(|field, _| needed.contains(&field));
+    }
 }
 
 impl Controller for Abandoned {
@@ -104,12 +111,17 @@ impl Controller for Abandoned {
         let key = id.object();
         let was_listed = !shared.keeper.claimants(&key).is_empty();
         let live = handle.confirm().await?;
-        let Some(term) = Term::of(&live) else { return Ok(None) };
         let is_listed = was_listed || !shared.keeper.claimants(&key).is_empty();
+        if *handle.api().resource() == TENANTS && !is_listed && self.is_abandoned_tenant(&id, &live).await? {
+            handle.patch(|tenant| tenant.label(ENDS_WITH_PERMIT).map(|_| revoking_patch(tenant))).await?;
+            shared.warn(&live, "PermitMissing", REVOKED);
+            return Ok(None);
+        }
+        let Some(term) = Term::of(&live) else { return Ok(None) };
         let parent = if is_listed { Parent::Present } else { self.find_parent(&id, &live, term).await? };
         let has_parent = parent != Parent::Gone;
         let rules = shared.keeper.guard(&Value::Null).rules;
-        let known = Facts::of(&rules, &key, &live, Cause::Requested);
+        let known = leaving_data(Facts::of(&rules, &key, &live, Cause::Requested));
         let is_disposable = match term {
             Term::Permit => is_disposable(&rules, &key, &live),
             // It may as well deny access.
@@ -161,6 +173,14 @@ impl Controller for Abandoned {
 }
 
 impl Abandoned {
+    /// Returns whether a Tenant that was to end with a permit has stayed for its data. A permit's own is orphaned first.
+    async fn is_abandoned_tenant(&self, id: &Identity, live: &Value) -> Result<bool, Error> {
+        let is_of_permit = live.label(MANAGED_BY) == Some(Family::ResourcePermit.label());
+        Ok(live.label(ENDS_WITH_PERMIT).is_some()
+            && !is_of_permit
+            && self.find_parent(id, live, Term::Permit).await? == Parent::Gone)
+    }
+
     /// Finds the parent of an object that no replication and no permit lists.
     async fn find_parent(&self, id: &Identity, live: &Value, term: Term) -> Result<Parent, Error> {
         let shared = &*self.shared;

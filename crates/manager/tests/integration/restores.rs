@@ -535,6 +535,56 @@ async fn a_permit_ends_when_its_namespace_moves_to_another_tenant() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_permit_leaves_its_data_and_no_access_in_a_namespace_that_has_moved() {
+    for namespace in ["solar-a", "solar-b"] {
+        let f = Fixture::new().await;
+        add_tide(&f).await;
+        let targets = format!("{CLAIM}, {}", binding("guest", &["dave"]));
+        activate_globally(&f, &targets.replace("metadata: {", &format!("metadata: {{namespace: {namespace}, "))).await;
+        let stored = yaml::parse(include_bytes!("permit-tenant.fixture.yaml")).unwrap();
+        let permit = phase(&f, "p", "Active").await;
+        for (key, value) in stored.get(namespace).and_then(Value::as_object).unwrap().iter() {
+            assert_eq!(permit.annotation(key), value.as_str(), "{key}");
+        }
+        f.merge("Namespace", "", namespace, "{metadata: {labels: {capsule.clastix.io/tenant: tide}}}").await;
+        f.until(BINDING, namespace, "guest", |it| it.is_none()).await;
+        settle().await;
+        let claim = f.find("PersistentVolumeClaim", namespace, "data").await.unwrap();
+        assert_eq!(claim.meta_str("deletionTimestamp"), "", "{namespace}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_application_of_a_missing_permit_leaves_its_data_and_no_access() {
+    const HOTEL: &str = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: hotel},
+        spec: {owners: [{kind: User, name: guest}]}}";
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    let objects = format!("{CLAIM}, {HOTEL}, {}", binding("guest", &["dave"]));
+    let target = application("", &objects, "").replacen("namespace: solar-a", "namespace: default", 1);
+    activate_globally(&old, &target).await;
+    global_template(&new, &target).await;
+    for (kind, namespace, name) in [
+        (REVISION, "default", "a-v1"),
+        (TRACKER, "", "a-v1-default"),
+        (APPLICATION, "default", "a"),
+        ("PersistentVolumeClaim", "default", "data"),
+        (BINDING, "default", "guest"),
+        (TENANT, "", "hotel"),
+    ] {
+        restore_with_managers(&new, &old.until(kind, namespace, name, |it| it.is_some()).await).await;
+    }
+    outwait_restores().await;
+    assert_eq!(
+        (new.find(APPLICATION, "default", "a").await, new.find(BINDING, "default", "guest").await),
+        (None, None)
+    );
+    assert_eq!(new.find("PersistentVolumeClaim", "default", "data").await.unwrap().meta_str("deletionTimestamp"), "");
+    assert!(
+        !object::json::to_string(new.find(TENANT, "", "hotel").await.unwrap().get("spec").unwrap()).contains("guest")
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_tenant_that_a_permit_has_created_stays_without_its_owners() {
     let (old, new) = (Fixture::new().await, Fixture::new().await);
     let tenant = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: hotel},

@@ -234,6 +234,9 @@ impl Admission {
             Box::pin(executors::catch_up(shared, request, object)).await;
         }
         self.validate_cached(request, object, context.dry_run)?;
+        if object.is_some_and(|object| permit_records::adds_label(shared, request, object)) {
+            Box::pin(permit_records::check_label(shared, request)).await?;
+        }
         if request.subresource == "scale" {
             Box::pin(autoscaling::validate(shared, request)).await?;
         }

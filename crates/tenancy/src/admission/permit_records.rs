@@ -1,21 +1,29 @@
 //! Users cannot forge what a permit has done to an object.
 //!
 //! When a permit ends or is missing, the manager removes the fields of its field manager, and restores the values in its annotation.
-//! It does so with its own permissions, and without the rules of the tenant.
+//! It deletes an object that has the label of temporary ones. It does all that with its own permissions, and without the rules of
+//! the tenant.
 
-use crate::api::labels::MANAGED_BY;
+use super::components::is_part_of_the_cluster;
+use super::rejection::Rejection;
+use crate::api::labels::{ENDS_WITH_PERMIT, MANAGED_BY};
 use crate::api::metadata::field_managers;
+use crate::shared::Shared;
+use crate::shared::administrators::is_allowed;
 use keeper::internal::{DISPLACED, PERMIT_PREFIX, is_truthful, permit_uid};
 use keeper::managed;
-use object::Value;
+use object::{Value, map};
+use runtime::admission::Request;
 
-/// Returns the CEL expression that matches the writes which [`check`] can reject. The others work while no manager runs.
+/// Returns the CEL expression that matches the writes which [`check`] or [`check_label`] can reject. The others work while no manager runs.
 pub(super) fn is_concerned() -> String {
     let is_managed =
         |object: &str| format!("{object} != null && {object}.?metadata.?labels[?'{MANAGED_BY}'].hasValue()");
     let (is_managed, was_managed) = (is_managed("object"), is_managed("oldObject"));
     format!(
-        "{is_managed} && (object.metadata.?annotations.orValue({{}}).exists(k, k.startsWith('{DISPLACED}') \
+        "object != null && oldObject != null && object.?metadata.?labels[?'{ENDS_WITH_PERMIT}'].hasValue() \
+         && !oldObject.?metadata.?labels[?'{ENDS_WITH_PERMIT}'].hasValue() \
+         || {is_managed} && (object.metadata.?annotations.orValue({{}}).exists(k, k.startsWith('{DISPLACED}') \
          && !({was_managed} && oldObject.metadata.?annotations[?k].orValue('') == object.metadata.annotations[k])) \
          || object.metadata.?managedFields.orValue([]).exists(f, f.?manager.orValue('').startsWith('{PERMIT_PREFIX}') \
          && !({was_managed} && f in oldObject.metadata.?managedFields.orValue([]))))"
@@ -37,6 +45,28 @@ pub(super) fn check(old: Option<&Value>, new: &Value, is_of_parent: bool) -> Res
     match permits.find(|manager| !is_within(fields_of(new, manager), fields_of(trusted, manager))) {
         Some(manager) => Err(format!("the field manager {manager} is used by the controller only")),
         None => Ok(()),
+    }
+}
+
+/// Returns whether an update by a user marks an existing object for deletion.
+pub(super) fn adds_label(shared: &Shared, request: &Request<'_>, new: &Value) -> bool {
+    request.old.is_some_and(|old| old.label(ENDS_WITH_PERMIT).is_none())
+        && new.label(ENDS_WITH_PERMIT).is_some()
+        && !shared.is_controller(request.user)
+        && !is_part_of_the_cluster(request.user)
+}
+
+/// Rejects such an update unless its sender may delete the object.
+pub(super) async fn check_label(shared: &Shared, request: &Request<'_>) -> Result<(), Rejection> {
+    let attributes = map! {
+        "verb" => "delete", "group" => request.group, "resource" => request.resource,
+        "namespace" => request.namespace, "name" => request.name,
+    };
+    match is_allowed(&shared.client, request, attributes).await? {
+        true => Ok(()),
+        false => {
+            Err(format!("adding the label {ENDS_WITH_PERMIT} requires the permission to delete the object").into())
+        }
     }
 }
 

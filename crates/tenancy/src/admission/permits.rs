@@ -1,6 +1,6 @@
 //! Permits, before they are written.
 
-use crate::api::labels::{REQUESTED_IN, SIGNATURE};
+use crate::api::labels::{REQUESTED_IN, SIGNATURE, TENANT_NAMESPACES};
 use crate::api::permit::{Permit, Template};
 use crate::index::is_terminating;
 use crate::permit::deadline::time;
@@ -46,11 +46,8 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, sub: &str, object: 
 /// Returns whether the permit changed.
 fn restore_marks(old: Option<&Value>, permit: &mut Value) -> bool {
     let mut changed = false;
-    for path in [
-        ["metadata", "labels", CONFINED],
-        ["metadata", "annotations", SIGNATURE],
-        ["metadata", "annotations", REQUESTED_IN],
-    ] {
+    let annotations = [SIGNATURE, REQUESTED_IN, TENANT_NAMESPACES].map(|key| ["metadata", "annotations", key]);
+    for path in annotations.into_iter().chain([["metadata", "labels", CONFINED]]) {
         let stored = old.and_then(|old| old.at(&path));
         changed |= permit.at(&path) != stored;
         match stored {

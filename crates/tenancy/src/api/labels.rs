@@ -54,6 +54,8 @@ pub const HAS_TENANT: &str = "tenancy.stanchion.dev/has-tenant";
 pub const MOVED: &str = "tenancy.stanchion.dev/moved";
 /// The annotation of a permit with the tenant in which it was requested.
 pub const REQUESTED_IN: &str = "permit.stanchion.dev/tenant";
+/// The annotation of a permit with the other namespaces of that tenant in which it has targets, separated by commas.
+pub const TENANT_NAMESPACES: &str = "permit.stanchion.dev/tenant-namespaces";
 /// The annotations of a namespace that only the manager and admission set.
 pub const BOOKKEEPING: [&str; 3] = [UNRECORDED, RELABEL, HAS_TENANT];
 /// The annotation of a permit with the manager's signature of its snapshot.

@@ -201,7 +201,7 @@ impl TenantOwner {
     }
 }
 
-/// Returns the merge patch that removes everything by which a Tenant grants access. Its limits stay.
+/// Returns the merge patch that removes everything by which a Tenant grants access. Its limits stay, and it is no longer temporary.
 pub(crate) fn revoking_patch(tenant: &Value) -> Value {
     let mut rules = tenant.at(&["spec", "rules"]).cloned().unwrap_or_default();
     for rule in rules.as_array_mut().into_iter().flatten() {
@@ -213,7 +213,8 @@ pub(crate) fn revoking_patch(tenant: &Value) -> Value {
         "additionalRoleBindings" => Value::Null,
         "rules" => rules,
     };
-    object::map! { "spec" => spec }.into()
+    let metadata = object::map! { "labels" => object::map! { super::labels::ENDS_WITH_PERMIT => Value::Null } };
+    object::map! { "metadata" => metadata, "spec" => spec }.into()
 }
 
 fn owner_roles() -> Vec<String> {

@@ -6,14 +6,13 @@
 use super::controller::stored_items;
 use super::granted_kinds::{GrantedKinds, USUAL};
 use crate::abandoned;
+use crate::api::PERMITS;
 use crate::api::labels::ENDS_WITH_PERMIT;
 use crate::api::metadata::label_appliers;
 use crate::api::objects::OwnerReference;
 use crate::api::permit::Permit;
 use crate::api::resources::Metadata;
 use crate::api::subject::RBAC;
-use crate::api::tenant::revoking_patch;
-use crate::api::{PERMITS, TENANTS};
 use crate::replication::recovery::parse_manager;
 use crate::replication::surroundings::Neighbourhood;
 use crate::resources::principal::Principal;
@@ -59,8 +58,12 @@ struct Appliers {
     managers: Vec<String>,
 }
 
-/// The surroundings of an object that another parent has applied too. That parent may not have been restored yet.
-struct WithHeir;
+/// The surroundings of an object whose permit is missing.
+struct WithoutPermit<'a> {
+    neighbourhood: Neighbourhood<'a>,
+    /// Whether another parent has applied the object too. That parent may not have been restored yet.
+    has_heir: bool,
+}
 
 /// Runs a controller for each kind that permits may have written, and those for abandoned objects. The keeper must have the
 /// inventories of all parents.
@@ -146,7 +149,7 @@ impl Controller for Strays {
             self.shared.warn(&live, "PermitMissing", ENDED);
             return Ok(None);
         }
-        self.release(handle, &live, manager, has_heir).await
+        self.release(identity, &live, manager, has_heir).await
     }
 }
 
@@ -174,12 +177,11 @@ impl Strays {
     /// Releases an object as the permit with a field `manager` would have done.
     async fn release(
         &self,
-        handle: &Handle,
+        identity: Identity,
         live: &Value,
         manager: &str,
         has_heir: bool,
     ) -> Result<Option<Duration>, Error> {
-        let identity = identity(handle.api().resource(), live);
         let shared = &*self.shared;
         let parent = &Parent {
             key: format!("stray/{identity}").into(),
@@ -193,11 +195,6 @@ impl Strays {
         let is_removed = is_disposable(&guard.rules, &identity.object(), live);
         let created = live.label(CREATED_BY) == Some(Family::ResourcePermit.label());
         let deletion = if created && !is_removed && !has_heir { Deletion::Orphan } else { Deletion::Remove };
-        // A temporary Tenant stays for its data, but its access ends.
-        if deletion == Deletion::Orphan && identity.kind.kind == TENANTS.kind && live.label(ENDS_WITH_PERMIT).is_some()
-        {
-            handle.patch(|tenant| Some(revoking_patch(tenant))).await?;
-        }
         let state = State {
             created,
             last_apply: Some(rfc3339(shared.now()).into()),
@@ -207,8 +204,8 @@ impl Strays {
         let inventory = vec![Item { identity, slot: permit_slot(manager), state, ..Item::default() }];
         let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
         let neighbourhood = Neighbourhood::new(shared, live, parent, None, &Principal::Manager);
-        let surroundings: &dyn Surroundings = if has_heir { &WithHeir } else { &neighbourhood };
-        let slice = Slice::releasing(&guard, surroundings, &shared.client);
+        let surroundings = WithoutPermit { neighbourhood, has_heir };
+        let slice = Slice::releasing(&guard, &surroundings, &shared.client);
         let released = shared.keeper.reconcile_slice(&shared.client, run, &NoJournal, &slice).await;
         shared.keeper.forget(&parent.key);
         let (outcome, _) = released?;
@@ -229,18 +226,28 @@ impl Strays {
     }
 }
 
-impl Surroundings for WithHeir {
+impl Surroundings for WithoutPermit<'_> {
     fn survey<'a>(
         &'a self,
-        _: &'a Item,
-        _: &'a Value,
+        item: &'a Item,
+        live: &'a Value,
         facts: Facts,
-        _: bool,
+        is_overdue: bool,
     ) -> BoxFuture<'a, Result<Survey, client::Error>> {
-        Box::pin(async move { Ok(Survey::of(Facts { heir: Heir::Ready, ..facts })) })
+        match self.has_heir {
+            true => Box::pin(async move { Ok(Survey::of(Facts { heir: Heir::Ready, ..facts })) }),
+            false => self.neighbourhood.survey(item, live, leaving_data(facts), is_overdue),
+        }
     }
 
-    fn warn(&self, _: &str, _: &str) {}
+    fn warn(&self, reason: &str, message: &str) {
+        self.neighbourhood.warn(reason, message);
+    }
+}
+
+/// Makes a parent leave its data behind when it is deleted. Its permit may have had time left.
+pub(crate) fn leaving_data(facts: Facts) -> Facts {
+    Facts { is_marked: facts.is_marked || facts.content == Content::Parent, ..facts }
 }
 
 /// Returns the field managers of the permits that have applied an object, and have not orphaned it.

@@ -1,13 +1,14 @@
 //! Which of a parent's objects are in a namespace that has left its tenant, or has outlived it. Reads only the caches.
 
 use super::targets::NO_TENANT;
-use crate::api::labels::FORMER_TENANT;
+use crate::api::PERMITS;
+use crate::api::labels::{FORMER_TENANT, REQUESTED_IN};
 use crate::api::replication::{Scope, Stored};
 use crate::index::{TENANT_LABEL, Tenancy};
 use crate::resources::boundary::is_restricted;
-use keeper::Item;
 use keeper::internal::namespace_of;
 use keeper::internal::removal::Standing;
+use keeper::{Identity, Item};
 use object::Value;
 
 /// Returns the relation of an item's namespace to a replication or permit. `is_confined` is set if that acts as its
@@ -15,7 +16,10 @@ use object::Value;
 pub fn standing(tenancy: &Tenancy, parent: &Value, scope: Scope, is_confined: bool, item: &Item) -> Standing {
     let namespace = tenancy.namespace(namespace_of(&item.identity));
     let current = namespace.as_ref().and_then(|namespace| namespace.label(TENANT_LABEL));
-    let own = tenancy.tenant_of(parent.namespace());
+    // A permit does not follow its namespace into another tenant.
+    let origin =
+        parent.annotation(REQUESTED_IN).filter(|_| Identity::of(parent).is_some_and(|id| id.kind.kind == PERMITS.kind));
+    let own = tenancy.tenant_of(parent.namespace()).map(|tenant| origin.map_or(tenant, str::to_owned));
     // An administrator's permit template can name any namespace outside the tenants.
     let is_bound = is_restricted(parent) || own.is_some() && current.is_some();
     let is_apart = is_bound && namespace.is_some() && current != own.as_deref();

@@ -96,6 +96,9 @@ impl Step<'_> {
         let blocks: Vec<RenderedBlock> =
             snapshot.blocks.iter().map(parse).collect::<Result<_, _>>().map_err(unrendered)?;
         snapshot.problems.extend(self.out_of_reach(&blocks, reach, &loader).await);
+        if reach.is_none() {
+            self.record_namespaces(&blocks).await?;
+        }
         let redactor = redactor_of(&context);
         if redactor.has_read_secret() {
             self.seal(&mut snapshot.blocks, &redactor).await?;

@@ -1,7 +1,7 @@
 //! Applies and releases the objects of a permit.
 
 use super::{Step, Trouble, parent};
-use crate::api::labels::ENDS_WITH_PERMIT;
+use crate::api::labels::{ENDS_WITH_PERMIT, REQUESTED_IN, TENANT_NAMESPACES};
 use crate::api::permit::{Permit, RenderedBlock};
 use crate::replication::surroundings::Neighbourhood;
 use crate::replication::{is_global, spare};
@@ -14,6 +14,7 @@ use client::{Client, Clock};
 use jiff::Timestamp;
 use keeper::internal::Slice;
 use keeper::{Deletion, Desired, Extent, Identity, Item, Outcome, Run};
+use object::{Value, map};
 use runtime::internal::controller::Error;
 use runtime::status::rfc3339;
 use std::collections::BTreeSet;
@@ -95,14 +96,46 @@ impl Step<'_> {
         let (tenancy, home) = (&self.shared.tenancy, self.object.namespace());
         let mut others = BTreeSet::from_iter(desired.iter().map(|target| target.object.namespace().to_owned()));
         others.retain(|name| !["", home].contains(&name.as_str()));
-        if others.is_empty() || !boundary::is_restricted(self.object) || principal.is_account() {
-            return Ok(BTreeSet::new());
+        if !boundary::is_restricted(self.object) || principal.is_account() {
+            return self.in_other_tenants(others).await;
+        }
+        if others.is_empty() {
+            return Ok(others);
         }
         for name in others.iter().map(String::as_str).chain([home]) {
             tenancy.catch_up(&tenancy.namespaces, name).await?;
         }
         others.retain(|name| !Reach::from(tenancy, home).includes(name));
         Ok(others)
+    }
+
+    /// Records which targets are in the permit's own tenant, for a permit that may write anywhere.
+    pub(super) async fn record_namespaces(&self, blocks: &[RenderedBlock]) -> Result<(), Error> {
+        let (tenancy, home) = (&self.shared.tenancy, self.object.namespace());
+        let Some(tenant) = tenancy.tenant_of(home) else { return Ok(()) };
+        let mut names =
+            BTreeSet::from_iter(blocks.iter().flat_map(|block| &block.targets).map(|target| target.namespace()));
+        names.retain(|name| *name != home && tenancy.tenant_of(name).as_ref() == Some(&tenant));
+        let names = Vec::from_iter(names).join(",");
+        let patch = |latest: &Value| {
+            let is_changed = latest.annotation(TENANT_NAMESPACES).unwrap_or_default() != names;
+            is_changed.then(|| {
+                map! { "metadata" => map! { "annotations" => map! { TENANT_NAMESPACES => names.as_str() } } }.into()
+            })
+        };
+        self.handle.patch(patch).await
+    }
+
+    /// Returns those of the `namespaces` that were in the permit's tenant when it was rendered, and are now in another.
+    async fn in_other_tenants(&self, mut namespaces: BTreeSet<String>) -> Result<BTreeSet<String>, Error> {
+        let (tenancy, recorded) = (&self.shared.tenancy, self.object.annotation(TENANT_NAMESPACES).unwrap_or_default());
+        namespaces.retain(|name| recorded.split(',').any(|known| known == name));
+        for name in &namespaces {
+            tenancy.catch_up(&tenancy.namespaces, name).await?;
+        }
+        let own = self.object.annotation(REQUESTED_IN);
+        namespaces.retain(|name| tenancy.tenant_of(name).is_some_and(|tenant| Some(tenant.as_str()) != own));
+        Ok(namespaces)
     }
 
     /// Announces a run to the keeper and to admission, and returns its inventory.
