@@ -170,16 +170,18 @@ def test_an_adopted_object_stays_unless_the_tenant_may_delete_it(c: Cluster) -> 
     assert not c.get("ConfigMap", "default/owned")
 
 
-def test_an_application_that_becomes_confined_deletes_only_what_its_tenant_may(c: Cluster) -> None:
-    tenant(c, "late")
-    c.apply(new("Namespace", "late-2"))
-    deploy(c, application("late-2/a", objects(new("ConfigMap", "default/late"), new("ConfigMap", "late-2/own"))))
-    assert c.patch("Namespace", "late-2", {"metadata": {"labels": {TENANT: "late"}}}).ok
-    eventually(lambda: c.patch("Application", "late-2/a", {"metadata": {"labels": {"edited": "yes"}}, "spec": {"policies": []}}, "late").ok)
-    eventually(lambda: c.can("system:stanchion:tenant:late", "delete", "configmaps", "late-2"))
-    assert c.delete("Application", "late-2/a", "late").ok
-    eventually(lambda: c.get("Application", "late-2/a"), {})
-    assert c.get("ConfigMap", "default/late") and not c.get("ConfigMap", "late-2/own")
+def test_an_application_that_becomes_confined_deletes_only_the_data_that_its_tenant_may(c: Cluster) -> None:
+    tenant(c, "tardy")
+    c.apply(new("Namespace", "tardy-2"))
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    claims = [new("PersistentVolumeClaim", key, spec=spec) for key in ("default/tardy", "tardy-2/own")]
+    deploy(c, application("tardy-2/a", objects(*claims)))
+    assert c.patch("Namespace", "tardy-2", {"metadata": {"labels": {TENANT: "tardy"}}}).ok
+    eventually(lambda: c.patch("Application", "tardy-2/a", {"metadata": {"labels": {"edited": "yes"}}, "spec": {"policies": []}}, "tardy").ok)
+    eventually(lambda: c.can("system:stanchion:tenant:tardy", "delete", "persistentvolumeclaims", "tardy-2"))
+    assert c.delete("Application", "tardy-2/a", "tardy").ok
+    eventually(lambda: c.get("Application", "tardy-2/a"), {})
+    assert c.get("PersistentVolumeClaim", "default/tardy") and not c.get("PersistentVolumeClaim", "tardy-2/own")
 
 
 def test_a_managed_cluster_has_to_allow_the_tenant_twice(c: Cluster) -> None:

@@ -61,7 +61,8 @@ impl Writer<'_> {
             facts.standing = Standing::Departed;
         }
         // The tenant has no permissions left in a namespace that it has lost, so only its standing decides there.
-        if facts.standing == Standing::Own && !facts.is_kept && self.fleet.journal.is_unproven(self.owner, entry) {
+        let needs_proof = facts.standing == Standing::Own && (rules.semantics >= Semantics::V0_5 || facts.bears_data());
+        if needs_proof && !facts.is_kept && self.fleet.journal.is_unproven(self.owner, entry) {
             facts.is_kept = !is_deleted(live) && !self.may_delete(entry).await?;
         }
         if location.is_cordoned && !is_deleted(live) {

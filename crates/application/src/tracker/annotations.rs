@@ -185,4 +185,15 @@ mod tests {
         let revived: Vec<&str> = all.iter().filter(|it| it.is_revived(&all)).map(Tracker::name).collect();
         assert_eq!(revived, ["web-v1-default", "web-v2-default"]);
     }
+
+    #[test]
+    fn a_stored_tracker_is_confined_until_the_manager_writes_it() {
+        let stored = json::parse(include_bytes!("confined.fixture.json")).unwrap();
+        let mut tracker = Tracker::read(&stored).unwrap();
+        let states = [true, false, true].map(|is_confined| {
+            tracker.note_writer(is_confined);
+            tracker.is_confined()
+        });
+        assert_eq!(states, [true, false, false]);
+    }
 }
