@@ -132,7 +132,8 @@ pub(crate) fn diagnose(live: &Value, manifest: Option<&Value>, worst_pod: Option
     if is_application(live) && live.annotation(super::DISABLED) != Some("true") {
         return of_application(live, health);
     }
-    if health.healthy {
+    let hides_failure = super::is_paused_midway(live) && worst_pod.is_some_and(|pod| pod.state == State::Unhealthy);
+    if health.healthy && !hides_failure {
         return Diagnosis::new(State::Healthy, "", health.message);
     }
     if is_core(live, "Pod") {

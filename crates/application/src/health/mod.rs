@@ -128,6 +128,14 @@ pub(crate) fn takes_time(manifest: &Value) -> bool {
     takes_time && manifest.annotation(DISABLED) != Some("true") && resting_state(manifest).is_none()
 }
 
+/// Returns whether an object is a paused Deployment whose Pods are not the ready ones of its template.
+fn is_paused_midway(live: &Value) -> bool {
+    live.kind() == "Deployment"
+        && resting_state(live) == Some("paused")
+        && live.annotation(DISABLED) != Some("true")
+        && !workload(live, number(live, "spec", "replicas").unwrap_or(1)).healthy
+}
+
 /// Returns the state of an object that its spec pauses or suspends.
 fn resting_state(live: &Value) -> Option<&'static str> {
     let is_set = |field| live.at(&["spec", field]) == Some(&Value::Bool(true));

@@ -13,12 +13,16 @@ use crate::tracker::Entry;
 /// A watch reports the status when it arrives, so the interval is only a safety net.
 const UNREPORTED: Doubt =
     Doubt { left: SignedDuration::from_secs(60), reason: "its controller has not reported a status" };
+const PAUSED: Doubt = Doubt { reason: "it is paused before its rollout has finished", ..UNREPORTED };
 const UNREAD_CRD: Doubt = Doubt { reason: "its CRD could not be read", ..Doubt::UNREAD };
 /// The doubt about an object whose read has failed.
 pub(super) const UNREAD: Doubt = Doubt { reason: "it could not be read", ..Doubt::UNREAD };
 
 /// Returns the doubt about an object that looks ready, if there is one.
 pub(super) async fn doubt(writer: Writer<'_>, entry: &Entry, live: &Value, now: Timestamp) -> Option<Doubt> {
+    if super::is_paused_midway(live) {
+        return Some(PAUSED);
+    }
     if live.annotation(super::DISABLED) == Some("true") || super::resting_state(live).is_some() {
         return None;
     }

@@ -137,12 +137,13 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry, trial: Option<Timesta
         None => live,
     };
     let live = live?;
-    if diagnose(&live, entry.raw.as_ref(), None).state == State::Healthy {
-        return Some(Unready::doubted(entry, proof::doubt(writer, entry, &live, trial?).await?));
-    }
-    let (pods, worst) = list_pods(writer, entry, &live).await.unwrap_or_default();
+    let (pods, worst) = match diagnose(&live, entry.raw.as_ref(), None).state {
+        State::Healthy if !super::is_paused_midway(&live) => Default::default(),
+        _ => list_pods(writer, entry, &live).await.unwrap_or_default(),
+    };
     let mut diagnosis = diagnose(&live, entry.raw.as_ref(), worst.as_ref());
     match diagnosis.state {
+        State::Healthy => return Some(Unready::doubted(entry, proof::doubt(writer, entry, &live, trial?).await?)),
         State::Unhealthy if is_core(&live, "Pod") => diagnosis.message = pod_failure(&diagnosis.reason).to_owned(),
         State::Unhealthy => {
             diagnosis.message =

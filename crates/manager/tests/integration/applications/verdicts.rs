@@ -315,3 +315,14 @@ async fn a_parent_neither_succeeds_nor_fails_while_its_child_awaits_an_approval(
     application::ops::workflow::control(&hub.f.client, "default", "child", resume).await.unwrap();
     expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded"]).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_declared_pause_does_not_complete_a_rollout() {
+    let hub = first_version(Semantics::V0_5, "{}").await;
+    hub.f.apply("app", "{}", &spec(&[web().replace("spec: {selector", "spec: {paused: true, selector")])).await;
+    report(&hub.f, false).await;
+    pass(100).await;
+    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit "]).await;
+    report(&hub.f, true).await;
+    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded"]).await;
+}
