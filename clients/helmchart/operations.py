@@ -5,6 +5,7 @@ import gzip
 import json
 import subprocess
 
+from applications import topology
 from cluster import MERGE, Cluster, Json, eventually, new, path, pod, stanchion
 from fixture import Environment, Release, helm, hook
 from releases import CLAIM, WEB, is_intact
@@ -83,6 +84,29 @@ def test_a_rollback_restores_the_values_with_which_its_target_last_succeeded(e: 
     run(release, "rollback", "--to=1")
     eventually(lambda: release.helm("history")[-1]["description"], "Rollback to 1")
     assert release.settings()["color"] == "red"
+
+
+def test_a_new_cluster_gets_the_values_that_a_rollback_has_restored(e: Environment) -> None:
+    selected = {"name": "far", "type": "topology", "properties": {"clusterLabelSelector": {"joins": "late"}, "allowEmpty": True}}
+    release = Release(e.cluster, "joining", e.allowed.publish("joining", "1.0.0"), policies=[topology("joining"), selected])
+    sources = [{"kind": "ConfigMap", "name": name} for name in ("first", "second")]
+    e.cluster.apply(*(new("ConfigMap", f"joining/{name}", data={"values.yaml": "color: red"}) for name in ("first", "second")))
+    release.deploy(valuesFrom=sources[:1])
+    eventually(lambda: outcomes(release), ["succeeded"])
+    release.deploy(valuesFrom=sources[1:], values={"color": "blue"})
+    e.cluster.apply(new("ConfigMap", "joining/first", data={"values.yaml": "color: green"}))
+    run(release, "rollback", "--to=1", "--wait")
+    eventually(lambda: "app.stanchion.dev/rollback-to" in release.application()["metadata"]["annotations"], False)
+    with Cluster() as remote:
+        remote.start_server()
+        remote.apply(new("Namespace", "joining"))
+        for command in (["join", str(remote.directory / "data/admin.kubeconfig"), "--name=late"], ["labels", "add", "late", "joins=late"]):
+            subprocess.run([stanchion(), "cluster", *command, f"--kubeconfig={e.cluster.kubeconfig('admin')}"], capture_output=True, timeout=90, check=True)
+        eventually(lambda: remote.get("ConfigMap", "joining/settings")["data"]["color"], "red")
+        release.wait()
+        assert release.settings()["color"] == "red"
+        release.delete()
+        assert e.cluster.delete("Secret", "vela-system/late").ok
 
 
 def outcomes(release: Release) -> list[str]:

@@ -163,6 +163,14 @@ impl Record {
         selection.and_then(|position| self.0.get(position..)).unwrap_or_default()
     }
 
+    /// Returns whether a rollback has selected the version, and it has only been repeated since. `next` is the cause of a rollout
+    /// that begins now.
+    pub fn repeats_rollback(&self, next: Option<Cause>) -> bool {
+        let causes = Vec::from_iter(self.since_selection().iter().map(|entry| entry.cause).chain(next));
+        let is_repeated = |cause: &Cause| matches!(cause, Cause::Repetition | Cause::Recovery);
+        matches!(&causes[..], [Cause::Rollback, later @ ..] if !later.is_empty() && later.iter().all(is_repeated))
+    }
+
     /// Returns when the version first succeeded after it was last selected.
     pub fn first_success(&self) -> Option<Timestamp> {
         let mut ends = self.since_selection().iter().filter_map(|entry| entry.end);

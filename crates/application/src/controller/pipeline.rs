@@ -168,10 +168,11 @@ impl Controller {
         if let Some(id) = restart.id(&pass.reported.run, now) {
             dispatcher.reset_runs(&id).await?;
         }
-        Box::pin(self.prepare_releases(application, declared, rollout, restart.is_due(now), dispatcher)).await?;
-        super::outputs::prepare(&declared.version.plan, rollout, dispatcher).await?;
         let revision = self.with_metadata(application, &declared.revision);
         let cause = rollout.is_new().then(|| rollouts::cause_of(pass, &revision, restart.is_due(now)));
+        Box::pin(self.prepare_releases(application, declared, (rollout, cause), restart.is_due(now), dispatcher))
+            .await?;
+        super::outputs::prepare(&declared.version.plan, rollout, dispatcher).await?;
         dispatcher.assume_restored_runs(&revision, cause);
         let services = self.roll_out(pass, declared, rollout, &mut run, dispatcher).await?;
         if rollout != Rollout::Finished {

@@ -10,6 +10,7 @@ use super::decision::Rollout;
 use super::resolve::{Declared, run_key};
 use crate::api::hold::Hold;
 use crate::api::names;
+use crate::api::rollouts::{Cause, Record};
 use crate::api::spec::text;
 use crate::api::status::{self, Status, VALUES_CHANGED};
 use crate::api::values::ReleaseValues;
@@ -37,18 +38,21 @@ impl Controller {
         &self,
         application: &Value,
         Declared { version, revision, .. }: &Declared,
-        rollout: Rollout,
+        (rollout, cause): (Rollout, Option<Cause>),
         is_restart: bool,
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<(), dispatch::Error> {
         let (key, is_published) = (dispatcher.writer.owner, !revision.publish_version.is_empty());
         let is_named = rollback_target(application).as_ref() == Some(&revision.name);
-        let (is_pinned, is_rollback) = (is_named || is_published, is_named || is_published && revision.succeeded);
+        let stored = self.with_metadata(application, revision);
+        let repeats_rollback = Record::of(&stored.object).repeats_rollback(cause);
+        let is_pinned = is_named || is_published || repeats_rollback;
+        let is_rollback = is_named || is_published && revision.succeeded;
         let components = SpecView::of(&version.application).components.iter().map(|it| it.name.to_owned()).collect();
         let (guard, is_held) = (self.guard(application), Hold::of(application).is_some());
         let revisions = self.revisions(application);
-        let is_return = lasting::is_return(&self.with_metadata(application, revision), &revisions);
-        let terms = Terms { guard, is_pinned, is_rollback, is_return, is_held, components };
+        let is_return = lasting::is_return(&stored, &revisions);
+        let terms = Terms { guard, is_pinned, is_rollback, repeats_rollback, is_return, is_held, components };
         self.fleet.releases.set_terms(key, Some(terms));
         match rollout {
             Rollout::Start => {
@@ -56,7 +60,7 @@ impl Controller {
                 let has_new_values = !is_held && status::condition(application, VALUES_CHANGED).is_some();
                 let status = StatusView::of(application);
                 // A backup has the revision, but no status.
-                let is_restored = status.revision.is_empty() && self.with_metadata(application, revision).is_restored();
+                let is_restored = status.revision.is_empty() && stored.is_restored();
                 let start = match status.run.key {
                     _ if is_restart => Start::Restart,
                     _ if is_restored => Start::Repetition,

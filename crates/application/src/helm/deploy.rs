@@ -23,7 +23,7 @@ use super::request::{Location, Request};
 use super::settings::{self, Settings};
 use super::tracked::{Release, Target};
 use super::versions::{Deployed, Failure};
-use super::{auth, download, input, short_digest, values};
+use super::{auth, download, input, short_digest, siblings, values};
 use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::spec::list;
@@ -141,6 +141,7 @@ impl Step<'_, '_, '_> {
             values => values,
         };
         self.inventory.record_provenance(None).await?;
+        let values = Box::pin(self.or_retained(values)).await?;
         let wanted = wanted(&self.request, &self.context.revision, target, values.as_ref().ok());
         let is_confined = self.inventory.writer.is_confined();
         let inputs = short_digest(&format!("{:?} {} {is_confined}", self.request, wanted.values_digest));
@@ -193,6 +194,21 @@ impl Step<'_, '_, '_> {
         });
         fleet.releases.set_change(owner, target, Some(change.clone()));
         self.conclude(&change, true).await
+    }
+
+    /// Replaces the loaded values if the version is pinned, and runs others in its other clusters.
+    async fn or_retained(&self, loaded: Result<Value>) -> Result<Result<Value>> {
+        if !self.terms.is_pinned {
+            return Ok(loaded);
+        }
+        let Inventory { writer, target, .. } = &self.inventory;
+        let wanted = wanted(&self.request, &self.context.revision, target, loaded.as_ref().ok());
+        let retained = siblings::retained_values(writer.fleet, writer.actor, &wanted, &self.records().await).await?;
+        let Some(values) = retained else { return Ok(loaded) };
+        if self.request.sources.iter().any(|source| source.is_secret) {
+            writer.fleet.journal.note_disclosure(writer.owner, &values);
+        }
+        Ok(Ok(values))
     }
 
     /// Decides from the record of this version if that is possible, and otherwise from the chart.
@@ -472,7 +488,7 @@ impl Step<'_, '_, '_> {
         let (Inventory { writer, target, .. }, request) = (&self.inventory, &self.request);
         let hub = writer.fleet.client_as("", writer.actor)?;
         let loaded = values::load(&hub, &request.sources, &self.context.app_namespace, &request.namespace).await;
-        let release = Release {
+        let mut release = Release {
             target: target.clone(),
             component: self.inventory.component.unwrap_or_default().to_owned(),
             creates_namespace: request.options.create_namespace,
@@ -484,6 +500,10 @@ impl Step<'_, '_, '_> {
         let known = dispatcher.trackers.current.as_ref().map(Release::all).unwrap_or_default();
         if let Some(other) = known.iter().find(|it| it.target == *target && it.component != release.component) {
             return Err(format!("release {} already belongs to component {}", target.name, other.component).into());
+        }
+        // This run deploys no new values, so a change of the sources must still be noticed after it.
+        if let Some(earlier) = known.iter().find(|it| self.terms.repeats_rollback && it.target == *target) {
+            release.values_digest.clone_from(&earlier.values_digest);
         }
         dispatcher.update(Slot::Current, |tracker| release.store(tracker)).await?;
         drop(dispatcher);

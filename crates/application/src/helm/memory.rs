@@ -33,6 +33,8 @@ pub(crate) struct Terms {
     pub is_pinned: bool,
     /// Whether the user has returned to the version.
     pub is_rollback: bool,
+    /// Whether the workflow runs again after a rollback, as for a new cluster, although neither the values nor the user ask for it.
+    pub repeats_rollback: bool,
     /// Whether the version is not a new one, so that it neither shrinks a claim nor overrides an autoscaler.
     pub is_return: bool,
     /// Whether a hold keeps the Application at the version.

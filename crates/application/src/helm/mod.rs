@@ -35,6 +35,7 @@ mod record;
 mod request;
 mod rollback;
 mod settings;
+mod siblings;
 mod sources;
 mod tracked;
 mod uninstall;

@@ -201,7 +201,14 @@ impl Previewer<'_> {
             }
         }
 
-        let (helm, values) = (Helm::locate(request, &target)?, values?);
+        let retained = match is_pinned {
+            true => super::siblings::retained_values(fleet, None, &wanted, &all).await?,
+            false => None,
+        };
+        if let Some(values) = retained.as_ref().filter(|_| request.sources.iter().any(|source| source.is_secret)) {
+            redactor.note_values(values);
+        }
+        let (helm, values) = (Helm::locate(request, &target)?, retained.map_or(values, Ok)?);
         let chart = match self.download(request, context, wanted.find_chart(&all)).await {
             Err(error @ Error::Download(download::Error::Missing(_))) => {
                 let latest = history.latest.as_ref().filter(|latest| wanted.unchanged(&all, latest).is_some());

@@ -51,6 +51,16 @@ impl Deployed {
         })
     }
 
+    /// Returns the records of this version for the same release and properties in other clusters.
+    pub fn siblings<'a>(&self, all: &'a [Self]) -> Vec<&'a Self> {
+        let is_sibling = |it: &&Self| {
+            (&it.version, &it.source, &it.properties) == (&self.version, &self.source, &self.properties)
+                && (&it.target.namespace, &it.target.name) == (&self.target.namespace, &self.target.name)
+                && it.target.cluster != self.target.cluster
+        };
+        all.iter().filter(is_sibling).collect()
+    }
+
     /// Returns a record of this version that has resolved the same chart, in any cluster.
     pub fn find_chart<'a>(&self, all: &'a [Self]) -> Option<&'a Self> {
         self.find(all).or_else(|| all.iter().find(|it| (&it.version, &it.source) == (&self.version, &self.source)))
