@@ -184,6 +184,16 @@ def test_an_application_that_becomes_confined_deletes_only_the_data_that_its_ten
     assert c.get("PersistentVolumeClaim", "default/tardy") and not c.get("PersistentVolumeClaim", "tardy-2/own")
 
 
+def test_a_cordon_does_not_prolong_the_access_that_an_application_grants(c: Cluster) -> None:
+    tenant(c, "fenced")
+    deploy(c, application("fenced-1/a", objects(binding("fenced-1/guest", "view", user("guest")))), "fenced")
+    assert c.patch("Tenant", "fenced", {"spec": {"cordoned": True}}).ok
+    probe = f"{path(new('RoleBinding', 'fenced-1/guest'))}?dryRun=All"
+    eventually(lambda: "is cordoned" in c.send("DELETE", probe, None, "fenced").message)
+    assert c.delete("Application", "fenced-1/a").ok
+    eventually(lambda: c.get("RoleBinding", "fenced-1/guest"), {})
+
+
 def test_a_managed_cluster_has_to_allow_the_tenant_twice(c: Cluster) -> None:
     tenant(c, "far")
     with Cluster() as remote:

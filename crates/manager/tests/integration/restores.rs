@@ -585,6 +585,36 @@ async fn the_application_of_a_missing_permit_leaves_its_data_and_no_access() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_move_leaves_all_data_of_a_permit_and_withdraws_its_labels() {
+    for moved in ["solar-a", "solar-b"] {
+        let f = Fixture::new().await;
+        add_tide(&f).await;
+        let claim = CLAIM.replacen("metadata: {", "metadata: {namespace: default, ", 1);
+        let label = "{apiVersion: v1, kind: Namespace, metadata: {name: solar-b, labels: {level: privileged}}}";
+        activate_globally(&f, &format!("{claim}, {label}")).await;
+        f.merge("Namespace", "", moved, "{metadata: {labels: {capsule.clastix.io/tenant: tide}}}").await;
+        f.until("Namespace", "", "solar-b", |it| it.is_some_and(|it| it.label("level").is_none())).await;
+        settle().await;
+        assert_eq!(f.find("PersistentVolumeClaim", "default", "data").await.unwrap().meta_str("deletionTimestamp"), "");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_update_from_a_backup_does_not_revive_the_changes_of_a_permit() {
+    let f = Fixture::new().await;
+    let ops = |users: &[&str]| binding("ops", users).replace("name: ops", "name: ops, namespace: solar-b");
+    f.apply(&ops(&["dave"])).await;
+    activate_globally(&f, &ops(&["dave", "guest"])).await;
+    let mut saved = f.find(BINDING, "solar-b", "ops").await.unwrap();
+    move_to(&f, "p", "{phase: Expired}").await;
+    settle().await;
+    saved.object_entry("metadata").retain(|key, _| ["labels", "annotations"].contains(&key));
+    let api = f.client.acting_as("velero", &["system:masters"]).api(&f.resource(&saved).await);
+    let error = api.patch("solar-b", "ops", &Patch::Merge(saved), &Default::default()).await.unwrap_err();
+    assert!(error.to_string().contains("the changes of a permit"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_tenant_that_a_permit_has_created_stays_without_its_owners() {
     let (old, new) = (Fixture::new().await, Fixture::new().await);
     let tenant = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: hotel},

@@ -11,17 +11,23 @@ use crate::api::metadata::field_managers;
 use crate::shared::Shared;
 use crate::shared::administrators::is_allowed;
 use keeper::internal::{DISPLACED, PERMIT_PREFIX, is_truthful, permit_uid};
-use keeper::managed;
+use keeper::tracking::APPLICATION;
+use keeper::{Family, managed};
 use object::{Value, map};
 use runtime::admission::Request;
 
-/// Returns the CEL expression that matches the writes which [`check`] or [`check_label`] can reject. The others work while no manager runs.
+/// Returns the CEL expression that matches the writes which this module can reject. The others work while no manager runs.
 pub(super) fn is_concerned() -> String {
     let is_managed =
         |object: &str| format!("{object} != null && {object}.?metadata.?labels[?'{MANAGED_BY}'].hasValue()");
     let (is_managed, was_managed) = (is_managed("object"), is_managed("oldObject"));
+    let application = Family::ResourcePermit.application().unwrap_or_default();
+    let is_marked =
+        |object: &str| format!("{object}.?metadata.?labels[?'{APPLICATION}'].orValue('') == '{application}'");
+    let (is_marked, was_marked) = (is_marked("object"), is_marked("oldObject"));
     format!(
-        "object != null && oldObject != null && object.?metadata.?labels[?'{ENDS_WITH_PERMIT}'].hasValue() \
+        "{is_managed} && oldObject != null && {is_marked} && !({was_managed} && {was_marked}) \
+         || object != null && oldObject != null && object.?metadata.?labels[?'{ENDS_WITH_PERMIT}'].hasValue() \
          && !oldObject.?metadata.?labels[?'{ENDS_WITH_PERMIT}'].hasValue() \
          || {is_managed} && (object.metadata.?annotations.orValue({{}}).exists(k, k.startsWith('{DISPLACED}') \
          && !({was_managed} && oldObject.metadata.?annotations[?k].orValue('') == object.metadata.annotations[k])) \
@@ -45,6 +51,20 @@ pub(super) fn check(old: Option<&Value>, new: &Value, is_of_parent: bool) -> Res
     match permits.find(|manager| !is_within(fields_of(new, manager), fields_of(trusted, manager))) {
         Some(manager) => Err(format!("the field manager {manager} is used by the controller only")),
         None => Ok(()),
+    }
+}
+
+/// Rejects an update that puts the marks of a permit on an existing object, as a backup tool does if it updates objects. The
+/// permit's field manager would not own the fields, so nothing could withdraw them.
+pub(super) fn check_revival(old: Option<&Value>, new: &Value) -> Result<(), String> {
+    let is_marked = |object: &Value| {
+        object.label(APPLICATION) == Family::ResourcePermit.application() && object.label(MANAGED_BY).is_some()
+    };
+    match old.is_some_and(|old| !is_marked(old)) && is_marked(new) {
+        true => {
+            Err("this version of the object has the changes of a permit, which only the controller applies".to_owned())
+        }
+        false => Ok(()),
     }
 }
 

@@ -156,6 +156,7 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     let is_restore = request.operation == "CREATE" && is_administrator(shared, request);
     if let Some(object) = object.filter(|_| !is_account && !is_restore) {
         forged(request.old, object)?;
+        super::permit_records::check_revival(request.old, object)?;
     }
     if let Some(object) = object.filter(|_| !is_administrator(shared, request)) {
         super::permit_records::check(request.old, object, is_account)?;

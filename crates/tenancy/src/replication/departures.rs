@@ -7,7 +7,7 @@ use crate::api::replication::{Scope, Stored};
 use crate::index::{TENANT_LABEL, Tenancy};
 use crate::resources::boundary::is_restricted;
 use keeper::internal::namespace_of;
-use keeper::internal::removal::Standing;
+use keeper::internal::removal::{Standing, is_container};
 use keeper::{Identity, Item};
 use object::Value;
 
@@ -16,10 +16,12 @@ use object::Value;
 pub fn standing(tenancy: &Tenancy, parent: &Value, scope: Scope, is_confined: bool, item: &Item) -> Standing {
     let namespace = tenancy.namespace(namespace_of(&item.identity));
     let current = namespace.as_ref().and_then(|namespace| namespace.label(TENANT_LABEL));
-    // A permit does not follow its namespace into another tenant.
+    // A permit does not follow its namespace into another tenant. It ends early, so none of its data was meant to go yet.
+    let is_permit = Identity::of(parent).is_some_and(|id| id.kind.kind == PERMITS.kind);
+    let home = tenancy.tenant_of(parent.namespace());
     let origin =
-        parent.annotation(REQUESTED_IN).filter(|_| Identity::of(parent).is_some_and(|id| id.kind.kind == PERMITS.kind));
-    let own = tenancy.tenant_of(parent.namespace()).map(|tenant| origin.map_or(tenant, str::to_owned));
+        parent.annotation(REQUESTED_IN).filter(|origin| is_permit && home.as_ref().is_some_and(|now| now != origin));
+    let own = origin.map(str::to_owned).or(home);
     // An administrator's permit template can name any namespace outside the tenants.
     let is_bound = is_restricted(parent) || own.is_some() && current.is_some();
     let is_apart = is_bound && namespace.is_some() && current != own.as_deref();
@@ -29,7 +31,9 @@ pub fn standing(tenancy: &Tenancy, parent: &Value, scope: Scope, is_confined: bo
     let has_lost_tenant = has_tenant(item) && (has_left || tenancy.tenant(&item.tenant).is_none());
     match (is_apart, has_lost_tenant) {
         (true, _) if is_confined && current.is_some() => Standing::Foreign,
-        (false, false) => Standing::Own,
+        // What a permit has merged into a Namespace or a Tenant is no data, and may grant access.
+        _ if is_permit && !item.state.created && is_container(&item.identity.object()) => Standing::Own,
+        (false, false) if origin.is_none() => Standing::Own,
         _ => Standing::Departed,
     }
 }

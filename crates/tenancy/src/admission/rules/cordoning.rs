@@ -2,7 +2,9 @@
 
 use crate::admission::namespaces::is_exempt;
 use crate::api::labels::CORDONED;
+use crate::api::subject::RBAC;
 use crate::index::{TENANT_LABEL, is_terminating};
+use crate::resources::principal::TENANT_USERS;
 use crate::shared::Shared;
 use crate::tenant::owners::{is_administrator, is_owner, is_tenant_user};
 use runtime::admission::Request;
@@ -16,7 +18,10 @@ pub fn validate(shared: &Shared, request: &Request<'_>) -> Result<(), String> {
     if !is_cordoned || !request.subresource.is_empty() || super::is_ephemeral(request) || is_terminating(&namespace) {
         return Ok(());
     }
-    if is_exempt(shared, request) || is_administrator(shared, request) {
+    // A cordon must not prolong the access that a parent has granted.
+    let is_revocation =
+        request.operation == "DELETE" && request.group == RBAC && request.user.starts_with(TENANT_USERS);
+    if is_revocation || is_exempt(shared, request) || is_administrator(shared, request) {
         return Ok(());
     }
     if !is_owner(shared, &*tenant?, request) && !is_tenant_user(shared, request) {

@@ -12,7 +12,7 @@ use crate::resources::{block, boundary, inventory};
 use crate::tenant::identity;
 use client::{Client, Clock};
 use jiff::Timestamp;
-use keeper::internal::Slice;
+use keeper::internal::{Slice, namespace_of};
 use keeper::{Deletion, Desired, Extent, Identity, Item, Outcome, Run};
 use object::{Value, map};
 use runtime::internal::controller::Error;
@@ -45,11 +45,11 @@ impl Step<'_> {
         if let Some(namespace) = departed.first().filter(|_| extent == Extent::Whole) {
             return Err(Trouble::unapplied(format!("namespace {namespace} is no longer in the permit's tenant")));
         }
-        desired.retain(|target| !departed.contains(target.object.namespace()));
+        desired.retain(|target| !departed.contains(place_of(&target.object)));
         let inventory = self.begin(&principal).await?;
         let run = Run { parent: &parent, inventory, desired, extent, verify: extent == Extent::Whole };
         let mut outcome = shared.keeper.reconcile(&client_of(&principal, &shared.client), run, self).await?;
-        let has_left = |item: &mut Item| departed.contains(item.identity.namespace.as_str());
+        let has_left = |item: &mut Item| departed.contains(namespace_of(&item.identity));
         let withdrawn = Vec::from_iter(outcome.items.extract_if(.., has_left));
         if !withdrawn.is_empty() {
             let rest = self.release_items(&principal, withdrawn).await?;
@@ -94,7 +94,7 @@ impl Step<'_> {
     /// rendering has checked that too, but a namespace can move at any time.
     async fn out_of_tenant(&self, principal: &Principal, desired: &[Desired]) -> Result<BTreeSet<String>, Error> {
         let (tenancy, home) = (&self.shared.tenancy, self.object.namespace());
-        let mut others = BTreeSet::from_iter(desired.iter().map(|target| target.object.namespace().to_owned()));
+        let mut others = BTreeSet::from_iter(desired.iter().map(|target| place_of(&target.object).to_owned()));
         others.retain(|name| !["", home].contains(&name.as_str()));
         if !boundary::is_restricted(self.object) || principal.is_account() {
             return self.in_other_tenants(others).await;
@@ -114,7 +114,7 @@ impl Step<'_> {
         let (tenancy, home) = (&self.shared.tenancy, self.object.namespace());
         let Some(tenant) = tenancy.tenant_of(home) else { return Ok(()) };
         let mut names =
-            BTreeSet::from_iter(blocks.iter().flat_map(|block| &block.targets).map(|target| target.namespace()));
+            BTreeSet::from_iter(blocks.iter().flat_map(|block| &block.targets).map(|target| place_of(target)));
         names.retain(|name| *name != home && tenancy.tenant_of(name).as_ref() == Some(&tenant));
         let names = Vec::from_iter(names).join(",");
         let patch = |latest: &Value| {
@@ -174,6 +174,12 @@ pub(crate) fn stored_items(Permit { status, .. }: &Permit) -> Vec<Item> {
         item.state.policy = policy.map(|policy| keeper::Policy { protect: item.state.created, ..policy });
     }
     items
+}
+
+/// Returns the namespace that a target is in, or that it is.
+fn place_of(target: &Value) -> &str {
+    let is_namespace = Identity::of(target).is_some_and(|id| id.kind.group.is_empty() && id.kind.kind == "Namespace");
+    if is_namespace { target.name() } else { target.namespace() }
 }
 
 fn is_about(item: &Item, target: &Identity) -> bool {
