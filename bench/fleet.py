@@ -213,7 +213,7 @@ class Applications:
 
     def ready(self) -> int:
         applications = self.cluster.items(f"/apis/{OAM}/applications")
-        return sum(it.get("status", {}).get("status") == "running" for it in applications)
+        return sum(it.get("status", {}).get("workflow", {}).get("status") == "succeeded" for it in applications)
 
 
 class Tenants:
