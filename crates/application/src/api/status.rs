@@ -168,6 +168,10 @@ impl Status {
 /// The type of the condition that describes the latest drift correction, and the reason of the Events for all of them.
 pub const DRIFT_CORRECTED: &str = "DriftCorrected";
 
+/// The condition and the Event about a declared change that is not applied, because it would destroy data.
+#[doc(hidden)]
+pub const DATA_KEPT: &str = "DataKept";
+
 /// The field of the status with the `count` of held objects, and the first of these `objects`.
 pub(crate) const HELD_DELETIONS: &str = "heldDeletions";
 

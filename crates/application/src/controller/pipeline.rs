@@ -22,7 +22,7 @@ use crate::api::metadata::Object;
 use crate::api::revision::Revision;
 use crate::api::rollouts::{Cause, Record};
 use crate::api::semantics::{self, Semantics};
-use crate::api::status::{AppPhase, EDIT_PINNED, ROLLBACK_PIN, RUN_ID, Status, VALUES_CHANGED};
+use crate::api::status::{AppPhase, DATA_KEPT, EDIT_PINNED, ROLLBACK_PIN, RUN_ID, Status, VALUES_CHANGED};
 use crate::api::values::ReleaseValues;
 use crate::api::{digest, names};
 
@@ -328,6 +328,14 @@ impl Controller {
         if kept.is_err() && Box::pin(helm::create_namespaces(dispatcher)).await {
             kept = dispatcher.keep().await;
         }
+        let spared = self.fleet.journal.kept_data(dispatcher.writer.owner);
+        for message in &spared {
+            self.record_event(application, EventType::Warning, DATA_KEPT, message);
+        }
+        match spared.first() {
+            Some(message) => status.condition(DATA_KEPT, true, DATA_KEPT, message),
+            None => status.drop_conditions(&[DATA_KEPT]),
+        }
         match kept.and(recorded) {
             Ok(()) => status.drop_conditions(&["StateKeep"]),
             Err(why) => {
@@ -440,7 +448,9 @@ fn app_phase(phase: RunPhase, healthy: bool) -> AppPhase {
 fn failures(plan: &Plan, run: &Run) -> String {
     let failed = plan.all().filter_map(|step| {
         let state = run.steps.get(&step.name)?;
-        (state.phase == workflow::Phase::Failed).then(|| format!("step {}: {}", step.name, state.message))
+        let is_silent = state.message.is_empty() && run.phase == RunPhase::Terminated;
+        let cause = if is_silent { "the workflow was terminated" } else { &state.message };
+        (state.phase == workflow::Phase::Failed).then(|| format!("step {}: {cause}", step.name))
     });
     failed.collect::<Vec<String>>().join("; ")
 }

@@ -199,9 +199,6 @@ impl Controller {
             );
             self.record_event(application, EventType::Warning, "DataRecreated", &message);
         }
-        for message in self.fleet.journal.take_kept_data(&key) {
-            self.record_event(application, EventType::Warning, "DataKept", &message);
-        }
         for correction in self.fleet.journal.close(&key) {
             self.record_event(application, EventType::Normal, DRIFT_CORRECTED, &correction);
             status.drop_conditions(&[DRIFT_CORRECTED]);

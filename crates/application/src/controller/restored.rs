@@ -4,7 +4,7 @@
 //! new ones under the same names, and the backup tool would then skip the saved ones. The same holds for an empty claim, and
 //! a release would be upgraded without its optional values.
 
-use std::collections::{HashMap, hash_map};
+use std::collections::{HashMap, HashSet, hash_map};
 use std::time::Duration;
 
 use keeper::Cluster;
@@ -103,7 +103,11 @@ impl Pass<'_> {
     ) -> Result<(), Error> {
         let (trackers, policies) = (&dispatcher.trackers, dispatcher.writer.policies);
         let keeps_legacy = policies.collect.keep_legacy;
-        let legacy = trackers.history.iter().filter(|it| keeps_legacy && !it.is_archived() && !it.is_deleting());
+        let present: HashSet<_> =
+            trackers.current.iter().chain(&trackers.root).flat_map(|it| &it.entries).map(Entry::key).collect();
+        let awaits_prune = |tracker: &Tracker| data(tracker, None, rules).any(|entry| !present.contains(&entry.key()));
+        let active = trackers.history.iter().filter(|it| !it.is_archived() && !it.is_deleting());
+        let legacy = active.filter(|tracker| keeps_legacy || awaits_prune(tracker));
         let stored =
             Vec::from_iter(trackers.current.iter().chain(&trackers.root).chain(legacy).filter(|it| it.is_stored()));
         let is_pinned = rollback_target(self.application).is_some() || !revision.publish_version.is_empty();

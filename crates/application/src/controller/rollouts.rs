@@ -24,7 +24,7 @@ use crate::api::revision::Revision;
 use crate::api::rollouts::{Cause, Entry, Outcome, Record};
 use crate::api::status::VALUES_CHANGED;
 use crate::dispatch::Dispatcher;
-use crate::health::diagnosis::{State, has_suspended_child};
+use crate::health::diagnosis::{State, failed_job, has_suspended_child};
 use crate::helm;
 use crate::ops::{history, rollback, summary};
 use crate::workflow::RunPhase;
@@ -92,7 +92,9 @@ impl Controller {
         }
         let active_since = *pass.state.active_since.get_or_insert(began);
         let repaired_at = pass.state.repaired_at;
-        let facts = Facts { run, is_suspended, health, terms, active_since, repaired_at, now: self.now() };
+        let has_failed_job = reported.as_ref().is_some_and(|it| failed_job(it).is_some());
+        let facts =
+            Facts { run, is_suspended, health, has_failed_job, terms, active_since, repaired_at, now: self.now() };
         pass.state.active_since.take_if(|_| is_suspended);
         if let Some(left) = facts.grace_left(&record) {
             pass.next.poll(Duration::try_from(left).ok());

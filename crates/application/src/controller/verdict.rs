@@ -14,6 +14,8 @@ pub(super) struct Facts<'a> {
     pub is_suspended: bool,
     /// The health of the Application, as its summary has it.
     pub health: State,
+    /// Whether a Job of the version has stopped retrying.
+    pub has_failed_job: bool,
     pub terms: Option<AutoRollback>,
     /// Since when the manager has worked on the Application without a pause or a suspension.
     pub active_since: Timestamp,
@@ -39,6 +41,8 @@ impl Facts<'_> {
         match self.run.phase {
             RunPhase::Failed | RunPhase::Terminated => Some(Outcome::Failed),
             RunPhase::Succeeded if self.health == State::Healthy => Some(Outcome::Succeeded),
+            // No deadline would end the rollout.
+            _ if self.has_failed_job && self.terms.is_none() => Some(Outcome::Failed),
             // An unreachable cluster proves nothing about the version.
             _ if self.health == State::Unknown => None,
             _ => self.time_left(entry).filter(|left| !left.is_positive()).map(|_| Outcome::Failed),
@@ -118,7 +122,16 @@ mod tests {
 
     fn facts(run: &Run, health: State) -> Facts<'_> {
         let is_suspended = run.phase == RunPhase::Suspending;
-        Facts { run, is_suspended, health, terms: Some(TERMS), active_since: at(0), repaired_at: None, now: at(1000) }
+        Facts {
+            run,
+            is_suspended,
+            health,
+            has_failed_job: false,
+            terms: Some(TERMS),
+            active_since: at(0),
+            repaired_at: None,
+            now: at(1000),
+        }
     }
 
     #[test]

@@ -121,7 +121,7 @@ async fn spares_claims(
 
 fn note_kept(writer: Writer<'_>, entry: &Entry, kept: &str, remedy: &str) {
     let message = format!("{} keeps {kept}; if you want that, {remedy} yourself", located(entry));
-    writer.fleet.journal.note_kept_data(writer.owner, message);
+    writer.fleet.journal.note_kept_data(writer.owner, entry, message);
 }
 
 /// Returns whether a live object is a claim that is larger than its manifest. The API server lets no claim shrink.

@@ -15,6 +15,7 @@ use runtime::status::is_deleted;
 use super::cause::{self, Origin};
 use super::write::{Writer, exactly, patching};
 use super::{Error, described};
+use crate::api::auto_rollback::AutoRollback;
 use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
 use crate::api::names;
@@ -157,6 +158,10 @@ impl Writer<'_> {
         let guard = Guard::of(&rules.unwrap_or_default(), &application);
         let cause = match rollback {
             Some(cause) => cause,
+            // The version has yet to prove itself, and no rollback would bring the data back.
+            None if AutoRollback::of(origin.previewed.unwrap_or(&application)).is_ok_and(|terms| terms.is_some()) => {
+                Cause::Unexplained
+            }
             None if guard.rules.is_strict() => {
                 cause::of_update(&client, &application, live, Origin { revision, ..origin }, is_preview).await?
             }

@@ -160,12 +160,13 @@ impl Writer<'_> {
             let is_written = matches!(applied, Applied::Made | Applied::Done { written: true });
             let repaired = stage == Stage::Keep && is_written;
             // An autoscaler can go without a change of its workload, so replicas that were kept have to be compared again.
-            // The object is therefore recorded with a digest that its manifest does not have.
+            // So do fields that were kept for data. The object is therefore recorded with a digest that its manifest does not have.
             let replicas = ["spec", "replicas"];
             let is_scaled =
                 desired.at(&replicas).is_some_and(|it| live.as_ref().and_then(|live| live.at(&replicas)) != Some(it));
             let other_digest = (!content).max(1);
-            keeper.settle(self.owner, id, if is_scaled { other_digest } else { content }, repaired);
+            let differs = is_scaled || self.fleet.journal.keeps_data(self.owner, entry);
+            keeper.settle(self.owner, id, if differs { other_digest } else { content }, repaired);
             Box::pin(self.mark_namespace(entry, desired)).await;
         }
         if stage == Stage::Keep && applied == Applied::Made && self.is_irreplaceable(entry, desired) {

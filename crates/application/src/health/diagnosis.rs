@@ -222,6 +222,12 @@ fn failed_condition(live: &Value) -> Option<(&'static str, &Value)> {
 /// The reason of the condition [`OBJECT_FAILED`] if a Job of the current version has failed. Waiting does not change that.
 pub(crate) const JOB_FAILED: &str = "JobFailed";
 
+/// Returns the cause that the status of an Application reports for such a Job.
+pub(crate) fn failed_job(application: &Value) -> Option<&str> {
+    let condition = StatusView::of(application).condition(OBJECT_FAILED)?;
+    (condition.reason == JOB_FAILED).then_some(condition.message)
+}
+
 /// Returns whether an object is a Job that has stopped retrying.
 pub(crate) fn is_failed_job(live: &Value) -> bool {
     let is_failure = |condition: &Value| text(condition, "type") == "Failed" && text(condition, "status") == "True";

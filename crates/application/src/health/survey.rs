@@ -153,7 +153,7 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry, trial: Option<Timesta
                     "; that Pod has an earlier template, and the StatefulSet replaces it only if you delete it";
             }
         }
-        _ if diagnosis.reason == SUSPENDED => {}
+        _ if diagnosis.reason == SUSPENDED || super::is_paused_midway(&live) => {}
         // The stages of a normal start are not worth a write each.
         _ => diagnosis = Diagnosis::new(State::Progressing, "", "not ready yet"),
     }

@@ -1,6 +1,6 @@
 //! Observations that the concurrent reads and writes of one reconciliation pass to each other.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use compact_str::CompactString;
@@ -21,7 +21,7 @@ struct Observations {
     outcomes: HashMap<(ResourceKey, String), Value>,
     drift: Vec<String>,
     replaced_data: Vec<String>,
-    kept_data: Vec<String>,
+    kept_data: BTreeMap<ResourceKey, String>,
     warnings: Vec<String>,
     copies: Copies,
     is_first_deployment: bool,
@@ -166,14 +166,18 @@ impl Journal {
     }
 
     /// Notes the message about a change that was not applied, because it would destroy data.
-    pub fn note_kept_data(&self, owner: &str, message: String) {
-        self.0.lock().entry(owner.to_owned()).or_default().kept_data.push(message);
+    pub fn note_kept_data(&self, owner: &str, entry: &Entry, message: String) {
+        self.0.lock().entry(owner.to_owned()).or_default().kept_data.insert(entry.key(), message);
     }
 
-    /// Removes and returns what [`Journal::note_kept_data`] has noted.
-    pub fn take_kept_data(&self, owner: &str) -> Vec<String> {
-        let mut all = self.0.lock();
-        all.get_mut(owner).map(|observations| std::mem::take(&mut observations.kept_data)).unwrap_or_default()
+    /// Returns whether [`Journal::note_kept_data`] has noted an object.
+    pub fn keeps_data(&self, owner: &str, entry: &Entry) -> bool {
+        self.0.lock().get(owner).is_some_and(|it| !it.kept_data.is_empty() && it.kept_data.contains_key(&entry.key()))
+    }
+
+    /// Returns the messages that [`Journal::note_kept_data`] has noted.
+    pub fn kept_data(&self, owner: &str) -> Vec<String> {
+        self.0.lock().get(owner).map(|it| it.kept_data.values().cloned().collect()).unwrap_or_default()
     }
 
     /// Notes a warning about a Helm release.

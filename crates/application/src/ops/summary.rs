@@ -169,7 +169,7 @@ fn message(application: &Value, status: &StatusView<'_>) -> Option<String> {
     let failure = status::failure(application).or_else(object).or_else(|| service(State::Unhealthy));
     let wait = || service(State::Unknown).or_else(suspension).or_else(|| service(State::Progressing));
     let wait = || wait().or_else(|| status.message(OBJECT_PENDING).map(str::to_owned));
-    let pin = || status.message(status::EDIT_PINNED).map(str::to_owned);
+    let pin = || status.message(status::EDIT_PINNED).or(status.message(status::DATA_KEPT)).map(str::to_owned);
     failure.or_else(wait).or_else(step).or_else(ready).or_else(|| status::uncorrected_drift(application)).or_else(pin)
 }
 

@@ -15,7 +15,7 @@ use crate::api::revision::Revision;
 use crate::api::spec::{list, text};
 use crate::api::status::{self, AppPhase};
 use crate::api::view::{SpecView, StatusView};
-use crate::health::diagnosis::{FAILURE, JOB_FAILED, OBJECT_FAILED, State};
+use crate::health::diagnosis::{FAILURE, State, failed_job};
 use crate::version::{pinned_revision, publish_version, rollback_pin_message};
 
 /// A version that a user has requested.
@@ -301,7 +301,7 @@ impl Awaited {
     /// Returns the cause of a Job's final failure, if the version cannot succeed without that Job.
     fn failed_job(&self, application: &Value) -> Option<String> {
         let reported = StatusView::of(application);
-        let cause = reported.condition(OBJECT_FAILED).filter(|condition| condition.reason == JOB_FAILED)?.message;
+        let cause = failed_job(application)?;
         let blocks = |service: &Value| {
             service.get("healthy") != Some(&Value::Bool(true)) && service.str_at(&["details", FAILURE]) == Some(cause)
         };

@@ -110,10 +110,7 @@ impl Session {
             versions.push(awaited);
         }
         unchecked.iter().for_each(|warning| note!("warning: {warning}"));
-        for awaited in versions.into_iter().filter(|_| wait.wait) {
-            self.until_running(awaited, wait).await?;
-        }
-        Ok(())
+        if wait.wait { self.until_all_running(versions, wait).await } else { Ok(()) }
     }
 
     async fn apply(&self, mut object: Value) -> Result<Value, Failure> {
@@ -155,7 +152,7 @@ impl Session {
             );
         }
         let applied = self.apply(application).await?;
-        if wait.wait { self.until_running(Awaited::new(applied, self.semantics), wait).await } else { Ok(()) }
+        if wait.wait { self.until_running(&mut Awaited::new(applied, self.semantics), wait).await } else { Ok(()) }
     }
 
     /// Lists Applications.

@@ -118,7 +118,7 @@ impl Session {
         let mut awaited = Awaited::new(after?, self.semantics);
         // Another client may have applied its spec again before the Application was read.
         awaited.target = Some(to);
-        self.until_running(awaited, wait).await
+        self.until_running(&mut awaited, wait).await
     }
 }
 

@@ -22,9 +22,41 @@ const FINAL_AFTER: Duration = Duration::from_secs(3);
 const POD_CREATION: Duration = Duration::from_secs(2);
 
 impl Session {
+    /// Waits until all versions are running together. One may fail or be replaced while another is awaited.
+    pub async fn until_all_running(&self, mut versions: Vec<Awaited>, wait: Wait) -> Result<(), Failure> {
+        for awaited in &mut versions {
+            self.until_running(awaited, wait).await?;
+        }
+        let (begin, mut latest) = (Instant::now(), versions.len().saturating_sub(1));
+        while let Some((index, awaited)) = self.find_relapsed(&mut versions, latest).await? {
+            let Some(timeout) = wait.timeout.checked_sub(begin.elapsed().as_secs()) else {
+                return Err(format!("application {:?} does not keep running", awaited.applied.name()).into());
+            };
+            self.until_running(awaited, Wait { timeout, ..wait }).await?;
+            latest = index;
+        }
+        Ok(())
+    }
+
+    /// Returns a version that is no longer running, with its position. The `latest` one has just been seen to run.
+    async fn find_relapsed<'a>(
+        &self,
+        versions: &'a mut [Awaited],
+        latest: usize,
+    ) -> Result<Option<(usize, &'a mut Awaited)>, Failure> {
+        for (index, awaited) in versions.iter_mut().enumerate().filter(|(index, _)| *index != latest) {
+            let application = ops::get(&self.client, awaited.applied.namespace(), awaited.applied.name()).await?;
+            let verdict = awaited.verdict(&self.client, &application).await?;
+            if !matches!(verdict, Verdict::Running | Verdict::Unready { is_required: false, .. }) {
+                return Ok(Some((index, awaited)));
+            }
+        }
+        Ok(None)
+    }
+
     /// Waits until a version is running, is suspended or has failed.
-    pub async fn until_running(&self, mut awaited: Awaited, wait: Wait) -> Result<(), Failure> {
-        let outcome = self.await_outcome(&mut awaited, wait).await;
+    pub async fn until_running(&self, awaited: &mut Awaited, wait: Wait) -> Result<(), Failure> {
+        let outcome = self.await_outcome(awaited, wait).await;
         if let Some(warning) = &awaited.warning {
             note!("warning: {warning}");
         }
@@ -160,6 +192,9 @@ fn print_reservations(application: &Value) {
     let summary = printable(&summary(application));
     if view::text(&summary, &["health"]) != "healthy" {
         note!("warning: {}", view::text(&summary, &["message"]));
+    }
+    if let Some(kept) = status::condition(application, status::DATA_KEPT) {
+        note!("warning: {}", view::text(&printable(kept), &["message"]));
     }
     if let Some(message) = prune::message(&printable(application)) {
         note!("warning: held instead of deleted: {message}");

@@ -484,3 +484,29 @@ fn flags_configure_the_deletion_guard_and_tracker_compression() {
     assert_eq!(f.cli.ok(&format!("app prune app --release {uid}")), format!("{uid} released\n"));
     f.cli.until("app prune app -o json", "[]");
 }
+
+#[test]
+fn waiting_for_several_applications_checks_the_earlier_ones_again() {
+    let f = Fixture::new(&["--manager"]);
+    let application = |name: &str, rest: &str| {
+        format!(
+            "{{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {{name: {name}}}, spec: {{components: [], {rest}}}}}"
+        )
+    };
+    let gate = "workflow: {steps: [{name: gate, type: suspend, properties: {duration: 1h}}]}";
+    let up = f.file(&format!("{}\n---\n{}", application("first", ""), application("second", gate)));
+    let (reader, writer) = std::io::pipe().unwrap();
+    let mut child = std::process::Command::new(PROGRAM)
+        .args(up.split(' ').chain(["--wait", "--kubeconfig"]))
+        .arg(&f.server.kubeconfig)
+        .stdout(writer.try_clone().unwrap())
+        .stderr(writer)
+        .spawn()
+        .unwrap();
+    let mut lines = std::io::BufRead::lines(std::io::BufReader::new(reader)).map(Result::unwrap);
+    assert!(lines.any(|line| line.starts_with("second: workflowSuspending")));
+    f.cli.ok("app pause first");
+    f.cli.ok("app resume second");
+    assert!(lines.any(|line| line.contains("application \"first\" is paused")));
+    assert!(!child.wait().unwrap().success());
+}

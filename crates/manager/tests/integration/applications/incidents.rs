@@ -8,7 +8,7 @@ use object::Value;
 use runtime::internal::Semantics;
 
 use super::deletion::{CLAIMS, Hub, db, objects};
-use super::fixture::{Fixture, component, spec, with};
+use super::fixture::{Fixture, component, condition, spec, with};
 use super::rollouts::{AUTOMATIC, CLAIM, first_version, operations, pass, report, settings, web};
 
 const HOLD: &str = "app.stanchion.dev/hold";
@@ -147,6 +147,20 @@ async fn a_rollback_to_the_held_revision_keeps_what_the_automatic_one_has_kept()
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_version_that_can_be_rolled_back_scales_no_claim_away() {
+    for semantics in [Semantics::V0_4, Semantics::V0_5] {
+        let hub = hub(semantics).await;
+        deploy_database(&hub, AUTOMATIC, &[database(3, "Delete")]).await;
+        deploy_database(&hub, AUTOMATIC, &[database(1, "Delete")]).await;
+        assert_eq!(replicas(&hub).await, 3);
+        assert!(condition(&hub.app().await, "DataKept").1.contains("scale it yourself"));
+        hub.f.edit(&STATEFUL_SETS, "db", "{spec: {replicas: 1}}").await;
+        pass(10).await;
+        assert_eq!((replicas(&hub).await, condition(&hub.app().await, "DataKept").1), (1, String::new()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rollback_does_not_recreate_a_claim() {
     let rule = "{selector: {resourceTypes: [PersistentVolumeClaim]}, strategy: {recreateFields: [spec.accessModes]}}";
     let policies = format!("policies: [{{name: r, type: resource-update, properties: {{rules: [{rule}]}}}}]");
@@ -155,6 +169,10 @@ async fn a_rollback_does_not_recreate_a_claim() {
         hub.deploy(annotations, &with(&[settings(1), objects("db", CLAIM)], &policies)).await;
         let changed = objects("db", &CLAIM.replace("ReadWriteOnce", "ReadWriteMany"));
         hub.f.apply("app", annotations, &with(&[settings(2), changed, web()], &policies)).await;
+        if annotations == AUTOMATIC {
+            hub.has_event("DataKept").await;
+            hub.f.delete(&CLAIMS, "data").await;
+        }
         let recreated = async |_: &Fixture| {
             let claim = hub.claims().await.remove("/default/data")?;
             (claim.at(&["spec", "accessModes"]) == Some(&Fixture::parse("[ReadWriteMany]"))).then_some(claim)

@@ -601,6 +601,7 @@ async fn a_failed_job_ends_the_wait() {
     hub.f.quiet().await;
     let verdict = awaited.verdict(&hub.f.client, &hub.app().await).await.unwrap();
     assert!(matches!(&verdict, Verdict::Failed(why) if why.contains("the Job has failed")), "{verdict:?}");
+    expect_rollouts(&hub, &["app-v1 edit failed"]).await;
 }
 
 #[tokio::test(start_paused = true)]
