@@ -38,6 +38,8 @@ pub struct State {
     pub(super) has_surplus: bool,
     /// Since when the Application has been neither paused nor suspended, as far as this process knows.
     pub(super) active_since: Option<jiff::Timestamp>,
+    /// Since when the Application has been progressing after its workflow, as far as this process knows.
+    pub(super) unready_since: Option<jiff::Timestamp>,
     /// When this process last corrected drift.
     pub(super) repaired_at: Option<jiff::Timestamp>,
     /// The trackers by name, while a restored Application waits for the objects that they record.

@@ -91,12 +91,26 @@ impl Controller {
             pass.state.repaired_at = Some(began);
         }
         let active_since = *pass.state.active_since.get_or_insert(began);
-        let repaired_at = pass.state.repaired_at;
+        let is_unready = health == State::Progressing && run.phase == RunPhase::Succeeded && !is_suspended;
+        pass.state.unready_since =
+            is_unready.then(|| pass.state.unready_since.filter(|_| cause.is_none()).unwrap_or(began));
+        let (unready_since, repaired_at) = (pass.state.unready_since, pass.state.repaired_at);
         let has_failed_job = reported.as_ref().is_some_and(|it| failed_job(it).is_some());
-        let facts =
-            Facts { run, is_suspended, health, has_failed_job, terms, active_since, repaired_at, now: self.now() };
+        let facts = Facts {
+            run,
+            is_suspended,
+            health,
+            has_failed_job,
+            terms,
+            active_since,
+            unready_since,
+            repaired_at,
+            now: self.now(),
+        };
         pass.state.active_since.take_if(|_| is_suspended);
-        if let Some(left) = facts.grace_left(&record) {
+        for left in
+            facts.grace_left(&record).into_iter().chain(facts.patience_left(&record)).filter(|left| left.is_positive())
+        {
             pass.next.poll(Duration::try_from(left).ok());
         }
         if facts.has_recovered(&record) {

@@ -19,6 +19,8 @@ pub(super) struct Facts<'a> {
     pub terms: Option<AutoRollback>,
     /// Since when the manager has worked on the Application without a pause or a suspension.
     pub active_since: Timestamp,
+    /// Since when it has been progressing although its workflow has succeeded.
+    pub unready_since: Option<Timestamp>,
     /// When the manager last corrected drift.
     pub repaired_at: Option<Timestamp>,
     pub now: Timestamp,
@@ -65,7 +67,7 @@ impl Facts<'_> {
         let rollouts = record.since_selection();
         let has_failed = match record.first_success() {
             Some(_) => {
-                self.health == State::Unhealthy
+                (self.health == State::Unhealthy || self.patience_left(record).is_some_and(|left| !left.is_positive()))
                     && self.period_left(record).is_some()
                     && self.grace_left(record).is_none()
             }
@@ -77,6 +79,12 @@ impl Facts<'_> {
     /// Returns for how much longer a failure of a version that has succeeded leads to a rollback.
     pub fn period_left(&self, record: &Record) -> Option<SignedDuration> {
         self.terms_for(record)?.period_left(record, self.now)
+    }
+
+    /// Returns the time until a version that has succeeded, and is not ready now, has been so for its whole deadline.
+    pub fn patience_left(&self, record: &Record) -> Option<SignedDuration> {
+        let since = self.unready_since.filter(|_| self.period_left(record).is_some())?;
+        Some(self.terms?.deadline.saturating_sub(self.now.duration_since(since.max(self.active_since))))
     }
 
     /// Returns the time that a version which has succeeded still has to recover from drift, which is not its own fault. That is
@@ -129,6 +137,7 @@ mod tests {
             has_failed_job: false,
             terms: Some(TERMS),
             active_since: at(0),
+            unready_since: None,
             repaired_at: None,
             now: at(1000),
         }
@@ -142,6 +151,17 @@ mod tests {
         for (repaired, expected) in [(990, false), (930, true), (700, true)] {
             let facts = Facts { repaired_at: Some(at(repaired)), ..facts(&run, Unhealthy) };
             assert_eq!(facts.is_reverted(&Record(vec![success.clone()])), expected, "{repaired}");
+        }
+    }
+
+    #[test]
+    fn a_version_fails_if_it_stays_unready_for_its_deadline() {
+        let run = Run { phase: RunPhase::Succeeded, ..Run::default() };
+        let success =
+            Entry { end: Some((Outcome::Succeeded, at(800))), ..Entry::new(at(0), Cause::Edit, String::new()) };
+        for (since, expected) in [(990, false), (930, true)] {
+            let facts = Facts { unready_since: Some(at(since)), ..facts(&run, Progressing) };
+            assert_eq!(facts.is_reverted(&Record(vec![success.clone()])), expected, "{since}");
         }
     }
 

@@ -7,6 +7,7 @@ use keeper::internal::removal::Cause;
 use object::Value;
 
 use super::lineage::MAX_ANCESTORS;
+use crate::api::auto_rollback::AutoRollback;
 use crate::api::hold::Hold;
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
@@ -35,7 +36,8 @@ impl<'a> Origin<'a> {
 }
 
 /// Returns the cause of the deletions of a revision if a rollback has selected it, or has selected the version of a parent that
-/// declares the Application. No user has asked for an automatic rollback, so its cause is [`Cause::Unexplained`].
+/// declares the Application. No user has asked for an automatic rollback, so its cause is [`Cause::Unexplained`], as is that
+/// of any version of a child whose parent has automatic rollbacks.
 ///
 /// # Errors
 ///
@@ -56,7 +58,9 @@ pub(crate) async fn of_rollback(
         let Some(parent) = parent.flatten() else { break };
         // An object that Helm has just written does not name its revision yet.
         let revision = Hold::of(&parent).filter(|_| revision.is_empty()).map_or(revision, |hold| hold.revision);
-        cause = recorded(&parent, &revision).or(cause);
+        // The child knows nothing of the parent's health, so its version may be rolled back at any time.
+        let is_revocable = AutoRollback::of(&parent).is_ok_and(|terms| terms.is_some());
+        cause = is_revocable.then_some(Cause::Unexplained).or(recorded(&parent, &revision)).or(cause);
         next = link(&parent);
     }
     Ok(cause)

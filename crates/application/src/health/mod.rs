@@ -99,10 +99,10 @@ pub(crate) fn of_declared(manifest: &Value, live: &Value) -> Health {
     let api_version = live.api_version();
     let group = api_version.split_once('/').map_or("", |(group, _)| group);
     match (group, live.kind()) {
-        ("apps", "Deployment") => workload(live, number(live, "spec", "replicas").unwrap_or(1)),
-        ("apps", "StatefulSet") => workload(live, number(live, "spec", "replicas").unwrap_or(1)),
-        ("apps", "ReplicaSet") => workload(live, number(live, "spec", "replicas").unwrap_or(1)),
         ("apps", "DaemonSet") => daemon_set(live),
+        (group, kind) if keeps_pods_running(group, kind) => {
+            workload(live, number(live, "spec", "replicas").unwrap_or(1))
+        }
         ("batch", "Job") => job(live),
         ("", "Pod") => pod(live),
         ("", "PersistentVolumeClaim") => {
@@ -117,11 +117,19 @@ pub(crate) fn of_declared(manifest: &Value, live: &Value) -> Health {
     }
 }
 
+/// Returns whether a built-in kind keeps a number of Pods running.
+fn keeps_pods_running(group: &str, kind: &str) -> bool {
+    matches!(
+        (group, kind),
+        ("apps", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet") | ("", "ReplicationController")
+    )
+}
+
 /// Returns whether a new object can take time to become healthy: a workload, a load balancer or a custom resource.
 pub(crate) fn takes_time(manifest: &Value) -> bool {
     let group = manifest.api_version().split_once('/').map_or("", |(group, _)| group);
     let takes_time = match (group, manifest.kind()) {
-        ("apps", _) | ("batch", "Job") | ("", "Pod") => true,
+        ("apps", _) | ("batch", "Job") | ("", "Pod" | "ReplicationController") => true,
         ("", "Service") => manifest.str_at(&["spec", "type"]) == Some("LoadBalancer"),
         _ => crd::is_third_party(group),
     };
@@ -167,7 +175,8 @@ fn is_observed(live: &Value) -> bool {
 fn workload(live: &Value, wanted: i64) -> Health {
     let count = |field| number(live, "status", field).unwrap_or_default();
     // Not all workloads count what is updated.
-    let updated = if live.kind() == "ReplicaSet" { wanted } else { count("updatedReplicas") };
+    let updated =
+        if matches!(live.kind(), "ReplicaSet" | "ReplicationController") { wanted } else { count("updatedReplicas") };
     let ready = count("readyReplicas");
     let observed = number(live, "status", "observedGeneration").is_some() && is_observed(live);
     let healthy = observed && ready == wanted && updated >= updates(live, wanted) && count("replicas") == wanted;
@@ -303,6 +312,14 @@ mod tests {
             (r#"{"apiVersion":"batch/v1","kind":"Job","spec":{"completions":1},"status":{"succeeded":1}}"#, true),
             (r#"{"apiVersion":"v1","kind":"Pod","status":{"phase":"Running"}}"#, false),
             (r#"{"apiVersion":"v1","kind":"ConfigMap"}"#, true),
+            (
+                r#"{"apiVersion":"v1","kind":"ReplicationController","status":{"observedGeneration":1,"replicas":1}}"#,
+                false,
+            ),
+            (
+                r#"{"apiVersion":"v1","kind":"ReplicationController","status":{"observedGeneration":1,"replicas":1,"readyReplicas":1}}"#,
+                true,
+            ),
             (
                 r#"{"apiVersion":"v1","kind":"Service","spec":{"type":"LoadBalancer"},"status":{"loadBalancer":{}}}"#,
                 false,

@@ -84,7 +84,7 @@ pub(crate) fn belongs_to(pod: &Value, workload: &Value) -> bool {
         let is_named_after = name.rsplit_once('-').is_some_and(|(prefix, _)| prefix == workload.name());
         let intermediate = match workload.kind() {
             "CronJob" => "Job",
-            "ReplicaSet" | "StatefulSet" | "DaemonSet" | "Job" => "",
+            "ReplicaSet" | "ReplicationController" | "StatefulSet" | "DaemonSet" | "Job" => "",
             _ => "ReplicaSet",
         };
         text(owner, "uid") == workload.uid() || is_named_after && text(owner, "kind") == intermediate

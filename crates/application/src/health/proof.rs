@@ -29,7 +29,9 @@ pub(super) async fn doubt(writer: Writer<'_>, entry: &Entry, live: &Value, now: 
     let group = entry.identity.kind.group.as_str();
     let (found, unread) = match group {
         _ if is_core(live, "Pod") => return pods::doubt(live, now),
-        "apps" => (of_workload(writer, entry, live, now).await, Doubt::UNREAD),
+        _ if super::keeps_pods_running(group, &entry.identity.kind.kind) => {
+            (of_workload(writer, entry, live, now).await, Doubt::UNREAD)
+        }
         _ if crd::is_third_party(group) && !crd::has_reported(live) => (of_silence(writer, entry).await, UNREAD_CRD),
         _ => return None,
     };

@@ -79,13 +79,11 @@ pub(crate) async fn unready<'a>(
     let (writer, mut reads) = (dispatcher.writer, Vec::new());
     for entry in dispatcher.kept().into_values() {
         let kind = &entry.identity.kind;
-        let is_workload = matches!(
-            (kind.group.as_str(), kind.kind.as_str()),
-            ("apps", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet")
-                | ("batch", "Job" | "CronJob")
-                | ("", "Pod")
-                | ("core.oam.dev", "Application")
-        );
+        let is_workload = super::keeps_pods_running(&kind.group, &kind.kind)
+            || matches!(
+                (&*kind.group, &*kind.kind),
+                ("batch", "Job" | "CronJob") | ("", "Pod") | ("core.oam.dev", "Application")
+            );
         let is_relevant = match unhealthy.iter().find(|it| is_of_component(it, entry)).map(|it| Basis::stored(it)) {
             // The read that has just failed is not repeated. The health of a release is also unknown while Helm runs.
             Some(Basis::Unknown) => is_workload && crate::helm::is_of_release(entry),

@@ -200,6 +200,20 @@ async fn the_automatic_rollback_of_a_parent_keeps_the_data_of_its_child() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_child_of_a_version_that_can_be_rolled_back_deletes_no_data() {
+    let hub = hub(Semantics::V0_4).await;
+    hub.deploy(AUTOMATIC, &spec(&[child(&[settings(1), objects("db", CLAIM)])])).await;
+    pass(5).await;
+    let uid = hub.claims().await["/default/data"].meta_str("uid").to_owned();
+    hub.f.apply("app", AUTOMATIC, &spec(&[child(&[settings(2)]), web()])).await;
+    pass(30).await;
+    assert_eq!(hub.claims().await["/default/data"].meta_str("uid"), uid);
+    pass(700).await;
+    assert_eq!(hub.f.data("a").await, r#"{"value":"1"}"#);
+    assert_eq!(hub.claims().await["/default/data"].meta_str("uid"), uid);
+}
+
+#[tokio::test(start_paused = true)]
 async fn data_outlasts_the_rollback_period_until_the_version_is_healthy() {
     let hub = hub(Semantics::V0_5).await;
     hub.deploy(AUTOMATIC, &spec(&[settings(1), objects("db", CLAIM)])).await;
