@@ -85,8 +85,10 @@ pub async fn hidden_edit(client: &Client, application: &Value) -> Result<Option<
     }
     let pinned = pinned_revision(client, application, &Revision::list(client, application).await?).await?;
     Ok(pinned.filter(|pinned| !has_spec_of(application, pinned)).map(|pinned| {
+        let is_return = !["", pinned.name.as_str()].contains(&history::current(application));
+        let rollback = if is_return { ", and it is rolled back to that revision, which can delete data" } else { "" };
         format!(
-            "application {name:?} is pinned to {} by publish version {version:?}, so the changes to its spec are not deployed; set a new --publish-version",
+            "application {name:?} is pinned to {} by publish version {version:?}, so the changes to its spec are not deployed{rollback}; set a new --publish-version",
             pinned.name
         )
     }))

@@ -260,6 +260,7 @@ impl Awaited {
             Some(hold) => self.hold.is_some() && history::current(application) == hold.revision,
             // The status of a hold that has just ended is that of another version.
             None if was_held => false,
+            None if pin(application).is_none() => !reports_pin(application),
             None => pin(&self.applied).and(pin(application)).is_none_or(|pin| run_key(application) == Some(pin)),
         }
     }
@@ -320,6 +321,13 @@ fn is_unproven(application: &Value) -> bool {
     StatusView::of(application).condition("Ready").is_some_and(|ready| ready.reason == status::UNPROVEN)
 }
 
+/// Returns whether the status describes a pinned version. Without a pin, a run is named after its revision.
+fn reports_pin(application: &Value) -> bool {
+    let reported = StatusView::of(application);
+    reported.condition(status::EDIT_PINNED).is_some()
+        || run_key(application).is_some_and(|key| !key.starts_with(reported.revision))
+}
+
 fn run_key(application: &Value) -> Option<&str> {
     Some(StatusView::of(application).run.key).filter(|key| !key.is_empty())
 }
@@ -348,6 +356,20 @@ fn failed_attempt(application: &Value) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_status_of_a_pin_that_was_removed_is_not_that_of_the_spec() {
+        for (key, conditions, expected) in
+            [("s-v1", "", true), ("s-v1:0f3a", "", true), ("blue", "", false), ("s-v1", "{type: EditPinned}", false)]
+        {
+            let status = format!(
+                "status: {{latestRevision: {{name: s-v1}}, workflow: {{appRevision: '{key}'}}, conditions: [{conditions}]}}"
+            );
+            let application = object::yaml::parse(status.as_bytes()).unwrap();
+            let awaited = Awaited::new(application.clone(), Semantics::V0_5);
+            assert_eq!(awaited.is_reported(&application), expected, "{status}");
+        }
+    }
 
     #[test]
     fn another_spec_publish_version_or_application_supersedes_a_version() {
