@@ -81,9 +81,8 @@ def test_a_rollback_restores_the_values_with_which_its_target_last_succeeded(e: 
     run(release, "restart")
     eventually(lambda: release.settings()["color"], "green")
     release.deploy(values={"color": "blue", "objects": []})
-    run(release, "rollback", "--to=1")
-    eventually(lambda: release.helm("history")[-1]["description"], "Rollback to 1")
-    assert release.settings()["color"] == "red"
+    run(release, "rollback", "--to=1", "--wait")
+    assert (release.helm("history")[-1]["description"], release.settings()["color"]) == ("Rollback to 1", "red")
 
 
 def test_a_new_cluster_gets_the_values_that_a_rollback_has_restored(e: Environment) -> None:

@@ -173,15 +173,16 @@ def test_an_adopted_object_stays_unless_the_tenant_may_delete_it(c: Cluster) -> 
 def test_an_application_that_becomes_confined_deletes_only_the_data_that_its_tenant_may(c: Cluster) -> None:
     tenant(c, "tardy")
     c.apply(new("Namespace", "tardy-2"))
-    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
-    claims = [new("PersistentVolumeClaim", key, spec=spec) for key in ("default/tardy", "tardy-2/own")]
-    deploy(c, application("tardy-2/a", objects(*claims)))
+    passwords = [new("ConfigMap", key) for key in ("default/tardy", "tardy-2/own")]
+    for password in passwords:
+        password["metadata"]["annotations"] = {"prune.stanchion.dev/generated": "true"}
+    deploy(c, application("tardy-2/a", objects(*passwords)))
     assert c.patch("Namespace", "tardy-2", {"metadata": {"labels": {TENANT: "tardy"}}}).ok
     eventually(lambda: c.patch("Application", "tardy-2/a", {"metadata": {"labels": {"edited": "yes"}}, "spec": {"policies": []}}, "tardy").ok)
-    eventually(lambda: c.can("system:stanchion:tenant:tardy", "delete", "persistentvolumeclaims", "tardy-2"))
+    eventually(lambda: c.can("system:stanchion:tenant:tardy", "delete", "configmaps", "tardy-2"))
     assert c.delete("Application", "tardy-2/a", "tardy").ok
     eventually(lambda: c.get("Application", "tardy-2/a"), {})
-    assert c.get("PersistentVolumeClaim", "default/tardy") and not c.get("PersistentVolumeClaim", "tardy-2/own")
+    assert c.get("ConfigMap", "default/tardy") and not c.get("ConfigMap", "tardy-2/own")
 
 
 def test_a_cordon_does_not_prolong_the_access_that_an_application_grants(c: Cluster) -> None:
