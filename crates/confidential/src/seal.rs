@@ -132,6 +132,22 @@ impl SealingKey {
         Ok(plain)
     }
 
+    /// Seals a Secret for the record of a retained volume. [`Scope`] is released, and cannot gain a variant.
+    #[doc(hidden)]
+    pub fn seal_retained(&self, tenant: &str, secret: &Value) -> Value {
+        self.encrypt(&retention_label(tenant), secret)
+    }
+
+    /// Reverses [`SealingKey::seal_retained`].
+    ///
+    /// # Errors
+    ///
+    /// If the key or the tenant differs, or the value is damaged.
+    #[doc(hidden)]
+    pub fn unseal_retained(&self, tenant: &str, sealed: &Value) -> Result<Value, UnsealError> {
+        self.decrypt(&retention_label(tenant), sealed).ok_or(UnsealError)
+    }
+
     fn encrypt(&self, label: &[u8], value: &Value) -> Value {
         let mut content = match value.as_str().and_then(|text| STANDARD.decode(text).ok()) {
             Some(bytes) => [&[BYTES], bytes.as_slice()].concat(),
@@ -168,6 +184,11 @@ impl Scope<'_> {
         };
         json::to_vec(&Value::Array(scope.iter().chain(position).map(|part| Value::from(*part)).collect()))
     }
+}
+
+/// Returns the associated data of a retained Secret. It does not name the volume, which a backup tool may rename.
+fn retention_label(tenant: &str) -> Vec<u8> {
+    json::to_vec(&Value::Array(["retention", tenant].into_iter().map(Value::from).collect()))
 }
 
 /// Returns the path, the associated data and the value of each key and annotation of a Secret.

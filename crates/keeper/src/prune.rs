@@ -31,6 +31,8 @@ pub const ORIGINAL_POLICY: &str = "retention.stanchion.dev/original-policy";
 /// The label of an object that a permit deletes when it ends, which the objects of such a parent inherit. A backup has no
 /// other record of that.
 pub const ENDS_WITH_PERMIT: &str = "permit.stanchion.dev/deleted-at-expiry";
+/// Annotation of a Secret that has the token of a ServiceAccount, and so grants access but protects no data.
+pub const TOKEN_OF: &str = "kubernetes.io/service-account.name";
 /// The type of the condition, and the reason of the Event, that report held objects.
 pub const DELETION_HELD: &str = "DeletionHeld";
 
@@ -117,8 +119,8 @@ impl Rules {
 
     /// Returns whether an object is a custom resource whose dependents are searched for data.
     pub fn may_own_data(&self, key: &ObjectKey) -> bool {
-        let is_custom = key.group.contains('.') && !key.group.ends_with(".k8s.io");
-        self.reads_neighbours() && is_custom && !is_parent(key) && kind_of(key) != TENANT
+        let is_custom = || kinds::internal::prerelease::all_groups().all(|group| key.group != group);
+        self.reads_neighbours() && is_custom() && !is_parent(key) && kind_of(key) != TENANT
     }
 
     /// Returns whether the object of an item may be data, for callers that have not read it.

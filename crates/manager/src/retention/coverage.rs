@@ -19,18 +19,22 @@ pub(super) fn is_covered(
     if is_ephemeral(claim) || is_declared(volume) {
         return false;
     }
-    namespace.and_then(tenant_of).is_some()
-        || belongs_to_application(claim)
-        || stateful_sets.iter().any(|set| creates(set, claim.name()))
+    namespace.and_then(tenant_of).is_some() || application_with(claim, stateful_sets).is_some()
 }
 
-fn belongs_to_application(object: &Value) -> bool {
-    object.label(APP_NAME).is_some() && object.label(APP_NAMESPACE).is_some()
+/// Returns the Application that has a claim, or the StatefulSet that created it.
+pub(super) fn application_with<'a>(claim: &'a Value, stateful_sets: &'a [Arc<Value>]) -> Option<(&'a str, &'a str)> {
+    application_of(claim).or_else(|| application_of(stateful_sets.iter().find(|set| creates(set, claim.name()))?))
+}
+
+/// Returns the namespace and the name of the Application that manages an object.
+pub(super) fn application_of(object: &Value) -> Option<(&str, &str)> {
+    object.label(APP_NAMESPACE).zip(object.label(APP_NAME))
 }
 
 /// Returns whether the manager itself applies a volume. It would revert another policy as drift.
 fn is_declared(volume: &Value) -> bool {
-    let is_managed = belongs_to_application(volume) || volume.label(MANAGED_BY).is_some();
+    let is_managed = application_of(volume).is_some() || volume.label(MANAGED_BY).is_some();
     is_managed && volume.annotation(PROVISIONED_BY).is_none()
 }
 
@@ -63,7 +67,9 @@ mod tests {
 
     #[test]
     fn the_claims_of_tenants_and_applications_are_covered() {
-        let set = "{metadata: {name: db}, spec: {volumeClaimTemplates: [{metadata: {name: data}}]}}";
+        let set = format!(
+            "{{metadata: {{name: db, {LABELS}}}, spec: {{volumeClaimTemplates: [{{metadata: {{name: data}}}}]}}}}"
+        );
         let sets = [Arc::new(object::yaml::parse(set.as_bytes()).unwrap())];
         let tenant = "labels: {capsule.clastix.io/tenant: solar}";
         for (volume, claim, namespace, expected) in [

@@ -1,13 +1,14 @@
 //! Lists the volumes that have a record.
 
 use super::record::{ORIGINAL_POLICY, Policy};
+use super::secrets;
 use super::volume::{Binding, ClaimRef, Volume};
 use client::resources::{NAMESPACES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES};
 use client::{Client, Error, ListParams, Resource};
 use jiff::Timestamp;
 use object::Value;
 use runtime::internal::for_each_listed;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const PAGE_SIZE: u32 = 500;
 
@@ -30,6 +31,8 @@ pub struct Entry {
     pub original_policy: Option<&'static str>,
     /// When the retention ends, if that is known.
     pub expires: Option<Timestamp>,
+    /// The names of the Secrets of which it has a copy.
+    pub secrets: BTreeSet<String>,
 }
 
 /// The state of an [`Entry`].
@@ -82,6 +85,7 @@ pub async fn list(client: &Client) -> Result<Vec<Entry>, Error> {
 
 fn entry(object: &Value, claim: Option<&Value>, namespace: Option<&Value>) -> Option<Entry> {
     let reference = ClaimRef::of(object);
+    let copies = secrets::read(object).unwrap_or_default();
     let invalid = Entry {
         volume: object.name().to_owned(),
         tenant: None,
@@ -91,6 +95,7 @@ fn entry(object: &Value, claim: Option<&Value>, namespace: Option<&Value>) -> Op
         state: State::Invalid,
         original_policy: None,
         expires: None,
+        secrets: copies.into_iter().filter(|copy| copy.sealed.is_some()).map(|copy| copy.name).collect(),
     };
     let Ok(volume) = Volume::read(object, claim, namespace) else { return Some(invalid) };
     let record = volume.record.as_ref().filter(|_| volume.policy == Policy::Retain)?;

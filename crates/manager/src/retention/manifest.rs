@@ -27,17 +27,8 @@ pub(super) struct Manifest(Value);
 impl Manifest {
     /// Returns the manifest of a live claim. One that is too large loses its annotations, then its labels and selector.
     pub fn of(claim: &Value) -> Manifest {
-        let mut metadata = map! { "namespace" => claim.namespace(), "name" => claim.name() };
-        for field in ["labels", "annotations"] {
-            let mut entries: Map =
-                claim.at(&["metadata", field]).and_then(Value::as_object).cloned().unwrap_or_default();
-            entries.retain(|key, _| !DROPPED.iter().any(|prefix| key.starts_with(prefix)));
-            if !entries.is_empty() {
-                metadata.insert(field, entries);
-            }
-        }
         let spec = claim.get("spec").cloned().unwrap_or_default();
-        let mut manifest = Value::from(map! { "metadata" => metadata, "spec" => spec });
+        let mut manifest = Value::from(map! { "metadata" => inherited_metadata(claim), "spec" => spec });
         manifest.remove_at(&["spec", "volumeName"]);
         for path in [["metadata", "annotations"], ["metadata", "labels"], ["spec", "selector"]] {
             if json::to_vec(&manifest).len() <= MAX_SIZE {
@@ -84,6 +75,19 @@ impl Manifest {
         claim.set_at(&["spec", "volumeName"], volume.into());
         claim
     }
+}
+
+/// Returns the metadata with which a claim or a Secret is created again.
+pub(super) fn inherited_metadata(object: &Value) -> Map {
+    let mut metadata = map! { "namespace" => object.namespace(), "name" => object.name() };
+    for field in ["labels", "annotations"] {
+        let mut entries: Map = object.at(&["metadata", field]).and_then(Value::as_object).cloned().unwrap_or_default();
+        entries.retain(|key, _| !DROPPED.iter().any(|prefix| key.starts_with(prefix)));
+        if !entries.is_empty() {
+            metadata.insert(field, entries);
+        }
+    }
+    metadata
 }
 
 #[cfg(test)]

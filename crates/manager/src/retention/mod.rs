@@ -13,9 +13,12 @@ mod list;
 mod manifest;
 mod record;
 mod restore;
+mod secrets;
 mod volume;
 pub(crate) mod warning;
+mod watches;
 
 pub(crate) use controller::{Settings, run};
 pub use list::{Entry, State, list};
-pub use restore::{Outcome, Refusal, Request, RestoreError, restore};
+pub use restore::{Outcome, Refusal, Request, RestoreError, Secrets, restore};
+pub use secrets::SecretError;

@@ -10,6 +10,8 @@ use std::time::Duration;
 pub(super) const MANAGED: &str = "retention.stanchion.dev/managed";
 /// The annotation with which an administrator exempts a bound volume.
 pub(super) const DISABLED: &str = "retention.stanchion.dev/disabled";
+/// The annotation with the copies of Secrets, which have their own controller.
+pub(super) const SECRETS: &str = "retention.stanchion.dev/secrets";
 const DURATION: &str = "retention.stanchion.dev/duration";
 const TENANT: &str = "retention.stanchion.dev/tenant";
 const CLAIM: &str = "retention.stanchion.dev/claim";
@@ -88,7 +90,7 @@ impl Record {
 
     /// Returns the merge patch that removes a record and sets a policy.
     pub fn removing_patch(policy: Policy) -> Value {
-        let keys = [ORIGINAL_POLICY, DURATION, TENANT, CLAIM, EXPIRES, RELEASED_BY];
+        let keys = [ORIGINAL_POLICY, DURATION, TENANT, CLAIM, EXPIRES, RELEASED_BY, SECRETS];
         patch(Value::Null, keys.into_iter().map(|key| (key, Value::Null)).collect(), policy)
     }
 }

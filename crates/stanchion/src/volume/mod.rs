@@ -6,7 +6,7 @@ use crate::cluster::{ClusterArgs, Failure};
 use crate::terminal::{self, Document, note, print};
 use clap::{Args as ClapArgs, Subcommand, ValueEnum};
 use client::Client;
-use manager::retention::{self, Outcome, Request, State};
+use manager::retention::{self, Outcome, Request, Secrets, State};
 use std::time::Duration;
 
 /// List and restore retained volumes.
@@ -43,6 +43,12 @@ enum Command {
         /// Do not create a missing claim, but reserve the volume for the next claim of that name
         #[arg(long, conflicts_with = "replace")]
         reserve_only: bool,
+        /// Do not restore the Secrets that were retained with the volume
+        #[arg(long)]
+        skip_secrets: bool,
+        /// Restore only those Secrets, even if the volume is bound
+        #[arg(long, conflicts_with_all = ["claim", "replace", "reserve_only", "skip_secrets"])]
+        secrets_only: bool,
         /// Maximum time to wait until the claim is bound, in seconds or as a duration such as 5m
         #[arg(long, value_name = "TIME", default_value = "300", value_parser = terminal::seconds)]
         timeout: u64,
@@ -64,10 +70,15 @@ pub fn run(args: Args) -> Result<(), Failure> {
     let namespace = args.cluster.given_namespace();
     match args.command {
         Command::List { all, output } => runtime.block_on(list(&client, namespace, all, output)),
-        Command::Restore { volume, claim, replace, reserve_only, timeout } => {
+        Command::Restore { volume, claim, replace, reserve_only, skip_secrets, secrets_only, timeout } => {
             let namespace = namespace.map(str::to_owned);
             let timeout = Duration::from_secs(timeout);
-            let request = Request { volume, namespace, claim, replace, reserve_only, timeout };
+            let secrets = match (skip_secrets, secrets_only) {
+                (true, _) => Secrets::Skipped,
+                (false, true) => Secrets::Only,
+                (false, false) => Secrets::Included,
+            };
+            let request = Request { volume, namespace, claim, replace, reserve_only, timeout, secrets };
             runtime.block_on(restore(&client, &request))
         }
     }
@@ -95,6 +106,7 @@ async fn restore(client: &Client, request: &Request) -> Result<(), Failure> {
     print(&match outcome {
         Outcome::Bound(claim) => format!("persistentvolumeclaim {claim} is bound to {volume}\n"),
         Outcome::Reserved(claim) => format!("persistentvolume {volume} is reserved for the claim {claim}\n"),
+        Outcome::Unchanged => return Ok(()),
     });
     Ok(())
 }

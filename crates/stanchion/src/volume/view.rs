@@ -15,13 +15,14 @@ pub fn table_of(entries: &[Entry]) -> String {
             entry.namespace.clone(),
             entry.claim.clone(),
             entry.capacity.clone(),
+            entry.secrets.len().to_string(),
             entry.state.name().to_owned(),
             entry.original_policy.unwrap_or("<unknown>").to_owned(),
             entry.expires.map_or_else(|| NONE.to_owned(), |time| time.to_string()),
         ]
     };
     let rows: Vec<_> = entries.iter().map(row).collect();
-    table(&["VOLUME", "TENANT", "NAMESPACE", "CLAIM", "CAPACITY", "STATE", "POLICY", "EXPIRES"], &rows)
+    table(&["VOLUME", "TENANT", "NAMESPACE", "CLAIM", "CAPACITY", "SECRETS", "STATE", "POLICY", "EXPIRES"], &rows)
 }
 
 /// Returns the machine-readable form of the volumes.
@@ -33,6 +34,7 @@ pub fn document(entries: &[Entry]) -> Value {
             "namespace" => entry.namespace.as_str(),
             "claim" => entry.claim.as_str(),
             "capacity" => entry.capacity.as_str(),
+            "secrets" => Vec::from_iter(entry.secrets.iter().cloned()),
             "state" => entry.state.name(),
             "originalPolicy" => entry.original_policy,
             "expires" => entry.expires.map(|time| time.to_string()),

@@ -56,6 +56,9 @@ rules:
 - {apiGroups: [""], resources: [persistentvolumes], verbs: [{{ $read }}, patch]}
 - {apiGroups: [""], resources: [namespaces, persistentvolumeclaims], verbs: [{{ $read }}]}
 - {apiGroups: [apps], resources: [statefulsets], verbs: [{{ $read }}]}
+{{- if .Values.retainVolumes }}
+- {apiGroups: [""], resources: [secrets], verbs: [{{ $read }}]}
+{{- end }}
 {{- /* Before it deletes a Secret, the manager looks for workloads that need it for their claims. */}}
 - {apiGroups: [""], resources: [pods], verbs: [list]}
 - {apiGroups: [apps], resources: [daemonsets, deployments], verbs: [list]}

@@ -9,12 +9,13 @@ pub use plan::Refusal;
 
 use super::manifest::Manifest;
 use super::record::Record;
+use super::secrets::{self, SecretError};
 use super::volume::{Binding, ClaimRef, Volume, volume_name};
 use client::resources::{NAMESPACES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS};
 use client::{Api, Client, DeleteParams, ListParams, Patch, PatchParams};
 use object::names::dns1123_subdomain;
 use object::{Value, map};
-use plan::{Destination, Plan, plan};
+use plan::{Destination, Plan, check_namespace, plan};
 use runtime::internal::controller::{Handle, Live};
 use runtime::internal::for_each_listed;
 use std::time::Duration;
@@ -40,6 +41,19 @@ pub struct Request {
     pub reserve_only: bool,
     /// The longest time to wait for the cluster.
     pub timeout: Duration,
+    /// Whether the Secrets return too.
+    pub secrets: Secrets,
+}
+
+/// The treatment of the Secrets that were retained with a volume.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Secrets {
+    /// They are created before the claim, so that its Pods find them.
+    Included,
+    /// They are not created.
+    Skipped,
+    /// They are created, and the volume stays as it is. It may be bound.
+    Only,
 }
 
 /// The result of a restore, with the `NAMESPACE/NAME` of the claim.
@@ -49,6 +63,8 @@ pub enum Outcome {
     Bound(String),
     /// The claim will get the volume when it is created.
     Reserved(String),
+    /// Only Secrets were restored.
+    Unchanged,
 }
 
 /// Why a volume is not bound.
@@ -60,6 +76,9 @@ pub enum RestoreError {
     /// A request failed.
     #[error(transparent)]
     Request(#[from] client::Error),
+    /// The Secrets cannot be restored. The volume has not been changed.
+    #[error("{0}; --skip-secrets restores only the volume")]
+    Secrets(#[from] SecretError),
     /// The server does not allow the deletion of the claim that is in the way.
     #[error("the existing claim cannot be deleted: {0}; lift its protection, or select another name with --claim")]
     Protected(#[source] client::Error),
@@ -73,7 +92,8 @@ pub enum RestoreError {
     Timeout(&'static str),
 }
 
-/// Restores a volume, and returns once it is bound or reserved. `report` receives a line for each object that is deleted.
+/// Restores a volume, and returns once it is bound or reserved. `report` receives a line for each Secret, and for each
+/// object that is deleted.
 ///
 /// # Errors
 ///
@@ -116,7 +136,18 @@ pub async fn restore(
         occupants_volume: occupants_volume.as_deref(),
         pods: &pods,
     };
+    let tenant = record.tenant.as_deref().unwrap_or_default();
+    if request.secrets == Secrets::Only {
+        check_namespace(record, &destination)?;
+        return match secrets::restore(client, &object, tenant, namespace_name, &mut report).await? {
+            0 => Err(Refusal::NoSecrets.into()),
+            _ => Ok(Outcome::Unchanged),
+        };
+    }
     let plan = plan(&object, &volume, record, &destination, request.replace)?;
+    if request.secrets == Secrets::Included {
+        secrets::restore(client, &object, tenant, namespace_name, &mut report).await?;
+    }
 
     let record = Record { claim: manifest.clone(), deadline: None, ..record.clone() };
     let mut restore = Restore { client, volumes, claims, object: &object, record, polls: Polls::new(request.timeout) };

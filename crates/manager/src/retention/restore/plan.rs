@@ -38,6 +38,8 @@ pub(super) enum Plan<'a> {
 pub enum Refusal {
     #[error("it is not retained; `stanchion volume list` shows the volumes that are")]
     NotRetained,
+    #[error("no Secret was retained with it")]
+    NoSecrets,
     #[error("its retention record is damaged: {0}")]
     InvalidRecord(String),
     #[error("it is being deleted")]
@@ -101,7 +103,8 @@ pub(super) fn plan<'a>(
     }
 }
 
-fn check_namespace(record: &Record, destination: &Destination<'_>) -> Result<(), Refusal> {
+/// Checks that the destination exists, and belongs to the recorded tenant.
+pub(super) fn check_namespace(record: &Record, destination: &Destination<'_>) -> Result<(), Refusal> {
     let name = destination.manifest.namespace().to_owned();
     let Some(namespace) = destination.namespace else {
         return Err(Refusal::NoNamespace { namespace: name, tenant: record.tenant.clone() });

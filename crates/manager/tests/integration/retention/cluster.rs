@@ -4,7 +4,7 @@ use apiserver::Server;
 use apiserver::admission::{Admission, Attributes, Step};
 use client::resources::{NAMESPACES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES};
 use client::{Client, DeleteParams, Patch, PatchParams, Resource};
-use manager::retention::{self, Entry, Outcome, Request, RestoreError, State};
+use manager::retention::{self, Entry, Outcome, Request, RestoreError, Secrets, State};
 use object::{Value, json, yaml};
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -216,7 +216,15 @@ pub fn claim(namespace: &str, name: &str, spec: &str) -> String {
 
 pub fn request(volume: &str) -> Request {
     let timeout = Duration::from_secs(120);
-    Request { volume: volume.into(), namespace: None, claim: None, replace: false, reserve_only: false, timeout }
+    Request {
+        volume: volume.into(),
+        namespace: None,
+        claim: None,
+        replace: false,
+        reserve_only: false,
+        timeout,
+        secrets: Secrets::Included,
+    }
 }
 
 pub fn phase(object: &Value) -> &str {

@@ -3,3 +3,4 @@
 mod cluster;
 mod period;
 mod restore;
+mod secrets;
