@@ -21,9 +21,8 @@ use crate::outage::is_transient;
 use crate::parent::Parent;
 use crate::plan::{self, Rivals, Target};
 use crate::policy::{Creation, Deletion};
-use crate::prune::{ENDS_WITH_PERMIT, GENERATED, KEEP, has_marked_values, is_generated, is_parent};
-use crate::removal::scaling::{as_deletion, loses_claims};
-use crate::removal::{self, Cause, Clearance, Facts};
+use crate::prune::{ENDS_WITH_PERMIT, GENERATED, has_marked_values, is_generated, is_parent};
+use crate::removal::{self, Clearance};
 use crate::run::{Done, Work, digest, manager};
 use crate::secrets;
 use crate::tracking::{self, Operations, Others};
@@ -218,13 +217,9 @@ impl Work<'_> {
             Ok(created) => created,
             Err(message) => return Attempt::done(self.failed(item.clone(), &message)),
         };
-        match self.would_lose_kept_claims(&key, live, &desired.object).await {
-            Ok(false) => {}
-            Ok(true) => {
-                let message =
-                    format!("scaling down would delete claims that are kept; remove the annotation {KEEP} first");
-                return Attempt::done(self.failed(item.clone(), &message));
-            }
+        match self.scaling_obstacle(target, desired, live).await {
+            Ok(None) => {}
+            Ok(Some(message)) => return Attempt::done(self.failed(item.clone(), &message)),
             Err(error) => return Attempt::done(self.request_failed(item.clone(), "reading claims failed", &error)),
         }
         let plan = Plan { live, created, exact: conditional || (live.is_some() && !created) };
@@ -254,22 +249,6 @@ impl Work<'_> {
         let done = self.applied(target, desired, &plan, written, content, writes).await;
         let inherited = rivals.handed_over && !item.state.created && !self.dry_run;
         Attempt::done(Done { inherited, ..done })
-    }
-
-    /// Returns whether a target scales down a StatefulSet that then deletes claims, which a deletion of the parent would keep.
-    async fn would_lose_kept_claims(
-        &self,
-        key: &ObjectKey,
-        live: Option<&Value>,
-        wanted: &Value,
-    ) -> Result<bool, Error> {
-        // Without the field, a server-side apply leaves the replicas of an autoscaler as they are.
-        let is_scaled = |live: &&Value| wanted.at(&["spec", "replicas"]).is_some() && loses_claims(key, live, wanted);
-        let Some((client, live)) = self.privileged.zip(live.filter(is_scaled)) else { return Ok(false) };
-        let (doomed, rules) = (as_deletion(live), &self.guard.rules);
-        let contents = Box::pin(removal::read_contents(client, key, &doomed, rules, &|_| false, false)).await?;
-        let facts = Facts { contents, ..Facts::of(rules, key, &doomed, Cause::Requested) };
-        Ok(!removal::decide(&facts, self.guard).is_deletion())
     }
 
     /// Deletes a copy that cannot follow its source by an update, so that the next attempt creates it. `error` has rejected

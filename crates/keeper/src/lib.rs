@@ -60,6 +60,7 @@ pub mod removal;
 pub mod restore;
 mod resync;
 mod run;
+mod scale_down;
 mod secrets;
 mod seen;
 mod slice;

@@ -16,6 +16,11 @@ pub fn fields(entry: &Value) -> &Value {
     entry.get("fieldsV1").unwrap_or(&Value::Null)
 }
 
+/// Returns whether `manager` has applied a field of the spec, and still owns it.
+pub(crate) fn owns_in_spec(live: &Value, manager: &str, field: &str) -> bool {
+    applied(live, manager).is_some_and(|entry| fields(entry).at(&["f:spec", &format!("f:{field}")]).is_some())
+}
+
 /// Returns the time at which an apply by `manager` last changed the object.
 pub fn last_apply<'a>(live: &'a Value, manager: &str) -> Option<&'a str> {
     applied(live, manager)?.get("time")?.as_str()

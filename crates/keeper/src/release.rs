@@ -395,7 +395,7 @@ impl Work<'_> {
             managed::applied(live, manager).is_some_and(managed::has_body) && !managed::has_other_author(live, manager);
         if fields && (is_grant || !(is_data && is_sole_author)) {
             *writes += 1;
-            match self.take_fields(target, live).await {
+            match self.take_fields(target, latest.as_ref().unwrap_or(live)).await {
                 Err(error) if is_data && error.is_invalid() => {
                     tracing::warn!(object = %id, %error, "keeping the fields of a released object");
                 }

@@ -1,4 +1,4 @@
-//! Finds the Secrets that workloads with data use, regardless of who manages either.
+//! Finds the Secrets and the claims that workloads use, regardless of who manages either.
 //!
 //! A parent sees only its own workloads. The others are read here, and a parent that deletes a workload first
 //! [records](super::links) its volumes on the Secrets that it uses. A Secret is read before the workloads and is deleted only if
@@ -10,9 +10,11 @@ use client::resources::{CRON_JOBS, DAEMON_SETS, DEPLOYMENTS, PERSISTENT_VOLUME_C
 use client::{Client, Error, ListParams};
 use object::Value;
 use runtime::internal::for_each_served;
+use runtime::status::is_deleted;
 
 use super::contents::{IsOwn, key_of, metadata};
-use super::links::{Volumes, is_consumer, remaining, used_secrets, used_volumes};
+use super::links::{Volumes, is_consumer, mounted, remaining, used_secrets, used_volumes};
+use crate::identity::ObjectKey;
 
 /// The Secrets of a namespace that workloads with remaining claims use.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,22 +55,50 @@ async fn read_names(client: &Client, namespace: &str, is_own: IsOwn<'_>) -> Resu
         return Ok(HashSet::new());
     }
     let mut consumers: Vec<(Volumes, Vec<String>)> = Vec::new();
+    let note = |key: ObjectKey, workload: Value| {
+        if is_consumer(&key, &workload) {
+            let secrets = used_secrets(&workload).into_iter().map(str::to_owned).collect();
+            consumers.push((used_volumes(&key, &workload), secrets));
+        }
+    };
+    for_each_workload(client, namespace, is_own, note).await?;
+    let used = consumers.iter().flat_map(|(volumes, _)| volumes).cloned().collect();
+    let existing = remaining(client, namespace, used).await?;
+    consumers.retain(|(volumes, _)| !volumes.is_disjoint(&existing));
+    Ok(consumers.into_iter().flat_map(|(_, secrets)| secrets).collect())
+}
+
+/// Returns whether a workload that `is_own` does not select mounts a claim. Kubernetes would delay the claim's deletion only
+/// until the next restart of its Pods.
+pub(super) async fn is_mounted(client: &Client, claim: &ObjectKey, is_own: IsOwn<'_>) -> Result<bool, Error> {
+    let mut is_found = false;
+    let note = |_: ObjectKey, workload: Value| {
+        let has_ended =
+            is_deleted(&workload) || matches!(workload.str_at(&["status", "phase"]), Some("Succeeded" | "Failed"));
+        is_found |= !has_ended && mounted(&workload).any(|volume| volume.includes(&claim.name));
+    };
+    for_each_workload(client, &claim.namespace, is_own, note).await?;
+    Ok(is_found)
+}
+
+async fn for_each_workload(
+    client: &Client,
+    namespace: &str,
+    is_own: IsOwn<'_>,
+    mut visit: impl FnMut(ObjectKey, Value) + Send,
+) -> Result<(), Error> {
     // The Pods stand for the workloads of operators, whose kinds are unknown.
     for resource in [STATEFUL_SETS, DEPLOYMENTS, DAEMON_SETS, CRON_JOBS, PODS] {
         let note = |workload: Value| {
             let key = key_of(&resource, &workload);
-            if is_consumer(&key, &workload) && !is_own(&key) && !is_replica(&workload) {
-                let secrets = used_secrets(&workload).into_iter().map(str::to_owned).collect();
-                consumers.push((used_volumes(&key, &workload), secrets));
+            if !is_own(&key) && !is_replica(&workload) {
+                visit(key, workload);
             }
         };
         let params = ListParams { metadata_only: false, ..metadata() };
         for_each_served(&client.api(&resource), namespace, params, note).await?;
     }
-    let used = consumers.iter().flat_map(|(volumes, _)| volumes).cloned().collect();
-    let existing = remaining(client, namespace, used).await?;
-    consumers.retain(|(volumes, _)| !volumes.is_disjoint(&existing));
-    Ok(consumers.into_iter().flat_map(|(_, secrets)| secrets).collect())
+    Ok(())
 }
 
 /// Returns whether an object belongs to a built-in workload. Such a Pod may be outdated, and outlives its owner for a while.

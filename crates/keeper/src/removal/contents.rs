@@ -11,6 +11,7 @@ use runtime::internal::for_each_served;
 use runtime::status::is_deleted;
 
 use super::Contents;
+use super::consumers::is_mounted;
 use super::links::{CLAIM, Volume};
 use crate::identity::ObjectKey;
 use crate::managed::other_replications;
@@ -197,7 +198,14 @@ impl Reader<'_> {
                 self.read_namespaces(&names).await
             }
             CRD => self.read_instances(live).await,
-            CLAIM => self.read_volume(live).await,
+            CLAIM => {
+                self.read_volume(live).await?;
+                let has_data = self.rules.reads_neighbours() && volume_of(key, live).is_some();
+                if has_data && is_mounted(self.client, key, self.is_own).await? {
+                    self.raise(Contents::Managed);
+                }
+                Ok(())
+            }
             VOLUME => self.read_claim(key, live).await,
             _ if deletes_claims(key, live) => {
                 let mut claims = self.list_claims(&key.namespace).await?;

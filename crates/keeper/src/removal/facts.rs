@@ -213,7 +213,7 @@ pub enum Contents {
     Nothing,
     /// Claims or custom resources that no parent manages.
     Unmanaged,
-    /// Claims or custom resources of another parent.
+    /// Claims or custom resources of another parent, or the workload of another that mounts a claim.
     Managed,
     /// The manager is forbidden to read some of them, which may be marked to be kept. Waiting would not change that.
     Forbidden,

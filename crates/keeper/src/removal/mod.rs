@@ -28,6 +28,7 @@ pub use table::{Row, decide};
 
 use crate::cluster::{Cluster, Deleted};
 use crate::identity::Identity;
+use crate::managed;
 use crate::names::LIFECYCLE_MANAGER;
 use crate::prune::{KEEP, Reason, is_parent};
 use crate::surroundings::namespace_of;
@@ -143,6 +144,12 @@ pub async fn withdraw(
     object.set_at(&["metadata", "uid"], live.meta_str("uid").into());
     if let Some(version) = version {
         object.set_at(&["metadata", "resourceVersion"], version.into());
+    }
+    // Without an owner, these fields would return to their defaults, and Kubernetes would delete claims.
+    if scaling::loses_claims(&id.object(), live, &object) {
+        for field in scaling::FIELDS.into_iter().filter(|field| managed::owns_in_spec(live, manager, field)) {
+            object.set_at(&["spec", field], live.at(&["spec", field]).cloned().unwrap_or_default());
+        }
     }
     let apply = |object| Patch::Apply { object, manager: manager.to_owned(), force: false };
     let response = cluster.patch(id, &apply(object.clone()), params).await;

@@ -7,6 +7,8 @@ use object::Value;
 use crate::identity::ObjectKey;
 use crate::prune::has_claims;
 
+/// The fields of the spec that select a StatefulSet's Pods.
+pub(crate) const FIELDS: [&str; 2] = ["replicas", "ordinals"];
 /// The path of the ordinal of a StatefulSet's first Pod.
 pub const FIRST_ORDINAL: [&str; 3] = ["spec", "ordinals", "start"];
 const WHEN_SCALED: [&str; 3] = ["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"];

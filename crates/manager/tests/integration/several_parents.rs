@@ -208,3 +208,45 @@ async fn a_replication_does_not_scale_away_a_kept_claim_of_its_statefulset() {
         assert_eq!(set.at(&["spec", "replicas"]), Some(&expected.into()), "{claim}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_replication_scales_claims_away_only_after_an_edit() {
+    for (semantics, is_template, replicas, policy, expected) in [
+        (Semantics::V0_5, false, "replicas: 1,", "Delete", 1_i64),
+        (Semantics::V0_5, true, "replicas: 1,", "Delete", 2),
+        (Semantics::V0_5, true, "", "Delete", 2),
+        (Semantics::V0_5, true, "replicas: 1,", "Retain", 1),
+        (Semantics::V0_4, true, "replicas: 1,", "Delete", 1),
+    ] {
+        let f = Fixture::with_semantics(semantics).await;
+        let spec = |replicas: &str, policy: &str| {
+            let fields = format!("spec: {{{replicas} persistentVolumeClaimRetentionPolicy: {{whenScaled: {policy}}}, ");
+            let set = database().replacen("spec: {", &fields, 1);
+            if is_template { format!("resources: [{{generators: [{{template: {set:?}}}]}}]") } else { block("", &set) }
+        };
+        replicate(&f, "g", &spec("replicas: 2,", "Delete")).await;
+        f.apply(&gtr("g", &spec(replicas, policy))).await;
+        settle().await;
+        let set = f.find("apps/v1/StatefulSet", "solar-b", "db").await.unwrap();
+        assert_eq!(set.at(&["spec", "replicas"]), Some(&expected.into()), "{semantics:?} {is_template} {replicas}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn withdrawing_merged_replicas_deletes_no_claim() {
+    for (policy, expected) in [("Delete", 4_i64), ("Retain", 1)] {
+        let f = Fixture::new().await;
+        let fields = format!("spec: {{replicas: 3, persistentVolumeClaimRetentionPolicy: {{whenScaled: {policy}}}, ");
+        for namespace in ["solar-a", "solar-b"] {
+            let set = database().replacen("spec: {", &fields, 1);
+            f.apply(&set.replacen("name: db", &format!("name: db, namespace: {namespace}"), 1)).await;
+        }
+        let scale = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {replicas: 4}}";
+        f.apply(&gtr("g", &block("creation: Merge, force: true", scale))).await;
+        settle().await;
+        f.delete(GTR, "", "g").await;
+        f.until(GTR, "", "g", |it| it.is_none()).await;
+        let set = f.find("apps/v1/StatefulSet", "solar-b", "db").await.unwrap();
+        assert_eq!(set.at(&["spec", "replicas"]), Some(&expected.into()), "{policy}");
+    }
+}
