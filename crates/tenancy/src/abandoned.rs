@@ -10,7 +10,7 @@ use crate::api::metadata::{Field, label_appliers};
 use crate::api::resources::Metadata;
 use crate::api::tenant::revoking_patch;
 use crate::permit::strays::{ADOPTION_POLL, RECHECK, identity, is_adopting, is_disposable, leaving_data, recheck};
-use crate::replication::recovery::{GRANTS, applier, parse_manager};
+use crate::replication::recovery::{GRANTS, applier, parse_manager, would_prune};
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
@@ -55,7 +55,9 @@ enum Parent {
     Present,
     /// It exists, and has yet to show whether it manages the object.
     Undecided,
-    /// It does not exist, or has given up the object.
+    /// It exists, and has given up the object.
+    Former,
+    /// It does not exist.
     Gone,
 }
 
@@ -64,11 +66,12 @@ pub(crate) fn follow_permits(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, reso
     start(tasks, shared, resource, ENDS_WITH_PERMIT.into());
 }
 
-/// Starts the controllers for the other objects that grant access. The keeper must have the inventories of all parents.
-pub(crate) fn follow_restores(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
+/// Starts the controllers for the other objects that grant access, directly or as one of the kinds of `parents`. The keeper
+/// must have all inventories.
+pub(crate) fn follow_restores(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, parents: &[Resource]) {
     let of_tenancy = format!("{MANAGED_BY} in ({},{CONTROLLER})", Family::Replications.label());
     let of_applications = format!("{APPLICATION_NAME},!{MANAGED_BY}");
-    for resource in &GRANTS {
+    for resource in GRANTS.iter().chain(parents) {
         for selector in [&of_tenancy, &of_applications] {
             start(tasks, shared, resource, format!("{selector},!{ENDS_WITH_PERMIT}"));
         }
@@ -119,11 +122,13 @@ impl Controller for Abandoned {
         }
         let Some(term) = Term::of(&live) else { return Ok(None) };
         let parent = if is_listed { Parent::Present } else { self.find_parent(&id, &live, term).await? };
-        let has_parent = parent != Parent::Gone;
+        let has_parent = matches!(parent, Parent::Present | Parent::Undecided);
         let rules = shared.keeper.guard(&Value::Null).rules;
         let known = leaving_data(Facts::of(&rules, &key, &live, Cause::Requested));
         let is_disposable = match term {
             Term::Permit => is_disposable(&rules, &key, &live),
+            // A user may have restored it without its own parent on purpose.
+            Term::Restored if is_parent(&key) => parent == Parent::Former,
             // It may as well deny access.
             Term::Restored => key.kind != "NetworkPolicy",
         };
@@ -188,10 +193,13 @@ impl Abandoned {
             let tenant = Live::read(&shared.client.api(&TENANTS), "", name).await?;
             return Ok(if tenant.is_some() { Parent::Present } else { Parent::Gone });
         }
-        // Such a replication takes the object back into its inventory, and then prunes it as usual.
         let mut appliers = label_appliers(live, MANAGED_BY);
-        if term != Term::Permit && appliers.any(|manager| applier(shared, id, manager).is_some()) {
-            return Ok(Parent::Undecided);
+        if term != Term::Permit
+            && let Some((replication, item)) = appliers.find_map(|manager| applier(shared, id, manager))
+        {
+            // It takes a grant back into its inventory, and prunes it as usual. A child would then lose its restored data.
+            let is_former = is_parent(&id.object()) && would_prune(shared, &replication, item);
+            return Ok(if is_former { Parent::Former } else { Parent::Undecided });
         }
         let Some((namespace, name)) = application_of(live) else { return Ok(Parent::Gone) };
         Ok(match (Live::read(&shared.client.api(&APPLICATIONS), namespace, name).await?, term) {
@@ -210,7 +218,7 @@ impl Abandoned {
         Ok(match applications.claim_of(application, id).await? {
             Heir::Ready => Parent::Present,
             Heir::Awaited | Heir::Unknown => Parent::Undecided,
-            Heir::None => Parent::Gone,
+            Heir::None => Parent::Former,
         })
     }
 }

@@ -31,6 +31,12 @@ impl Boundary {
         tenancy.tenants.get("", &tenancy.tenant_of(namespace)?)
     }
 
+    /// Returns the name of the Tenant that a namespace names, if that does not exist.
+    pub fn missing_tenant(&self, namespace: &str) -> Option<String> {
+        let tenancy = &self.admission.shared.get()?.tenancy;
+        tenancy.tenant_of(namespace).filter(|name| tenancy.tenants.get("", name).is_none())
+    }
+
     /// Ensures that the user of a namespace's tenant has its RoleBindings.
     ///
     /// # Errors

@@ -21,7 +21,7 @@ use crate::shared::watches::isolated;
 use client::cache::Selection;
 use client::{BoxFuture, Cache, ListParams, Queue, Resource};
 use jiff::{SignedDuration, Timestamp};
-use keeper::internal::prune::{Rules, holds_values, is_parent};
+use keeper::internal::prune::{Rules, TOKEN_OF, holds_values, is_parent};
 use keeper::internal::removal::{Content, Facts, Heir};
 use keeper::internal::{Slice, Surroundings, Survey, has_displaced, permit_slot, permit_uid, undo_permits};
 use keeper::tracking::{APPLICATION, CREATED_BY, MANAGED_BY};
@@ -74,9 +74,10 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         templates.subscribe(move |_| sender.send_replace(()));
     }
     let is_watched = |resource: &&Resource| is_parent(&identity(resource, &Value::Null).object());
-    let mut resources = Vec::from_iter(USUAL.into_iter().chain(shared.trust.resources().filter(is_watched).cloned()));
+    let parents = Vec::from_iter(shared.trust.resources().filter(is_watched).cloned());
+    let mut resources = [&USUAL[..], &parents].concat();
     let (mut kinds, mut tasks) = (GrantedKinds::new(&resources), JoinSet::new());
-    abandoned::follow_restores(&mut tasks, &shared);
+    abandoned::follow_restores(&mut tasks, &shared, &parents);
     loop {
         resources.drain(..).for_each(|resource| start(&mut tasks, &shared, &resource));
         match kinds.discover(&shared).await {
@@ -169,7 +170,7 @@ impl Strays {
             return (self.shared.keeper.claimants(&key).is_empty() && !permits.clone().any(lists)).then_some("");
         }
         let is_listed = |manager: &str| {
-            permits.clone().any(|permit| permit_uid(manager) == Some(permit.meta_str("uid")) && lists(permit))
+            permits.clone().any(|permit| permit_uid(manager) == Some(&Metadata::of(permit).uid) && lists(permit))
         };
         managers.iter().map(String::as_str).find(|manager| !is_listed(manager))
     }
@@ -256,11 +257,12 @@ fn permit_managers(object: &Value) -> impl Iterator<Item = &str> {
 }
 
 /// Returns whether an object that a permit has created may be deleted without it. The permit may have had time left, so values
-/// and data stay. So does an object that an operator has derived, with the labels of its owner. An object of an earlier release
+/// and data stay, except for the token of a ServiceAccount. So does an object that an operator has derived, with the labels of its owner. An object of an earlier release
 /// has no record of its policy, so it is deleted only if it is a role or a binding.
 pub(crate) fn is_disposable(rules: &Rules, key: &ObjectKey, live: &Value) -> bool {
     let is_temporary = live.label(ENDS_WITH_PERMIT).is_some() && OwnerReference::of(live).next().is_none();
-    key.group == RBAC || is_temporary && !holds_values(key) && Content::of(rules, key, live) != Content::Data
+    let has_values = holds_values(key) && live.annotation(TOKEN_OF).is_none();
+    key.group == RBAC || is_temporary && !has_values && Content::of(rules, key, live) != Content::Data
 }
 
 /// Returns the identity of an object of which only the metadata is known.

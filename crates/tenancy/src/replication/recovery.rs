@@ -4,6 +4,7 @@
 //! rendered. An object that has left the spec is in no rendering. If it may grant access, its field manager leads to its
 //! replication, which then prunes it as usual.
 
+use super::departures::has_moved;
 use super::inventory::{Inventory, key};
 use crate::api::TENANT_OWNERS;
 use crate::api::labels::FINALIZER;
@@ -16,13 +17,14 @@ use crate::resources::inventory::honor_orphans;
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
+use client::resources::SECRETS;
 use client::{Cache, Queue, Resource};
 use keeper::tracking::MANAGED_BY;
 use keeper::{Deletion, Desired, Family, Identity, Item, Naming, Policy, State};
 use object::Value;
 use runtime::internal::controller::{self, Controller, Error, Handle};
 use runtime::internal::typed;
-use runtime::status::is_deleted;
+use runtime::status::{is_deleted, is_ready};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,7 +48,7 @@ struct Unlisted {
 
 /// Starts the controllers. The keeper must have the inventories of all parents.
 pub(crate) fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
-    for resource in &GRANTS {
+    for resource in GRANTS.iter().chain([&SECRETS]) {
         let label_selector = format!("{MANAGED_BY}={}", Family::Replications.label());
         let selection = Selection { label_selector, metadata_only: true, ..Selection::default() };
         let objects = Cache::open_reduced(isolated(&shared.client).api(resource), selection, |object| {
@@ -80,12 +82,9 @@ impl Controller for Unlisted {
             let Ok(stored) = typed::read::<Stored>(&parent) else { continue };
             // The first pass records most objects, and needs their Tenant.
             let awaits_pass = !stored.is_observed() && !stored.spec.cordoned && !is_deleted(&parent);
-            let awaits_tenant = shared.tenancy.tenant(&item.tenant).is_none()
-                && shared
-                    .tenancy
-                    .namespace(&id.namespace)
-                    .is_some_and(|it| it.label(TENANT_LABEL) == Some(&item.tenant));
-            if !awaits_pass && !awaits_tenant {
+            // A Secret may have values that exist nowhere else, so it goes only from the namespace of another tenant.
+            let is_concerned = *handle.api().resource() != SECRETS || has_moved(&shared.tenancy, &stored, &item);
+            if is_concerned && !awaits_pass && !awaits_tenant(shared, &item) {
                 let key = client::cache::key(&parent);
                 shared.unlisted.lock().entry(key.clone()).or_default().push(with_policy(item, &stored.spec));
                 shared.enqueue(&key);
@@ -93,6 +92,23 @@ impl Controller for Unlisted {
         }
         Ok(Some(recheck(&live, shared.now())))
     }
+}
+
+/// Returns whether a replication has applied all that it declares, and would have deleted an item that it does not list.
+pub(crate) fn would_prune(shared: &Shared, replication: &Value, item: Item) -> bool {
+    let Ok(stored) = typed::read::<Stored>(replication) else { return false };
+    stored.is_observed()
+        && is_ready(replication)
+        && !stored.spec.cordoned
+        && !awaits_tenant(shared, &item)
+        && with_policy(item, &stored.spec).state.policy.is_some_and(|policy| policy.deletion == Deletion::Remove)
+}
+
+/// Returns whether the namespace of an item names its Tenant, which has not been restored yet.
+fn awaits_tenant(shared: &Shared, item: &Item) -> bool {
+    let namespace = shared.tenancy.namespace(&item.identity.namespace);
+    shared.tenancy.tenant(&item.tenant).is_none()
+        && namespace.is_some_and(|namespace| namespace.label(TENANT_LABEL) == Some(&item.tenant))
 }
 
 /// Returns the tenant and the slot in the name of a replication's field manager. A long name has only a hash of the tenant.

@@ -11,7 +11,7 @@ use client::resources::NAMESPACES;
 use jiff::Timestamp;
 use keeper::internal::prune::Rules;
 use keeper::internal::restore::{self, marking};
-use keeper::{Desired, Identity, Item, ObjectKey};
+use keeper::{Creation, Desired, Identity, Item, ObjectKey};
 use object::Value;
 use runtime::internal::controller::{Error, Handle, Live, ignore_gone};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -30,9 +30,10 @@ pub(super) struct Data {
 impl Data {
     /// Finds the data among the targets of a replication, and the restores that may still bring it.
     pub async fn among(shared: &Shared, parent: &Value, rules: &Rules, targets: &[Desired]) -> Result<Self, Error> {
-        let key_of_data = |Desired { object, condition, .. }: &Desired| {
+        let key_of_data = |Desired { object, condition, policy, .. }: &Desired| {
             let key = Identity::of(object)?.object();
-            restore::is_irreplaceable(rules, &key, object, condition.is_some()).then_some(key)
+            let allows_edits = condition.is_some() || policy.creation == Creation::Merge || !policy.protect;
+            restore::is_irreplaceable(rules, &key, object, allows_edits).then_some(key)
         };
         let objects: HashSet<ObjectKey> = targets.iter().filter_map(key_of_data).collect();
         let names: BTreeSet<&str> = objects.iter().map(|key| key.namespace.as_str()).collect();
