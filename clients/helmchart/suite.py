@@ -16,6 +16,7 @@ sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../ten
 import boundaries
 import confidentiality
 import crashes
+import incidents
 import operations
 import previews
 import provenance
@@ -25,7 +26,7 @@ from cluster import Cluster, eventually, free_port
 from fixture import Environment
 from repository import Repository
 
-COMMON = [releases, operations, previews, successions, boundaries, provenance]
+COMMON = [releases, operations, incidents, previews, successions, boundaries, provenance]
 MODULES = {"embedded": COMMON, "webhooks": COMMON, "crashes": [crashes], "confidentiality": [confidentiality]}
 
 

@@ -19,6 +19,10 @@ impl application::internal::Boundary for Tenants {
         Some(Tenant { name: tenant.name().to_owned(), clusters })
     }
 
+    fn missing_tenant(&self, namespace: &str) -> Option<String> {
+        self.0.missing_tenant(namespace)
+    }
+
     fn grant<'a>(&'a self, namespace: &'a str) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(self.0.grant(namespace))
     }

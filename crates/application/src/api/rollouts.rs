@@ -171,6 +171,13 @@ impl Record {
         matches!(&causes[..], [Cause::Rollback, later @ ..] if !later.is_empty() && later.iter().all(is_repeated))
     }
 
+    /// Returns whether an edit has selected a version that had succeeded before, and it has not done so since.
+    pub fn has_unfinished_return(&self) -> bool {
+        self.since_selection().first().is_some_and(|first| first.cause == Cause::Edit)
+            && self.first_success().is_none()
+            && self.last_success().is_some()
+    }
+
     /// Returns when the version first succeeded after it was last selected.
     pub fn first_success(&self) -> Option<Timestamp> {
         let mut ends = self.since_selection().iter().filter_map(|entry| entry.end);

@@ -28,6 +28,8 @@ pub(super) struct Observed<'a> {
     pub needs_approval: bool,
     /// Whether only the record of the rollouts shows that a user has terminated the workflow.
     pub was_terminated: bool,
+    /// Whether a rollback replaces the run of the same version.
+    pub is_selected_again: bool,
     pub now: Timestamp,
 }
 
@@ -98,17 +100,19 @@ pub(super) fn decide(observed: Observed<'_>) -> Decision {
 /// Returns how the version proceeds if neither a restart nor a new cluster intervenes. `is_in_place` specifies whether its
 /// tracker was made for the clusters that are selected today.
 fn resume(
-    &Observed { reported, revision, trackers, needs_approval, was_terminated, now, .. }: &Observed<'_>,
+    &Observed { reported, revision, trackers, needs_approval, was_terminated, is_selected_again, now, .. }: &Observed<
+        '_,
+    >,
     is_in_place: bool,
 ) -> (Rollout, Run) {
     let (key, Reported { run, has_applied, .. }) = (run_key(revision), reported);
     // A version that has applied nothing may have no tracker yet.
     let is_lost = trackers.current.is_none()
         && (*has_applied || run.phase == RunPhase::Succeeded && !trackers.history.is_empty());
-    if run.key == key && !is_lost && !trackers.is_superseded() {
+    if run.key == key && !is_lost && !is_selected_again && !trackers.is_superseded() {
         return (if run.is_over() { Rollout::Finished } else { Rollout::Continue }, run.clone());
     }
-    if was_terminated {
+    if was_terminated && !is_selected_again {
         return (Rollout::Start, Run { terminated: true, ..Run::new(key, now) });
     }
     // The root tracker holds only the latest manifests, and `apply-once` records none. Only Helm can roll a release back.
@@ -178,6 +182,7 @@ mod tests {
                 has_retired: false,
                 needs_approval: false,
                 was_terminated: false,
+                is_selected_again: false,
                 now: Timestamp::UNIX_EPOCH,
             });
             let (recorded, deselected) = (decision.selected.unwrap().join(" "), decision.deselected.join(" "));

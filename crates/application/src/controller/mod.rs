@@ -26,6 +26,7 @@ mod resolve;
 mod restart;
 mod restored;
 mod rollouts;
+mod room;
 mod schedule;
 mod sealing;
 mod storage;

@@ -15,7 +15,7 @@ use super::releases::Pods;
 use super::resolve::Declared;
 use super::restart::{Restart, SCHEDULED};
 use super::verdict::Standing;
-use super::{Controller, rollouts};
+use super::{Controller, rollouts, room};
 use crate::api::error::Error;
 use crate::api::hold::Hold;
 use crate::api::metadata::Object;
@@ -32,7 +32,7 @@ use crate::gc::sweep::SOON;
 use crate::health::observe::Service;
 use crate::helm;
 use crate::tracker::{Owner, Tracker};
-use crate::version::{Stopped, has_spec_of, rollback_pin_message, rollback_target};
+use crate::version::{Stopped, has_spec_of, rollback_pin_message, rollback_replaces_edit, rollback_target};
 use crate::workflow::{self, Plan, Run, RunPhase};
 
 /// The result of the workflow stage.
@@ -85,6 +85,10 @@ impl Controller {
             needs_approval: Hold::of(pass.application).is_some_and(|hold| hold.is_automatic)
                 && declared.version.plan.all().any(|step| step.kind == "suspend"),
             was_terminated: self.was_terminated(pass, &declared.revision),
+            is_selected_again: rollback_replaces_edit(
+                pass.application,
+                &self.with_metadata(pass.application, &declared.revision),
+            ),
             reported: &pass.reported,
             revision: &declared.revision,
             trackers: &dispatcher.trackers,
@@ -262,7 +266,8 @@ impl Controller {
         let fresh = if dispatcher.is_complete { &[] } else { services.as_slice() };
         let are_services_healthy = self.assess(pass, declared, dispatcher, fresh).await;
         pass.status.fields.insert("appliedResources", dispatcher.applied());
-        let is_on_trial = self.semantics() >= runtime::internal::Semantics::V0_5 && rollouts::awaits_success(progress);
+        let needs_health = self.needs_health(application);
+        let is_on_trial = needs_health && rollouts::awaits_success(progress);
         let unready = Box::pin(self.diagnose(pass, dispatcher, is_on_trial)).await;
         let pods = self.assess_releases(application, dispatcher, &unready, &mut pass.status);
         let health = Health { is_healthy: are_services_healthy && pods != Pods::Failing, pods };
@@ -272,6 +277,14 @@ impl Controller {
             phase => phase,
         });
         self.report_run(application, &declared.version.plan, run, *has_ended, &mut pass.status);
+        let blocked = room::blocked_places(&unready, progress);
+        if needs_health
+            && !blocked.is_empty()
+            && let Err(why) = Box::pin(self.make_room(pass, declared, &blocked, dispatcher)).await
+        {
+            self.record_event(application, EventType::Warning, "FailedGC", &why.to_string());
+            pass.retry(60);
+        }
         health
     }
 

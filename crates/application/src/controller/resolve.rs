@@ -162,7 +162,8 @@ impl Controller {
             annotations.insert(names::PUBLISH_VERSION, Value::Null);
         } else if let Some(pinned) = pinned {
             Box::pin(self.close_values_version(pass, pinned, revisions)).await?;
-            if !pass.reported.run.is_over() || !pass.reported.is_run_of(pinned) {
+            let has_run = pass.reported.run.is_over() && pass.reported.is_run_of(pinned);
+            if !has_run || version::rollback_replaces_edit(pass.application, pinned) {
                 return Ok(());
             }
             let selected = self.unpinned(pass, revisions).await.ok().and_then(|(_, revision)| revision);

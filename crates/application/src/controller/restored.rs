@@ -16,6 +16,7 @@ use runtime::internal::controller::Error;
 use super::Controller;
 use super::edits::annotating;
 use super::pass::Pass;
+use crate::api::confinement::is_confined;
 use crate::api::error::described;
 use crate::api::kinds::TRACKERS;
 use crate::api::names;
@@ -29,10 +30,18 @@ use crate::version::rollback_target;
 
 /// The interval between two checks. No watch reports a revision, the part of a tracker, data or a source of values.
 const INTERVAL: Duration = Duration::from_secs(1);
+/// The interval for a Tenant that is still missing after the usual time of a restore.
+const LATE_INTERVAL: Duration = Duration::from_secs(15);
 
 impl Controller {
-    /// Returns whether an Application has to wait for a record, for data or for Helm values, and reports that.
+    /// Returns whether an Application has to wait for its Tenant, for a record, for data or for Helm values, and reports that.
     pub(super) async fn await_records(&self, pass: &mut Pass<'_>) -> Result<bool, Error> {
+        if let Some(tenant) = self.awaited_tenant(pass) {
+            pass.report_restore(&format!("waiting for the Tenant {tenant} of its namespace to be restored or created"));
+            let is_recent = restore::deadline(pass.application).is_some_and(|deadline| deadline > self.now());
+            pass.next.poll(if is_recent { INTERVAL } else { LATE_INTERVAL });
+            return Ok(true);
+        }
         let mut read = std::mem::take(&mut pass.state.restored_trackers);
         let Some(restore) = restore::pending(pass.application, names::RECORDS, self.now()) else { return Ok(false) };
         let Some(missing) = Box::pin(self.find_missing(pass.application, &restore.records, &mut read)).await? else {
@@ -44,10 +53,16 @@ impl Controller {
             restore.until,
             names::RECORDS
         );
-        pass.status.phase(AppPhase::Starting);
-        pass.status.condition("Ready", false, "Restoring", &message);
+        pass.report_restore(&message);
         pass.next.poll(restore.left.min(INTERVAL));
         Ok(true)
+    }
+
+    /// Returns the missing Tenant without which the first run of a confined Application could only fail.
+    fn awaited_tenant(&self, Pass { application, reported, .. }: &Pass<'_>) -> Option<String> {
+        let boundary = self.fleet.limits().boundary.as_ref()?;
+        let is_waiting = is_confined(application) && reported.run.key.is_empty();
+        is_waiting.then(|| boundary.missing_tenant(application.namespace())).flatten()
     }
 
     /// Describes one of the `records` that does not exist, or else missing data or Helm values that they record. `read` has the
@@ -68,8 +83,8 @@ impl Controller {
             return Ok(Some(format!("the revision or tracker {missing}")));
         }
         let hub = self.fleet.client_as("", self.fleet.actor_of(application).as_ref());
-        // The reconciliation reports why nobody can act for the Application, and deploys nothing.
-        let Ok(hub) = hub else { return Ok(None) };
+        // A run would end the wait for the data, and continue as soon as the namespace has a tenant.
+        let Ok(hub) = hub else { return Ok(Some("the Tenant of its namespace".to_owned())) };
         let (api, rules) = (self.client.api(&TRACKERS), self.guard(application).rules);
         for cached in trackers.iter().filter(|it| records.contains(&it.name())) {
             let tracker = match read.entry(cached.name().to_owned()) {
@@ -94,6 +109,11 @@ impl Controller {
 }
 
 impl Pass<'_> {
+    fn report_restore(&mut self, message: &str) {
+        self.status.phase(AppPhase::Starting);
+        self.status.condition("Ready", false, "Restoring", message);
+    }
+
     /// Names the revision and the trackers in the Application, if running it without them would have another result.
     pub async fn name_records(
         &self,

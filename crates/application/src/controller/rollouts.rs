@@ -38,6 +38,11 @@ impl Controller {
         self.revisions(application).into_iter().find(|it| it.name == revision.name).unwrap_or_else(|| revision.clone())
     }
 
+    /// Returns whether a version succeeds only once it has proved its health.
+    pub(super) fn needs_health(&self, application: &Value) -> bool {
+        self.semantics() >= Semantics::V0_5 || AutoRollback::of(application).is_ok_and(|terms| terms.is_some())
+    }
+
     /// Returns whether a user has terminated the latest rollout of a revision, and a restore has dropped the status that shows it.
     pub(super) fn was_terminated(&self, Pass { application, reported, .. }: &Pass<'_>, revision: &Revision) -> bool {
         if !reported.run.key.is_empty() {
@@ -127,7 +132,7 @@ impl Controller {
                 (None, None) => {}
             }
         }
-        let needs_health = self.semantics() >= Semantics::V0_5 || terms.is_some();
+        let needs_health = self.needs_health(application);
         let is_success =
             run.phase == RunPhase::Succeeded && (!needs_health || has_succeeded(&record) || health == State::Healthy);
         // The result in the revision's status comes first, because nothing repeats it once the rollout has ended.
@@ -242,6 +247,7 @@ pub(super) fn cause_of(pass: &Pass<'_>, stored: &Revision, is_restart: bool) -> 
     });
     let is_rollback = was_requested || crate::version::rollback_target(pass.application).as_ref() == Some(&stored.name);
     match (is_same, is_restart, has_new_values) {
+        _ if crate::version::rollback_replaces_edit(pass.application, stored) => Cause::Rollback,
         (false, ..) if is_rollback => Cause::Rollback,
         (false, ..) => Cause::Edit,
         (true, true, _) => Cause::Restart,

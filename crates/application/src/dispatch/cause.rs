@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::Client;
+use keeper::internal::prune::is_marked;
 use keeper::internal::removal::Cause;
 use object::Value;
 
@@ -18,7 +19,7 @@ use crate::merge::three_way::owner_of;
 use crate::tracker::{Entry, ResourceKey};
 
 /// The version that a manifest belongs to.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(crate) struct Origin<'a> {
     /// The name of its revision, or an empty string for the version that was dispatched last.
     pub revision: &'a str,
@@ -26,18 +27,20 @@ pub(crate) struct Origin<'a> {
     pub previewed: Option<&'a Value>,
     /// The objects of the version that a preview assumes.
     pub objects: Option<&'a BTreeMap<ResourceKey, Entry>>,
+    /// Whether Helm undoes the write if its operation fails. Healing completes it after a success.
+    pub is_atomic: bool,
 }
 
 impl<'a> Origin<'a> {
     /// Returns the origin of a rendered manifest.
     pub fn of(manifest: &'a Value) -> Self {
-        Origin { revision: manifest.label(names::APP_REVISION).unwrap_or_default(), previewed: None, objects: None }
+        Origin { revision: manifest.label(names::APP_REVISION).unwrap_or_default(), ..Origin::default() }
     }
 }
 
 /// Returns the cause of the deletions of a revision if a rollback has selected it, or has selected the version of a parent that
 /// declares the Application. No user has asked for an automatic rollback, so its cause is [`Cause::Unexplained`], as is that
-/// of any version of a child whose parent has automatic rollbacks.
+/// of any version of a child whose parent has automatic rollbacks or keeps its data.
 ///
 /// # Errors
 ///
@@ -60,7 +63,10 @@ pub(crate) async fn of_rollback(
         let revision = Hold::of(&parent).filter(|_| revision.is_empty()).map_or(revision, |hold| hold.revision);
         // The child knows nothing of the parent's health, so its version may be rolled back at any time.
         let is_revocable = AutoRollback::of(&parent).is_ok_and(|terms| terms.is_some());
-        cause = is_revocable.then_some(Cause::Unexplained).or(recorded(&parent, &revision)).or(cause);
+        cause = (is_revocable || is_marked(&parent))
+            .then_some(Cause::Unexplained)
+            .or(recorded(&parent, &revision))
+            .or(cause);
         next = link(&parent);
     }
     Ok(cause)

@@ -47,7 +47,9 @@ pub(crate) async fn keep_live_values(
     if let Some(live) = live.filter(|live| loses_claims(&entry.identity.object(), live, wanted))
         && Box::pin(spares_claims(writer, entry, origin, live, wanted)).await?
     {
-        note_kept(writer, entry, "its replicas, because scaling down would delete claims", "scale it");
+        if !origin.is_atomic {
+            note_kept(writer, entry, "its replicas, because scaling down would delete claims", "scale it");
+        }
         let kept = ordinals(live);
         if ordinals(wanted).start != kept.start {
             wanted.to_mut().set_at(&FIRST_ORDINAL, kept.start.into());
@@ -61,7 +63,14 @@ pub(crate) async fn keep_live_values(
         wanted.to_mut().set_at(&STORAGE, size.clone());
     }
     let Some(replicas) = live.at(&REPLICAS) else { return Ok(()) };
-    if wanted.at(&REPLICAS).is_some_and(|declared| declared != replicas)
+    let declared = wanted.at(&REPLICAS);
+    // Removing the field resets it to one replica.
+    let was_declared = || three_way::original(live).is_some_and(|applied| Value::from(applied).at(&REPLICAS).is_some());
+    // Zero replicas turn an autoscaler off, so it would neither reach nor leave them for a version.
+    let changes_version = stage != Stage::Keep || Origin::of(live).revision != origin.revision;
+    let starts_or_stops = changes_version && [declared, Some(replicas)].contains(&Some(&Value::Int(0)));
+    if declared.map_or_else(was_declared, |declared| declared != replicas)
+        && !starts_or_stops
         && is_autoscaled(writer, entry, origin).await.map_err(|error| Error::request(&entry.identity, error))?
     {
         wanted.to_mut().set_at(&REPLICAS, replicas.clone());
@@ -115,7 +124,11 @@ async fn spares_claims(
     live: &Value,
     wanted: &Value,
 ) -> Result<bool, Error> {
-    let differs = |applied: &Value| ordinals(applied) != ordinals(wanted);
+    // An edit says nothing about the replicas that someone else has added.
+    let differs = |applied: &Value| {
+        let [before, now] = [applied, live].map(ordinals);
+        before != ordinals(wanted) && before.start <= now.start && now.end <= before.end
+    };
     Ok(!writer.decide_destruction(entry, &as_deletion(live), origin, &differs).await?.is_deletion())
 }
 

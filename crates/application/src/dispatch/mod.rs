@@ -9,7 +9,7 @@ mod first;
 pub(crate) mod lasting;
 pub(crate) mod lineage;
 pub(crate) mod record;
-mod removal;
+pub(crate) mod removal;
 mod restores;
 pub(crate) mod run_once;
 pub mod write;
@@ -350,7 +350,7 @@ impl Dispatcher<'_> {
                 },
             }
         }
-        self.forget(Slot::Current, &stale).await?;
+        self.forget_gone(stale.clone()).await?;
         self.forget(Slot::Root, &stale).await?;
         joined(errors)
     }

@@ -79,6 +79,20 @@ impl Dispatcher<'_> {
         .await
     }
 
+    /// Removes the entries of objects that are gone from the current tracker. A recorded deletion stays for as long as an
+    /// earlier version would heal its object.
+    pub(crate) async fn forget_gone(&mut self, mut keys: HashSet<ResourceKey>) -> Result<(), Error> {
+        if keys.is_empty() {
+            return Ok(());
+        }
+        let replaced = self.replaced();
+        let deletions = self.trackers.current.iter().flat_map(|current| &current.entries).filter(|entry| entry.deleted);
+        for key in deletions.map(Entry::key).filter(|key| replaced.contains_key(key)) {
+            keys.remove(&key);
+        }
+        self.forget(Slot::Current, &keys).await
+    }
+
     /// Stores the current tracker even if it has no entries.
     ///
     /// # Errors

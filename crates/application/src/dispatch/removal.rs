@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use client::{DeleteParams, Patch};
 use keeper::internal::prune::{Guard, KEEP, Rules};
 use keeper::internal::removal::{
-    self, Cause, Clearance, Content, Cordon, Dependents, Facts, Heir, Obstacle, Standing, Verdict,
+    self, Cause, Clearance, Content, Contents, Cordon, Dependents, Facts, Heir, Obstacle, Standing, Verdict,
 };
 use keeper::{Deleted, Identity, ObjectKey};
 use object::{Status, Value, map};
@@ -19,8 +19,9 @@ use crate::api::auto_rollback::AutoRollback;
 use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
 use crate::api::names;
+use crate::api::spec::list;
 use crate::merge::three_way;
-use crate::policy::Propagation;
+use crate::policy::{Policies, Propagation};
 use crate::tracker::{Entry, Tracker, load};
 use runtime::internal::controller::is_race;
 
@@ -127,11 +128,14 @@ impl Writer<'_> {
             let contents = removal::read_contents(&client, &key, live, &guard.rules, &is_own, is_preview).await;
             facts.contents = contents.map_err(|error| Error::request(&entry.identity, error))?;
         }
+        if facts.bears_data() && protects_claims(self.policies, &guard.rules, &key, live) {
+            facts.contents = Contents::Staying;
+        }
         facts.cause = if facts.bears_data() { cause } else { Cause::Requested };
         Ok(removal::decide(&facts, &guard))
     }
 
-    /// Reads the guard of the Application, with the rules that the manager has recorded, its active trackers, and the cause
+    /// Reads the guard of the Application, with the rules of the manager, its active trackers, and the cause
     /// of an update of a live object. Before 0.5, any update but a rollback's is a request.
     async fn read_guard(&self, live: &Value, origin: Origin<'_>) -> Result<(Guard, Vec<Tracker>, Cause), Error> {
         let client = self.fleet.client_as("", None).map_err(Error::Cluster)?;
@@ -144,8 +148,14 @@ impl Writer<'_> {
         let mut trackers = load::decode(&client, namespace, &stored).await?;
         trackers.retain(|tracker| !tracker.is_archived());
         trackers.sort_by_key(Tracker::position);
-        // The tracker of a new version gets the rules only after its first objects.
-        let rules = trackers.iter().rev().map(Tracker::prune_rules).find(|rules| *rules != Rules::default());
+        let rules = match is_preview {
+            false => self.fleet.prune_rules.lock().clone(),
+            // The tracker of a new version gets the rules only after its first objects.
+            true => {
+                let mut recorded = trackers.iter().rev().map(Tracker::prune_rules);
+                recorded.find(|rules| *rules != Rules::default()).unwrap_or_default()
+            }
+        };
         let mut revisions = trackers.iter().rev().map(|tracker| tracker.label(names::APP_REVISION));
         let revision = match origin.revision {
             "" => revisions.find(|name| !name.is_empty()).unwrap_or_default(),
@@ -155,8 +165,9 @@ impl Writer<'_> {
             None => cause::of_rollback(&client, &application, revision, is_preview).await?,
             previewed => previewed,
         };
-        let guard = Guard::of(&rules.unwrap_or_default(), &application);
+        let guard = Guard::of(&rules, &application);
         let cause = match rollback {
+            _ if origin.is_atomic => Cause::Unexplained,
             Some(cause) => cause,
             // The version has yet to prove itself, and no rollback would bring the data back.
             None if AutoRollback::of(origin.previewed.unwrap_or(&application)).is_ok_and(|terms| terms.is_some()) => {
@@ -224,6 +235,17 @@ impl Writer<'_> {
         let is_of_release = live.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER);
         exactly(live, self.policies.propagation(live).or(is_of_release.then_some(Propagation::Cascading)))
     }
+}
+
+/// Returns whether a `garbage-collect` rule protects the claims that a StatefulSet creates, or that a custom resource may own.
+pub(crate) fn protects_claims(policies: &Policies, rules: &Rules, key: &ObjectKey, object: &Value) -> bool {
+    let templates = list(object, &["spec", "volumeClaimTemplates"]).iter().cloned();
+    let mut claims = templates.chain(rules.may_own_data(key).then(|| map! {}.into()));
+    rules.semantics >= Semantics::V0_5
+        && claims.any(|mut claim| {
+            claim.set_at(&["kind"], "PersistentVolumeClaim".into());
+            policies.protects(&claim)
+        })
 }
 
 /// Returns the patch that makes an object unmanaged.

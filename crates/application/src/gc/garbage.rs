@@ -12,7 +12,7 @@ use keeper::internal::removal::{
     Candidate, Cause, Content, Contents, Facts, Heir, Ownership, Part, Role, Verdict, decide, decide_all, has_contents,
     inspect,
 };
-use object::{Value, map};
+use object::Value;
 use runtime::internal::Semantics;
 use runtime::status::is_deleted;
 
@@ -20,13 +20,11 @@ use super::needs::{self, Remainder};
 use super::{GcDecision, Occasion, executors, fate, links, own};
 use crate::api::metadata::Object;
 use crate::api::names;
-use crate::api::spec::list;
+use crate::dispatch::removal::protects_claims;
 use crate::dispatch::write::Writer;
 use crate::dispatch::{Error, located, side_by_side};
 use crate::policy::Policies;
 use crate::tracker::{Entry, ResourceKey, Tracker, TrackerKind, Trackers};
-
-const CLAIM: &str = "PersistentVolumeClaim";
 
 /// The trackers and objects that an Application no longer needs.
 #[derive(Default)]
@@ -132,10 +130,8 @@ impl Item {
             Err(why) => (Found::failed(writer, &entry.cluster, why), known),
         };
         self.facts.is_kept |= recorded.is_some_and(|policies| policies.protects(self.object()));
-        let is_protected = |claim: Value| recorded.into_iter().chain([writer.policies]).any(|it| it.protects(&claim));
-        let owned = rules.may_own_data(&entry.identity.object()).then(|| map! { "kind" => CLAIM }.into());
-        let has_protected_claims = claim_templates(self.object()).chain(owned).any(is_protected);
-        if rules.semantics >= Semantics::V0_5 && self.is_data() && has_protected_claims {
+        let protects = |policies| protects_claims(policies, rules, &entry.identity.object(), self.object());
+        if self.is_data() && recorded.into_iter().chain([writer.policies]).any(protects) {
             self.facts.contents = Contents::Staying;
         }
     }
@@ -354,13 +350,4 @@ fn marked<'a>(all: &'a Trackers, doomed: &[(&Tracker, GcDecision)]) -> Cow<'a, T
         }
     }
     marked
-}
-
-/// Returns the templates of a StatefulSet's claims, in the form in which a policy selects a claim.
-fn claim_templates(object: &Value) -> impl Iterator<Item = Value> {
-    list(object, &["spec", "volumeClaimTemplates"]).iter().map(|template| {
-        let mut claim = template.clone();
-        claim.set_at(&["kind"], CLAIM.into());
-        claim
-    })
 }

@@ -230,6 +230,6 @@ fn is_near(a: &Entry, b: &Entry) -> bool {
     (&a.cluster, &a.identity.namespace) == (&b.cluster, &b.identity.namespace)
 }
 
-fn key_of(volume: &Volume, neighbour: &Entry) -> ResourceKey {
+pub(super) fn key_of(volume: &Volume, neighbour: &Entry) -> ResourceKey {
     ResourceKey { cluster: neighbour.cluster.clone(), object: volume.key(&neighbour.identity.namespace) }
 }

@@ -32,6 +32,8 @@ pub(super) struct Remainder {
     in_use: HashSet<ResourceKey>,
     /// Those workloads.
     consumers: HashSet<ResourceKey>,
+    /// The claims that a remaining workload mounts.
+    mounted: HashSet<ResourceKey>,
     /// The units that still deploy data.
     with_deployed_data: HashSet<String>,
     /// The Secrets without their manifests, each with its units.
@@ -62,6 +64,8 @@ impl Remainder {
             };
             self.in_use.extend(used_secrets(object).into_iter().map(secret));
         }
+        let claims = mounted(object).filter(|_| rules.reads_neighbours());
+        self.mounted.extend(claims.map(|claim| links::key_of(&claim, entry)));
         if role(entry) == Role::Secret {
             let identity =
                 Entry { cluster: entry.cluster.clone(), identity: entry.identity.clone(), ..Entry::default() };
@@ -104,6 +108,9 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder, semantics: Seman
             CompactString::from(own.or(of_release.map(CompactString::as_str)).or(label).unwrap_or_default());
         let units = units(&item.entry, &component, item.object());
         (item.part.units, item.part.role, item.component) = (units, role(&item.entry), component);
+        if remainder.mounted.contains(&item.entry.key()) {
+            item.facts.contents = Contents::Staying;
+        }
     }
     links::join(items, remainder, semantics);
     let sources = || items.iter().filter(|item| leaves_data(item));

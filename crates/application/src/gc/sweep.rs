@@ -104,7 +104,7 @@ impl Dispatcher<'_> {
         self.forget(Slot::Root, &gone).await?;
         // A held object that is no longer garbage may be one that the current version has again.
         let deletions = decided.iter().filter(|(item, _)| item.entry.deleted).map(|(item, _)| item.entry.key());
-        self.forget(Slot::Current, &deletions.filter(|key| gone.contains(key)).collect()).await?;
+        self.forget_gone(deletions.filter(|key| gone.contains(key)).collect()).await?;
         if garbage.is_partial && rest.left.is_empty() {
             rest.left.push("the root ResourceTracker".to_owned());
             rest.reachable += 1;

@@ -118,7 +118,7 @@ pub(crate) fn of_declared(manifest: &Value, live: &Value) -> Health {
 }
 
 /// Returns whether a built-in kind keeps a number of Pods running.
-fn keeps_pods_running(group: &str, kind: &str) -> bool {
+pub(crate) fn keeps_pods_running(group: &str, kind: &str) -> bool {
     matches!(
         (group, kind),
         ("apps", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet") | ("", "ReplicationController")
@@ -142,6 +142,13 @@ fn is_paused_midway(live: &Value) -> bool {
         && resting_state(live) == Some("paused")
         && live.annotation(DISABLED) != Some("true")
         && !workload(live, number(live, "spec", "replicas").unwrap_or(1)).healthy
+}
+
+/// Returns whether a workload has ready Pods that its `minReadySeconds` does not count as available yet.
+fn awaits_availability(live: &Value) -> bool {
+    let count = |field| number(live, "status", field).unwrap_or_default();
+    number(live, "spec", "minReadySeconds").is_some_and(|seconds| seconds > 0)
+        && (count("availableReplicas") < count("readyReplicas") || count("numberAvailable") < count("numberReady"))
 }
 
 /// Returns the state of an object that its spec pauses or suspends.

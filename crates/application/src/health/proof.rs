@@ -14,6 +14,7 @@ use crate::tracker::Entry;
 const UNREPORTED: Doubt =
     Doubt { left: SignedDuration::from_secs(60), reason: "its controller has not reported a status" };
 const PAUSED: Doubt = Doubt { reason: "it is paused before its rollout has finished", ..UNREPORTED };
+const UNAVAILABLE: Doubt = Doubt { reason: "its Pods have not been ready for minReadySeconds", ..UNREPORTED };
 const UNREAD_CRD: Doubt = Doubt { reason: "its CRD could not be read", ..Doubt::UNREAD };
 /// The doubt about an object whose read has failed.
 pub(super) const UNREAD: Doubt = Doubt { reason: "it could not be read", ..Doubt::UNREAD };
@@ -30,6 +31,9 @@ pub(super) async fn doubt(writer: Writer<'_>, entry: &Entry, live: &Value, now: 
     let (found, unread) = match group {
         _ if is_core(live, "Pod") => return pods::doubt(live, now),
         _ if super::keeps_pods_running(group, &entry.identity.kind.kind) => {
+            if super::awaits_availability(live) {
+                return Some(UNAVAILABLE);
+            }
             (of_workload(writer, entry, live, now).await, Doubt::UNREAD)
         }
         _ if crd::is_third_party(group) && !crd::has_reported(live) => (of_silence(writer, entry).await, UNREAD_CRD),

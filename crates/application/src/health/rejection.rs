@@ -7,6 +7,7 @@ use object::Value;
 use super::diagnosis::{Diagnosis, State};
 use super::{number, pods};
 use crate::api::metadata::Object;
+use crate::api::pod::has_ended;
 use crate::api::spec::text;
 
 pub(crate) const FAILED_MOUNT: &str = "FailedMount";
@@ -32,7 +33,9 @@ pub(crate) async fn or_worst_pod(client: &Client, workload: &Value, own: &[Value
         let is_current = own.iter().all(|pod| pod.creation_timestamp() <= last_seen(&event));
         return is_current.then(|| Diagnosis::new(State::Unhealthy, FAILED_CREATE, text(&event, "message")));
     }
-    let worst = pods::worst(own)?;
+    // Only a Job counts its ended Pods. An evicted Pod of another workload stays until someone deletes it.
+    let is_batch = workload.api_version().starts_with("batch/");
+    let worst = pods::worst(own.iter().filter(|pod| is_batch || !has_ended(pod)))?;
     let oldest = own.iter().filter(|pod| awaits_volumes(pod)).min_by_key(|pod| pod.creation_timestamp());
     if let Some(pod) = oldest.filter(|_| worst.state != State::Unhealthy)
         && latest(client, pod, FAILED_MOUNT).await.is_some()
@@ -40,6 +43,11 @@ pub(crate) async fn or_worst_pod(client: &Client, workload: &Value, own: &[Value
         return Some(Diagnosis::new(State::Unhealthy, FAILED_MOUNT, ""));
     }
     Some(worst)
+}
+
+/// Returns whether a ResourceQuota rejects the Pods of a workload. Kubernetes reports that only in its message.
+pub(super) fn is_by_quota(diagnosis: &Diagnosis) -> bool {
+    ["exceeded quota", "failed quota"].iter().any(|words| diagnosis.message.contains(words))
 }
 
 /// Returns whether the kubelet has accepted a Pod, but has not prepared its sandbox and volumes yet.

@@ -41,6 +41,8 @@ pub(crate) struct Unready<'a> {
     pub entry: &'a Entry,
     /// Its Pods, if the Application may list them.
     pub pods: Vec<Value>,
+    /// The revision that has applied it, if a quota rejects its Pods.
+    pub over_quota_in: Option<String>,
     diagnosis: Diagnosis,
     /// Whether it is a Job of the current version that has stopped retrying.
     is_final: bool,
@@ -58,6 +60,7 @@ impl<'a> Unready<'a> {
         Unready {
             entry,
             pods: Vec::new(),
+            over_quota_in: None,
             diagnosis: Diagnosis::new(State::Progressing, "", reason),
             is_final: false,
             unsettled_since: None,
@@ -157,6 +160,10 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry, trial: Option<Timesta
     }
     Some(Unready {
         entry,
+        over_quota_in: live
+            .label(names::APP_REVISION)
+            .filter(|_| rejection::is_by_quota(&diagnosis))
+            .map(str::to_owned),
         unsettled_since: unsettled_since(&live, &pods),
         is_adjusting: is_adjusting(&live, &pods),
         pods,

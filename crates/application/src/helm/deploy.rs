@@ -227,6 +227,16 @@ impl Step<'_, '_, '_> {
                 return Ok(Plan { action, wanted: recorded.clone(), work: self.rollback(action, recorded, history)? });
             }
         }
+        let is_restored = wanted.find(&all).is_none() && self.is_restored(history);
+        let is_wanted =
+            |latest: &&Record| self.terms.is_pinned || values.as_ref().is_ok_and(|it| latest.has_values(it));
+        if let Some(latest) = latest.filter(|_| is_restored).filter(is_wanted) {
+            let mut wanted = Deployed { chart_version: latest.chart("version").to_owned(), ..wanted };
+            if !values.is_ok_and(|values| latest.has_values(&values)) {
+                wanted.values_digest = short_digest(&json::to_string(&latest.values()));
+            }
+            return Ok(Plan { action: Action::Keep, wanted, work: None });
+        }
         let values = values?;
         if let Some(Deployed { revision, version, .. }) = recorded.filter(|it| it.values_digest != wanted.values_digest)
         {
@@ -254,7 +264,7 @@ impl Step<'_, '_, '_> {
         };
         let is_own = history.latest.as_ref().is_some_and(|latest| inventory.owns(&latest.secret));
         let action = match plan::decide(history, is_own, has_objects, &chart, &values) {
-            Action::Keep if latest.is_none() => {
+            action if latest.is_none() && (action == Action::Keep || is_restored) => {
                 if is_own && !all.iter().any(|it| it.target == wanted.target) {
                     self.check_lost_records(inputs).await?;
                 }
@@ -275,6 +285,19 @@ impl Step<'_, '_, '_> {
         }
         let work = if action == Action::Keep { None } else { Some(self.deployment(action, chart, values).await) };
         Ok(Plan { action, wanted, work })
+    }
+
+    /// Returns whether a backup has restored the release as this version had deployed it. Resolving its chart again could select a
+    /// newer one.
+    fn is_restored(&self, history: &History) -> bool {
+        let Writer { fleet, owner, .. } = self.inventory.writer;
+        let is_of_version = |latest: &Record| {
+            latest.status() == "deployed"
+                && self.inventory.owns(&latest.secret)
+                && latest.secret.label(names::APP_REVISION) == Some(&self.context.revision)
+        };
+        fleet.journal.is_restored_success(owner, &self.context.revision)
+            && history.latest.as_ref().is_some_and(is_of_version)
     }
 
     /// Returns the objects of the revisions that did not finish. A damaged one must not block the upgrade that replaces it.
@@ -614,7 +637,8 @@ impl Step<'_, '_, '_> {
         let Inventory { dispatcher, component, target, .. } = &self.inventory;
         let (component, declared) = (component.unwrap_or_default(), &self.terms.components);
         let handover = Handover::of(&dispatcher.lock().await.trackers, component, declared, target);
-        (command, Progress { expected: Expected::Values(values), handover, ..Progress::default() })
+        let is_atomic = self.request.options.atomic;
+        (command, Progress { expected: Expected::Values(values), is_atomic, handover, ..Progress::default() })
     }
 
     fn warn(&self, message: &str) {

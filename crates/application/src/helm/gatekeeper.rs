@@ -202,9 +202,16 @@ impl Gatekeeper<'_, '_, '_> {
         let role = self.inventory.role(&object);
         self.progress.lock().has_written |= role != Role::Prerequisite;
         self.progress.lock().hook = (role == Role::Hook && is_run(&object)).then(|| name_of(&object));
+        let is_new = write.method == Method::POST && !self.inventory.takes_over_claims(&object, self.guard).await?;
         let response = self.send(write.request(false)?).await?;
-        if write.method == Method::POST && response.status().is_success() {
+        if !response.status().is_success() {
+            return Ok(response);
+        }
+        if is_new {
             self.progress.lock().deletable.insert(self.inventory.entry(&object)?.key());
+        }
+        if let Some(live) = live.as_ref().filter(|live| role == Role::Member && !self.inventory.owns(live)) {
+            self.inventory.label(live, false).await?;
         }
         Ok(response)
     }
@@ -218,7 +225,7 @@ impl Gatekeeper<'_, '_, '_> {
             let dispatcher = self.inventory.dispatcher.lock().await;
             dispatcher.trackers.current.as_ref().map_or("", |current| current.label(names::APP_REVISION)).to_owned()
         };
-        let origin = Origin { revision: &revision, previewed: None, objects: None };
+        let origin = Origin { revision: &revision, is_atomic: self.progress.lock().is_atomic, ..Origin::default() };
         lasting::keep_live_values(self.inventory.writer, &entry, (stage, origin), Some(live), &mut kept).await?;
         if let Cow::Owned(changed) = kept {
             *body = changed;
@@ -294,11 +301,20 @@ impl Gatekeeper<'_, '_, '_> {
         let clearance = if role == Role::Member { self.inventory.clear(&live, self.guard).await? } else { None };
         let is_data = self.inventory.is_data(&live, self.guard).await?;
         let is_inherited = self.inherits(&live);
+        let is_listed = self.progress.lock().deletable.contains(&key);
+        // In an uninstallation, garbage collection has already decided.
+        let is_deletable = match is_listed && is_data && self.inventory.component.is_some() {
+            true => {
+                let created = self.progress.lock().deletable.clone();
+                self.inventory.may_undo_creation(&live, &created, self.guard).await?
+            }
+            false => is_listed,
+        };
         let deletion = {
             let progress = self.progress.lock();
             Deletion {
                 role,
-                is_deletable: progress.deletable.contains(&key),
+                is_deletable,
                 is_in_reach: !is_inherited
                     && (!progress.has_read_untrusted
                         || self.inventory.owns(&live)

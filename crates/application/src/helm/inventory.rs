@@ -7,9 +7,9 @@ use std::collections::HashSet;
 
 use client::resources::SECRETS;
 use client::{Client, DeleteParams, ListParams, Patch, PatchParams};
-use keeper::internal::prune::{Guard, Rules};
+use keeper::internal::prune::{Guard, Rules, has_claims};
 use keeper::internal::removal::{self, Cause, Clearance, Facts, Verdict, links};
-use keeper::{Cluster, Identity, Scope};
+use keeper::{Cluster, Identity, ObjectKey, Scope};
 use object::{Map, Value, map};
 use tokio::sync::Mutex;
 
@@ -188,6 +188,27 @@ impl Inventory<'_, '_, '_> {
         Ok(self.writer.add_dependents(known, &entry, live, &guard.rules).await?.bears_data())
     }
 
+    /// Returns whether a new StatefulSet would delete claims with it that exist already.
+    pub async fn takes_over_claims(&self, object: &Value, guard: &Guard) -> Result<bool> {
+        let key = self.entry(object)?.identity.object();
+        if !has_claims(&key, object) || !guard.rules.is_data(&key, object) {
+            return Ok(false);
+        }
+        let client = self.writer.fleet.client_as(&self.target.cluster, None)?;
+        Ok(!links::remaining(&client, &key.namespace, links::provided(&key, object)).await?.is_empty())
+    }
+
+    /// Returns whether a failed operation may delete data that it has `created`. Others may have put their own into it since.
+    pub async fn may_undo_creation(&self, live: &Value, created: &HashSet<ResourceKey>, guard: &Guard) -> Result<bool> {
+        let ResourceKey { cluster, object: key } = self.entry(live)?.key();
+        let client = self.writer.fleet.client_as(&cluster, None)?;
+        let is_own =
+            |object: &ObjectKey| created.contains(&ResourceKey { cluster: cluster.clone(), object: object.clone() });
+        let contents = removal::read_contents(&client, &key, live, &guard.rules, &is_own, false).await?;
+        let facts = Facts { contents, ..Facts::of(&guard.rules, &key, live, Cause::Requested) };
+        Ok(removal::decide(&facts, guard).is_deletion())
+    }
+
     /// Returns the permission to delete an object that has left the manifest, if garbage collection would delete it
     /// whatever else has left. A Secret stays while its component has a held object, so that is not known yet. Only
     /// garbage collection links the Secrets of a workload with its claims.
@@ -316,9 +337,13 @@ impl Inventory<'_, '_, '_> {
         Ok(())
     }
 
-    async fn label(&self, live: &Value, dry_run: bool) -> Result<()> {
+    /// Marks a live object as the Application's, and no longer as that of a tool which would prune it.
+    pub async fn label(&self, live: &Value, dry_run: bool) -> Result<()> {
         let (id, mut patch) = (self.entry(live)?.identity, Value::from(Map::new()));
         self.mark(&mut patch);
+        for (field, key) in three_way::former_tracking(live, &patch) {
+            patch.set_at(&["metadata", field, key], Value::Null);
+        }
         patch.set_at(&["metadata", "uid"], live.uid().into());
         let params = PatchParams { field_manager: names::MANAGER.into(), dry_run, ..PatchParams::default() };
         let patched = self.cluster()?.patch(&id, &Patch::Merge(patch), &params).await;

@@ -16,6 +16,8 @@ use crate::tracker::ResourceKey;
 #[derive(Default)]
 pub(super) struct Progress {
     pub expected: Expected,
+    /// Whether Helm undoes the operation if it fails.
+    pub is_atomic: bool,
     /// The objects of the release that Helm may delete: those that garbage collection has given up, and those that this
     /// operation has created, for `atomic` and `cleanupOnFail`.
     pub deletable: HashSet<ResourceKey>,
@@ -120,7 +122,7 @@ pub(super) fn is_of_secrets(path: &str) -> bool {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Deletion {
     pub role: Role,
-    /// Whether it is in [`Progress::deletable`].
+    /// Whether it is in [`Progress::deletable`], and takes no other data with it.
     pub is_deletable: bool,
     /// False if only a revision that is not trusted may have led Helm to it, or if the previous version still needs it.
     pub is_in_reach: bool,

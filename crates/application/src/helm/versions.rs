@@ -156,7 +156,7 @@ impl Proven {
         }
     }
 
-    /// Prepares the records for a rollout of a `version`. The version that it replaces gets its proven records back, unless it has
+    /// Prepares the records for a rollout of a `version`. The version that it replaces or selects gets its proven records back, unless it has
     /// succeeded again since. `last_success` returns the start of a version's latest rollout that succeeded, and `may_change`
     /// is set if this one can deploy other values or charts. Returns whether that changed the tracker.
     pub fn update(
@@ -169,7 +169,7 @@ impl Proven {
         let mut is_changed = false;
         if let Some(earlier) = stored.records.first().map(|record| record.version.clone()) {
             let is_latest = last_success(&earlier).as_ref() == Some(&stored.rollout);
-            if is_latest && earlier == version {
+            if is_latest && earlier == version && may_change {
                 return false;
             }
             for record in stored.records.into_iter().filter(|_| is_latest) {

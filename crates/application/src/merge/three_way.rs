@@ -110,7 +110,7 @@ pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy:
 }
 
 /// Returns the labels and annotations by which the tool that deployed an object would prune it after its adoption.
-fn former_tracking<'a>(live: &'a Value, desired: &Value) -> Vec<(&'static str, &'a str)> {
+pub(crate) fn former_tracking<'a>(live: &'a Value, desired: &Value) -> Vec<(&'static str, &'a str)> {
     let is_adoption = owner_of(live).is_none() && owner_of(desired).is_some();
     let mut found = Vec::new();
     for field in ["labels", "annotations"].into_iter().filter(|_| is_adoption) {

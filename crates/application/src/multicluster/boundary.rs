@@ -31,6 +31,9 @@ pub trait Boundary: Send + Sync {
     /// Returns the tenant that a namespace belongs to.
     fn tenant_of(&self, namespace: &str) -> Option<Tenant>;
 
+    /// Returns the Tenant that a namespace names, if that does not exist.
+    fn missing_tenant(&self, namespace: &str) -> Option<String>;
+
     /// Ensures that the user of a namespace's tenant has the tenant's permissions.
     fn grant<'a>(&'a self, namespace: &'a str) -> BoxFuture<'a, Result<(), Error>>;
 

@@ -187,6 +187,9 @@ impl Applications {
             let requested = rollback::request(&self.client, self.semantics, namespace, name, request).await?;
             let mut result = requested.record.to_value();
             result.set_at(&["warnings"], requested.warnings.into());
+            if requested.replaces_run {
+                result.set_at(&["replacesRun"], true.into());
+            }
             if requested.is_current {
                 result.set_at(&["alreadyCurrent"], true.into());
             }

@@ -111,7 +111,7 @@ pub(super) async fn healing(
         return Ok(None);
     }
     let writer = Writer { fleet, owner: &client::cache::key(application), policies, orphans: false, actor: None };
-    let origin = Origin { revision: tracker.label(names::APP_REVISION), previewed: None, objects: None };
+    let origin = Origin { revision: tracker.label(names::APP_REVISION), ..Origin::default() };
     let mut change = predict(writer, entry, live, (Stage::Keep, origin), false).await;
     if let Some(change) = change.as_mut().filter(|_| charts::is_written_by_helm(entry)) {
         let mut mask = ValuesMask::new(Redactor::default(), &[application], &[tracker]);
@@ -256,7 +256,8 @@ pub(super) async fn forecast(
         |entry: &Entry| entry.identity.kind.kind == "CustomResourceDefinition" || charts::is_written_by_helm(entry);
     let may_add_kinds = !omissions.is_empty() || desired.values().any(installs);
     let is_return = known.is_some_and(|known| lasting::is_return(known, &revisions));
-    let origin = Origin { revision: &revision, previewed: Some(application), objects: Some(&desired) };
+    let origin =
+        Origin { revision: &revision, previewed: Some(application), objects: Some(&desired), is_atomic: false };
     for (key, entry) in &desired {
         if !may_add_kinds && is_unserved(fleet, entry).await {
             let version = entry.identity.kind.api_version();

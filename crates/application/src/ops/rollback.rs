@@ -14,7 +14,7 @@ use crate::api::metadata::Object;
 use crate::api::revision::Revision;
 use crate::api::spec::list;
 use crate::api::{names, rollouts, status};
-use crate::version::{has_spec_of, pinned_revision, publish_version};
+use crate::version::{has_spec_of, pinned_revision, publish_version, rollback_replaces_edit};
 
 /// The field manager that shares the record of rollbacks, so that the next `app up` does not remove it.
 const RECORD_MANAGER: &str = "stanchion-rollback";
@@ -49,6 +49,8 @@ pub(super) struct Requested {
     pub warnings: Vec<String>,
     /// Whether the target was the current revision already.
     pub is_current: bool,
+    /// Whether it was, but runs again because its rollout has not succeeded.
+    pub replaces_run: bool,
 }
 
 /// A rollback that has been requested.
@@ -122,12 +124,12 @@ pub(super) async fn request(
     let review = client.api(&SELF_REVIEWS).create("", &map! { "metadata" => map! {} }.into()).await.unwrap_or_default();
     let user = review.str_at(&["status", "userInfo", "username"]).unwrap_or_default();
     let intent = &Intent::default();
-    let (application, record, consequences, is_current) = update(client, namespace, name, |application| async move {
+    let (application, record, consequences, current) = update(client, namespace, name, |application| async move {
         seen.map_or(Ok(()), |seen| seen.check(&application, Aspect::Inventory))?;
         let revisions = history(client, &application).await?;
         let target = target(client, semantics, &application, &revisions, to).await?;
         intent.confirm(&application, target.name.as_str())?;
-        let is_current = history::declared(&application, &revisions).is_some_and(|it| it.name == target.name);
+        let current = history::declared(&application, &revisions).filter(|it| it.name == target.name).cloned();
         let record = Record {
             time: format!("{:.0}", clock::now()),
             user: user.to_owned(),
@@ -140,16 +142,18 @@ pub(super) async fn request(
             patch.set_at(&["metadata", "resourceVersion"], application.resource_version().into());
             let params = PatchParams { field_manager: HOLD_MANAGER.into(), ..PatchParams::default() };
             let held = client.api(&APPLICATIONS).patch(namespace, name, &Patch::Merge(patch), &params).await?;
-            return Ok((held, record, Vec::new(), is_current));
+            return Ok((held, record, Vec::new(), current));
         }
         let ending =
             Hold::of(&application).map(|_| format!("the hold has ended, and the spec is now that of {}", target.name));
         let consequences = Vec::from_iter(ending.into_iter().chain(rival_warning(&application)));
         let mut next = pinned_to(application.clone(), &target);
         record.add_to(&mut next);
-        Ok::<_, OperationError>((declare(client, &application, next).await?, record, consequences, is_current))
+        Ok::<_, OperationError>((declare(client, &application, next).await?, record, consequences, current))
     })
     .await?;
+    let replaces_run = current.as_ref().is_some_and(|revision| rollback_replaces_edit(&application, revision));
+    let is_current = current.is_some() && !replaces_run;
     let pause =
         status::pause(&application).map(|pause| format!("the rollback waits, because the Application is {pause}"));
     let idle = is_current.then(|| {
@@ -160,14 +164,20 @@ pub(super) async fn request(
     });
     let delay = idle.into_iter().chain(pause);
     if holds {
-        return Ok(Requested { application, record, warnings: delay.collect(), is_current });
+        return Ok(Requested { application, record, warnings: delay.collect(), is_current, replaces_run });
     }
     let warning = share_record(client, &application).await.err();
     let warning = warning.map(|error| format!("the next `app up` may remove the record of rollbacks: {error}"));
     let unowned = own_fields(client, &application).await.err();
     let warning =
         unowned.map(|error| format!("the next `app up` may keep fields of the restored spec: {error}")).or(warning);
-    Ok(Requested { application, record, warnings: delay.chain(consequences).chain(warning).collect(), is_current })
+    Ok(Requested {
+        application,
+        record,
+        warnings: delay.chain(consequences).chain(warning).collect(),
+        is_current,
+        replaces_run,
+    })
 }
 
 /// Returns the merge patch that holds an Application at the target of a rollback, and records that.

@@ -38,6 +38,8 @@ pub struct Awaited {
     hold: Option<Hold>,
     /// The last revision that was compared with the inputs, and whether it has recorded them. Revisions do not change.
     compared: Option<(String, bool)>,
+    /// The identity of an earlier run of the same version, whose result does not count.
+    ignored_run: Option<[String; 2]>,
 }
 
 /// The state of a requested version.
@@ -80,6 +82,7 @@ impl Awaited {
             values: None,
             hold,
             compared: None,
+            ignored_run: None,
         }
     }
 
@@ -87,6 +90,11 @@ impl Awaited {
     pub fn include(&mut self, inputs: &[Value]) {
         self.inputs = inputs.to_vec();
         self.values = Some(RequestedValues::new(inputs));
+    }
+
+    /// Waits for a later run than the one in the status of an Application.
+    pub fn ignore_run_of(&mut self, application: &Value) {
+        self.ignored_run = run_identity(application);
     }
 
     /// Returns whether a hidden change fails the wait. Before 0.5, one that a publish version hides is only a warning.
@@ -257,6 +265,7 @@ impl Awaited {
     fn is_reported(&self, application: &Value) -> bool {
         let was_held = StatusView::of(application).condition("Ready").is_some_and(|it| it.reason == "RolledBack");
         match Hold::of(application) {
+            _ if self.ignored_run.is_some() && self.ignored_run == run_identity(application) => false,
             Some(hold) => self.hold.is_some() && history::current(application) == hold.revision,
             // The status of a hold that has just ended is that of another version.
             None if was_held => false,
@@ -326,6 +335,11 @@ fn reports_pin(application: &Value) -> bool {
     let reported = StatusView::of(application);
     reported.condition(status::EDIT_PINNED).is_some()
         || run_key(application).is_some_and(|key| !key.starts_with(reported.revision))
+}
+
+/// Returns the fields that distinguish two runs. KubeVela's CRD stores only the time.
+fn run_identity(application: &Value) -> Option<[String; 2]> {
+    StatusView::of(application).run.source.map(|run| [status::RUN_ID, "startTime"].map(|field| text(run, field)))
 }
 
 fn run_key(application: &Value) -> Option<&str> {

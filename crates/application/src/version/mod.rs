@@ -249,6 +249,13 @@ pub(crate) fn rollback_target(application: &Value) -> Option<String> {
     Hold::of(application).map(|hold| hold.revision).or(application.annotation(names::ROLLBACK_TO).map(str::to_owned))
 }
 
+/// Returns whether a rollback names a revision to which an edit has returned without success. It then runs again, because it
+/// uses what the revision has recorded, and so may succeed where the edit could not.
+pub(crate) fn rollback_replaces_edit(application: &Value, revision: &Revision) -> bool {
+    rollback_target(application).as_ref() == Some(&revision.name)
+        && crate::api::rollouts::Record::of(&revision.object).has_unfinished_return()
+}
+
 /// Returns the message that explains why a change of some `inputs` is not deployed after a rollback to a revision.
 pub(crate) fn rollback_pin_message(revision: &str, inputs: &str) -> String {
     format!(

@@ -10,6 +10,7 @@ mod fairness;
 mod handovers;
 mod hostile;
 mod inventory_model;
+mod late_restores;
 mod namespaces;
 mod owners;
 mod permit_model;

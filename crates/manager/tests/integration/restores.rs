@@ -20,7 +20,7 @@ const UNTRUSTED_KEYS: &str = "app.stanchion.dev/untrusted-keys";
 const BACKUP: &[u8] = include_bytes!("restores.fixture.yaml");
 
 /// Creates an object as Velero does.
-async fn restore(f: &Fixture, saved: &Value) -> Value {
+pub async fn restore(f: &Fixture, saved: &Value) -> Value {
     let mut object = saved.clone();
     object.remove_at(&["status"]);
     let saved_fields = ["name", "namespace", "labels", "annotations", "finalizers"];
@@ -30,7 +30,7 @@ async fn restore(f: &Fixture, saved: &Value) -> Value {
 }
 
 /// Also puts the field managers back, which Velero does in a second request.
-async fn restore_with_managers(f: &Fixture, saved: &Value) {
+pub async fn restore_with_managers(f: &Fixture, saved: &Value) {
     restore(f, saved).await;
     let managers = saved.at(&["metadata", "managedFields"]).unwrap().clone();
     let patch = Patch::Merge(object::map! { "metadata" => object::map! { "managedFields" => managers } }.into());

@@ -107,6 +107,7 @@ impl Session {
             );
         }
         let to = text(&result, &["to"]).to_owned();
+        let replaces_run = result.get("replacesRun").is_some();
         match document {
             Some(document) => print(&document.one(result)),
             None if result.get("alreadyCurrent").is_some() => say!("{name} is already at {to}"),
@@ -118,6 +119,9 @@ impl Session {
         let mut awaited = Awaited::new(after?, self.semantics);
         // Another client may have applied its spec again before the Application was read.
         awaited.target = Some(to);
+        if replaces_run {
+            awaited.ignore_run_of(&before);
+        }
         self.until_running(&mut awaited, wait).await
     }
 }

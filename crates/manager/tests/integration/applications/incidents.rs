@@ -2,7 +2,7 @@
 
 use application::api::kinds;
 use application::internal::operations::RollbackRequest;
-use client::resources::{CONFIG_MAPS, STATEFUL_SETS};
+use client::resources::{CONFIG_MAPS, DEPLOYMENTS, STATEFUL_SETS};
 use keeper::internal::prune::Rules;
 use object::Value;
 use runtime::internal::Semantics;
@@ -13,7 +13,7 @@ use super::rollouts::{AUTOMATIC, CLAIM, first_version, operations, pass, report,
 
 const HOLD: &str = "app.stanchion.dev/hold";
 
-async fn hub(semantics: Semantics) -> Hub {
+pub async fn hub(semantics: Semantics) -> Hub {
     Hub::new(&[], Rules { semantics, ..Rules::default() }).await
 }
 
@@ -24,13 +24,13 @@ async fn roll_back(hub: &Hub, holds: bool) -> Result<String, String> {
 }
 
 /// Returns a component with an Application that has these components.
-fn child(components: &[String]) -> String {
+pub fn child(components: &[String]) -> String {
     let kind = "apiVersion: core.oam.dev/v1beta1, kind: Application";
     objects("child", &format!("{{{kind}, metadata: {{name: child}}, spec: {}}}", spec(components)))
 }
 
 /// Returns a component with a StatefulSet. With `Delete`, it deletes the claims of the Pods that it removes.
-fn database(replicas: i64, when_scaled: &str) -> String {
+pub fn database(replicas: i64, when_scaled: &str) -> String {
     let set = format!(
         "{{apiVersion: apps/v1, kind: StatefulSet, metadata: {{name: db}}, spec: {{replicas: {replicas},
           persistentVolumeClaimRetentionPolicy: {{whenScaled: {when_scaled}}}, selector: {{matchLabels: {{app: db}}}},
@@ -41,7 +41,7 @@ fn database(replicas: i64, when_scaled: &str) -> String {
 }
 
 /// Applies a spec, and reports its StatefulSet as ready.
-async fn deploy_database(hub: &Hub, annotations: &str, components: &[String]) {
+pub async fn deploy_database(hub: &Hub, annotations: &str, components: &[String]) {
     hub.f.apply("app", annotations, &spec(components)).await;
     pass(5).await;
     let set = hub.f.get(&STATEFUL_SETS, "db").await.unwrap();
@@ -55,7 +55,7 @@ async fn deploy_database(hub: &Hub, annotations: &str, components: &[String]) {
     pass(5).await;
 }
 
-async fn replicas(hub: &Hub) -> i64 {
+pub async fn replicas(hub: &Hub) -> i64 {
     hub.f.get(&STATEFUL_SETS, "db").await.unwrap().at(&["spec", "replicas"]).and_then(Value::as_int).unwrap()
 }
 
@@ -127,7 +127,11 @@ async fn a_rollback_keeps_the_replicas_whose_claims_would_be_deleted() {
         assert_eq!(hub.f.data("a").await, r#"{"value":"1"}"#);
         assert_eq!(replicas(&hub).await, expected, "{semantics:?} {is_automatic} {first}");
         deploy_database(&hub, annotations, &[settings(3), database(2, "Delete")]).await;
-        assert_eq!(replicas(&hub).await, 2);
+        // An edit from one replica to two does not ask for the deletion of the third claim.
+        assert_eq!(
+            replicas(&hub).await,
+            if is_automatic || semantics == Semantics::V0_5 { expected.max(2) } else { 2 }
+        );
     }
 }
 
@@ -320,4 +324,34 @@ async fn a_workflow_that_omits_a_component_does_not_delete_its_data() {
     let workflow = "workflow: {steps: [{name: only, type: apply-component, properties: {component: a}}]}";
     hub.deploy("{}", &with(&components, workflow)).await;
     hub.expect("/default/data; held /default/data NotRemovedByEdit").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_prunes_early_only_if_a_quota_rejects_its_pods() {
+    let waiting = web()
+        .replace("{name: web}, spec", "{name: web, annotations: {app.stanchion.dev/wait-for-health: 'true'}}, spec");
+    for (target, message, stays) in
+        [(&web(), "exceeded quota", false), (&waiting, "exceeded quota", false), (&waiting, "no account", true)]
+    {
+        let hub = hub(Semantics::V0_5).await;
+        hub.f.apply("app", "{}", &spec(std::slice::from_ref(target))).await;
+        report(&hub.f, true).await;
+        hub.f.ready("app").await;
+        let added = [web().replace("web", "worker"), objects("db", CLAIM), settings(2)];
+        hub.f.apply("app", "{}", &spec(&[&added[..], &[target.replace("image: web", "image: bad")]].concat())).await;
+        pass(10).await;
+        roll_back(&hub, false).await.unwrap();
+        let generation = runtime::status::generation(&hub.f.get(&DEPLOYMENTS, "web").await.unwrap());
+        let failure = format!("{{type: ReplicaFailure, status: 'True', reason: FailedCreate, message: {message}}}");
+        let status =
+            format!("status: {{observedGeneration: {generation}, updatedReplicas: 0, conditions: [{failure}]}}");
+        hub.f.edit_part(&DEPLOYMENTS, "web", &status, "status").await;
+        pass(10).await;
+        let trackers = async || hub.f.client.api(&kinds::TRACKERS).list("", &Default::default()).await.unwrap().items;
+        let settled = trackers().await;
+        pass(70).await;
+        assert_eq!(trackers().await, settled);
+        assert_eq!(hub.f.get(&DEPLOYMENTS, "worker").await.is_some(), stays, "{message}");
+        assert!(hub.f.get(&CLAIMS, "data").await.is_some() && hub.f.get(&CONFIG_MAPS, "a").await.is_some());
+    }
 }

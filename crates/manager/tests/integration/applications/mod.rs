@@ -32,4 +32,5 @@ mod script;
 mod sequences;
 mod steady;
 mod steps;
+mod updates;
 mod verdicts;

@@ -237,7 +237,7 @@ async fn a_rollback_is_not_judged_by_the_failed_job_of_another_version() {
     hub.f.edit_part(&JOBS, "migrate", &status, "status").await;
     hub.f.quiet().await;
     operations(&hub).rollback("default", "app", RollbackRequest::default()).await.unwrap();
-    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit superseded", "app-v1 rollback succeeded"]).await;
+    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit failed", "app-v1 rollback succeeded"]).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -601,7 +601,7 @@ async fn a_failed_job_ends_the_wait() {
     hub.f.quiet().await;
     let verdict = awaited.verdict(&hub.f.client, &hub.app().await).await.unwrap();
     assert!(matches!(&verdict, Verdict::Failed(why) if why.contains("the Job has failed")), "{verdict:?}");
-    expect_rollouts(&hub, &["app-v1 edit failed"]).await;
+    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit failed"]).await;
 }
 
 #[tokio::test(start_paused = true)]

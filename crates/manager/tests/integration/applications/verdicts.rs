@@ -151,6 +151,13 @@ async fn restart_container(hub: &Hub, last_state: &str) {
         .await;
 }
 
+fn autoscaler() -> String {
+    let target = "scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}";
+    let kind = "apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler";
+
+    objects("hpa", &format!("{{{kind}, metadata: {{name: web}}, spec: {{maxReplicas: 9, {target}}}}}"))
+}
+
 const CRASHED: &str = "{terminated: {exitCode: 1}}";
 
 #[tokio::test(start_paused = true)]
@@ -187,10 +194,7 @@ async fn a_container_that_is_ready_between_crashes_prunes_nothing_and_is_rolled_
 
 #[tokio::test(start_paused = true)]
 async fn a_return_keeps_the_replicas_only_if_the_version_has_the_autoscaler() {
-    let target = "scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}";
-    let kind = "apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler";
-    let autoscaler =
-        objects("hpa", &format!("{{{kind}, metadata: {{name: web}}, spec: {{maxReplicas: 9, {target}}}}}"));
+    let autoscaler = autoscaler();
     let fixed = web().replace("spec: {selector", "spec: {replicas: 3, selector");
     for (had_autoscaler, is_rollback, expected) in [(false, true, 3), (false, false, 3), (true, true, 5)] {
         let hub = first_version(Semantics::V0_4, "{}").await;
@@ -325,4 +329,46 @@ async fn a_declared_pause_does_not_complete_a_rollout() {
     expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit "]).await;
     report(&hub.f, true).await;
     expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollout_waits_for_min_ready_seconds() {
+    for (semantics, annotations) in [(Semantics::V0_5, "{}"), (Semantics::V0_4, AUTOMATIC)] {
+        let hub = first_version(semantics, annotations).await;
+        let slow = web().replace("spec: {selector", "spec: {minReadySeconds: 25, selector");
+        hub.f.apply("app", annotations, &spec(&[slow])).await;
+        pass(5).await;
+        let ready = "status: {observedGeneration: 1, replicas: 1, updatedReplicas: 1, readyReplicas: 1}";
+        hub.f.edit_part(&DEPLOYMENTS, "web", ready, "status").await;
+        pass(20).await;
+        expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit "]).await;
+        report(&hub.f, true).await;
+        expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded"]).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_return_under_an_autoscaler_starts_and_stops_the_workload_but_does_not_shrink_it() {
+    for (first, second, expected) in
+        [("replicas: 2,", "replicas: 0,", 2_i64), ("replicas: 0,", "replicas: 2,", 0), ("", "replicas: 6,", 6)]
+    {
+        let hub = first_version(Semantics::V0_4, "{}").await;
+        for replicas in [first, second, first] {
+            let scaled = web().replace("spec: {selector", &format!("spec: {{{replicas} selector"));
+            hub.f.apply("app", "{}", &spec(&[scaled, autoscaler()])).await;
+            pass(10).await;
+        }
+        let live = hub.f.get(&DEPLOYMENTS, "web").await.unwrap();
+        assert_eq!(live.at(&["spec", "replicas"]), Some(&expected.into()), "{first} {second}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_evicted_pod_is_no_failure_of_its_deployment() {
+    let hub = first_version(Semantics::V0_5, "{}").await;
+    start_container(&hub, "{}", "{}").await;
+    hub.f.edit_part(&PODS, "web-1-a", "status: {phase: Failed, reason: Evicted}", "status").await;
+    hub.f.edit_part(&DEPLOYMENTS, "web", "status: {readyReplicas: 0, availableReplicas: 0}", "status").await;
+    pass(10).await;
+    assert_eq!(health(&hub).await, "progressing");
 }

@@ -1,0 +1,68 @@
+"""Failed operations, adoptions and restores, none of which may cost a release its data."""
+
+from cluster import Json, eventually, new
+from fixture import Environment, Release
+from operations import as_hook, run
+from previews import DATABASE, SPEC
+from releases import CLAIM
+
+FAILING_HOOK = new("ConfigMap", "no-such-namespace/late")
+
+
+def database(replicas: int) -> Json:
+    return DATABASE | {"spec": SPEC | {"replicas": replicas}}
+
+
+def test_a_rollback_replaces_a_revert_that_cannot_be_deployed(e: Environment) -> None:
+    first = e.allowed.publish("reverted", "1.0.0", as_hook(FAILING_HOOK, "pre-upgrade"))
+    release = Release(e.cluster, "reverted", first)
+    release.deploy()
+    release.deploy(chart=e.allowed.publish("reverted", "2.0.0"))
+    release.deploy("no-such-namespace", chart=first)
+    run(release, "rollback", "--to=1", "--wait")
+    assert release.settings()["version"] == "1.0.0"
+
+
+def test_an_atomic_upgrade_scales_claims_away_only_after_its_success(e: Environment) -> None:
+    release = Release(e.cluster, "shrinking", e.allowed.publish("shrinking", "1.0.0", database(2)))
+    release.deploy(options={"atomic": True})
+    claim = release.get("PersistentVolumeClaim", "data-db-1")["metadata"]["uid"]
+    release.deploy("no-such-namespace", chart=e.allowed.publish("shrinking", "2.0.0", database(1), as_hook(FAILING_HOOK, "post-upgrade")))
+    assert release.get("PersistentVolumeClaim", "data-db-1")["metadata"]["uid"] == claim
+    release.deploy(chart=e.allowed.publish("shrinking", "3.0.0", database(1)))
+    eventually(lambda: release.get("PersistentVolumeClaim", "data-db-1"), {})
+
+
+def test_a_failed_atomic_installation_leaves_the_claims_that_it_found(e: Environment) -> None:
+    release = Release(e.cluster, "found", e.allowed.publish("found", "1.0.0", database(1), as_hook(FAILING_HOOK, "post-install")))
+    e.cluster.apply(new("PersistentVolumeClaim", "found/data-db-0", spec=CLAIM["spec"]))
+    release.deploy("no-such-namespace", options={"atomic": True})
+    assert e.cluster.send("GET", "/apis/apps/v1/namespaces/found/statefulsets/db").ok
+    assert "deletionTimestamp" not in release.get("PersistentVolumeClaim", "data-db-0")["metadata"]
+
+
+def test_an_adopted_claim_leaves_its_apply_set(e: Environment) -> None:
+    release = Release(e.cluster, "applied", e.allowed.publish("applied", "1.0.0", CLAIM))
+    claim = new("PersistentVolumeClaim", "applied/data", spec=CLAIM["spec"])
+    claim["metadata"]["labels"] = {"app.kubernetes.io/managed-by": "Helm", "applyset.kubernetes.io/part-of": "set"}
+    claim["metadata"]["annotations"] = {"meta.helm.sh/release-name": "shop", "meta.helm.sh/release-namespace": "applied"}
+    e.cluster.apply(claim)
+    release.deploy()
+    assert "applyset.kubernetes.io/part-of" not in release.get("PersistentVolumeClaim", "data")["metadata"]["labels"]
+
+
+def test_a_restore_without_trackers_does_not_resolve_the_chart_again(e: Environment) -> None:
+    release = Release(e.cluster, "saved", e.allowed.publish("saved", "1.0.0") | {"version": "1.x"})
+    release.deploy()
+    revisions = "/apis/core.oam.dev/v1beta1/namespaces/saved/applicationrevisions"
+    backup = [*release.items("Secret"), *e.cluster.send("GET", revisions).body["items"], release.application()]
+    release.delete()
+    eventually(lambda: e.cluster.send("GET", revisions).body["items"], [])
+    e.allowed.publish("saved", "1.1.0")
+    for saved in backup:
+        saved["metadata"] = {key: saved["metadata"].get(key, {}) for key in ("namespace", "name", "labels", "annotations")}
+        # This ends the wait for the trackers.
+        saved["metadata"]["annotations"].pop("app.stanchion.dev/records", None)
+        assert e.cluster.create({"apiVersion": "v1", "kind": "Secret"} | saved).ok
+    release.wait()
+    assert (release.history(), release.settings()["version"]) == (["deployed"], "1.0.0")

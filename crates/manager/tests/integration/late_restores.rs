@@ -1,0 +1,119 @@
+//! Objects that a backup tool restores after the cluster has moved on, or long after the objects that need them.
+
+use runtime::internal::Semantics;
+
+use crate::common::{Fixture, GTR, data};
+use crate::removals::{activate, replicate, settle};
+use crate::replications::{CLAIM, binding, block};
+use crate::restores::{restore, restore_with_managers};
+use crate::several_parents::{APPLICATION, SECRET, application, has_password};
+
+const BINDING: &str = "rbac.authorization.k8s.io/v1/RoleBinding";
+const NOTES: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}, data: {text: seed}}";
+
+/// Passes the time for which the manager waits for a restore.
+async fn outwait() {
+    for _ in 0..5 {
+        settle().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_application_waits_for_the_tenant_of_its_namespace() {
+    let f = Fixture::with_semantics(Semantics::V0_5).await;
+    f.apply("{apiVersion: v1, kind: Namespace, metadata: {name: late-a, labels: {capsule.clastix.io/tenant: late}}}")
+        .await;
+    f.apply(&application("late-a", "app", NOTES)).await;
+    outwait().await;
+    let owners = "{owners: [{kind: User, name: carol}]}";
+    f.apply(&format!(
+        "{{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {{name: late}}, spec: {owners}}}"
+    ))
+    .await;
+    f.there("late-a", "notes").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_label_since_the_last_run_does_not_reset_an_object_that_is_applied_once() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    let policy = "spec: {policies: [{name: once, type: apply-once, properties: {enable: true}}], ";
+    old.apply(&application("default", "app", NOTES).replacen("spec: {", policy, 1)).await;
+    settle().await;
+    old.merge("ConfigMap", "default", "notes", "{data: {text: edited}}").await;
+    old.merge(APPLICATION, "default", "app", "{metadata: {labels: {team: shop}}}").await;
+    for (kind, name) in
+        [("ConfigMap", "notes"), ("core.oam.dev/v1beta1/ApplicationRevision", "app-v1"), (APPLICATION, "app")]
+    {
+        restore(&new, &old.find(kind, "default", name).await.unwrap()).await;
+    }
+    outwait().await;
+    new.until(APPLICATION, "default", "app", |it| it.is_some_and(runtime::status::is_ready)).await;
+    assert_eq!(data(&new.there("default", "notes").await, "text"), Some("edited"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_replication_waits_for_the_values_that_users_may_have_added() {
+    for (policy, waits) in [("creation: Merge", true), ("protect: false", true), ("", false)] {
+        let (old, new) = (Fixture::new().await, Fixture::new().await);
+        replicate(&old, "g", &block(policy, SECRET)).await;
+        restore(&new, &old.find(GTR, "", "g").await.unwrap()).await;
+        assert_eq!(has_password(&new, "solar-b").await, !waits, "{policy}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_token_of_a_missing_permit_is_deleted() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    for f in [&old, &new] {
+        f.apply("{apiVersion: v1, kind: ServiceAccount, metadata: {name: ops, namespace: solar-a}}").await;
+    }
+    let token = "{apiVersion: v1, kind: Secret, type: kubernetes.io/service-account-token,
+        metadata: {name: token, annotations: {kubernetes.io/service-account.name: ops}}}";
+    activate(&old, "", &format!("{token}, {SECRET}")).await;
+    for name in ["token", "password"] {
+        restore(&new, &old.find("Secret", "solar-a", name).await.unwrap()).await;
+    }
+    new.until("Secret", "solar-a", "token", |it| it.is_none()).await;
+    assert!(has_password(&new, "solar-a").await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_of_a_secret_does_not_return_into_another_tenant() {
+    let f = Fixture::new().await;
+    replicate(&f, "g", &block("", &SECRET.replace("password", "'{{tenant.name}}'"))).await;
+    let saved = f.find("Secret", "solar-b", "solar").await.unwrap();
+    f.namespace("solar-b", "wind").await;
+    settle().await;
+    restore_with_managers(&f, &saved).await;
+    f.until("Secret", "solar-b", "solar", |it| it.is_none()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_child_that_its_live_parent_has_dropped_loses_its_access_but_not_its_data() {
+    for has_parent in [true, false] {
+        let f = Fixture::new().await;
+        let child = application("'{{namespace}}'", "child", &format!("{}, {CLAIM}", binding("access", &["carol"])));
+        replicate(&f, "g", &block("", &format!("{NOTES}, {child}"))).await;
+        settle().await;
+        let saved = f.find(APPLICATION, "solar-b", "child").await.unwrap();
+        let claim = f.find("PersistentVolumeClaim", "solar-b", "data").await.unwrap();
+        match has_parent {
+            true => replicate(&f, "g", &block("", NOTES)).await,
+            false => f.delete(GTR, "", "g").await,
+        }
+        settle().await;
+        // No controller removes the finalizer that protects a claim in use.
+        f.merge("PersistentVolumeClaim", "solar-b", "data", "{metadata: {finalizers: null}}").await;
+        f.until(APPLICATION, "solar-b", "child", |it| it.is_none()).await;
+        settle().await;
+        restore(&f, &claim).await;
+        restore_with_managers(&f, &saved).await;
+        outwait().await;
+        assert_eq!(f.find(BINDING, "solar-b", "access").await.is_none(), has_parent);
+        assert!(
+            f.find("PersistentVolumeClaim", "solar-b", "data")
+                .await
+                .is_some_and(|it| !runtime::status::is_deleted(&it))
+        );
+    }
+}
