@@ -1,6 +1,6 @@
 """Failed operations, adoptions and restores, none of which may cost a release its data."""
 
-from cluster import Json, eventually, new
+from cluster import MERGE, Json, eventually, new
 from fixture import Environment, Release
 from operations import as_hook, run
 from previews import DATABASE, SPEC
@@ -10,7 +10,8 @@ FAILING_HOOK = new("ConfigMap", "no-such-namespace/late")
 
 
 def database(replicas: int) -> Json:
-    return DATABASE | {"spec": SPEC | {"replicas": replicas}}
+    """Returns a StatefulSet that deletes its claims. Helm waits only until its generation is observed."""
+    return DATABASE | {"spec": SPEC | {"replicas": replicas, "updateStrategy": {"type": "OnDelete"}}}
 
 
 def test_a_rollback_replaces_a_revert_that_cannot_be_deployed(e: Environment) -> None:
@@ -25,20 +26,25 @@ def test_a_rollback_replaces_a_revert_that_cannot_be_deployed(e: Environment) ->
 
 def test_an_atomic_upgrade_scales_claims_away_only_after_its_success(e: Environment) -> None:
     release = Release(e.cluster, "shrinking", e.allowed.publish("shrinking", "1.0.0", database(2)))
-    release.deploy(options={"atomic": True})
-    claim = release.get("PersistentVolumeClaim", "data-db-1")["metadata"]["uid"]
-    release.deploy("no-such-namespace", chart=e.allowed.publish("shrinking", "2.0.0", database(1), as_hook(FAILING_HOOK, "post-upgrade")))
-    assert release.get("PersistentVolumeClaim", "data-db-1")["metadata"]["uid"] == claim
+    release.deploy()
+    live = "/apis/apps/v1/namespaces/shrinking/statefulsets/db"
+    assert e.cluster.send("PATCH", f"{live}/status", {"status": {"observedGeneration": 1}}, media=MERGE).ok
+    failing = e.allowed.publish("shrinking", "2.0.0", database(1), as_hook(FAILING_HOOK, "post-upgrade"))
+    release.deploy("no-such-namespace", chart=failing, options={"atomic": True})
+    assert e.cluster.send("GET", live).body["metadata"]["generation"] == 1
     release.deploy(chart=e.allowed.publish("shrinking", "3.0.0", database(1)))
-    eventually(lambda: release.get("PersistentVolumeClaim", "data-db-1"), {})
+    eventually(lambda: e.cluster.send("GET", live).body["spec"]["replicas"], 1)
 
 
 def test_a_failed_atomic_installation_leaves_the_claims_that_it_found(e: Environment) -> None:
-    release = Release(e.cluster, "found", e.allowed.publish("found", "1.0.0", database(1), as_hook(FAILING_HOOK, "post-install")))
-    e.cluster.apply(new("PersistentVolumeClaim", "found/data-db-0", spec=CLAIM["spec"]))
-    release.deploy("no-such-namespace", options={"atomic": True})
-    assert e.cluster.send("GET", "/apis/apps/v1/namespaces/found/statefulsets/db").ok
-    assert "deletionTimestamp" not in release.get("PersistentVolumeClaim", "data-db-0")["metadata"]
+    # Helm creates a Job after a StatefulSet, and this one is invalid.
+    chart = e.allowed.publish("found", "1.0.0", database(1), new("Job", "empty", apiVersion="batch/v1"))
+    for namespace, has_claim in [("found", True), ("fresh", False)]:
+        release = Release(e.cluster, namespace, chart)
+        if has_claim:
+            e.cluster.apply(new("PersistentVolumeClaim", f"{namespace}/data-db-0", spec=CLAIM["spec"]))
+        release.deploy("uninstalled", options={"atomic": True})
+        assert e.cluster.send("GET", f"/apis/apps/v1/namespaces/{namespace}/statefulsets/db").ok == has_claim
 
 
 def test_an_adopted_claim_leaves_its_apply_set(e: Environment) -> None:
