@@ -72,3 +72,17 @@ def test_a_restore_without_trackers_does_not_resolve_the_chart_again(e: Environm
         assert e.cluster.create({"apiVersion": "v1", "kind": "Secret"} | saved).ok
     release.wait()
     assert (release.history(), release.settings()["version"]) == (["deployed"], "1.0.0")
+
+
+def test_no_chart_replaces_a_password_that_was_restored_with_a_volume(e: Environment) -> None:
+    generated = as_hook(new("Secret", "hooked", data={"password": "bmV3"}), "pre-install")
+    for name, hooks in [("password", []), ("hooked", [generated])]:
+        namespace = f"retained-{name}"
+        release = Release(e.cluster, namespace, e.allowed.publish(namespace, "1.0.0", *hooks))
+        secret = new("Secret", f"{namespace}/{name}", data={"password": "b2xk"})
+        origin = {"helm.sh/hook": "pre-install"} if hooks else {"meta.helm.sh/release-name": "shop", "meta.helm.sh/release-namespace": namespace}
+        secret["metadata"]["labels"] = {"app.kubernetes.io/managed-by": "Helm"}
+        secret["metadata"]["annotations"] = origin | {"retention.stanchion.dev/restored": "true"}
+        e.cluster.apply(secret)
+        release.deploy("which was restored with a volume")
+        assert release.get("Secret", name)["data"] == secret["data"]

@@ -136,3 +136,6 @@ pub const SELECTOR: &str = "app.oam.dev/name,app.oam.dev/namespace";
 
 /// The field manager of every object that Applications write.
 pub const MANAGER: &str = "kubevela";
+/// Annotation of a Secret that `stanchion volume restore` has created. No chart replaces its values.
+#[doc(hidden)]
+pub const RESTORED_SECRET: &str = "retention.stanchion.dev/restored";

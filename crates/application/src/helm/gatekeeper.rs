@@ -16,7 +16,7 @@ use object::{Value, json, map};
 use parking_lot::Mutex;
 
 use super::error::Result;
-use super::handover::{claim, replaced_key};
+use super::handover::{changed_key, claim, is_restored, replaced_key};
 use super::inventory::{Inventory, Role, is_held, is_run};
 use super::progress::{Deletion, Fate, Progress, is_of_secrets, is_watch};
 use super::provenance::Trusted;
@@ -198,6 +198,7 @@ impl Gatekeeper<'_, '_, '_> {
             )
             .into());
         }
+        self.check_restored(&write, live.as_ref(), &object).await?;
         Inventory { is_adoption, ..self.inventory.clone() }.record(std::slice::from_ref(&object)).await?;
         let role = self.inventory.role(&object);
         self.progress.lock().has_written |= role != Role::Prerequisite;
@@ -214,6 +215,21 @@ impl Gatekeeper<'_, '_, '_> {
             self.inventory.label(live, false).await?;
         }
         Ok(response)
+    }
+
+    /// Checks that a write leaves the values of a restored Secret as they are.
+    async fn check_restored(&self, write: &Write, live: Option<&Value>, written: &Value) -> Result<()> {
+        // The create of a hook becomes a patch if its deletion was not forwarded.
+        let is_hook = live.is_none() && write.method == Method::PATCH && is_of_secrets(&write.path);
+        let hook = if is_hook { self.find(&write.path).await? } else { None };
+        let restored = live.or(hook.as_ref()).filter(|live| is_restored(live));
+        let Some(key) = restored.and_then(|live| changed_key(live, written)) else { return Ok(()) };
+        Err(format!(
+            "the release would replace key {key} of Secret {}, which was restored with a volume; pass the current value to the chart, or remove the Secret's annotation {}",
+            written.name(),
+            names::RESTORED_SECRET
+        )
+        .into())
     }
 
     /// Leaves the values that a rollback does not take back as they are, unless Helm deploys a new version.
@@ -299,7 +315,7 @@ impl Gatekeeper<'_, '_, '_> {
         };
         let (key, role) = (self.inventory.entry(&live)?.key(), self.inventory.role(&live));
         let clearance = if role == Role::Member { self.inventory.clear(&live, self.guard).await? } else { None };
-        let is_data = self.inventory.is_data(&live, self.guard).await?;
+        let is_data = is_restored(&live) || self.inventory.is_data(&live, self.guard).await?;
         let is_inherited = self.inherits(&live);
         let is_listed = self.progress.lock().deletable.contains(&key);
         // In an uninstallation, garbage collection has already decided.

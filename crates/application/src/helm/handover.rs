@@ -70,6 +70,16 @@ pub(super) fn claim(object: &mut Value, target: &Target) {
 pub(super) fn replaced_key<'a>(live: &'a Value, written: &Value, target: &Target) -> Option<&'a str> {
     let is_secret = Identity::of(live).is_some_and(|id| id.kind.group.is_empty() && id.kind.kind == "Secret");
     Target::of_member(live, &target.cluster).filter(|old| is_secret && old != target)?;
+    changed_key(live, written)
+}
+
+/// Returns whether an object is a Secret that has returned with a retained volume, whose data needs its values.
+pub(super) fn is_restored(live: &Value) -> bool {
+    live.annotation(crate::api::names::RESTORED_SECRET).is_some()
+}
+
+/// Returns a key of a Secret that a write would change or remove.
+pub(super) fn changed_key<'a>(live: &'a Value, written: &Value) -> Option<&'a str> {
     let mut data = live.get("data")?.as_object()?.iter();
     data.find(|(key, value)| written.at(&["data", key]) != Some(value)).map(|(key, _)| key)
 }

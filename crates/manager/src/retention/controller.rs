@@ -98,6 +98,8 @@ impl Retention {
         namespace: Option<&Value>,
     ) -> Result<Decision, InvalidField> {
         let volume = Volume::read(object, claim, namespace)?;
+        // Nothing expires while a part of the record is damaged.
+        secrets::read(object)?;
         let is_covered = claim.is_some_and(|claim| {
             is_covered(object, claim, namespace, &self.watches.stateful_sets.in_namespace(claim.namespace()))
         });

@@ -85,7 +85,6 @@ pub async fn list(client: &Client) -> Result<Vec<Entry>, Error> {
 
 fn entry(object: &Value, claim: Option<&Value>, namespace: Option<&Value>) -> Option<Entry> {
     let reference = ClaimRef::of(object);
-    let copies = secrets::read(object).unwrap_or_default();
     let invalid = Entry {
         volume: object.name().to_owned(),
         tenant: None,
@@ -95,9 +94,10 @@ fn entry(object: &Value, claim: Option<&Value>, namespace: Option<&Value>) -> Op
         state: State::Invalid,
         original_policy: None,
         expires: None,
-        secrets: copies.into_iter().filter(|copy| copy.sealed.is_some()).map(|copy| copy.name).collect(),
+        secrets: BTreeSet::new(),
     };
     let Ok(volume) = Volume::read(object, claim, namespace) else { return Some(invalid) };
+    let Ok(copies) = secrets::read(object) else { return Some(invalid) };
     let record = volume.record.as_ref().filter(|_| volume.policy == Policy::Retain)?;
     let state = match volume.binding() {
         Binding::Bound(_) | Binding::Incomplete => State::Bound,
@@ -114,6 +114,7 @@ fn entry(object: &Value, claim: Option<&Value>, namespace: Option<&Value>) -> Op
         state,
         original_policy: Some(original_policy.name()),
         expires: deadline.map(|deadline| deadline.expires),
+        secrets: copies.into_iter().filter(|copy| copy.sealed.is_some()).map(|copy| copy.name).collect(),
         ..invalid
     })
 }

@@ -1,6 +1,7 @@
 //! Creates the Secrets of a volume again, with the permissions of the user. It overwrites none.
 
 use super::record;
+use application::api::names::RESTORED_SECRET;
 use client::Client;
 use client::resources::SECRETS;
 use object::{Value, map};
@@ -14,12 +15,12 @@ pub enum SecretError {
     #[error("the annotation {} is damaged", record::SECRETS)]
     Damaged,
     #[error(
-        "the copy of Secret {0} needs the Secret stanchion-sealing-key that sealed it, and permission to list Secrets in all namespaces"
+        "the copy of Secret {0} is damaged, or needs the Secret stanchion-sealing-key that sealed it, and permission to list Secrets in all namespaces"
     )]
     Sealed(String),
     #[error("Secret {0} exists with other values")]
     Occupied(String),
-    #[error("its Secret {0} was too large to be retained, and does not exist")]
+    #[error("its Secret {0} was too large to be retained, and has been deleted")]
     TooLarge(String),
     #[error(transparent)]
     Request(#[from] client::Error),
@@ -39,11 +40,17 @@ pub(in crate::retention) async fn restore(
         return Ok(0);
     }
     let keys = sealing::visible_keys(client).await?;
+    // A copy that cannot be restored does not hold up the others.
+    let mut failure = None;
     // Of several Secrets with one name, the latest gets that name.
     for copy in copies.iter().rev() {
         let Some(sealed) = copy.sealed.as_deref().map(Value::from) else { continue };
         let opened = keys.iter().find_map(|key| key.unseal_retained(tenant, &sealed).ok());
-        let mut secret = opened.ok_or_else(|| SecretError::Sealed(copy.name.clone()))?;
+        let Some(mut secret) = opened else {
+            failure = Some(SecretError::Sealed(copy.name.clone()));
+            continue;
+        };
+        secret.set_at(&["metadata", "annotations", RESTORED_SECRET], "true".into());
         secret.set_at(&["metadata", "namespace"], namespace.into());
         if provide(client, &secret).await? {
             report(&format!("secret {namespace}/{} has its retained values", copy.name));
@@ -58,11 +65,12 @@ pub(in crate::retention) async fn restore(
         report(&format!("secret {namespace}/{} has other values; the retained ones are in {name}", copy.name));
     }
     for copy in copies.iter().filter(|copy| copy.sealed.is_none()) {
-        if client.api(&SECRETS).find(namespace, &copy.name).await?.is_none() {
-            return Err(SecretError::TooLarge(copy.name.clone()));
+        let live = client.api(&SECRETS).find(namespace, &copy.name).await?;
+        if live.is_none_or(|live| live.meta_str("uid") != copy.uid) {
+            failure.get_or_insert(SecretError::TooLarge(copy.name.clone()));
         }
     }
-    Ok(copies.len())
+    failure.map_or(Ok(copies.len()), Err)
 }
 
 /// Creates a Secret unless its name is taken. Returns whether the Secret of that name has its values.

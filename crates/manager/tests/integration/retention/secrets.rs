@@ -117,3 +117,13 @@ async fn a_restore_that_lacks_a_secret_fails_unless_it_may_skip_them() {
     cluster.restore(Request { secrets: Secrets::Skipped, ..request(&volume) }).await.unwrap();
     assert_eq!(cluster.volume_of("solar-a", "data").await, volume);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_volume_whose_copies_are_damaged_does_not_expire() {
+    let (cluster, volume) = database().await;
+    cluster.delete_claim("solar-a", "data").await;
+    cluster.patch_volume(&volume, "{metadata: {annotations: {retention.stanchion.dev/secrets: '['}}}").await;
+    pass_minutes(70).await;
+    assert_eq!(cluster.state(&volume).await, Some(State::Invalid));
+    cluster.restore(Request { secrets: Secrets::Skipped, ..request(&volume) }).await.unwrap();
+}
