@@ -17,6 +17,11 @@ pub(crate) struct AutoRollback {
 }
 
 impl AutoRollback {
+    /// Returns whether an Application has valid terms for automatic rollbacks.
+    pub fn is_requested(application: &Value) -> bool {
+        Self::of(application).is_ok_and(|terms| terms.is_some())
+    }
+
     /// Returns the terms of an Application, if it has any.
     ///
     /// # Errors

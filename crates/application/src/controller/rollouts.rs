@@ -40,7 +40,7 @@ impl Controller {
 
     /// Returns whether a version succeeds only once it has proved its health.
     pub(super) fn needs_health(&self, application: &Value) -> bool {
-        self.semantics() >= Semantics::V0_5 || AutoRollback::of(application).is_ok_and(|terms| terms.is_some())
+        self.semantics() >= Semantics::V0_5 || AutoRollback::is_requested(application)
     }
 
     /// Returns whether a user has terminated the latest rollout of a revision, and a restore has dropped the status that shows it.

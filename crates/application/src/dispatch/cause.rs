@@ -62,7 +62,7 @@ pub(crate) async fn of_rollback(
         // An object that Helm has just written does not name its revision yet.
         let revision = Hold::of(&parent).filter(|_| revision.is_empty()).map_or(revision, |hold| hold.revision);
         // The child knows nothing of the parent's health, so its version may be rolled back at any time.
-        let is_revocable = AutoRollback::of(&parent).is_ok_and(|terms| terms.is_some());
+        let is_revocable = AutoRollback::is_requested(&parent);
         cause = (is_revocable || is_marked(&parent))
             .then_some(Cause::Unexplained)
             .or(recorded(&parent, &revision))

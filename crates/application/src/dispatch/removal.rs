@@ -170,9 +170,7 @@ impl Writer<'_> {
             _ if origin.is_atomic => Cause::Unexplained,
             Some(cause) => cause,
             // The version has yet to prove itself, and no rollback would bring the data back.
-            None if AutoRollback::of(origin.previewed.unwrap_or(&application)).is_ok_and(|terms| terms.is_some()) => {
-                Cause::Unexplained
-            }
+            None if AutoRollback::is_requested(origin.previewed.unwrap_or(&application)) => Cause::Unexplained,
             None if guard.rules.is_strict() => {
                 cause::of_update(&client, &application, live, Origin { revision, ..origin }, is_preview).await?
             }
