@@ -49,6 +49,7 @@ pub mod internal {
         pub use crate::ops::applications::Applications;
         pub use crate::ops::error::OperationError as Error;
         pub use crate::ops::losses::Command;
+        pub use crate::ops::ownership::reclaim_restored_spec;
         pub use crate::ops::pause::{pause, unpause};
         pub use crate::ops::rollback::RollbackRequest;
         pub use crate::ops::seen::Seen;

@@ -94,6 +94,8 @@ pub(crate) const LAST_REVISION: &str = "app.stanchion.dev/last-revision";
 pub(crate) const RECORDS: &str = "app.stanchion.dev/records";
 /// The annotations that only the manager writes to an Application. They are no edit, and no part of a version.
 pub(crate) const BOOKKEEPING: [&str; 2] = [LAST_REVISION, RECORDS];
+/// Annotation of an object that existed before an Application managed it.
+pub(crate) const ADOPTED: &str = "prune.stanchion.dev/adopted";
 /// Annotation of an Application: when its pause ends.
 pub(crate) const PAUSED_UNTIL: &str = "app.stanchion.dev/paused-until";
 /// Annotation of a revision: its latest rollouts as a JSON list, oldest first.

@@ -55,6 +55,11 @@ impl Revision {
         record.last_success().is_some_and(|entry| self.is_before_restore(entry)) && record.0.iter().all(is_repeated)
     }
 
+    /// Returns whether a rollout of the revision has succeeded. Its metadata is enough for that.
+    pub(crate) fn has_ever_succeeded(&self) -> bool {
+        self.succeeded_at().is_some() || Record::of(&self.object).last_success().is_some()
+    }
+
     fn is_before_restore(&self, entry: &Entry) -> bool {
         !["", self.object.uid()].contains(&entry.revision_uid.as_str())
     }

@@ -10,9 +10,11 @@ use crate::api::spec::{Component, text};
 use crate::api::status::Status;
 use crate::dispatch::Dispatcher;
 use crate::health::Basis;
-use crate::health::observe::Service;
+use crate::health::observe::{Service, covers};
 use crate::health::survey::{self, Unready};
 use crate::policy::placement::{self, Placement};
+use crate::tracker::Entry;
+use crate::version::Version;
 use crate::workflow::execute::Executor;
 
 impl Controller {
@@ -21,11 +23,19 @@ impl Controller {
     pub(super) async fn diagnose<'a>(
         &self,
         pass: &mut Pass<'_>,
+        version: Option<&Version>,
         dispatcher: &'a Dispatcher<'_>,
         is_on_trial: bool,
     ) -> Vec<Unready<'a>> {
         let trial = is_on_trial.then(|| self.now());
-        let unready = survey::unready(dispatcher, &pass.status, trial).await;
+        let version = version.filter(|version| !version.definitions.delegates_health());
+        let has_rule = |entry: &Entry| {
+            let Some((version, object)) = version.zip(entry.raw.as_ref()) else { return true };
+            let overriding = placement::overriding(&version.application);
+            let mut forms = version.components.iter().chain(&overriding).filter(|it| it.name == entry.component);
+            forms.all(|component| covers(component, &version.definitions, object))
+        };
+        let unready = survey::unready(dispatcher, &pass.status, has_rule, trial).await;
         survey::record(&unready, dispatcher.is_complete, self.now(), &mut pass.status);
         if let Some(delay) = survey::next_poll(&unready, self.now()) {
             pass.next.poll(resync_after(delay));

@@ -268,7 +268,7 @@ impl Controller {
         pass.status.fields.insert("appliedResources", dispatcher.applied());
         let needs_health = self.needs_health(application);
         let is_on_trial = needs_health && rollouts::awaits_success(progress);
-        let unready = Box::pin(self.diagnose(pass, dispatcher, is_on_trial)).await;
+        let unready = Box::pin(self.diagnose(pass, Some(&declared.version), dispatcher, is_on_trial)).await;
         let pods = self.assess_releases(application, dispatcher, &unready, &mut pass.status);
         let health = Health { is_healthy: are_services_healthy && pods != Pods::Failing, pods };
         pass.status.phase(match app_phase(run.phase, health.is_healthy) {

@@ -131,7 +131,7 @@ impl Controller {
         if outcome.is_err() && policies.is_ok() {
             self.keep(pass, &mut dispatcher).await;
             self.assess_dispatched(pass, &dispatcher).await;
-            Box::pin(self.diagnose(pass, &dispatcher, false)).await;
+            Box::pin(self.diagnose(pass, None, &dispatcher, false)).await;
         }
         self.report_releases(application, &dispatcher);
         self.report_drift(application, &mut pass.status);

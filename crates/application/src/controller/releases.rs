@@ -52,7 +52,9 @@ impl Controller {
         let (guard, is_held) = (self.guard(application), Hold::of(application).is_some());
         let revisions = self.revisions(application);
         let is_return = lasting::is_return(&stored, &revisions);
-        let terms = Terms { guard, is_pinned, is_rollback, repeats_rollback, is_return, is_held, components };
+        let has_succeeded = stored.has_ever_succeeded();
+        let terms =
+            Terms { guard, is_pinned, is_rollback, repeats_rollback, is_return, has_succeeded, is_held, components };
         self.fleet.releases.set_terms(key, Some(terms));
         match rollout {
             Rollout::Start => {

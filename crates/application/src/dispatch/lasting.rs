@@ -1,4 +1,4 @@
-//! The live values that neither healing nor a rollback takes back: an autoscaler's replicas, the size of a claim, and the
+//! The live values that neither healing nor a rollback takes back: an autoscaler's replicas, irreversible changes, and the
 //! fields whose change would destroy data.
 
 use std::borrow::Cow;
@@ -6,29 +6,24 @@ use std::borrow::Cow;
 use client::ListParams;
 use keeper::internal::removal::Verdict;
 use keeper::internal::removal::scaling::{FIRST_ORDINAL, as_deletion, loses_claims, ordinals};
-use kinds::quantity::Quantity;
 use object::Value;
 
 use super::cause::Origin;
 use super::write::Writer;
 use super::{Error, described, located};
 use crate::api::field;
-use crate::api::metadata::Object;
 use crate::api::revision::Revision;
-use crate::api::rollouts::Record;
+use crate::merge::irreversible;
 use crate::merge::three_way::{self, Change, owner_of};
 use crate::policy::Stage;
 use crate::tracker::{Entry, ResourceKey};
 
 const REPLICAS: [&str; 2] = ["spec", "replicas"];
-const STORAGE: [&str; 4] = ["spec", "resources", "requests", "storage"];
 
 /// Returns whether deploying a revision is a return to it: it has succeeded before, or one of `all` is later. Only a new
 /// version sets those values. The metadata of the revisions is enough.
 pub(crate) fn is_return(revision: &Revision, all: &[Revision]) -> bool {
-    revision.succeeded_at().is_some()
-        || Record::of(&revision.object).last_success().is_some()
-        || all.iter().any(|other| other.number > revision.number)
+    revision.has_ever_succeeded() || all.iter().any(|other| other.number > revision.number)
 }
 
 /// Copies those values to a manifest or a patch with the labels of its Application, unless a new version sets them. Sends a
@@ -59,9 +54,7 @@ pub(crate) async fn keep_live_values(
     let fleet = writer.fleet;
     let is_return = || owner_of(wanted).and_then(|owner| fleet.releases.terms(&owner)).is_some_and(|it| it.is_return);
     let Some(live) = live.filter(|_| stage == Stage::Keep || is_return()) else { return Ok(()) };
-    if let Some(size) = live.at(&STORAGE).filter(|_| has_grown(live, wanted)) {
-        wanted.to_mut().set_at(&STORAGE, size.clone());
-    }
+    irreversible::keep(live, wanted);
     let Some(replicas) = live.at(&REPLICAS) else { return Ok(()) };
     let declared = wanted.at(&REPLICAS);
     // Removing the field resets it to one replica.
@@ -135,12 +128,6 @@ async fn spares_claims(
 fn note_kept(writer: Writer<'_>, entry: &Entry, kept: &str, remedy: &str) {
     let message = format!("{} keeps {kept}; if you want that, {remedy} yourself", located(entry));
     writer.fleet.journal.note_kept_data(writer.owner, entry, message);
-}
-
-/// Returns whether a live object is a claim that is larger than its manifest. The API server lets no claim shrink.
-fn has_grown(live: &Value, wanted: &Value) -> bool {
-    let size = |object: &Value| Quantity::parse(object.str_at(&STORAGE)?).ok();
-    live.kind() == "PersistentVolumeClaim" && size(live).zip(size(wanted)).is_some_and(|(live, wanted)| live > wanted)
 }
 
 /// Returns whether an autoscaler targets a workload. One that the Application is about to prune does not count.

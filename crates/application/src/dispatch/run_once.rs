@@ -23,6 +23,8 @@ use crate::api::revision::Revision;
 use crate::api::rollouts::Cause;
 use crate::api::runs::{self, Run, Runs, has_ttl, is_job};
 use crate::merge::normalize::is_core;
+use crate::merge::three_way::{original, owner_of};
+use crate::policy::Policies;
 use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 
 /// Annotation of a tracker: the last restart for which its outcomes were forgotten, as a JSON string.
@@ -80,6 +82,16 @@ fn revision(object: &Value) -> &str {
 /// Returns whether a live workload belongs to another version than its manifest.
 pub(crate) fn is_of_other_version(live: &Value, manifest: &Value) -> bool {
     revision(live) != revision(manifest)
+}
+
+/// Returns whether another version has created a live Job with another Pod template, which no update can take back.
+pub(crate) fn is_replaced(policies: &Policies, live: &Value, manifest: &Value) -> bool {
+    let template = |job: &Value| job.at(&["spec", "template"]).cloned();
+    is_job(manifest)
+        && is_of_other_version(live, manifest)
+        && owner_of(live) == owner_of(manifest)
+        && policies.strategy(manifest).recreate_fields.is_empty()
+        && original(live).is_some_and(|applied| template(&applied.into()) != template(manifest))
 }
 
 fn record_key(entry: &Entry) -> String {
@@ -179,12 +191,17 @@ impl Writer<'_> {
         }
     }
 
-    /// Notes that an absent workload has finished if its revision had succeeded before a restore, or if Helm has created it,
-    /// which it does only once for a revision. Returns whether it did.
-    pub(super) fn finish_if_absent(&self, entry: &Entry, manifest: &Value) -> bool {
-        let has_run = applies_to(manifest)
-            && (manifest.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER)
-                || self.fleet.journal.is_restored_success(self.owner, revision(manifest)));
+    /// Notes that a workload without a recorded outcome has finished, and returns whether it did. An absent one has if its revision
+    /// had succeeded before a restore, or if Helm has created it, which it does only once for a revision. One that another version has
+    /// replaced has if its revision has ever succeeded.
+    pub(super) fn assume_finished(&self, entry: &Entry, manifest: &Value, live: Option<&Value>) -> bool {
+        let is_of_helm = manifest.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER);
+        let has_succeeded = || self.fleet.releases.terms(self.owner).is_some_and(|terms| terms.has_succeeded);
+        let has_run = match live {
+            _ if !applies_to(manifest) => false,
+            None => is_of_helm || self.fleet.journal.is_restored_success(self.owner, revision(manifest)),
+            Some(live) => !is_of_helm && is_replaced(self.policies, live, manifest) && has_succeeded(),
+        };
         if has_run {
             self.fleet.journal.note_outcome(self.owner, entry.key(), revision(manifest), assumed_success(manifest));
         }

@@ -231,7 +231,7 @@ impl Writer<'_> {
             }
             return Err(Error::Terminating(Box::new(id.clone())).into());
         }
-        if live.is_none() && self.finish_if_absent(entry, desired) {
+        if self.assume_finished(entry, desired, live.as_ref()) {
             return Ok((Applied::Done { written: false }, None));
         }
         // A waiting step applies its objects again, which is no update.

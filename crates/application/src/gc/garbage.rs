@@ -175,6 +175,11 @@ impl Item {
         self.part.is_beside_data || self.part.is_beside_deployed_data || self.is_data()
     }
 
+    /// Returns whether the object existed before the Application managed it.
+    pub fn is_adopted(&self) -> bool {
+        self.object().annotation(names::ADOPTED).is_some()
+    }
+
     /// Returns whether the object is data.
     pub fn is_data(&self) -> bool {
         self.facts.bears_data()

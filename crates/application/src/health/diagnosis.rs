@@ -11,8 +11,8 @@ use super::{Basis, Health, is_observed, pods};
 use crate::api::hold::Hold;
 use crate::api::metadata::Object;
 use crate::api::spec::{list, text};
-use crate::api::status;
 use crate::api::view::StatusView;
+use crate::api::{names, status};
 use crate::dispatch::located;
 use crate::merge::normalize::is_core;
 use crate::ops::{is_application, summary};
@@ -191,8 +191,10 @@ pub(crate) fn has_suspended_child(application: &Value) -> bool {
 /// CronJob proves nothing, and the next one may be weeks away.
 fn has_failed_run(live: &Value) -> bool {
     let time = |key| live.str_at(&["status", key]);
-    let writers =
-        list(live, &["metadata", "managedFields"]).iter().filter(|it| it.at(&["fieldsV1", "f:spec"]).is_some());
+    // Each version labels the CronJob, even if Helm leaves its spec as it is.
+    let is_update =
+        |it: &&Value| it.at(&["fieldsV1", "f:spec"]).is_some() || it.str_at(&["manager"]) == Some(names::MANAGER);
+    let writers = list(live, &["metadata", "managedFields"]).iter().filter(is_update);
     live.kind() == "CronJob"
         && live.annotation(super::DISABLED) != Some("true")
         && super::resting_state(live).is_none()
@@ -271,8 +273,8 @@ mod tests {
             ("lastScheduleTime: b", State::Unhealthy),
             ("lastScheduleTime: a", State::Healthy),
         ] {
-            let metadata =
-                "{managedFields: [{time: b, fieldsV1: {'f:spec': {}}}, {time: c, fieldsV1: {'f:status': {}}}]}";
+            let writers = "{time: a, fieldsV1: {'f:spec': {}}}, {time: c, fieldsV1: {'f:status': {}}}";
+            let metadata = format!("{{managedFields: [{writers}, {{time: b, manager: {}}}]}}", names::MANAGER);
             let live = format!("{{apiVersion: batch/v1, kind: CronJob, metadata: {metadata}, status: {{{status}}}}}");
             assert_eq!(
                 diagnose(&object::yaml::parse(live.as_bytes()).unwrap(), None, None).state,

@@ -340,6 +340,22 @@ pub(crate) fn is_awaited(component_type: &str, index: usize, object: &Value, sem
     }
 }
 
+/// Returns whether the health of a component's service says anything about one of its objects. A CUE definition calls an
+/// object healthy that its `healthPolicy` does not read, and the policy of a Helm release reads only the objects that the user lists.
+pub(crate) fn covers(component: &Component, definitions: &dyn Definitions, object: &Value) -> bool {
+    let part = Part::of(object);
+    let definition = match part {
+        Part::Workload | Part::Other(_) => definitions.component(&component.kind),
+        Part::Trait(kind, _) => {
+            component.traits.iter().find(|it| it.has_label(kind)).and_then(|it| definitions.of_trait(&it.kind))
+        }
+    };
+    let is_read = |judge: Schematic<'_>| {
+        judge.has_health_rule() && (!matches!(part, Part::Other(_)) || judge.health_reads("outputs"))
+    };
+    object.annotation(names::PRODUCER) != Some(names::HELM_PRODUCER) && judging(definition).is_none_or(is_read)
+}
+
 /// Returns the schematic of a definition, if it has health rules.
 fn judging(definition: Option<&Value>) -> Option<Schematic<'_>> {
     Schematic::of(definition?).ok().filter(Schematic::has_health)

@@ -70,11 +70,12 @@ impl<'a> Unready<'a> {
     }
 }
 
-/// Returns the unready workloads, and the other unready objects of unhealthy services or of none. While a rollout awaits its success,
-/// `trial` is the present time, and an object is ready only if it has proved that.
+/// Returns the objects that are not ready. An object that `has_rule` selects counts only if it is a workload or its service is unhealthy.
+/// While a rollout awaits its success, `trial` is the present time, and an object is ready only if it has proved that.
 pub(crate) async fn unready<'a>(
     dispatcher: &'a Dispatcher<'_>,
     status: &Status,
+    has_rule: impl Fn(&Entry) -> bool,
     trial: Option<Timestamp>,
 ) -> Vec<Unready<'a>> {
     let services = status.services();
@@ -91,11 +92,10 @@ pub(crate) async fn unready<'a>(
             // The read that has just failed is not repeated. The health of a release is also unknown while Helm runs.
             Some(Basis::Unknown) => is_workload && crate::helm::is_of_release(entry),
             Some(_) => is_workload || entry.raw.as_ref().is_some_and(has_status),
-            // Nothing else assesses the objects that steps and policies apply.
-            None if dispatcher.is_complete && !has_service(services, entry) => {
-                is_workload || entry.raw.as_ref().is_some_and(super::takes_time)
+            None => {
+                let takes_time = dispatcher.is_complete && entry.raw.as_ref().is_some_and(super::takes_time);
+                is_workload || takes_time && !(has_service(services, entry) && has_rule(entry))
             }
-            None => is_workload,
         };
         let complete = dispatcher.trackers.current.as_ref().filter(|_| dispatcher.is_complete);
         let is_leftover = || complete.is_some_and(|version| !is_part_of(version, entry));

@@ -302,8 +302,15 @@ impl Step<'_, '_, '_> {
 
     /// Returns the objects of the revisions that did not finish. A damaged one must not block the upgrade that replaces it.
     async fn read_leftovers(&self, history: &History) -> Result<Leftovers> {
+        let failed = leftovers::unfinished(&history.secrets);
+        let replaced = history.secrets.iter().rev().nth(failed.len()).map(std::slice::from_ref).unwrap_or_default();
+        Ok(Leftovers::new(self.read_objects(replaced).await?, self.read_objects(failed).await?))
+    }
+
+    /// Returns the objects of some revisions, given the metadata of their Secrets.
+    async fn read_objects(&self, secrets: &[Value]) -> Result<Vec<Value>> {
         let mut objects = Vec::new();
-        for record in self.read_trusted(leftovers::unfinished(&history.secrets)).await? {
+        for record in self.read_trusted(secrets).await? {
             match record.objects() {
                 Ok(declared) => objects.extend(declared),
                 Err(error) => {
@@ -311,7 +318,7 @@ impl Step<'_, '_, '_> {
                 }
             }
         }
-        Ok(Leftovers::new(objects))
+        Ok(objects)
     }
 
     /// Returns the revisions that can be read and executed, given the metadata of their Secrets.

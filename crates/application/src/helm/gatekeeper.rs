@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::resources::SECRETS;
-use client::{Client, Patch, Response};
+use client::{Client, Response};
 use futures_util::TryStreamExt;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, StatusCode};
@@ -28,6 +28,7 @@ use crate::api::names;
 use crate::api::spec::text;
 use crate::dispatch::cause::Origin;
 use crate::dispatch::lasting;
+use crate::merge::three_way::PROTECTIONS;
 use crate::policy::Stage;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
@@ -106,13 +107,9 @@ impl Gatekeeper<'_, '_, '_> {
             let is_member = |live: &Value| self.inventory.role(live) == Role::Member;
             let Some(live) = self.find(path).await?.filter(is_member) else { break };
             let patch = self.progress.lock().leftovers.take(&live).map_err(String::from)?;
-            let (content_type, body) = match patch {
-                Some(Patch::Strategic(body)) => (STRATEGIC_PATCH, body),
-                Some(Patch::Merge(body)) => (MERGE_PATCH, body),
-                _ => break,
-            };
+            let Some(body) = patch else { break };
             let (method, path, query) = (Method::PATCH, path.to_owned(), "fieldManager=helm".to_owned());
-            let response = self.write(Write { method, path, query, content_type, body }).await?;
+            let response = self.write(Write { method, path, query, content_type: MERGE_PATCH, body }).await?;
             if !response.status().is_success() {
                 return Ok(Some(response));
             }
@@ -175,6 +172,7 @@ impl Gatekeeper<'_, '_, '_> {
             self.note_held_data(&write.path, live).await?;
             // A JSON patch is a list.
             if write.body.as_object().is_some() {
+                self.correct(&mut write, live);
                 self.inventory.mark(&mut write.body);
                 self.keep_live_values(live, &mut write.body).await?;
                 if inherited.is_some() {
@@ -215,6 +213,22 @@ impl Gatekeeper<'_, '_, '_> {
             self.inventory.label(live, false).await?;
         }
         Ok(response)
+    }
+
+    /// Changes an update that would not yield the manifest, or would remove an object's protection from deletion.
+    fn correct(&self, write: &mut Write, live: &Value) {
+        if write.content_type == STRATEGIC_PATCH
+            && let Some(patch) = self.progress.lock().leftovers.correction(live)
+        {
+            write.content_type = MERGE_PATCH;
+            write.body = patch;
+            claim(&mut write.body, self.target());
+        }
+        for key in PROTECTIONS.into_iter().filter(|_| write.method == Method::PUT) {
+            if let Some(value) = live.annotation(key).filter(|_| write.body.annotation(key).is_none()) {
+                write.body.set_at(&["metadata", "annotations", key], value.into());
+            }
+        }
     }
 
     /// Checks that a write leaves the values of a restored Secret as they are.

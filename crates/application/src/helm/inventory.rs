@@ -341,8 +341,8 @@ impl Inventory<'_, '_, '_> {
     pub async fn label(&self, live: &Value, dry_run: bool) -> Result<()> {
         let (id, mut patch) = (self.entry(live)?.identity, Value::from(Map::new()));
         self.mark(&mut patch);
-        for (field, key) in three_way::former_tracking(live, &patch) {
-            patch.set_at(&["metadata", field, key], Value::Null);
+        for (path, value) in three_way::adoption(live, &patch) {
+            patch.set_at(&path, value.into());
         }
         patch.set_at(&["metadata", "uid"], live.uid().into());
         let params = PatchParams { field_manager: names::MANAGER.into(), dry_run, ..PatchParams::default() };

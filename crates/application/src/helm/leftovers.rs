@@ -1,9 +1,8 @@
-//! The fields that failed revisions have added to the objects of a release. Performs no I/O.
+//! The fields that Helm's own patches would leave in the objects of a release. Performs no I/O.
 //!
 //! Helm's client-side patch removes only the fields of the revision that it replaces, which is the last deployed one for
 //! an upgrade. A setting that has broken one upgrade would therefore stay, and break the following ones.
 
-use client::Patch;
 use object::Value;
 
 use crate::api::metadata::Object;
@@ -13,6 +12,8 @@ use crate::merge::three_way::{self, MergeError};
 pub(super) struct Leftovers {
     /// The objects of the failed revisions that have not been handled yet.
     failed: Vec<Value>,
+    /// The objects of the revision that the new one replaces.
+    replaced: Vec<Value>,
     /// The objects of the new revision. There are none until Helm has stored it.
     wanted: Vec<Value>,
 }
@@ -26,14 +27,16 @@ pub(super) fn unfinished(secrets: &[Value]) -> &[Value] {
 }
 
 impl Leftovers {
-    pub fn new(failed: Vec<Value>) -> Self {
-        Leftovers { failed, wanted: Vec::new() }
+    pub fn new(replaced: Vec<Value>, failed: Vec<Value>) -> Self {
+        Leftovers { failed, replaced, wanted: Vec::new() }
     }
 
     /// Notes the objects of the revision that Helm is about to apply.
     pub fn note_revision(&mut self, objects: Vec<Value>) {
-        if !self.failed.is_empty() {
-            self.wanted = objects;
+        let undone = std::mem::replace(&mut self.wanted, objects);
+        // An atomic operation stores a second revision when it fails.
+        if !undone.is_empty() {
+            self.replaced = undone;
         }
     }
 
@@ -41,21 +44,29 @@ impl Leftovers {
         [&self.failed, &self.wanted].iter().all(|all| all.iter().any(|it| it.name() == name))
     }
 
-    /// Returns the next patch that removes leftovers from a live object. It sets the new manifest in the same write, so that
+    /// Returns the next merge patch that removes leftovers from a live object. It sets the new manifest in the same write, so that
     /// no Pod starts with a state that no revision has.
-    pub fn take(&mut self, live: &Value) -> Result<Option<Patch>, MergeError> {
-        let describes = |manifest: &Value| {
-            (manifest.api_version(), manifest.kind(), manifest.name()) == (live.api_version(), live.kind(), live.name())
-                && (live.namespace().is_empty() || live.namespace() == manifest.namespace())
-        };
-        let Some(wanted) = self.wanted.iter().find(|it| describes(it)) else { return Ok(None) };
-        while let Some(index) = self.failed.iter().position(describes) {
+    pub fn take(&mut self, live: &Value) -> Result<Option<Value>, MergeError> {
+        let Some(wanted) = self.wanted.iter().find(|it| describes(it, live)) else { return Ok(None) };
+        while let Some(index) = self.failed.iter().position(|it| describes(it, live)) {
             if let Some(patch) = three_way::removal(live, &self.failed.swap_remove(index), wanted)? {
                 return Ok(Some(patch));
             }
         }
         Ok(None)
     }
+
+    /// Returns the merge patch for a live object that a strategic patch would not bring to its new manifest.
+    pub fn correction(&self, live: &Value) -> Option<Value> {
+        let [replaced, wanted] = [&self.replaced, &self.wanted].map(|all| all.iter().find(|it| describes(it, live)));
+        let merged = three_way::merge_after(live, replaced.or(wanted)?, wanted?).ok()?;
+        (!merged.is_strategic).then_some(merged.patch)
+    }
+}
+
+fn describes(manifest: &Value, live: &Value) -> bool {
+    (manifest.api_version(), manifest.kind(), manifest.name()) == (live.api_version(), live.kind(), live.name())
+        && (live.namespace().is_empty() || live.namespace() == manifest.namespace())
 }
 
 #[cfg(test)]
@@ -71,11 +82,11 @@ mod tests {
     #[test]
     fn only_the_fields_of_a_failed_revision_are_removed() {
         let live = pod("{name: A}, {name: DEBUG}, {name: INJECTED}");
-        let mut leftovers = Leftovers::new(vec![pod("{name: A}"), pod("{name: A}, {name: DEBUG}")]);
+        let mut leftovers = Leftovers::new(Vec::new(), vec![pod("{name: A}"), pod("{name: A}, {name: DEBUG}")]);
         assert!(!leftovers.has_name("web"));
         leftovers.note_revision(vec![pod("{name: A}")]);
-        let Ok(Some(Patch::Strategic(patch))) = leftovers.take(&live) else { panic!("expected a patch") };
-        assert_eq!(three_way::patched(live.clone(), patch).unwrap(), pod("{name: A}, {name: INJECTED}"));
+        let Ok(Some(patch)) = leftovers.take(&live) else { panic!("expected a patch") };
+        assert_eq!(patch::merge::apply(live.clone(), patch), pod("{name: A}, {name: INJECTED}"));
         assert_eq!(leftovers.take(&live).unwrap(), None);
     }
 

@@ -37,6 +37,8 @@ pub(crate) struct Terms {
     pub repeats_rollback: bool,
     /// Whether the version is not a new one, so that it neither shrinks a claim nor overrides an autoscaler.
     pub is_return: bool,
+    /// Whether an earlier rollout of the version has succeeded.
+    pub has_succeeded: bool,
     /// Whether a hold keeps the Application at the version.
     pub is_held: bool,
     /// The names of the version's components.

@@ -12,11 +12,13 @@ use patch::strategic::{Error as StrategicError, Member, Schema, Shape};
 
 use super::foreign::{self, Owners};
 use super::normalize::{self, BOOKKEEPING, is_core};
-use super::{last_applied, list_order, repeated};
+use super::{ambiguities, last_applied, list_order};
 use crate::api::metadata::Object;
 use crate::api::{field, names};
 
-const KUBECTL_LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+pub(crate) const KUBECTL_LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+/// The annotations that protect an object from deletion. They survive a replacement as they would survive a patch.
+pub(crate) const PROTECTIONS: [&str; 3] = [KEEP, NEEDED_BY, names::ADOPTED];
 
 /// The write that brings a live object to its desired state.
 #[derive(Clone, Debug, PartialEq)]
@@ -58,18 +60,20 @@ pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy:
         modified.set_at(&["metadata", "annotations", names::LAST_APPLIED], recorded.into());
     }
     let Some(live) = live else { return Ok(Change::Create(modified)) };
-    let (mut patch, mut merged) = merge(live, &modified)?;
-    for (field, key) in former_tracking(live, &modified) {
-        patch.set_at(&["metadata", field, key], Value::Null);
-        merged.remove_at(&["metadata", field, key]);
+    let Merged { mut patch, object: mut merged, is_strategic } = merge(live, &modified)?;
+    for (path, value) in adoption(live, &modified) {
+        match value {
+            Some(value) => merged.set_at(&path, value.into()),
+            None => drop(merged.remove_at(&path)),
+        }
+        patch.set_at(&path, value.into());
     }
     let [before, after] = [live.clone(), merged].map(|object| {
         let mut object = normalize::stored(object);
         object.object_entry("metadata").object_entry("annotations").remove(names::LAST_APPLIED);
         object
     });
-    // The annotations that protect data survive a replacement as they would survive a patch.
-    for key in [KEEP, NEEDED_BY] {
+    for key in PROTECTIONS {
         if let Some(value) = after.annotation(key) {
             modified.set_at(&["metadata", "annotations", key], value.into());
         }
@@ -100,7 +104,7 @@ pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy:
         // Another Application may be joining or adopting the object at the same time.
         patch.set_at(&["metadata", "resourceVersion"], live.resource_version().into());
     }
-    if definition(desired).is_some() {
+    if is_strategic {
         return Ok(Change::Patch(Patch::Strategic(patch)));
     }
     match [&["apiVersion"][..], &["kind"], &["metadata", "name"]].iter().find(|fixed| patch.at(fixed).is_some()) {
@@ -109,48 +113,70 @@ pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy:
     }
 }
 
-/// Returns the labels and annotations by which the tool that deployed an object would prune it after its adoption.
-pub(crate) fn former_tracking<'a>(live: &'a Value, desired: &Value) -> Vec<(&'static str, &'a str)> {
-    let is_adoption = owner_of(live).is_none() && owner_of(desired).is_some();
-    let mut found = Vec::new();
-    for field in ["labels", "annotations"].into_iter().filter(|_| is_adoption) {
+/// Returns the metadata that changes if an object is adopted. It gets a mark, and loses the labels and annotations by which the
+/// tool that deployed it would prune it.
+pub(crate) fn adoption<'a>(live: &'a Value, desired: &Value) -> Vec<([&'a str; 3], Option<&'static str>)> {
+    if owner_of(live).is_some() || owner_of(desired).is_none() {
+        return Vec::new();
+    }
+    let mut changes = vec![(["metadata", "annotations", names::ADOPTED], Some("true"))];
+    for field in ["labels", "annotations"] {
         let keys = live.at(&["metadata", field]).and_then(Value::as_object).into_iter().flat_map(Map::keys);
         // A replication that has the object too needs its own labels.
         let is_of_tool = |key: &&str| *key == KUBECTL_LAST_APPLIED || is_pruning_key(key) && !is_tracking_label(key);
         let undeclared = keys.filter(is_of_tool).filter(|key| desired.at(&["metadata", field, key]).is_none());
-        found.extend(undeclared.map(|key| (field, key)));
+        changes.extend(undeclared.map(|key| (["metadata", field, key], None)));
     }
-    found
+    changes
 }
 
-/// Returns the three-way patch from `live` to `modified`, and the result of applying it.
-pub(crate) fn merge(live: &Value, modified: &Value) -> Result<(Value, Value), MergeError> {
+/// The result of a three-way merge.
+pub(crate) struct Merged {
+    pub patch: Value,
+    /// The live object after the patch.
+    pub object: Value,
+    /// Whether the patch is a strategic one, as opposed to a JSON merge patch.
+    pub is_strategic: bool,
+}
+
+/// Merges `modified` into a live object, given its last applied manifest.
+pub(crate) fn merge(live: &Value, modified: &Value) -> Result<Merged, MergeError> {
     merge_from(original(live).unwrap_or_default(), live, modified)
 }
 
-/// Returns the patch from `live` to `desired`, if `live` has a field that only an `earlier` manifest declares.
-pub(crate) fn removal(live: &Value, earlier: &Value, desired: &Value) -> Result<Option<Patch>, MergeError> {
+/// Merges `desired` into a live object to which an `earlier` manifest was applied.
+pub(crate) fn merge_after(live: &Value, earlier: &Value, desired: &Value) -> Result<Merged, MergeError> {
     let [earlier, desired] = [earlier, desired].map(|it| normalize::manifest(it.clone()));
-    let from = |original: &Value| merge_from(original.as_object().cloned().unwrap_or_default(), live, &desired);
-    let ((patch, cleaned), (_, updated)) = (from(&earlier)?, from(&desired)?);
-    let typed = if definition(&desired).is_some() { Patch::Strategic } else { Patch::Merge };
-    Ok((cleaned != updated).then(|| typed(patch)))
+    merge_from(earlier.as_object().cloned().unwrap_or_default(), live, &desired)
 }
 
-fn merge_from(mut original: Map, live: &Value, modified: &Value) -> Result<(Value, Value), MergeError> {
-    let definition = definition(modified);
-    let (Some(mut modified), Some(current)) = (modified.as_object().cloned(), live.as_object()) else {
+/// Returns the merge patch from `live` to `desired`, if `live` has a field that only an `earlier` manifest declares.
+pub(crate) fn removal(live: &Value, earlier: &Value, desired: &Value) -> Result<Option<Value>, MergeError> {
+    let cleaned = merge_after(live, earlier, desired)?.object;
+    let has_leftovers = cleaned != merge_after(live, desired, desired)?.object;
+    let states = live.as_object().zip(cleaned.as_object()).filter(|_| has_leftovers);
+    Ok(states.map(|(live, cleaned)| patch::merge::three_way(live, cleaned, live).into()))
+}
+
+fn merge_from(mut original: Map, live: &Value, modified: &Value) -> Result<Merged, MergeError> {
+    let schema = definition(modified).map(PatchSchema::of);
+    let (Some(mut modified), Some(unchanged)) = (modified.as_object().cloned(), live.as_object()) else {
         return Err(MergeError::Manifest);
     };
-    repeated::preserve(&mut original, &mut modified, current);
-    foreign::preserve(&original, &mut modified, current, definition.map(PatchSchema::of), &Owners::of(live));
-    let Some(schema) = definition.map(Type::of) else {
-        let patch = Value::Object(patch::merge::three_way(&original, &modified, current));
-        return Ok((patch.clone(), patch::merge::apply(live.clone(), patch)));
+    foreign::preserve(&original, &mut modified, unchanged, schema, &Owners::of(live));
+    let Some(schema) = schema else {
+        let patch = Value::Object(patch::merge::three_way(&original, &modified, unchanged));
+        return Ok(Merged { object: patch::merge::apply(live.clone(), patch.clone()), patch, is_strategic: false });
     };
-    let patch = patch::strategic::three_way(&original, &modified, current, &schema, true)?;
-    let merged = patch::strategic::apply(current.clone(), patch.clone(), &schema)?;
-    Ok((patch.into(), merged.into()))
+    let mut current = unchanged.clone();
+    let is_strategic = !ambiguities::resolve(&mut original, &mut modified, &mut current, schema);
+    let mut patch = patch::strategic::three_way(&original, &modified, &current, &Type(Some(schema)), true)?;
+    let mut object = patch::strategic::apply(current, patch.clone(), &Type(Some(schema)))?;
+    if !is_strategic {
+        object.values_mut().for_each(ambiguities::restore_keys);
+        patch = patch::merge::three_way(unchanged, &object, unchanged);
+    }
+    Ok(Merged { patch: patch.into(), object: object.into(), is_strategic })
 }
 
 /// Returns the last applied manifest to record, or `None` if the object disables that. For ConfigMaps and Secrets, only
@@ -421,7 +447,7 @@ mod tests {
         };
         let ours = r#","livenessProbe":{"exec":{"command":["x"]}},"env":[{"name":"MINE"}]"#;
         let theirs = r#","livenessProbe":{"exec":{"command":["x"]},"timeoutSeconds":1},"env":[{"name":"MINE"},{"name":"THEIRS"}]"#;
-        let merged = merge(&live(&pod(ours), &pod(theirs)), &parse(&pod(""))).unwrap().1;
+        let merged = merge(&live(&pod(ours), &pod(theirs)), &parse(&pod(""))).unwrap().object;
         assert_eq!(merged.get("spec"), parse(&pod(r#","env":[{"name":"THEIRS"}]"#)).get("spec"));
     }
 

@@ -181,7 +181,7 @@ impl Applications {
             if let Some(why) = Box::pin(forecast).await.ok().flatten().and_then(|forecast| forecast.rejection()) {
                 return Err(OperationError::rejected(format!(
                     "failed to roll back application {name:?}: {why}; nothing was changed; \
-                     delete that object, choose another revision with --to, or edit the spec"
+                     choose another revision with --to, edit the spec, or delete that object if it has no data"
                 )));
             }
             let requested = rollback::request(&self.client, self.semantics, namespace, name, request).await?;

@@ -62,7 +62,7 @@ pub(super) fn change(entry: &Entry, charts: &Charts, recorded: Option<&Value>, l
         (None, _) => return Change::new(entry, Action::Create, None, Some(wanted)),
         (Some(_), Some(recorded)) => (unnumbered(recorded.clone()), wanted),
         (Some(live), None) => match three_way::merge(&as_applied(&live, charts.replaced(entry)), &wanted) {
-            Ok((_, merged)) => (unnumbered(normalize::stored(live)), unnumbered(normalize::stored(merged))),
+            Ok(merged) => (unnumbered(normalize::stored(live)), unnumbered(normalize::stored(merged.object))),
             Err(why) => return Some(Change::unknown(entry, why.to_string().into())),
         },
     };
@@ -80,7 +80,7 @@ fn as_applied(live: &Value, manifest: Option<&Value>) -> Value {
 /// Returns a warning if a server-side dry run shows that Helm would change an immutable field. Other errors may be due to
 /// the differences between this merge and Helm's.
 pub(super) async fn rejection(fleet: &Fleet, entry: &Entry, live: Option<&Value>) -> Option<String> {
-    let (_, merged) = three_way::merge(live?, &normalize::manifest(entry.raw.clone()?)).ok()?;
+    let merged = three_way::merge(live?, &normalize::manifest(entry.raw.clone()?)).ok()?.object;
     let cluster = fleet.site(&entry.cluster).ok()?.cluster;
     let params = WriteParams { field_manager: names::MANAGER.into(), dry_run: true, ..WriteParams::default() };
     let error = in_time(async { Ok(cluster.replace(&entry.identity, &merged, &params).await) }).await.ok()?.err()?;

@@ -256,6 +256,10 @@ pub(super) async fn forecast(
         |entry: &Entry| entry.identity.kind.kind == "CustomResourceDefinition" || charts::is_written_by_helm(entry);
     let may_add_kinds = !omissions.is_empty() || desired.values().any(installs);
     let is_return = known.is_some_and(|known| lasting::is_return(known, &revisions));
+    let has_succeeded = known.is_some_and(Revision::has_ever_succeeded);
+    let is_replaced = |entry: &Entry, live: Option<&Value>| {
+        live.zip(entry.raw.as_ref()).is_some_and(|(live, raw)| run_once::is_replaced(&policies, live, raw))
+    };
     let origin =
         Origin { revision: &revision, previewed: Some(application), objects: Some(&desired), is_atomic: false };
     for (key, entry) in &desired {
@@ -276,7 +280,7 @@ pub(super) async fn forecast(
                 change
             }
             Ok(None) if trackers.inheritable_outcome(entry).is_some() => None,
-            Ok(live) if trackers.has_run(entry) => {
+            Ok(live) if trackers.has_run(entry) || has_succeeded && is_replaced(entry, live.as_ref()) => {
                 if live.zip(entry.raw.as_ref()).is_some_and(|(live, raw)| run_once::is_of_other_version(&live, raw)) {
                     let object = located(entry);
                     forecast.warnings.push(format!("{object} has already run for {revision}, so it stays as it is"));
@@ -452,7 +456,7 @@ async fn simulate(
         }
         Write::Patch(patch) => {
             let params = PatchParams { field_manager: MANAGER.into(), dry_run: true, ..PatchParams::default() };
-            (cluster.patch(&entry.identity, &patch, &params).await, three_way::merge(&live, &wanted)?.1)
+            (cluster.patch(&entry.identity, &patch, &params).await, three_way::merge(&live, &wanted)?.object)
         }
         Write::Replace(object) => {
             let params = WriteParams { field_manager: MANAGER.into(), dry_run: true, ..WriteParams::default() };

@@ -20,6 +20,7 @@ pub(crate) mod losses;
 mod mask;
 mod messages;
 mod namespaced;
+pub(crate) mod ownership;
 pub(crate) mod pause;
 mod pod;
 pub mod resources;

@@ -7,7 +7,7 @@ use runtime::status::is_deleted;
 
 use super::history::{self, ROLLBACKS, Record};
 use super::seen::{Aspect, Intent, Seen};
-use super::{Error, FIELD_MANAGER, OperationError, resources, update};
+use super::{Error, FIELD_MANAGER, OperationError, ownership, resources, update};
 use crate::api::hold::Hold;
 use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
@@ -124,34 +124,42 @@ pub(super) async fn request(
     let review = client.api(&SELF_REVIEWS).create("", &map! { "metadata" => map! {} }.into()).await.unwrap_or_default();
     let user = review.str_at(&["status", "userInfo", "username"]).unwrap_or_default();
     let intent = &Intent::default();
-    let (application, record, consequences, current) = update(client, namespace, name, |application| async move {
-        seen.map_or(Ok(()), |seen| seen.check(&application, Aspect::Inventory))?;
-        let revisions = history(client, &application).await?;
-        let target = target(client, semantics, &application, &revisions, to).await?;
-        intent.confirm(&application, target.name.as_str())?;
-        let current = history::declared(&application, &revisions).filter(|it| it.name == target.name).cloned();
-        let record = Record {
-            time: format!("{:.0}", clock::now()),
-            user: user.to_owned(),
-            reason: reason.to_owned(),
-            from: history::latest(&application, &revisions).to_owned(),
-            to: target.name.clone(),
-        };
-        if holds {
-            let mut patch = holding_patch(&application, &record, false);
-            patch.set_at(&["metadata", "resourceVersion"], application.resource_version().into());
-            let params = PatchParams { field_manager: HOLD_MANAGER.into(), ..PatchParams::default() };
-            let held = client.api(&APPLICATIONS).patch(namespace, name, &Patch::Merge(patch), &params).await?;
-            return Ok((held, record, Vec::new(), current));
-        }
-        let ending =
-            Hold::of(&application).map(|_| format!("the hold has ended, and the spec is now that of {}", target.name));
-        let consequences = Vec::from_iter(ending.into_iter().chain(rival_warning(&application)));
-        let mut next = pinned_to(application.clone(), &target);
-        record.add_to(&mut next);
-        Ok::<_, OperationError>((declare(client, &application, next).await?, record, consequences, current))
-    })
-    .await?;
+    let (application, record, consequences, current, applier) =
+        update(client, namespace, name, |application| async move {
+            seen.map_or(Ok(()), |seen| seen.check(&application, Aspect::Inventory))?;
+            let revisions = history(client, &application).await?;
+            let target = target(client, semantics, &application, &revisions, to).await?;
+            intent.confirm(&application, target.name.as_str())?;
+            let current = history::declared(&application, &revisions).filter(|it| it.name == target.name).cloned();
+            let record = Record {
+                time: format!("{:.0}", clock::now()),
+                user: user.to_owned(),
+                reason: reason.to_owned(),
+                from: history::latest(&application, &revisions).to_owned(),
+                to: target.name.clone(),
+            };
+            if holds {
+                let mut patch = holding_patch(&application, &record, false);
+                patch.set_at(&["metadata", "resourceVersion"], application.resource_version().into());
+                let params = PatchParams { field_manager: HOLD_MANAGER.into(), ..PatchParams::default() };
+                let held = client.api(&APPLICATIONS).patch(namespace, name, &Patch::Merge(patch), &params).await?;
+                return Ok((held, record, Vec::new(), current, None));
+            }
+            let ending = Hold::of(&application)
+                .map(|_| format!("the hold has ended, and the spec is now that of {}", target.name));
+            let consequences = Vec::from_iter(ending.into_iter().chain(rival_warning(&application)));
+            let mut next = pinned_to(application.clone(), &target);
+            record.add_to(&mut next);
+            let applier = ownership::other_applier(&application).map(str::to_owned);
+            Ok::<_, OperationError>((
+                declare(client, &application, next).await?,
+                record,
+                consequences,
+                current,
+                applier,
+            ))
+        })
+        .await?;
     let replaces_run = current.as_ref().is_some_and(|revision| rollback_replaces_edit(&application, revision));
     let is_current = current.is_some() && !replaces_run;
     let pause =
@@ -168,9 +176,9 @@ pub(super) async fn request(
     }
     let warning = share_record(client, &application).await.err();
     let warning = warning.map(|error| format!("the next `app up` may remove the record of rollbacks: {error}"));
-    let unowned = own_fields(client, &application).await.err();
+    let unowned = ownership::settle(client, &application, applier.as_deref()).await.err();
     let warning =
-        unowned.map(|error| format!("the next `app up` may keep fields of the restored spec: {error}")).or(warning);
+        unowned.map(|error| format!("the next apply may keep fields of the restored spec: {error}")).or(warning);
     Ok(Requested {
         application,
         record,
@@ -357,32 +365,6 @@ async fn declare(client: &Client, before: &Value, application: Value) -> Result<
     }
     let params = WriteParams { field_manager: FIELD_MANAGER.into(), ..WriteParams::default() };
     api.update_with(&application, "", &params).await
-}
-
-/// Makes the fields that [`declare`] had to update count as applied, so that the next `up` can remove them.
-async fn own_fields(client: &Client, application: &Value) -> Result<(), OperationError> {
-    let (namespace, name) = (application.namespace(), application.name());
-    if as_applied(application).is_none() {
-        return Ok(());
-    }
-    update(client, namespace, name, |current| async move {
-        let Some(patch) = as_applied(&current) else { return Ok(()) };
-        client.api(&APPLICATIONS).patch(namespace, name, &Patch::Merge(patch), &PatchParams::default()).await.map(drop)
-    })
-    .await
-}
-
-/// Returns the patch that merges the updates of [`FIELD_MANAGER`] into its applied fields, if it has any.
-fn as_applied(application: &Value) -> Option<Value> {
-    let mut entries = application.at(&["metadata", "managedFields"])?.as_array()?.to_vec();
-    let is_own =
-        |entry: &Value| entry.str_at(&["manager"]) == Some(FIELD_MANAGER) && entry.get("subresource").is_none();
-    entries.iter().find(|entry| is_own(entry) && entry.str_at(&["operation"]) == Some("Update"))?;
-    let mut own = entries.extract_if(.., |entry| is_own(entry)).reduce(patch::merge::apply)?;
-    own.set_at(&["operation"], "Apply".into());
-    entries.push(own);
-    let metadata = map! { "resourceVersion" => application.resource_version(), "managedFields" => entries };
-    Some(map! { "metadata" => metadata }.into())
 }
 
 async fn share_record(client: &Client, application: &Value) -> Result<Value, client::Error> {

@@ -91,7 +91,8 @@ impl Renderer<'_> {
         let may_have_moved = |item: &Item| has_moved(&wanted, item);
         let mut revisions = BTreeMap::<String, Vec<usize>>::new();
         for (index, item) in garbage.items.iter().enumerate().filter(|_| rules.is_enabled) {
-            if item.is_candidate() && item.cause == Cause::Unexplained && (item.is_guarded() || may_have_moved(item)) {
+            let needs_cause = || item.is_guarded() || item.is_adopted() || may_have_moved(item);
+            if item.is_candidate() && item.cause == Cause::Unexplained && needs_cause() {
                 revisions.entry(garbage.revision(item).to_owned()).or_default().push(index);
             }
         }
@@ -101,6 +102,7 @@ impl Renderer<'_> {
         // No user has asked for an automatic rollback, so it removes no data.
         let rollback = cause::of_rollback(self.client, application, revision, self.fleet.is_preview()).await?;
         if rollback == Some(Cause::Unexplained) {
+            revisions.values().for_each(|indices| undo_adoptions(&mut garbage.items, indices));
             return Ok(());
         }
         let after = unless_invalid(self.render(next, None, revision).await)?.unwrap_or_default();
@@ -112,6 +114,7 @@ impl Renderer<'_> {
             };
             // An automatic rollback has removed these objects, even if an edit has superseded it.
             if Record::of(&previous.object).0.last().is_some_and(|rollout| rollout.is_reverted) {
+                undo_adoptions(&mut garbage.items, &indices);
                 continue;
             }
             let spec = previous.application();
@@ -127,7 +130,7 @@ impl Renderer<'_> {
             removed.retain(|name| !(rules.is_strict() && before.whole.contains(name)));
             let is_rollback = is_rollback(application, revision, &previous);
             let policies = if is_rollback { self.past_policies(application, garbage).await? } else { Vec::new() };
-            for index in indices {
+            for &index in &indices {
                 let Some(item) = garbage.items.get_mut(index) else { continue };
                 let key = item.entry.key();
                 // A release outlives a renamed component, and its chart may have dropped the object.
@@ -147,6 +150,9 @@ impl Renderer<'_> {
                 } else if (before.contains(&key) || has_left) && !after.contains(&key) && !may_be_adopted {
                     item.cause = if is_rollback { Cause::Rollback } else { Cause::Edit };
                 }
+            }
+            if rules.is_strict() && (is_rollback || rollback.is_some()) {
+                undo_adoptions(&mut garbage.items, &indices);
             }
         }
         Ok(())
@@ -185,6 +191,15 @@ impl Renderer<'_> {
         let mut idle = whole.clone();
         idle.retain(|name| preview.objects.iter().all(|object| object.label(names::COMPONENT) != Some(name)));
         Ok(Rendering { keys, is_complete: preview.omissions.is_empty(), whole, idle })
+    }
+}
+
+/// Sets the cause of the adopted objects among those that a rollback removes.
+fn undo_adoptions(items: &mut [Item], removed: &[usize]) {
+    for index in removed {
+        if let Some(item) = items.get_mut(*index).filter(|item| item.is_adopted()) {
+            item.cause = Cause::UndoneAdoption;
+        }
     }
 }
 

@@ -137,6 +137,8 @@ pub enum Cause {
     Edit,
     /// The version to which the user rolled back does not have it.
     Rollback,
+    /// A rollback removes it, although it existed before its parent managed it.
+    UndoneAdoption,
     /// It is missing from a rendering for another reason, or for an unknown one.
     Unexplained,
     /// The same spec now places it in another namespace.

@@ -154,7 +154,7 @@ impl Candidate<'_> {
         let is_needed = match self.facts.cause {
             Cause::Requested => self.part.role == Role::Secret,
             Cause::Edit | Cause::Rollback => self.part.has_secret,
-            Cause::Unexplained | Cause::Moved | Cause::Held(_) => true,
+            Cause::UndoneAdoption | Cause::Unexplained | Cause::Moved | Cause::Held(_) => true,
         };
         // A chart or a definition that renames a Secret does not change the password of the data.
         let is_replaced = self.part.is_beside_deployed_data && self.facts.cause == Cause::Unexplained;

@@ -35,7 +35,7 @@ pub enum Row {
     ContentsOfOthers,
     /// It has moved under the same spec.
     Moved,
-    /// It is data that no edit has removed.
+    /// It is data that no edit has removed, or an adopted object that a rollback removes.
     Unexplained,
     /// It is data that a rollback or an edit of a managed parent has removed.
     Indirect,
@@ -182,6 +182,7 @@ fn spare(facts: &Facts, guard: &Guard) -> Option<(Row, Verdict)> {
         Cause::Unexplained if rules.is_enabled && (is_data || has_claims) => {
             hold(Row::Unexplained, Reason::NotRemovedByEdit)
         }
+        Cause::UndoneAdoption if rules.is_enabled => hold(Row::Unexplained, Reason::NotRemovedByEdit),
         Cause::Rollback if is_strict && is_data => hold(Row::Indirect, Reason::NotRemovedByEdit),
         Cause::Edit if is_strict && is_data && guard.is_managed => hold(Row::Indirect, Reason::NotRemovedByEdit),
         _ if rules.is_enabled && has_claims => hold(Row::ClaimsRemain, Reason::ClaimsRemain),

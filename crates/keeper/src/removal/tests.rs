@@ -64,7 +64,9 @@ fn guard(is_enabled: bool, semantics: Semantics) -> Guard {
 #[test]
 fn no_combination_of_facts_deletes_data_in_doubt() {
     let guards = [guard(false, Semantics::V0_4), guard(true, Semantics::V0_4), guard(true, Semantics::V0_5)];
-    for cause in [Cause::Requested, Cause::Edit, Cause::Rollback, Cause::Unexplained, Cause::Moved, HELD] {
+    for cause in
+        [Cause::Requested, Cause::Edit, Cause::Rollback, Cause::UndoneAdoption, Cause::Unexplained, Cause::Moved, HELD]
+    {
         let all = every_fact(Content::Data, cause);
         for guard in &guards {
             for facts in all.iter().filter(|facts| decide(facts, guard).is_deletion()) {
@@ -78,7 +80,7 @@ fn no_combination_of_facts_deletes_data_in_doubt() {
                     _ if facts.is_over_limit => false,
                     Cause::Edit => true,
                     Cause::Rollback => guard.rules.semantics == Semantics::V0_4,
-                    Cause::Unexplained | Cause::Moved => !guard.rules.is_enabled,
+                    Cause::UndoneAdoption | Cause::Unexplained | Cause::Moved => !guard.rules.is_enabled,
                 };
                 assert!(is_own && is_free && is_known && is_intended, "{facts:?} with {:?}", guard.rules);
             }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use application::api::kinds::APPLICATIONS;
 use application::internal::operations::Command;
+use application::internal::operations::reclaim_restored_spec;
 use application::internal::operations::{self, Applications, Awaited, Seen, summary};
 use application::multicluster::Fleet;
 use application::ops::workflow::Control;
@@ -125,6 +126,11 @@ impl Session {
             object.set_at(&["metadata", "namespace"], self.namespace.as_str().into());
         }
         let (namespace, name) = (object.namespace().to_owned(), object.name().to_owned());
+        if ops::is_application(&object)
+            && let Err(error) = reclaim_restored_spec(&self.client, &namespace, &name).await
+        {
+            note!("warning: application {name:?} may keep fields that a rollback has restored: {error}");
+        }
         let apply = Patch::Apply { object, manager: FIELD_MANAGER.to_owned(), force: true };
         let applied = self.client.api(&resource).patch(&namespace, &name, &apply, &PatchParams::default()).await;
         let applied = applied.map_err(|error| format!("{kind} {name}: {error}"))?;

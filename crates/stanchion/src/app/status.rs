@@ -83,6 +83,13 @@ impl Session {
         unready_pods(&self.live_status(application).await)
     }
 
+    /// Returns whether a workload is not ready although the cluster creates its Pods. Those of a paused Deployment can all be ready.
+    pub async fn has_unfinished_workload(&self, application: &Value) -> bool {
+        let status = self.live_status(application).await;
+        let is_unfinished = |it: &Value| text(it, &["health"]) != "healthy" && !list(it, &["pods"]).is_empty();
+        !unready_pods(&status).is_empty() || objects(&status).any(is_unfinished)
+    }
+
     /// Returns the complete status, or null if it cannot be read.
     async fn live_status(&self, application: &Value) -> Value {
         let status = self.applications().status(application.namespace(), application.name()).await;

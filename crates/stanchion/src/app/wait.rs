@@ -116,7 +116,7 @@ impl Session {
                 }
                 Verdict::Unready { is_required: false, .. } => {
                     let idle = last_activity.get_or_insert_with(Instant::now).elapsed();
-                    if idle > POD_CREATION / 2 && !self.unready_pods(&application).await.is_empty() {
+                    if idle > POD_CREATION / 2 && self.has_unfinished_workload(&application).await {
                         last_activity = Some(Instant::now());
                     } else if idle >= POD_CREATION {
                         print_reservations(&application);

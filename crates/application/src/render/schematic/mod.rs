@@ -172,6 +172,12 @@ impl<'a> Schematic<'a> {
         self.cue().is_some() || self.setting("health").is_some()
     }
 
+    /// Returns whether the author of the definition has written a rule for its health.
+    pub(crate) fn has_health_rule(&self) -> bool {
+        self.setting("health").is_some()
+            || !matches!(cue_template::status::template(self.definition, "healthPolicy"), Ok(None))
+    }
+
     /// Returns whether the definition's health may depend on a field of the context, such as `outputs`.
     pub(crate) fn health_reads(&self, field: &str) -> bool {
         let reads = |name| {
