@@ -217,6 +217,10 @@ impl Work<'_> {
             Ok(created) => created,
             Err(message) => return Attempt::done(self.failed(item.clone(), &message)),
         };
+        if let Some(key) = live.and_then(|live| self.unrestorable_key(target, desired, live)) {
+            let message = format!("key {key} of the Secret could not be restored at expiry; use another key, or deletion: Orphan");
+            return Attempt::done(self.failed(item.clone(), &message));
+        }
         match self.scaling_obstacle(target, desired, live).await {
             Ok(None) => {}
             Ok(Some(message)) => return Attempt::done(self.failed(item.clone(), &message)),
@@ -249,6 +253,13 @@ impl Work<'_> {
         let done = self.applied(target, desired, &plan, written, content, writes).await;
         let inherited = rivals.handed_over && !item.state.created && !self.dry_run;
         Attempt::done(Done { inherited, ..done })
+    }
+
+    /// Returns a key of a Secret that a permit would replace for good, because no record has the earlier values of Secrets.
+    fn unrestorable_key<'a>(&self, target: Target<'_>, desired: &Desired, live: &'a Value) -> Option<&'a str> {
+        let is_temporary = self.parent.family == Family::ResourcePermit && desired.policy.deletion == Deletion::Remove;
+        let is_checked = is_temporary && self.guard.rules.is_strict() && managed::applied(live, target.manager).is_none();
+        is_checked.then(|| secrets::replaced_key(&target.item.identity.kind, &desired.object, live)).flatten()
     }
 
     /// Deletes a copy that cannot follow its source by an update, so that the next attempt creates it. `error` has rejected

@@ -10,7 +10,8 @@ use crate::names::Family;
 use crate::parent::Parent;
 use crate::policy::{Creation, Deletion, Policy};
 use crate::prune::Guard;
-use crate::removal::{AWAITS_HEIR, Cause, Content, Facts, Heir, Ownership, Verdict, decide};
+use crate::prune::is_generated;
+use crate::removal::{Content, AWAITS_HEIR, Cause, Content, Facts, Heir, Ownership, Verdict, decide};
 use crate::tracking::{self, Operations};
 
 /// A target, and who it belongs to.
@@ -207,8 +208,10 @@ pub(crate) fn facts(live: &Value, target: Target<'_>, sharing: Sharing, known: F
         && parent.family == Family::Replications;
     let ownership = match is_ours(live, target) {
         true if has_created(live, target, sharing) => Ownership::Created,
-        true if !is_untouched => Ownership::Adopted,
-        _ => Ownership::None,
+        true if is_untouched => Ownership::None,
+        true if known.content == Content::Data && is_generated(&item.identity.object(), live) => Ownership::Seeded,
+        true => Ownership::Adopted,
+        false => Ownership::None,
     };
     let heir = match sharing.heirs {
         Heirs::None => Heir::None,

@@ -25,7 +25,7 @@ use crate::removal::{
     is_container,
 };
 use crate::run::{Done, Work, manager};
-use crate::surroundings::{Surroundings, Survey};
+use crate::surroundings::Survey;
 use crate::tracking::{self, MANAGED_BY, Operations};
 use crate::turns::in_turns;
 use crate::{displaced, managed};
@@ -37,7 +37,6 @@ pub(crate) struct Prune<'a> {
     pub cause: Cause,
     /// The held deletions before the run.
     pub holds: &'a Holds,
-    pub surroundings: Option<&'a dyn Surroundings>,
     /// Whether the run would delete more objects than the guard allows.
     pub is_over_limit: bool,
     /// The data that the run is not going to delete, each as the contents that it is to its containers.
@@ -258,7 +257,7 @@ impl Work<'_> {
             }
             None => facts,
         };
-        match prune.surroundings {
+        match self.surroundings {
             Some(surroundings) => surroundings.survey(item, live, facts, is_overdue).await,
             None => Ok(Survey::of(facts)),
         }
@@ -280,7 +279,7 @@ impl Work<'_> {
         let (shared, id) = (&self.keeper.shared, &item.identity);
         let is_overdue = shared.index.lock().is_overdue(&id.object(), manager, shared.now());
         let Survey { facts, message, declarers } = self.survey(item, &observed, prune, linkable, is_overdue).await?;
-        let warn = |reason, message: String| prune.surroundings.iter().for_each(|it| it.warn(reason, &message));
+        let warn = |reason, message: String| self.surroundings.iter().for_each(|it| it.warn(reason, &message));
         let live = &observed.live;
         let verdict = decide(&facts, prune.guard);
         let is_final = !matches!(verdict, Verdict::Hold(_) | Verdict::Wait(_));

@@ -22,6 +22,7 @@ use crate::prune::{Guard, holds_values};
 use crate::release::Prune;
 use crate::removal::{Cause, is_container};
 use crate::slice::{Remainder, RestoredBy, Slice, reject_new};
+use crate::surroundings::Surroundings;
 use crate::turns::in_turns;
 use crate::{plan, tracking};
 
@@ -75,8 +76,9 @@ impl Keeper {
         let restored_by = slice.and_then(|slice| slice.restored_by);
         let default = self.guard(&Value::Null);
         let guard = slice.map_or(&default, |slice| slice.guard);
+        let surroundings = slice.map(|slice| slice.surroundings);
         let work =
-            Work { keeper: self, cluster, parent, dry_run, verify, needs_proof: false, privileged, restored_by, guard };
+            Work { keeper: self, cluster, parent, dry_run, verify, needs_proof: false, privileged, restored_by, guard, surroundings };
         let (width, work, mut inherited) = (self.shared.options.width.max(1), &work, false);
         let apply = |group: Vec<(Item, Desired)>| async move {
             let mut done = Vec::with_capacity(group.len());
@@ -127,7 +129,6 @@ impl Keeper {
             guard,
             cause: slice.map_or(Cause::Requested, |slice| slice.cause),
             holds: &remainder.holds.clone(),
-            surroundings: slice.map(|slice| slice.surroundings),
             is_over_limit: false,
             spared: &HashMap::new(),
         };
@@ -249,6 +250,7 @@ impl Keeper {
 /// The settings that the targets of one run share.
 pub(crate) struct Work<'a> {
     pub guard: &'a Guard,
+    pub surroundings: Option<&'a dyn Surroundings>,
     pub keeper: &'a Keeper,
     pub cluster: &'a dyn Cluster,
     pub parent: &'a Parent,

@@ -7,9 +7,10 @@ use crate::keeper::Desired;
 use crate::managed;
 use crate::names::Family;
 use crate::plan::Target;
+use crate::policy::Deletion;
 use crate::prune::{KEEP, has_claims};
 use crate::removal::scaling::{FIELDS, as_deletion, loses_claims};
-use crate::removal::{self, Cause, Contents, Facts, Verdict};
+use crate::removal::{self, Cause, Contents, Facts, Heir, Verdict};
 use crate::run::Work;
 
 impl Work<'_> {
@@ -42,19 +43,27 @@ impl Work<'_> {
             (true, true) => Cause::Edit,
             (true, false) => Cause::Unexplained,
         };
-        let doomed = as_deletion(live);
+        let doomed = as_deletion(live, &desired.object);
         let contents = match self.privileged {
             Some(client) => Box::pin(removal::read_contents(client, &key, &doomed, rules, &|_| false, false)).await?,
             // Permits ignore the marks of claims.
             None => Contents::Nothing,
         };
-        Ok(match removal::decide(&Facts { contents, ..Facts::of(rules, &key, &doomed, cause) }, self.guard) {
+        let is_kept = rules.is_strict() && desired.policy.deletion == Deletion::Orphan;
+        let mut facts = Facts { contents, is_kept, ..Facts::of(rules, &key, &doomed, cause) };
+        if let Some(surroundings) = self.surroundings {
+            // The StatefulSet stays with its parent, so no heir has to be found.
+            let staying = Facts { heir: Heir::Ready, cause: Cause::Requested, ..facts };
+            facts.cordon = surroundings.survey(item, &doomed, staying, false).await?.facts.cordon;
+        }
+        Ok(match removal::decide(&facts, self.guard) {
+            Verdict::Wait(obstacle) => Some(format!("scaling down would delete claims: {}", obstacle.message(&item.identity))),
             Verdict::Delete(_) => None,
             Verdict::Hold(reason) => Some(format!(
                 "scaling down would delete claims that are held as {}; declare whenScaled: Retain, and delete them yourself",
                 reason.name()
             )),
-            _ => Some(format!("scaling down would delete claims that are kept; remove the annotation {KEEP} first")),
+            _ => Some(format!("scaling down would delete claims that are kept; remove the annotation {KEEP} or the policy Orphan first")),
         })
     }
 }

@@ -14,7 +14,7 @@ use crate::managed;
 /// conflict, and specs rely on that. Invalid values stay for the server to reject.
 pub(crate) fn encode(kind: &Kind, secret: &mut Value, live: Option<&Value>) {
     let is_valid = secret.get("data").is_none_or(|data| matches!(data, Value::Null | Value::Object(_)));
-    if (kind.group.as_str(), kind.kind.as_str()) != ("", "Secret") || !is_valid {
+    if !is_secret(kind) || !is_valid {
         return;
     }
     let Some(mut plain) = secret.get("stringData").and_then(Value::as_object).cloned() else { return };
@@ -29,6 +29,18 @@ pub(crate) fn encode(kind: &Kind, secret: &mut Value, live: Option<&Value>) {
     } else {
         secret.set_at(&["stringData"], plain.into());
     }
+}
+
+/// Returns a key of a live Secret that applying a manifest would give another value.
+pub(crate) fn replaced_key<'a>(kind: &Kind, manifest: &Value, live: &'a Value) -> Option<&'a str> {
+    let mut data = live.get("data").filter(|_| is_secret(kind))?.as_object()?.iter();
+    let mut manifest = manifest.clone();
+    encode(kind, &mut manifest, None);
+    data.find(|(key, value)| manifest.at(&["data", key]).is_some_and(|new| new != *value)).map(|(key, _)| key)
+}
+
+fn is_secret(kind: &Kind) -> bool {
+    kind.group.is_empty() && kind.kind == "Secret"
 }
 
 #[cfg(test)]

@@ -113,7 +113,8 @@ pub(crate) const WAIT_FOR_HEALTH: &str = "app.stanchion.dev/wait-for-health";
 /// Annotation of an object: its manifest names its cluster, so the placement of its component does not apply.
 pub(crate) const OWN_CLUSTER: &str = "app.stanchion.dev/own-cluster";
 /// Annotation of an object: its producer, if that is not a template.
-pub(crate) const PRODUCER: &str = "app.oam.dev/owner";
+#[doc(hidden)]
+pub const PRODUCER: &str = "app.oam.dev/owner";
 /// The value of [`PRODUCER`] for the objects of a `helmchart` component.
 pub(crate) const HELM_PRODUCER: &str = "helm-provider";
 /// Annotation of a revision: the digest of the spec that the policies produced, without the definitions.

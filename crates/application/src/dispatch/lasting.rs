@@ -122,7 +122,7 @@ async fn spares_claims(
         let [before, now] = [applied, live].map(ordinals);
         before != ordinals(wanted) && before.start <= now.start && now.end <= before.end
     };
-    Ok(!writer.decide_destruction(entry, &as_deletion(live), origin, &differs).await?.is_deletion())
+    Ok(!writer.decide_destruction(entry, &as_deletion(live, wanted), origin, &differs).await?.is_deletion())
 }
 
 fn note_kept(writer: Writer<'_>, entry: &Entry, kept: &str, remedy: &str) {

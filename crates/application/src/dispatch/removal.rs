@@ -90,13 +90,17 @@ impl Writer<'_> {
         &self,
         entry: &Entry,
         live: &Value,
+        wanted: &Value,
         origin: Origin<'_>,
     ) -> Result<Clearance, Error> {
-        match self.decide_destruction(entry, live, origin, &|_| true).await? {
+        let doomed = removal::scaling::as_recreation(&entry.identity.object(), live, wanted);
+        match self.decide_destruction(entry, &doomed, origin, &|_| true).await? {
+            Verdict::Wait(obstacle) => Err(Error::Denied(obstacle.message(&entry.identity))),
             Verdict::Delete(clearance) => Ok(clearance),
             _ => Err(Error::Denied(format!(
                 "failed to recreate {}: that would delete data that is kept or belongs to others; \
-                 revert the change of its recreateFields, or remove the annotation {KEEP} or the policy that keeps the data",
+                 revert the change of its recreateFields, deploy whenDeleted: Retain in a version of its own, \
+                 or remove the annotation {KEEP} or the policy that keeps the data",
                 described(&entry.identity)
             ))),
         }
@@ -115,8 +119,8 @@ impl Writer<'_> {
         let is_declared_change = three_way::original(live).is_none_or(|applied| differs(&applied.into()));
         let cause = if cause == Cause::Edit && !is_declared_change { Cause::Unexplained } else { cause };
         let key = entry.identity.object();
-        let known = Facts::of(&guard.rules, &key, live, Cause::Requested);
-        let mut facts = self.add_dependents(known, entry, live, &guard.rules).await?;
+        // The object stays with the Application, so nothing is handed over.
+        let mut facts = Facts { heir: Heir::None, ..self.facts(entry, live, &guard.rules).await? };
         facts.is_kept = guard.rules.semantics >= Semantics::V0_5 && facts.bears_data() && self.policies.protects(live);
         if removal::has_contents(&key, live) {
             let entries = trackers.iter().flat_map(|tracker| &tracker.entries);
@@ -238,10 +242,15 @@ impl Writer<'_> {
 /// Returns whether a `garbage-collect` rule protects the claims that a StatefulSet creates, or that a custom resource may own.
 pub(crate) fn protects_claims(policies: &Policies, rules: &Rules, key: &ObjectKey, object: &Value) -> bool {
     let templates = list(object, &["spec", "volumeClaimTemplates"]).iter().cloned();
-    let mut claims = templates.chain(rules.may_own_data(key).then(|| map! {}.into()));
+    let named = removal::links::templated_claims(object).map(|(name, template)| {
+        patch::merge::apply(template.clone(), map! { "metadata" => map! { "name" => name } }.into())
+    });
+    let mut claims = templates.chain(named).chain(rules.may_own_data(key).then(|| map! {}.into()));
     rules.semantics >= Semantics::V0_5
-        && claims.any(|mut claim| {
-            claim.set_at(&["kind"], "PersistentVolumeClaim".into());
+        && claims.any(|claim| {
+            // The claims belong to the component of their owner.
+            let inherited = map! { "kind" => "PersistentVolumeClaim", "metadata" => map! { "labels" => object.labels().cloned() } };
+            let claim = patch::merge::apply(inherited.into(), claim);
             policies.protects(&claim)
         })
 }

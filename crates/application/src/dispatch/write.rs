@@ -304,7 +304,7 @@ impl Writer<'_> {
             Change::Replace(object) => cluster.replace(id, &object, &params).await,
             Change::Recreate(mut object) => {
                 let old = live.clone().unwrap_or_default();
-                let clearance = Box::pin(self.clear_recreation(entry, &old, origin)).await?;
+                let clearance = Box::pin(self.clear_recreation(entry, &old, &object, origin)).await?;
                 // The old object is only deleted if its replacement is valid. It still holds its name, address and quota.
                 match cluster.create(id, &object, &WriteParams { dry_run: true, ..params.clone() }).await {
                     Err(error) if !is_in_use(&error) => return Err(failed(error)),

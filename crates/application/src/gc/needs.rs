@@ -6,8 +6,8 @@ use std::collections::{HashMap, HashSet};
 use compact_str::CompactString;
 use keeper::ObjectKey;
 use keeper::internal::prune::{Rules, has_claims};
-use keeper::internal::removal::links::{Volume, mounted, used_secrets};
-use keeper::internal::removal::{Cause, Content, Contents, Role};
+use keeper::internal::removal::links::{Volume, claims_in_use, mounted, used_secrets};
+use keeper::internal::removal::{Cause, Content, Contents, Role, contains};
 use object::Value;
 use runtime::internal::Semantics;
 
@@ -64,7 +64,7 @@ impl Remainder {
             };
             self.in_use.extend(used_secrets(object).into_iter().map(secret));
         }
-        let claims = mounted(object).filter(|_| rules.reads_neighbours());
+        let claims = claims_in_use(object).filter(|_| rules.reads_neighbours());
         self.mounted.extend(claims.map(|claim| links::key_of(&claim, entry)));
         if role(entry) == Role::Secret {
             let identity =
@@ -80,6 +80,13 @@ impl Remainder {
     /// does not have that manifest yet.
     pub fn describes(&self, workload: &ResourceKey) -> bool {
         self.consumers.contains(workload)
+    }
+
+    /// Returns whether a remaining workload mounts an item, or a claim that is deleted with it.
+    fn uses_data_of(&self, item: &Item) -> bool {
+        let key = item.entry.key();
+        let is_inside = |claim: &ResourceKey| claim.cluster == key.cluster && contains(&key.object, item.object(), &claim.object);
+        self.mounted.contains(&key) || item.is_data() && self.mounted.iter().any(is_inside)
     }
 
     /// Returns whether a claim or a StatefulSet stays in a tracker.
@@ -108,7 +115,7 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder, semantics: Seman
             CompactString::from(own.or(of_release.map(CompactString::as_str)).or(label).unwrap_or_default());
         let units = units(&item.entry, &component, item.object());
         (item.part.units, item.part.role, item.component) = (units, role(&item.entry), component);
-        if remainder.mounted.contains(&item.entry.key()) {
+        if remainder.uses_data_of(item) {
             item.facts.contents = Contents::Staying;
         }
     }

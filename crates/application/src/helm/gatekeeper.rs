@@ -16,7 +16,7 @@ use object::{Value, json, map};
 use parking_lot::Mutex;
 
 use super::error::Result;
-use super::handover::{changed_key, claim, is_restored, replaced_key};
+use super::handover::{changed_key, claim, is_restored};
 use super::inventory::{Inventory, Role, is_held, is_run};
 use super::progress::{Deletion, Fate, Progress, is_of_secrets, is_watch};
 use super::provenance::Trusted;
@@ -189,14 +189,7 @@ impl Gatekeeper<'_, '_, '_> {
         }
         let object = parse_body(trial).await?;
         self.inventory.check_access(&object)?;
-        if let Some(key) = inherited.and_then(|live| replaced_key(live, &object, self.target())) {
-            let name = object.name();
-            return Err(format!(
-                "the new release would replace key {key} of Secret {name}, which the previous release has set; pass the current value to the chart, or restore the name of the release"
-            )
-            .into());
-        }
-        self.check_restored(&write, live.as_ref(), &object).await?;
+        self.check_passwords(&write, live.as_ref(), &object).await?;
         Inventory { is_adoption, ..self.inventory.clone() }.record(std::slice::from_ref(&object)).await?;
         let role = self.inventory.role(&object);
         self.progress.lock().has_written |= role != Role::Prerequisite;
@@ -206,9 +199,9 @@ impl Gatekeeper<'_, '_, '_> {
         if !response.status().is_success() {
             return Ok(response);
         }
-        if is_new {
-            self.progress.lock().deletable.insert(self.inventory.entry(&object)?.key());
-        }
+        let key = self.inventory.entry(&object)?.key();
+        self.progress.lock().deletable.extend(is_new.then(|| key.clone()));
+        self.progress.lock().note_needs(&key, &object, &self.guard.rules);
         if let Some(live) = live.as_ref().filter(|live| role == Role::Member && !self.inventory.owns(live)) {
             self.inventory.label(live, false).await?;
         }
@@ -231,19 +224,27 @@ impl Gatekeeper<'_, '_, '_> {
         }
     }
 
-    /// Checks that a write leaves the values of a restored Secret as they are.
-    async fn check_restored(&self, write: &Write, live: Option<&Value>, written: &Value) -> Result<()> {
+    /// Checks that a write leaves the values of a Secret as they are, if data from before the release may need them. An
+    /// installation generates new passwords.
+    async fn check_passwords(&self, write: &Write, live: Option<&Value>, written: &Value) -> Result<()> {
+        if !is_of_secrets(&write.path) || write.method == Method::POST || self.inventory.role(written) == Role::Record {
+            return Ok(());
+        }
         // The create of a hook becomes a patch if its deletion was not forwarded.
-        let is_hook = live.is_none() && write.method == Method::PATCH && is_of_secrets(&write.path);
-        let hook = if is_hook { self.find(&write.path).await? } else { None };
-        let restored = live.or(hook.as_ref()).filter(|live| is_restored(live));
-        let Some(key) = restored.and_then(|live| changed_key(live, written)) else { return Ok(()) };
-        Err(format!(
-            "the release would replace key {key} of Secret {}, which was restored with a volume; pass the current value to the chart, or remove the Secret's annotation {}",
-            written.name(),
-            names::RESTORED_SECRET
-        )
-        .into())
+        let hook = if live.is_none() { self.find(&write.path).await? } else { None };
+        let Some(live) = live.or(hook.as_ref()) else { return Ok(()) };
+        let Some(key) = changed_key(live, written) else { return Ok(()) };
+        let (origin, remedy) = if is_restored(live) {
+            ("was restored with a volume", format!("remove the Secret's annotation {}", names::RESTORED_SECRET))
+        } else if self.inherits(live) && Target::of_member(live, &self.target().cluster).is_some_and(|old| old != *self.target()) {
+            ("the previous release has set", "restore the name of the release".to_owned())
+        } else if self.guard.rules.is_strict() && self.inventory.has_outlived_release(live).await? {
+            ("was kept for its data", "delete the Secret".to_owned())
+        } else {
+            return Ok(());
+        };
+        let name = written.name();
+        Err(format!("the release would replace key {key} of Secret {name}, which {origin}; pass the current value to the chart, or {remedy}").into())
     }
 
     /// Leaves the values that a rollback does not take back as they are, unless Helm deploys a new version.
@@ -331,7 +332,9 @@ impl Gatekeeper<'_, '_, '_> {
         let clearance = if role == Role::Member { self.inventory.clear(&live, self.guard).await? } else { None };
         let is_data = is_restored(&live) || self.inventory.is_data(&live, self.guard).await?;
         let is_inherited = self.inherits(&live);
-        let is_listed = self.progress.lock().deletable.contains(&key);
+        let is_needed = role == Role::Member && is_of_secrets(request.uri().path()) && self.inventory.component.is_some()
+            && self.progress.lock().needed_secrets.contains(live.name());
+        let is_listed = self.progress.lock().deletable.contains(&key) && !is_needed;
         // In an uninstallation, garbage collection has already decided.
         let is_deletable = match is_listed && is_data && self.inventory.component.is_some() {
             true => {

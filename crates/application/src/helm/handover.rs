@@ -66,13 +66,6 @@ pub(super) fn claim(object: &mut Value, target: &Target) {
     object.set_at(&["metadata", "annotations", RELEASE_NAMESPACE], target.namespace.as_str().into());
 }
 
-/// Returns a key of another release's Secret whose value a write would replace. An installation generates new passwords.
-pub(super) fn replaced_key<'a>(live: &'a Value, written: &Value, target: &Target) -> Option<&'a str> {
-    let is_secret = Identity::of(live).is_some_and(|id| id.kind.group.is_empty() && id.kind.kind == "Secret");
-    Target::of_member(live, &target.cluster).filter(|old| is_secret && old != target)?;
-    changed_key(live, written)
-}
-
 /// Returns whether an object is a Secret that has returned with a retained volume, whose data needs its values.
 pub(super) fn is_restored(live: &Value) -> bool {
     live.annotation(crate::api::names::RESTORED_SECRET).is_some()

@@ -2,7 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 
+use keeper::internal::prune::Rules;
 use keeper::internal::removal::Clearance;
+use keeper::internal::removal::links::{Volume, used_secrets, used_volumes};
 use object::Value;
 
 use super::handover::Handover;
@@ -21,6 +23,8 @@ pub(super) struct Progress {
     /// The objects of the release that Helm may delete: those that garbage collection has given up, and those that this
     /// operation has created, for `atomic` and `cleanupOnFail`.
     pub deletable: HashSet<ResourceKey>,
+    /// The names of the Secrets of the written workloads whose claims would outlast a failure of the operation.
+    pub needed_secrets: HashSet<String>,
     /// The kinds and names of the hooks of the new revision.
     pub hooks: HashSet<Name>,
     /// The paths of the objects whose deletion was not forwarded. They are reported as gone, or Helm would wait for that.
@@ -86,6 +90,17 @@ impl Progress {
             true => self.outages.insert(path.to_owned()),
             false => self.outages.remove(path),
         };
+    }
+
+    /// Notes the Secrets that the claims of a written object need, unless undoing the operation deletes these claims too.
+    pub fn note_needs(&mut self, key: &ResourceKey, object: &Value, rules: &Rules) {
+        let is_undone = |volume: &Volume| {
+            let owner = ResourceKey { cluster: key.cluster.clone(), object: volume.key(&key.object.namespace) };
+            self.deletable.contains(&owner) && rules.is_data(&owner.object, object)
+        };
+        if !used_volumes(&key.object, object).iter().all(is_undone) {
+            self.needed_secrets.extend(used_secrets(object).into_iter().map(str::to_owned));
+        }
     }
 
     /// Returns whether a read can be forwarded without the gatekeeper.

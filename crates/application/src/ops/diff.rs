@@ -451,7 +451,7 @@ async fn simulate(
     let (tried, local) = match lasting::change(writer, entry, origin, Some(&live), &mut wanted, desired).await? {
         Write::None => return Ok(None),
         Write::Create(object) | Write::Recreate(object) => {
-            Box::pin(writer.clear_recreation(entry, &live, origin)).await?;
+            Box::pin(writer.clear_recreation(entry, &live, &object, origin)).await?;
             return Ok(Some((Action::Recreate, Some(live), Some(normalize::stored(object)))));
         }
         Write::Patch(patch) => {

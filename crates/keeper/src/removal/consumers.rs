@@ -13,7 +13,7 @@ use runtime::internal::for_each_served;
 use runtime::status::is_deleted;
 
 use super::contents::{IsOwn, key_of, metadata};
-use super::links::{Volumes, is_consumer, mounted, remaining, used_secrets, used_volumes};
+use super::links::{Volumes, claims_in_use, is_consumer, remaining, used_secrets, used_volumes};
 use crate::identity::ObjectKey;
 
 /// The Secrets of a namespace that workloads with remaining claims use.
@@ -68,16 +68,16 @@ async fn read_names(client: &Client, namespace: &str, is_own: IsOwn<'_>) -> Resu
     Ok(consumers.into_iter().flat_map(|(_, secrets)| secrets).collect())
 }
 
-/// Returns whether a workload that `is_own` does not select mounts a claim. Kubernetes would delay the claim's deletion only
+/// Returns whether a workload that `is_own` does not select mounts one of some claims. Kubernetes would delay the claim's deletion only
 /// until the next restart of its Pods.
-pub(super) async fn is_mounted(client: &Client, claim: &ObjectKey, is_own: IsOwn<'_>) -> Result<bool, Error> {
+pub(super) async fn is_mounted(client: &Client, namespace: &str, claims: &[&str], is_own: IsOwn<'_>) -> Result<bool, Error> {
     let mut is_found = false;
     let note = |_: ObjectKey, workload: Value| {
         let has_ended =
             is_deleted(&workload) || matches!(workload.str_at(&["status", "phase"]), Some("Succeeded" | "Failed"));
-        is_found |= !has_ended && mounted(&workload).any(|volume| volume.includes(&claim.name));
+        is_found |= !has_ended && claims_in_use(&workload).any(|volume| claims.iter().any(|name| volume.includes(name)));
     };
-    for_each_workload(client, &claim.namespace, is_own, note).await?;
+    for_each_workload(client, namespace, is_own, note).await?;
     Ok(is_found)
 }
 

@@ -76,7 +76,7 @@ fn is_reclaimed(volume: &Value) -> bool {
 }
 
 /// Returns whether deleting an object in a given state would also delete the `other` one, or its data.
-pub(crate) fn contains(key: &ObjectKey, object: &Value, other: &ObjectKey) -> bool {
+pub fn contains(key: &ObjectKey, object: &Value, other: &ObjectKey) -> bool {
     match kind_of(key) {
         NAMESPACE => other.namespace == key.name,
         TENANT => {
@@ -200,11 +200,7 @@ impl Reader<'_> {
             CRD => self.read_instances(live).await,
             CLAIM => {
                 self.read_volume(live).await?;
-                let has_data = self.rules.reads_neighbours() && volume_of(key, live).is_some();
-                if has_data && is_mounted(self.client, key, self.is_own).await? {
-                    self.raise(Contents::Managed);
-                }
-                Ok(())
+                self.read_users(key, std::slice::from_ref(live)).await
             }
             VOLUME => self.read_claim(key, live).await,
             _ if deletes_claims(key, live) => {
@@ -215,10 +211,22 @@ impl Reader<'_> {
                     self.note(&PERSISTENT_VOLUME_CLAIMS, claim, Contents::Nothing);
                     self.read_volume(claim).await?;
                 }
-                Ok(())
+                self.read_users(key, &claims).await
             }
             _ => Ok(()),
         }
+    }
+
+    /// Reads whether another workload uses one of the claims that are lost with an object.
+    async fn read_users(&mut self, key: &ObjectKey, claims: &[Value]) -> Result<(), Error> {
+        let has_data = |claim: &&Value| volume_of(&key_of(&PERSISTENT_VOLUME_CLAIMS, claim), claim).is_some();
+        let names = Vec::from_iter(claims.iter().filter(has_data).map(Value::name));
+        let is_own = self.is_own;
+        let is_leaving = |workload: &ObjectKey| workload == key || is_own(workload);
+        if self.rules.reads_neighbours() && !names.is_empty() && is_mounted(self.client, &key.namespace, &names, &is_leaving).await? {
+            self.raise(Contents::Managed);
+        }
+        Ok(())
     }
 
     /// Reads the data in some namespaces, and their Applications and replications, whose data may be elsewhere.

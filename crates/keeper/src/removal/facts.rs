@@ -91,6 +91,8 @@ pub enum Ownership {
     None,
     /// It existed before, and the parent added fields.
     Adopted,
+    /// It existed before, and the parent added values that it has generated.
+    Seeded,
     /// The parent created it, or inherited it from its creator.
     Created,
 }

@@ -130,6 +130,9 @@ fn note_needs(candidates: &[Candidate<'_>], verdicts: &[Verdict], facts: &mut [F
             _ => {}
         }
     }
+    let is_held_again = |(facts, verdict): &(&Facts, &Verdict)| facts.choice == Some(Choice::Approve) && matches!(verdict, Verdict::Hold(_));
+    let decided = candidates.iter().zip(facts.iter().zip(verdicts));
+    let held_again = decided.filter(|(_, it)| is_held_again(it)).flat_map(|(it, _)| &it.part.units).collect();
     for ((Candidate { part, .. }, verdict), facts) in candidates.iter().zip(verdicts).zip(facts) {
         let is_in = |units: &BTreeSet<&String>| part.units.iter().any(|unit| units.contains(unit));
         match (part.role, facts.cause, verdict) {
@@ -137,8 +140,8 @@ fn note_needs(candidates: &[Candidate<'_>], verdicts: &[Verdict], facts: &mut [F
             (_, Cause::Requested, Verdict::Delete(_)) if is_in(&waiting) => facts.need = Need::WaitingData,
             (_, Cause::Requested, _) => {}
             (_, _, Verdict::Delete(_)) if is_in(&released) => facts.need = Need::ReleasedData,
-            // A user can approve a single Secret before its data, but no revision.
-            (Role::Secret, Cause::Held(_), Verdict::Delete(_)) => {}
+            // A user can approve a single Secret before its data, but no revision. An approval of both expects both to go.
+            (Role::Secret, Cause::Held(_), Verdict::Delete(_)) if !is_in(&held_again) => {}
             (_, _, Verdict::Delete(_)) if is_in(&held) => facts.need = Need::HeldData,
             (_, _, Verdict::Delete(_)) if is_in(&waiting) => facts.need = Need::WaitingData,
             (_, Cause::Held(_), Verdict::Hold(_)) if is_in(&released) => facts.choice = Some(Choice::Release),

@@ -16,6 +16,7 @@ use runtime::status::is_deleted;
 use super::Content;
 use super::applied::Applied;
 use super::contents::metadata;
+use super::scaling::ordinals;
 use crate::identity::ObjectKey;
 use crate::prune::{APPLICATION_NAME, GENERATED, Rules, STATEFUL_SET, has_claims, kind_of};
 
@@ -23,6 +24,9 @@ use crate::prune::{APPLICATION_NAME, GENERATED, Rules, STATEFUL_SET, has_claims,
 pub const NEEDED_BY: &str = "prune.stanchion.dev/needed-by";
 
 pub(super) const CLAIM: (&str, &str) = ("", "PersistentVolumeClaim");
+
+/// The number of Pods of a StatefulSet whose claims are considered. Its replicas can be any number.
+const MAX_PODS: usize = 1000;
 
 /// The start of a cluster-scoped object in [`NEEDED_BY`].
 const CLUSTER: &str = "cluster";
@@ -157,6 +161,18 @@ pub fn is_consumer(key: &ObjectKey, object: &Value) -> bool {
 pub fn mounted(workload: &Value) -> impl Iterator<Item = Volume> {
     let volumes = list(pod_spec(workload), "volumes").iter();
     volumes.filter_map(|volume| Some(Volume::Claim(volume.str_at(&["persistentVolumeClaim", "claimName"])?.into())))
+}
+
+/// Returns the claims that the Pods of a workload use, by name or through the templates of a StatefulSet.
+pub fn claims_in_use(workload: &Value) -> impl Iterator<Item = Volume> {
+    mounted(workload).chain(templated_claims(workload).map(|(name, _)| Volume::Claim(name.into())))
+}
+
+/// Returns the name and the template of each claim that a StatefulSet has for its Pods.
+pub fn templated_claims(set: &Value) -> impl Iterator<Item = (String, &Value)> {
+    list(set.get("spec").unwrap_or(&Value::Null), "volumeClaimTemplates").iter().flat_map(move |template| {
+        ordinals(set).take(MAX_PODS).map(move |ordinal| (format!("{}-{}-{ordinal}", template.name(), set.name()), template))
+    })
 }
 
 /// Returns the Secrets from which the Pods of a workload get variables or files.

@@ -19,8 +19,7 @@ use client::{DeleteParams, Error, Patch, PatchParams, Propagation};
 use object::{Value, map};
 
 pub use consumers::Consumed;
-pub(crate) use contents::contains;
-pub use contents::{Inspection, has_contents, inspect, is_container, read_contents};
+pub use contents::{Inspection, contains, has_contents, inspect, is_container, read_contents};
 pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Ownership, Standing};
 pub use group::{Candidate, Part, Role, decide_all};
 pub use owners::Dependents;

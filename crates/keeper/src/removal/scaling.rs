@@ -5,7 +5,7 @@ use std::ops::Range;
 use object::Value;
 
 use crate::identity::ObjectKey;
-use crate::prune::has_claims;
+use crate::prune::{KEEP, deletes_claims, has_claims, is_marked};
 
 /// The fields of the spec that select a StatefulSet's Pods.
 pub(crate) const FIELDS: [&str; 2] = ["replicas", "ordinals"];
@@ -32,8 +32,23 @@ pub fn loses_claims(key: &ObjectKey, live: &Value, wanted: &Value) -> bool {
 }
 
 /// Returns the StatefulSet whose deletion stands for such an update in the table: one that deletes its claims.
-pub fn as_deletion(live: &Value) -> Value {
-    let mut doomed = live.clone();
+pub fn as_deletion(live: &Value, wanted: &Value) -> Value {
+    let mut doomed = marked_if(is_marked(wanted), live);
     doomed.set_at(&WHEN_DELETED, "Delete".into());
     doomed
+}
+
+/// Returns the object whose deletion stands for a recreation in the table. It has the protection that the `wanted` manifest adds,
+/// which would otherwise come too late.
+pub fn as_recreation(key: &ObjectKey, live: &Value, wanted: &Value) -> Value {
+    let retains_claims = deletes_claims(key, live) && has_claims(key, wanted) && !deletes_claims(key, wanted);
+    marked_if(retains_claims || is_marked(wanted), live)
+}
+
+fn marked_if(is_kept: bool, live: &Value) -> Value {
+    let mut object = live.clone();
+    if is_kept {
+        object.set_at(&["metadata", "annotations", KEEP], "true".into());
+    }
+    object
 }

@@ -127,14 +127,14 @@ fn first_row(facts: &Facts, guard: &Guard) -> (Row, Verdict) {
     // An owner can be deleted without its contents.
     let contents = if facts.content == Content::Owner { Contents::Nothing } else { facts.contents };
     if let Some(decision) =
-        spare(&Facts { contents, ..*facts }, guard).filter(|_| facts.ownership == Ownership::Created)
+        spare(&Facts { contents, ..*facts }, guard).filter(|_| facts.ownership != Ownership::Adopted)
     {
         return decision;
     }
     match facts.ownership {
         _ if is_unknown => (Row::Unknown, Verdict::Wait(Obstacle::Unknown)),
         _ if is_cordoned => (Row::Cordoned, Verdict::Wait(Obstacle::Cordon)),
-        Ownership::Adopted | Ownership::None => (Row::Adopted, Verdict::Withdraw),
+        Ownership::Adopted | Ownership::Seeded | Ownership::None => (Row::Adopted, Verdict::Withdraw),
         Ownership::Created => {
             let has_left = facts.standing == Standing::Departed;
             let keeps_data = match facts.content {
@@ -147,7 +147,7 @@ fn first_row(facts: &Facts, guard: &Guard) -> (Row, Verdict) {
     }
 }
 
-/// Returns the decision about an object that its parent created and that has no heir, unless nothing keeps it.
+/// Returns the decision about an object that has its parent's content and no heir, unless nothing keeps it.
 fn spare(facts: &Facts, guard: &Guard) -> Option<(Row, Verdict)> {
     let rules = &guard.rules;
     let is_strict = rules.is_strict();

@@ -7,6 +7,7 @@ use crate::retention::manifest::inherited_metadata;
 use crate::retention::record::Record;
 use crate::retention::volume::{Binding, ClaimRef, Volume};
 use crate::retention::watches::{BY_NAMESPACE, WORKERS, Watches};
+use application::api::names::PRODUCER;
 use client::cache::Selection;
 use client::events::{EventType, Recorder};
 use client::resources::SECRETS;
@@ -27,7 +28,7 @@ pub(in crate::retention) async fn run(watches: Arc<Watches>, metrics: &Metrics) 
     let secrets = Cache::open_reduced(watches.client.api(&SECRETS), only_metadata, |secret| {
         // kubectl repeats the values in an annotation.
         if let Some(Value::Object(mut annotations)) = secret.remove_at(&["metadata", "annotations"]) {
-            annotations.retain(|key, _| key == GENERATED || key == TOKEN_OF);
+            annotations.retain(|key, _| [GENERATED, PRODUCER, TOKEN_OF].contains(&key));
             secret.set_at(&["metadata", "annotations"], annotations.into());
         }
     });

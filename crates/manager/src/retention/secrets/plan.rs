@@ -2,6 +2,7 @@
 
 use super::record::Saved;
 use crate::retention::coverage::application_of;
+use application::api::names::PRODUCER;
 use jiff::Timestamp;
 use keeper::internal::prune::{ENDS_WITH_PERMIT, GENERATED, TOKEN_OF};
 use object::Value;
@@ -71,10 +72,10 @@ pub(super) fn insert(copies: &mut Vec<Saved>, mut new: Saved) -> bool {
     fits
 }
 
-/// Returns whether a Secret may have values that no rendering brings back. Those of a chart have no mark, so all Secrets
-/// of the claim's Application count. A restore must not prolong the access of a permit.
+/// Returns whether a Secret may have values that no rendering brings back. Any Secret of a chart or of the claim's
+/// Application may. A restore must not prolong the access of a permit.
 fn is_needed(secret: &Value, facts: &Facts<'_>) -> bool {
-    let is_generated = secret.annotation(GENERATED) == Some("true");
+    let is_generated = secret.annotation(GENERATED) == Some("true") || secret.annotation(PRODUCER).is_some();
     let is_of_application = facts.application.is_some() && application_of(secret) == facts.application;
     (is_generated || is_of_application)
         && secret.label(ENDS_WITH_PERMIT).is_none()
