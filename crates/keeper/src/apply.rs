@@ -25,6 +25,7 @@ use crate::prune::{ENDS_WITH_PERMIT, GENERATED, has_marked_values, is_generated,
 use crate::removal::{self, Clearance};
 use crate::run::{Done, Work, digest, manager};
 use crate::secrets;
+use crate::slice::Restoring;
 use crate::tracking::{self, Operations, Others};
 
 /// The retry delay for a target that waits for others.
@@ -218,7 +219,9 @@ impl Work<'_> {
             Err(message) => return Attempt::done(self.failed(item.clone(), &message)),
         };
         if let Some(key) = live.and_then(|live| self.unrestorable_key(target, desired, live)) {
-            let message = format!("key {key} of the Secret could not be restored at expiry; use another key, or deletion: Orphan");
+            let message = format!(
+                "key {key} of the Secret could not be restored at expiry; use another key, or deletion: Orphan"
+            );
             return Attempt::done(self.failed(item.clone(), &message));
         }
         match self.scaling_obstacle(target, desired, live).await {
@@ -258,7 +261,8 @@ impl Work<'_> {
     /// Returns a key of a Secret that a permit would replace for good, because no record has the earlier values of Secrets.
     fn unrestorable_key<'a>(&self, target: Target<'_>, desired: &Desired, live: &'a Value) -> Option<&'a str> {
         let is_temporary = self.parent.family == Family::ResourcePermit && desired.policy.deletion == Deletion::Remove;
-        let is_checked = is_temporary && self.guard.rules.is_strict() && managed::applied(live, target.manager).is_none();
+        let is_checked =
+            is_temporary && self.guard.rules.is_strict() && managed::applied(live, target.manager).is_none();
         is_checked.then(|| secrets::replaced_key(&target.item.identity.kind, &desired.object, live)).flatten()
     }
 
@@ -320,8 +324,9 @@ impl Work<'_> {
             );
         }
         if live.is_none()
-            && let Some(end) = self.restored_by.and_then(|restored_by| restored_by(&item.identity))
+            && let Some(restoring) = self.restored_by.and_then(|restored_by| restored_by(&item.identity))
         {
+            let Restoring::Until(end) = restoring else { return Some(Done::dropped(0)) };
             let message = format!("waiting until {end} for the object to be restored from a backup");
             return Some(Done { retry_after: Some(SOON), ..self.failed(item.clone(), &message) });
         }

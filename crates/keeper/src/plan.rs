@@ -11,7 +11,7 @@ use crate::parent::Parent;
 use crate::policy::{Creation, Deletion, Policy};
 use crate::prune::Guard;
 use crate::prune::is_generated;
-use crate::removal::{Content, AWAITS_HEIR, Cause, Content, Facts, Heir, Ownership, Verdict, decide};
+use crate::removal::{AWAITS_HEIR, Cause, Content, Facts, Heir, Ownership, Verdict, decide};
 use crate::tracking::{self, Operations};
 
 /// A target, and who it belongs to.

@@ -76,6 +76,12 @@ pub fn last_saved_write(object: &Value) -> Option<Timestamp> {
     times.filter(|time| created.duration_since(*time) > ROUNDING).max()
 }
 
+/// Returns whether an object existed before the backup from which another one was `restored`, and so was not restored itself.
+pub fn predates_backup(object: &Value, restored: &Value) -> bool {
+    let created = object.meta_str("creationTimestamp").parse::<Timestamp>().ok();
+    created.zip(last_saved_write(restored)).is_some_and(|(created, written)| created <= written)
+}
+
 /// Returns the merge patch that lets [`is_restored`] recognize a copy of a stored record, unless the record has had it.
 pub fn stamping(record: &Value) -> Option<Value> {
     let metadata = || {

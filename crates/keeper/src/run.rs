@@ -77,8 +77,18 @@ impl Keeper {
         let default = self.guard(&Value::Null);
         let guard = slice.map_or(&default, |slice| slice.guard);
         let surroundings = slice.map(|slice| slice.surroundings);
-        let work =
-            Work { keeper: self, cluster, parent, dry_run, verify, needs_proof: false, privileged, restored_by, guard, surroundings };
+        let work = Work {
+            keeper: self,
+            cluster,
+            parent,
+            dry_run,
+            verify,
+            needs_proof: false,
+            privileged,
+            restored_by,
+            guard,
+            surroundings,
+        };
         let (width, work, mut inherited) = (self.shared.options.width.max(1), &work, false);
         let apply = |group: Vec<(Item, Desired)>| async move {
             let mut done = Vec::with_capacity(group.len());

@@ -57,13 +57,17 @@ impl Work<'_> {
             facts.cordon = surroundings.survey(item, &doomed, staying, false).await?.facts.cordon;
         }
         Ok(match removal::decide(&facts, self.guard) {
-            Verdict::Wait(obstacle) => Some(format!("scaling down would delete claims: {}", obstacle.message(&item.identity))),
+            Verdict::Wait(obstacle) => {
+                Some(format!("scaling down would delete claims: {}", obstacle.message(&item.identity)))
+            }
             Verdict::Delete(_) => None,
             Verdict::Hold(reason) => Some(format!(
                 "scaling down would delete claims that are held as {}; declare whenScaled: Retain, and delete them yourself",
                 reason.name()
             )),
-            _ => Some(format!("scaling down would delete claims that are kept; remove the annotation {KEEP} or the policy Orphan first")),
+            _ => Some(format!(
+                "scaling down would delete claims that are kept; remove the annotation {KEEP} or the policy Orphan first"
+            )),
         })
     }
 }

@@ -41,12 +41,21 @@ pub struct Slice<'a> {
     /// The client with the manager's identity. It removes the parent's fields from an object that an heir protects, links
     /// generated values to volumes, and reads the objects that the parent could neither read nor write.
     pub manager: &'a Client,
-    /// Returns the time until which a missing object is expected from a backup, and is not created.
+    /// Returns why a missing object is not created, if a backup may bring it.
     pub restored_by: Option<&'a RestoredBy<'a>>,
 }
 
 /// See [`Slice::restored_by`].
-pub(crate) type RestoredBy<'a> = dyn Fn(&Identity) -> Option<Timestamp> + Sync + 'a;
+pub(crate) type RestoredBy<'a> = dyn Fn(&Identity) -> Option<Restoring> + Sync + 'a;
+
+/// The reason why missing data is not created.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Restoring {
+    /// It is expected from a backup until this time.
+    Until(Timestamp),
+    /// Its namespace was missing when the run began. One that has appeared since may come from a backup.
+    WithoutNamespace,
+}
 
 impl<'a> Slice<'a> {
     /// Returns the settings of a run that releases all its items on request, so that none is held.

@@ -26,7 +26,7 @@ pub trait Contenders: Send + Sync {
     fn search(self: Arc<Self>) -> Box<dyn Search>;
 
     /// Returns whether one `parent` has recorded an object, only declares it, does neither, or has no records yet.
-    fn claim_of<'a>(&'a self, parent: &'a Value, id: &'a Identity) -> Answer<'a, Heir>;
+    fn claim_of<'a>(&'a self, parent: &'a Value, id: &'a Identity, live: &'a Value) -> Answer<'a, Heir>;
 }
 
 /// A search among [`Contenders`], which reads them once.

@@ -10,10 +10,11 @@ use crate::api::metadata::{Field, label_appliers};
 use crate::api::resources::Metadata;
 use crate::api::tenant::revoking_patch;
 use crate::permit::strays::{ADOPTION_POLL, RECHECK, identity, is_adopting, is_disposable, leaving_data, recheck};
-use crate::replication::recovery::{GRANTS, applier, parse_manager, would_prune};
+use crate::replication::recovery::{applier, grants, labelled, parse_manager, would_prune};
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
+use client::resources::SECRETS;
 use client::{Cache, DeleteParams, PatchParams, Queue, Resource};
 use keeper::internal::prune::{Guard, is_parent};
 use keeper::internal::removal::{self, Cause, Content, Facts, Heir, Ownership, Verdict};
@@ -63,7 +64,7 @@ enum Parent {
 
 /// Starts the controller for the objects of one kind that end with a permit. The keeper must have the inventories of all parents.
 pub(crate) fn follow_permits(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, resource: &Resource) {
-    start(tasks, shared, resource, ENDS_WITH_PERMIT.into());
+    start(tasks, shared, resource, labelled(ENDS_WITH_PERMIT));
 }
 
 /// Starts the controllers for the other objects that grant access, directly or as one of the kinds of `parents`. The keeper
@@ -71,15 +72,17 @@ pub(crate) fn follow_permits(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, reso
 pub(crate) fn follow_restores(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, parents: &[Resource]) {
     let of_tenancy = format!("{MANAGED_BY} in ({},{CONTROLLER})", Family::Replications.label());
     let of_applications = format!("{APPLICATION_NAME},!{MANAGED_BY}");
-    for resource in GRANTS.iter().chain(parents) {
-        for selector in [&of_tenancy, &of_applications] {
-            start(tasks, shared, resource, format!("{selector},!{ENDS_WITH_PERMIT}"));
+    for labels in [of_tenancy, of_applications].map(|labels| format!("{labels},!{ENDS_WITH_PERMIT}")) {
+        let tokens =
+            Selection { field_selector: "type=kubernetes.io/service-account-token".into(), ..labelled(&labels) };
+        let parents = parents.iter().map(|resource| (resource.clone(), labelled(&labels)));
+        for (resource, selection) in grants(&labels).chain(parents).chain([(SECRETS, tokens)]) {
+            start(tasks, shared, &resource, selection);
         }
     }
 }
 
-fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, resource: &Resource, label_selector: String) {
-    let selection = Selection { label_selector, metadata_only: true, ..Selection::default() };
+fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, resource: &Resource, selection: Selection) {
     let reduce: fn(&mut Value) = if *resource == TENANTS { |_| {} } else { retain_identity };
     let objects = Cache::open_reduced(isolated(&shared.client).api(resource), selection, reduce);
     let abandoned = Arc::new(Abandoned { shared: shared.clone(), objects });
@@ -140,7 +143,7 @@ impl Controller for Abandoned {
             ..known
         };
         match removal::decide(&facts, &Guard::default()) {
-            Verdict::Delete(_) if is_parent(&key) && is_adopting(&live, shared.now()) => {
+            Verdict::Delete(_) if is_adopting(&key, &live, shared.now()) => {
                 return Ok(Some(ADOPTION_POLL));
             }
             Verdict::Delete(clearance) => {
@@ -198,24 +201,24 @@ impl Abandoned {
             && let Some((replication, item)) = appliers.find_map(|manager| applier(shared, id, manager))
         {
             // It takes a grant back into its inventory, and prunes it as usual. A child would then lose its restored data.
-            let is_former = is_parent(&id.object()) && would_prune(shared, &replication, item);
+            let is_former = is_parent(&id.object()) && would_prune(shared, &replication, item, live);
             return Ok(if is_former { Parent::Former } else { Parent::Undecided });
         }
         let Some((namespace, name)) = application_of(live) else { return Ok(Parent::Gone) };
         Ok(match (Live::read(&shared.client.api(&APPLICATIONS), namespace, name).await?, term) {
             (None, _) => Parent::Gone,
             (Some(application), Term::Restored) if !is_replicated(live, MANAGED_BY) => {
-                self.application_as_parent(&application, id).await?
+                self.application_as_parent(&application, id, live).await?
             }
             (Some(_), _) => Parent::Present,
         })
     }
 
     /// Returns what an Application is to a restored object. Only the controller of Applications can read their trackers.
-    async fn application_as_parent(&self, application: &Value, id: &Identity) -> Result<Parent, Error> {
+    async fn application_as_parent(&self, application: &Value, id: &Identity, live: &Value) -> Result<Parent, Error> {
         let applications = self.shared.contenders.lock().as_ref().and_then(Weak::upgrade);
         let Some(applications) = applications else { return Ok(Parent::Undecided) };
-        Ok(match applications.claim_of(application, id).await? {
+        Ok(match applications.claim_of(application, id, live).await? {
             Heir::Ready => Parent::Present,
             Heir::Awaited | Heir::Unknown => Parent::Undecided,
             Heir::None => Parent::Former,

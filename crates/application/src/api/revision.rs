@@ -7,7 +7,7 @@ use object::{Map, Value, map};
 use super::compression::{self, Compression};
 use super::kinds::{APPLICATIONS, REVISIONS};
 use super::metadata::Object;
-use super::rollouts::{Cause, Entry, Record};
+use super::rollouts::{Cause, Entry, Outcome, Record};
 use super::view::StatusView;
 use super::{digest, names};
 
@@ -26,6 +26,14 @@ pub struct Revision {
     pub succeeded: bool,
     /// The object.
     pub object: Value,
+}
+
+/// The state of a version at the time of a backup.
+#[derive(Clone, Debug)]
+pub(crate) struct Restored {
+    pub has_succeeded: bool,
+    /// The value of [`Entry::definitions`] for its last run.
+    pub definitions: String,
 }
 
 impl Revision {
@@ -48,11 +56,14 @@ impl Revision {
         Record::of(&self.object).0.last().is_some_and(|entry| self.is_before_restore(entry))
     }
 
-    /// Returns whether the revision last succeeded before a restore, and has only been repeated since.
-    pub(crate) fn is_restored_success(&self) -> bool {
-        let record = Record::of(&self.object);
-        let is_repeated = |entry: &Entry| self.is_before_restore(entry) || entry.cause == Cause::Repetition;
-        record.last_success().is_some_and(|entry| self.is_before_restore(entry)) && record.0.iter().all(is_repeated)
+    /// Returns what the revision had reached before a restore, unless it has succeeded since or has run for another cause.
+    pub(crate) fn before_restore(&self) -> Option<Restored> {
+        let (earlier, later): (Vec<Entry>, Vec<Entry>) =
+            Record::of(&self.object).0.into_iter().partition(|entry| self.is_before_restore(entry));
+        let has_succeeded = |entry: &Entry| entry.outcome() == Some(Outcome::Succeeded);
+        let is_repeating = later.iter().all(|entry| entry.cause == Cause::Repetition && !has_succeeded(entry));
+        let latest = earlier.iter().rfind(|entry| entry.cause != Cause::Recovery).filter(|_| is_repeating)?;
+        Some(Restored { has_succeeded: earlier.iter().any(has_succeeded), definitions: latest.definitions.clone() })
     }
 
     /// Returns whether a rollout of the revision has succeeded. Its metadata is enough for that.

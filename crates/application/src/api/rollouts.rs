@@ -67,6 +67,8 @@ pub(crate) struct Entry {
     pub is_terminated: bool,
     /// The UID that the revision had. A restore from a backup changes it.
     pub revision_uid: String,
+    /// The digest of the definitions with which its workflow last ran, or an empty string if all are built in.
+    pub definitions: String,
 }
 
 impl Entry {
@@ -82,6 +84,7 @@ impl Entry {
             is_reverted: false,
             is_terminated: false,
             revision_uid: String::new(),
+            definitions: String::new(),
         }
     }
 
@@ -103,6 +106,7 @@ impl Entry {
             "reverted" => self.is_reverted,
             "terminated" => self.is_terminated,
             "revisionUID" => self.revision_uid.as_str(),
+            "definitions" => self.definitions.as_str(),
         }
         .into()
     }
@@ -118,6 +122,7 @@ impl Entry {
             is_reverted: stored.get("reverted") == Some(&Value::Bool(true)),
             is_terminated: stored.get("terminated") == Some(&Value::Bool(true)),
             revision_uid: text(stored, "revisionUID"),
+            definitions: text(stored, "definitions"),
         })
     }
 }

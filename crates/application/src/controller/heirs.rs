@@ -9,6 +9,7 @@ use client::ListParams;
 use client::events::EventType;
 use keeper::internal::prune::Guard;
 use keeper::internal::removal::{Facts, Heir};
+use keeper::internal::restore;
 use keeper::internal::{Contenders, Search, Survey};
 use keeper::{Answer, Identity};
 use object::Value;
@@ -27,7 +28,7 @@ use crate::api::status::AppPhase;
 use crate::api::view::{SpecView, StatusView};
 use crate::dispatch::located;
 use crate::gc::garbage::{Garbage, Item};
-use crate::policy::Policies;
+use crate::policy::{Collect, Policies};
 use crate::tracker::{Entry, load};
 use crate::version::{Version, active_publish_version};
 
@@ -198,7 +199,7 @@ impl Contenders for Controller {
         Box::new(Applications { controller: self, pending: OnceCell::new() })
     }
 
-    fn claim_of<'a>(&'a self, application: &'a Value, id: &'a Identity) -> Answer<'a, Heir> {
+    fn claim_of<'a>(&'a self, application: &'a Value, id: &'a Identity, live: &'a Value) -> Answer<'a, Heir> {
         Box::pin(async move {
             let stored = load::list(&self.client, application).await?;
             let trackers = load::decode(&self.client, application.namespace(), &stored).await?;
@@ -210,6 +211,13 @@ impl Contenders for Controller {
             let mut entries = active.into_iter().flat_map(|tracker| &tracker.entries);
             if entries.any(|entry| !entry.deleted && self.is_same(entry, &object)) {
                 return Ok(Heir::Ready);
+            }
+            // Only a tracker from before a restore lists an object that has outlived its version.
+            let outlives = |it: Policies| it.collect.keep_legacy || it.collects(live) != Collect::OnUpdate;
+            if restore::last_saved_write(application).is_some()
+                && Policies::for_deletion(application).is_ok_and(outlives)
+            {
+                return Ok(Heir::Unknown);
             }
             let declared = self.declared_by(application).await.map_err(unrendered)?;
             let is_declared = declared.entries.iter().any(|(entry, _)| self.is_same(entry, &object));

@@ -42,6 +42,8 @@ pub(super) struct Progress {
     pub rollout: Rollout,
     /// The cause of the rollout, if this reconciliation has begun one.
     pub cause: Option<Cause>,
+    /// The digest of the definitions, if the workflow has run in this reconciliation.
+    pub definitions: Option<String>,
     /// The time of the decision.
     pub time: Timestamp,
     pub run: Run,
@@ -206,7 +208,19 @@ impl Controller {
             pass.state.rest();
         }
         let has_sequel = has_ended && (runs_again || application.annotation(names::ROLLBACK_TO).is_some());
-        Ok(Progress { revision, rollout, cause, time: now, run, services, has_ended, has_new_values, has_sequel })
+        let definitions = (rollout != Rollout::Finished).then(|| declared.version.definitions_digest());
+        Ok(Progress {
+            revision,
+            rollout,
+            cause,
+            definitions,
+            time: now,
+            run,
+            services,
+            has_ended,
+            has_new_values,
+            has_sequel,
+        })
     }
 
     /// Executes a rollout decision. Returns the services that the steps have assessed.

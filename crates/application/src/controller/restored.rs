@@ -23,6 +23,7 @@ use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::status::AppPhase;
 use crate::dispatch::Dispatcher;
+use crate::dispatch::restores::is_awaited;
 use crate::helm;
 use crate::policy::Policies;
 use crate::tracker::{Entry, Tracker, parts};
@@ -159,8 +160,9 @@ fn data<'a>(
     rules: &'a Rules,
 ) -> impl Iterator<Item = &'a Entry> + use<'a> {
     let allows_edits = policies.is_some_and(Policies::allows_edits);
-    tracker.entries.iter().filter(|entry| entry.cluster.is_empty() && !entry.deleted).filter(move |entry| {
-        let object = entry.raw.as_ref().unwrap_or(&Value::Null);
-        restore::is_irreplaceable(rules, &entry.identity.object(), object, allows_edits)
-    })
+    tracker
+        .entries
+        .iter()
+        .filter(|entry| entry.cluster.is_empty() && !entry.deleted)
+        .filter(move |entry| is_awaited(rules, entry, entry.raw.as_ref().unwrap_or(&Value::Null), allows_edits))
 }

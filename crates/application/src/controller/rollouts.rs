@@ -123,6 +123,7 @@ impl Controller {
         }
         if let Some(entry) = record.open() {
             revision.object.uid().clone_into(&mut entry.revision_uid);
+            progress.definitions.iter().for_each(|digest| digest.clone_into(&mut entry.definitions));
             entry.is_terminated = run.phase == RunPhase::Terminated;
             note_clusters(entry, dispatcher);
             match (facts.outcome(entry), facts.time_left(entry)) {

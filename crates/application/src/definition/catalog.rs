@@ -581,6 +581,17 @@ impl Known {
         digest::hex(&all.into())
     }
 
+    /// Returns a digest of the definitions of some components and their traits that is the same for a revision's copies of them.
+    /// It is empty if all are built in.
+    pub(crate) fn digest_for(&self, components: &[Component]) -> String {
+        let used = components.iter().flat_map(|component| {
+            component.traits.iter().filter_map(|it| self.of_trait(&it.kind)).chain(self.component(&component.kind))
+        });
+        let specs =
+            Vec::from_iter(used.filter(|it| !library::is_built_in(it)).filter_map(|it| recorded(it).spec().cloned()));
+        if specs.is_empty() { String::new() } else { digest::hex(&specs.into()) }
+    }
+
     /// Reads the definitions that a revision has recorded.
     pub fn read(revision: &Value) -> Self {
         let map = |key: &str| -> BTreeMap<String, Value> {

@@ -10,7 +10,7 @@ pub(crate) mod lasting;
 pub(crate) mod lineage;
 pub(crate) mod record;
 pub(crate) mod removal;
-mod restores;
+pub(crate) mod restores;
 pub(crate) mod run_once;
 pub mod write;
 

@@ -249,7 +249,8 @@ pub(crate) fn protects_claims(policies: &Policies, rules: &Rules, key: &ObjectKe
     rules.semantics >= Semantics::V0_5
         && claims.any(|claim| {
             // The claims belong to the component of their owner.
-            let inherited = map! { "kind" => "PersistentVolumeClaim", "metadata" => map! { "labels" => object.labels().cloned() } };
+            let inherited =
+                map! { "kind" => "PersistentVolumeClaim", "metadata" => map! { "labels" => object.labels().cloned() } };
             let claim = patch::merge::apply(inherited.into(), claim);
             policies.protects(&claim)
         })

@@ -4,6 +4,7 @@
 //! an Application elsewhere is therefore marked. An Application in the namespace itself is restored too, and waits as a whole.
 
 use client::Patch;
+use keeper::internal::prune::Rules;
 use keeper::internal::restore::{self, GENERATED_AS};
 use keeper::{Identity, Kind};
 use object::{Status, Value};
@@ -13,6 +14,17 @@ use super::write::{Writer, patching};
 use super::{Error, located};
 use crate::api::metadata::Object;
 use crate::tracker::Entry;
+
+/// Returns whether an Application waits for the saved copy of an object. It does for any Secret, because a chart, a hook or a user
+/// may have added keys.
+pub(crate) fn is_awaited(rules: &Rules, entry: &Entry, manifest: &Value, allows_edits: bool) -> bool {
+    restore::is_irreplaceable(
+        rules,
+        &entry.identity.object(),
+        manifest,
+        allows_edits || entry.identity.kind.kind == "Secret",
+    )
+}
 
 impl Writer<'_> {
     /// Returns whether the object of an entry has content that its `desired` state does not bring back.
@@ -64,7 +76,8 @@ impl Writer<'_> {
     fn namespace_of_data(&self, entry: &Entry, desired: &Value) -> Option<Identity> {
         let name = &entry.identity.namespace;
         let is_at_home = entry.cluster.is_empty() && name == self.home();
-        (!name.is_empty() && !is_at_home && self.is_irreplaceable(entry, desired)).then(|| Identity {
+        let is_data = || is_awaited(&self.fleet.prune_rules.lock(), entry, desired, self.policies.allows_edits());
+        (!name.is_empty() && !is_at_home && is_data()).then(|| Identity {
             kind: Kind::new("v1", "Namespace"),
             namespace: "".into(),
             name: name.clone(),

@@ -199,7 +199,10 @@ impl Writer<'_> {
         let has_succeeded = || self.fleet.releases.terms(self.owner).is_some_and(|terms| terms.has_succeeded);
         let has_run = match live {
             _ if !applies_to(manifest) => false,
-            None => is_of_helm || self.fleet.journal.is_restored_success(self.owner, revision(manifest)),
+            None => {
+                is_of_helm
+                    || self.fleet.journal.restored(self.owner, revision(manifest)).is_some_and(|it| it.has_succeeded)
+            }
             Some(live) => !is_of_helm && is_replaced(self.policies, live, manifest) && has_succeeded(),
         };
         if has_run {
@@ -273,12 +276,13 @@ impl Dispatcher<'_> {
     /// returned to it. `cause` is that of the rollout which begins now.
     pub(crate) fn assume_restored_runs(&self, revision: &Revision, cause: Option<Cause>) {
         let is_restarted = self.trackers.current.as_ref().is_some_and(|it| it.json_annotation(RESTART).is_some());
-        let has_run = revision.is_restored_success() && cause.is_none_or(|it| it == Cause::Repetition) && !is_restarted;
-        self.writer.fleet.journal.note_restored_success(self.writer.owner, has_run.then_some(revision.name.as_str()));
-        if has_run {
+        let state =
+            revision.before_restore().filter(|_| cause.is_none_or(|it| it == Cause::Repetition) && !is_restarted);
+        if state.is_some() {
             // Those that were restored as well must be found.
             self.writer.fleet.journal.set_first_deployment(self.writer.owner, false);
         }
+        self.writer.fleet.journal.note_restored(self.writer.owner, &revision.name, state);
     }
 
     /// Returns the records that the workloads among `entries` begin with, and notes the outcomes that they inherit.

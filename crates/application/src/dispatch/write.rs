@@ -237,7 +237,7 @@ impl Writer<'_> {
         // A waiting step applies its objects again, which is no update.
         let is_applied = live.as_ref().is_some_and(|live| {
             // Nor is the run after a restore, whatever has changed the hash since. KubeVela's trackers have none.
-            let is_restored = self.fleet.journal.is_restored_success(self.owner, Origin::of(desired).revision);
+            let is_restored = self.fleet.journal.restored(self.owner, Origin::of(desired).revision).is_some();
             let has_hash = desired.label(names::RENDER_HASH).is_some() && !is_restored;
             let label = if has_hash { names::RENDER_HASH } else { names::APP_REVISION };
             live.label(label).is_some() && live.label(label) == desired.label(label)

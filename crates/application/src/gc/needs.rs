@@ -85,7 +85,8 @@ impl Remainder {
     /// Returns whether a remaining workload mounts an item, or a claim that is deleted with it.
     fn uses_data_of(&self, item: &Item) -> bool {
         let key = item.entry.key();
-        let is_inside = |claim: &ResourceKey| claim.cluster == key.cluster && contains(&key.object, item.object(), &claim.object);
+        let is_inside =
+            |claim: &ResourceKey| claim.cluster == key.cluster && contains(&key.object, item.object(), &claim.object);
         self.mounted.contains(&key) || item.is_data() && self.mounted.iter().any(is_inside)
     }
 

@@ -296,7 +296,7 @@ impl Step<'_, '_, '_> {
                 && self.inventory.owns(&latest.secret)
                 && latest.secret.label(names::APP_REVISION) == Some(&self.context.revision)
         };
-        fleet.journal.is_restored_success(owner, &self.context.revision)
+        fleet.journal.restored(owner, &self.context.revision).is_some()
             && history.latest.as_ref().is_some_and(is_of_version)
     }
 

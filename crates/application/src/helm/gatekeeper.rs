@@ -236,7 +236,9 @@ impl Gatekeeper<'_, '_, '_> {
         let Some(key) = changed_key(live, written) else { return Ok(()) };
         let (origin, remedy) = if is_restored(live) {
             ("was restored with a volume", format!("remove the Secret's annotation {}", names::RESTORED_SECRET))
-        } else if self.inherits(live) && Target::of_member(live, &self.target().cluster).is_some_and(|old| old != *self.target()) {
+        } else if self.inherits(live)
+            && Target::of_member(live, &self.target().cluster).is_some_and(|old| old != *self.target())
+        {
             ("the previous release has set", "restore the name of the release".to_owned())
         } else if self.guard.rules.is_strict() && self.inventory.has_outlived_release(live).await? {
             ("was kept for its data", "delete the Secret".to_owned())
@@ -332,7 +334,9 @@ impl Gatekeeper<'_, '_, '_> {
         let clearance = if role == Role::Member { self.inventory.clear(&live, self.guard).await? } else { None };
         let is_data = is_restored(&live) || self.inventory.is_data(&live, self.guard).await?;
         let is_inherited = self.inherits(&live);
-        let is_needed = role == Role::Member && is_of_secrets(request.uri().path()) && self.inventory.component.is_some()
+        let is_needed = role == Role::Member
+            && is_of_secrets(request.uri().path())
+            && self.inventory.component.is_some()
             && self.progress.lock().needed_secrets.contains(live.name());
         let is_listed = self.progress.lock().deletable.contains(&key) && !is_needed;
         // In an uninstallation, garbage collection has already decided.

@@ -9,6 +9,7 @@ use keeper::Identity;
 use object::Value;
 use parking_lot::Mutex;
 
+use crate::api::revision::Restored;
 use crate::tracker::{Entry, ResourceKey};
 
 /// Observations by Application (`NAMESPACE/NAME`). They last for one reconciliation.
@@ -25,8 +26,8 @@ struct Observations {
     warnings: Vec<String>,
     copies: Copies,
     is_first_deployment: bool,
-    /// The ApplicationRevision that had succeeded before it was restored from a backup.
-    restored_success: Option<String>,
+    /// The ApplicationRevision that runs again after a restore from a backup.
+    restored: Option<(String, Restored)>,
     /// The objects for which no tracker proves that the tenant may delete them.
     unproven: HashSet<ResourceKey>,
     redactor: Arc<Mutex<Redactor>>,
@@ -85,14 +86,14 @@ impl Journal {
         self.0.lock().get(owner).is_some_and(|observations| observations.is_first_deployment)
     }
 
-    /// Notes that all run-to-completion workloads of a revision have finished before it was restored.
-    pub fn note_restored_success(&self, owner: &str, revision: Option<&str>) {
-        self.0.lock().entry(owner.to_owned()).or_default().restored_success = revision.map(str::to_owned);
+    /// Notes whether a revision runs again after a restore.
+    pub fn note_restored(&self, owner: &str, revision: &str, state: Option<Restored>) {
+        self.0.lock().entry(owner.to_owned()).or_default().restored = state.map(|state| (revision.to_owned(), state));
     }
 
-    /// Returns whether [`Journal::note_restored_success`] has noted a revision.
-    pub fn is_restored_success(&self, owner: &str, revision: &str) -> bool {
-        self.0.lock().get(owner).is_some_and(|it| it.restored_success.as_deref() == Some(revision))
+    /// Returns the state that [`Journal::note_restored`] has noted for a revision.
+    pub fn restored(&self, owner: &str, revision: &str) -> Option<Restored> {
+        self.0.lock().get(owner)?.restored.clone().filter(|(name, _)| name == revision).map(|(_, state)| state)
     }
 
     /// Notes the objects for which no tracker proves that the tenant may delete them.

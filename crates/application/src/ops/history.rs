@@ -108,6 +108,7 @@ fn describe_rollouts(revisions: &[Revision]) -> Vec<Value> {
     let describe = |(entry, revision): &(rollouts::Entry, &String)| {
         let mut row = entry.to_value();
         row.remove_at(&["revisionUID"]);
+        row.remove_at(&["definitions"]);
         row.set_at(&["revision"], revision.as_str().into());
         row.set_at(&["started"], format!("{:.0}", entry.started).into());
         row.set_at(&["ended"], entry.end.map(|(_, time)| format!("{time:.0}")).unwrap_or_default().into());

@@ -1,9 +1,13 @@
 //! Names the data that a command is about to delete. Writes nothing.
 
 use keeper::internal::prune::is_parent;
+use keeper::internal::restore;
+use object::{Value, map};
 
 use super::applications::Applications;
 use super::{Error, forecast, get, resources};
+use crate::api::names;
+use crate::api::view::StatusView;
 use crate::dispatch::write::Writer;
 use crate::gc::Occasion;
 use crate::gc::garbage::Garbage;
@@ -31,8 +35,10 @@ impl Applications {
             found => found?,
         };
         let trackers = resources::trackers(&self.client, &application).await?;
+        let unadopted =
+            Vec::from_iter(unadopted(&application, &trackers).filter(|_| matches!(command, Command::Delete)));
         if !may_have_data(&trackers) {
-            return Ok(Vec::new());
+            return Ok(unadopted);
         }
         if let Command::Rollback(to) = command {
             // The rollback itself reports that it has no target.
@@ -45,8 +51,21 @@ impl Applications {
         let writer = Writer { fleet, owner: &owner, policies: &policies, orphans: false, actor: None };
         let garbage = Garbage::find(writer, &trackers, Occasion::Deleting, &guard.rules).await;
         let garbage = garbage.map_err(|error| Error::Rejected(error.to_string()))?;
-        Ok(garbage.losses(&garbage.decide(&guard)))
+        Ok([garbage.losses(&garbage.decide(&guard)), unadopted].concat())
     }
+}
+
+/// Returns a warning if an Application was restored without its trackers, and its workflow has not applied all objects again.
+fn unadopted(application: &Value, trackers: &Trackers) -> Option<String> {
+    let has_saved_tracker =
+        trackers.iter().any(|it| restore::is_restored(&map! { "metadata" => it.metadata.clone() }.into()));
+    let is_incomplete = restore::last_saved_write(application).is_some()
+        && !has_saved_tracker
+        && StatusView::of(application).run.phase_name != "succeeded";
+    is_incomplete.then(|| format!(
+        "the Application was restored without its ResourceTrackers, so the objects that it has not applied since stay; they have the label {}={}",
+        names::APP_NAME, application.name()
+    ))
 }
 
 fn may_have_data(trackers: &Trackers) -> bool {

@@ -308,9 +308,9 @@ impl Policies {
         Policies::parse(&application)
     }
 
-    /// Returns whether others may edit some objects without being corrected.
+    /// Returns whether some objects are expected to have values that others have written.
     pub(crate) fn allows_edits(&self) -> bool {
-        self.apply_once || !self.apply_once_rules.is_empty()
+        self.apply_once || !self.apply_once_rules.is_empty() || !self.take_over.is_empty()
     }
 
     /// Returns whether any rule records objects in the root tracker.

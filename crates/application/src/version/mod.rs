@@ -183,6 +183,11 @@ impl Version {
         })
     }
 
+    /// Returns the digest of the loaded definitions that a rollout records.
+    pub fn definitions_digest(&self) -> String {
+        self.definitions.digest_for(&[self.components.clone(), placement::overriding(&self.application)].concat())
+    }
+
     /// Returns the context in which templates are rendered for a revision.
     pub fn context(&self, revision: &str) -> Context {
         let application = &self.application;

@@ -70,12 +70,18 @@ async fn read_names(client: &Client, namespace: &str, is_own: IsOwn<'_>) -> Resu
 
 /// Returns whether a workload that `is_own` does not select mounts one of some claims. Kubernetes would delay the claim's deletion only
 /// until the next restart of its Pods.
-pub(super) async fn is_mounted(client: &Client, namespace: &str, claims: &[&str], is_own: IsOwn<'_>) -> Result<bool, Error> {
+pub(super) async fn is_mounted(
+    client: &Client,
+    namespace: &str,
+    claims: &[&str],
+    is_own: IsOwn<'_>,
+) -> Result<bool, Error> {
     let mut is_found = false;
     let note = |_: ObjectKey, workload: Value| {
         let has_ended =
             is_deleted(&workload) || matches!(workload.str_at(&["status", "phase"]), Some("Succeeded" | "Failed"));
-        is_found |= !has_ended && claims_in_use(&workload).any(|volume| claims.iter().any(|name| volume.includes(name)));
+        is_found |=
+            !has_ended && claims_in_use(&workload).any(|volume| claims.iter().any(|name| volume.includes(name)));
     };
     for_each_workload(client, namespace, is_own, note).await?;
     Ok(is_found)

@@ -223,7 +223,10 @@ impl Reader<'_> {
         let names = Vec::from_iter(claims.iter().filter(has_data).map(Value::name));
         let is_own = self.is_own;
         let is_leaving = |workload: &ObjectKey| workload == key || is_own(workload);
-        if self.rules.reads_neighbours() && !names.is_empty() && is_mounted(self.client, &key.namespace, &names, &is_leaving).await? {
+        if self.rules.reads_neighbours()
+            && !names.is_empty()
+            && is_mounted(self.client, &key.namespace, &names, &is_leaving).await?
+        {
             self.raise(Contents::Managed);
         }
         Ok(())

@@ -130,7 +130,9 @@ fn note_needs(candidates: &[Candidate<'_>], verdicts: &[Verdict], facts: &mut [F
             _ => {}
         }
     }
-    let is_held_again = |(facts, verdict): &(&Facts, &Verdict)| facts.choice == Some(Choice::Approve) && matches!(verdict, Verdict::Hold(_));
+    let is_held_again = |(facts, verdict): &(&Facts, &Verdict)| {
+        facts.choice == Some(Choice::Approve) && matches!(verdict, Verdict::Hold(_))
+    };
     let decided = candidates.iter().zip(facts.iter().zip(verdicts));
     let held_again = decided.filter(|(_, it)| is_held_again(it)).flat_map(|(it, _)| &it.part.units).collect();
     for ((Candidate { part, .. }, verdict), facts) in candidates.iter().zip(verdicts).zip(facts) {

@@ -171,7 +171,9 @@ pub fn claims_in_use(workload: &Value) -> impl Iterator<Item = Volume> {
 /// Returns the name and the template of each claim that a StatefulSet has for its Pods.
 pub fn templated_claims(set: &Value) -> impl Iterator<Item = (String, &Value)> {
     list(set.get("spec").unwrap_or(&Value::Null), "volumeClaimTemplates").iter().flat_map(move |template| {
-        ordinals(set).take(MAX_PODS).map(move |ordinal| (format!("{}-{}-{ordinal}", template.name(), set.name()), template))
+        ordinals(set)
+            .take(MAX_PODS)
+            .map(move |ordinal| (format!("{}-{}-{ordinal}", template.name(), set.name()), template))
     })
 }
 

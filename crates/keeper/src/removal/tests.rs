@@ -27,7 +27,9 @@ fn vary<T: Copy>(all: Vec<Facts>, values: &[T], set: fn(&mut Facts, T)) -> Vec<F
 /// Returns every combination of the facts, for one content and one cause.
 fn every_fact(content: Content, cause: Cause) -> Vec<Facts> {
     let mut all = vec![Facts::new(content, cause)];
-    all = vary(all, &[Ownership::None, Ownership::Adopted, Ownership::Created], |it, value| it.ownership = value);
+    all = vary(all, &[Ownership::None, Ownership::Adopted, Ownership::Seeded, Ownership::Created], |it, value| {
+        it.ownership = value
+    });
     let standings = [Standing::Own, Standing::Departed, Standing::Foreign, Standing::Unknown];
     all = vary(all, &standings, |it, value| it.standing = value);
     all = vary(all, &[Cordon::None, Cordon::OfData, Cordon::OfAll], |it, value| it.cordon = value);

@@ -1,13 +1,14 @@
-//! The annotations by which a write to a namespace leaves work for the controllers. No client can set or remove them.
+//! The annotations by which a write to a namespace leaves work for the controllers. No client can change them.
 
 use super::namespaces::is_exempt;
-use crate::api::labels::{BOOKKEEPING, FORMER_TENANT, HAS_TENANT, MOVED, RELABEL};
+use crate::api::labels::{BOOKKEEPING, FORMER_TENANT, HAS_TENANT, MOVED, RELABEL, UNRECORDED};
 use crate::api::metadata::Field;
 use crate::api::rule::NAMESPACE;
 use crate::index::{TENANT_LABEL, is_terminating};
 use crate::shared::{Shared, rules};
 use crate::tenant::keys::Keys;
 use crate::tenant::metadata::of_namespace;
+use crate::tenant::owners::is_administrator;
 use object::Value;
 use runtime::admission::Request;
 
@@ -17,7 +18,9 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
         return false;
     }
     let (old, before) = (request.old.unwrap_or(&Value::Null), Field::Annotations.of(namespace).clone());
-    for key in BOOKKEEPING {
+    // A namespace from a backup lists the keys that its Tenant may have withdrawn since.
+    let may_be_restored = request.old.is_none() && is_administrator(shared, request);
+    for key in BOOKKEEPING.into_iter().filter(|key| !(may_be_restored && *key == UNRECORDED)) {
         match old.annotation(key) {
             Some(value) => Field::Annotations.set(namespace, key, value),
             None => Field::Annotations.remove(namespace, key),

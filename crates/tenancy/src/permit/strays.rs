@@ -142,7 +142,7 @@ impl Controller for Strays {
             self.shared.warn(&live, "PermitMissing", CHANGED);
             return Ok(Some(resync_after(RECHECK)));
         }
-        if is_parent(&identity.object()) && is_adopting(&live, self.shared.now()) {
+        if is_adopting(&identity.object(), &live, self.shared.now()) {
             return Ok(Some(ADOPTION_POLL));
         }
         if identity.kind.kind == "Namespace" && undo_permits(&live).is_some() {
@@ -271,9 +271,9 @@ pub(crate) fn identity(resource: &Resource, object: &Value) -> Identity {
     Identity { kind, namespace: object.namespace().into(), name: object.name().into() }
 }
 
-/// Returns whether a restored parent may not have adopted its objects yet. Its deletion would leave them behind.
-pub(crate) fn is_adopting(parent: &Value, now: Timestamp) -> bool {
-    !is_ready(parent) && is_recent(parent, now)
+/// Returns whether a restored parent or workload may not have adopted its objects yet. Its deletion would leave them behind.
+pub(crate) fn is_adopting(key: &ObjectKey, live: &Value, now: Timestamp) -> bool {
+    (is_parent(key) && !is_ready(live) || key.group == "apps") && is_recent(live, now)
 }
 
 /// Returns when to check an unlisted object again. A backup tool restores its field managers after it has created it.

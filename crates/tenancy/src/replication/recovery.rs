@@ -7,7 +7,7 @@
 use super::departures::has_moved;
 use super::inventory::{Inventory, key};
 use crate::api::TENANT_OWNERS;
-use crate::api::labels::FINALIZER;
+use crate::api::labels::{FINALIZER, PROMOTE, PROMOTE_OWNER};
 use crate::api::metadata::label_appliers;
 use crate::api::replication::{Spec, Stored};
 use crate::api::subject::RBAC;
@@ -17,8 +17,10 @@ use crate::resources::inventory::honor_orphans;
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
-use client::resources::SECRETS;
+use client::resources::{SECRETS, SERVICE_ACCOUNTS};
 use client::{Cache, Queue, Resource};
+use keeper::internal::prune::TOKEN_OF;
+use keeper::internal::restore;
 use keeper::tracking::MANAGED_BY;
 use keeper::{Deletion, Desired, Family, Identity, Item, Naming, Policy, State};
 use object::Value;
@@ -31,7 +33,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 /// The kinds that grant access, and hold no values.
-pub(crate) const GRANTS: [Resource; 6] = [
+const GRANTS: [Resource; 6] = [
     Resource::known(RBAC, "v1", "rolebindings", "RoleBinding", true),
     Resource::known(RBAC, "v1", "clusterrolebindings", "ClusterRoleBinding", false),
     Resource::known(RBAC, "v1", "roles", "Role", true),
@@ -39,6 +41,17 @@ pub(crate) const GRANTS: [Resource; 6] = [
     Resource::known("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy", true),
     TENANT_OWNERS,
 ];
+
+/// Returns the selections of the metadata of the objects with some labels that grant access, apart from tokens.
+pub(crate) fn grants(labels: &str) -> impl Iterator<Item = (Resource, Selection)> {
+    let promoted = [PROMOTE, PROMOTE_OWNER].map(|label| (SERVICE_ACCOUNTS, labelled(&format!("{labels},{label}"))));
+    GRANTS.map(|resource| (resource, labelled(labels))).into_iter().chain(promoted)
+}
+
+/// Returns the selection of the metadata of the objects with some labels.
+pub(crate) fn labelled(labels: &str) -> Selection {
+    Selection { label_selector: labels.to_owned(), metadata_only: true, ..Selection::default() }
+}
 
 /// The controller that returns the unlisted objects of one kind to their replications.
 struct Unlisted {
@@ -48,10 +61,9 @@ struct Unlisted {
 
 /// Starts the controllers. The keeper must have the inventories of all parents.
 pub(crate) fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
-    for resource in GRANTS.iter().chain([&SECRETS]) {
-        let label_selector = format!("{MANAGED_BY}={}", Family::Replications.label());
-        let selection = Selection { label_selector, metadata_only: true, ..Selection::default() };
-        let objects = Cache::open_reduced(isolated(&shared.client).api(resource), selection, |object| {
+    let labels = format!("{MANAGED_BY}={}", Family::Replications.label());
+    for (resource, selection) in grants(&labels).chain([(SECRETS, labelled(&labels))]) {
+        let objects = Cache::open_reduced(isolated(&shared.client).api(&resource), selection, |object| {
             let needed = ["name", "namespace", "uid", "resourceVersion"];
             object.object_entry("metadata").retain(|field, _| needed.contains(&field));
         });
@@ -82,8 +94,10 @@ impl Controller for Unlisted {
             let Ok(stored) = typed::read::<Stored>(&parent) else { continue };
             // The first pass records most objects, and needs their Tenant.
             let awaits_pass = !stored.is_observed() && !stored.spec.cordoned && !is_deleted(&parent);
-            // A Secret may have values that exist nowhere else, so it goes only from the namespace of another tenant.
-            let is_concerned = *handle.api().resource() != SECRETS || has_moved(&shared.tenancy, &stored, &item);
+            // A Secret other than a token may have values that exist nowhere else, so it goes only from the namespace of another tenant.
+            let is_concerned = *handle.api().resource() != SECRETS
+                || live.annotation(TOKEN_OF).is_some()
+                || has_moved(&shared.tenancy, &stored, &item);
             if is_concerned && !awaits_pass && !awaits_tenant(shared, &item) {
                 let key = client::cache::key(&parent);
                 shared.unlisted.lock().entry(key.clone()).or_default().push(with_policy(item, &stored.spec));
@@ -94,11 +108,12 @@ impl Controller for Unlisted {
     }
 }
 
-/// Returns whether a replication has applied all that it declares, and would have deleted an item that it does not list.
-pub(crate) fn would_prune(shared: &Shared, replication: &Value, item: Item) -> bool {
+/// Returns whether a replication has a complete inventory, and would have deleted a `restored` object that it does not list. The
+/// inventory is complete if the replication has applied all that it declares, or has existed since before the backup.
+pub(crate) fn would_prune(shared: &Shared, replication: &Value, item: Item, restored: &Value) -> bool {
     let Ok(stored) = typed::read::<Stored>(replication) else { return false };
     stored.is_observed()
-        && is_ready(replication)
+        && (is_ready(replication) || restore::predates_backup(replication, restored))
         && !stored.spec.cordoned
         && !awaits_tenant(shared, &item)
         && with_policy(item, &stored.spec).state.policy.is_some_and(|policy| policy.deletion == Deletion::Remove)
@@ -132,9 +147,10 @@ pub(super) fn naming(parent: &Value) -> Naming {
     Naming::Replication { namespace: namespace.into(), name: parent.name().into() }
 }
 
-/// Completes an item whose policy was lost with the status. Only a role or a binding is deleted if that may have been `Orphan`.
+/// Completes an item whose policy was lost with the status. Only a role, a binding or a credential is deleted if that may have
+/// been `Orphan`.
 fn with_policy(mut item: Item, spec: &Spec) -> Item {
-    let is_removed = spec.prunes() && (item.identity.kind.group == RBAC || !spec.has_orphans());
+    let is_removed = spec.prunes() && ([RBAC, ""].contains(&item.identity.kind.group.as_str()) || !spec.has_orphans());
     let deletion = if is_removed { Deletion::Remove } else { Deletion::Orphan };
     item.state = unproven(&item.identity, Policy { deletion, ..Policy::default() });
     honor_orphans(spec, std::slice::from_mut(&mut item));

@@ -9,6 +9,7 @@ use crate::index::is_terminating;
 use crate::shared::Shared;
 use client::resources::NAMESPACES;
 use jiff::Timestamp;
+use keeper::internal::Restoring;
 use keeper::internal::prune::Rules;
 use keeper::internal::restore::{self, marking};
 use keeper::{Creation, Desired, Identity, Item, ObjectKey};
@@ -23,8 +24,8 @@ pub(super) struct Data {
     objects: HashSet<ObjectKey>,
     /// The end of the replication's own restore.
     parent: Option<Timestamp>,
-    /// The end of the restore of each namespace of the objects.
-    namespaces: BTreeMap<String, Option<Timestamp>>,
+    /// The namespaces of the objects that are being restored, or are missing.
+    namespaces: BTreeMap<String, Restoring>,
 }
 
 impl Data {
@@ -38,10 +39,19 @@ impl Data {
         let objects: HashSet<ObjectKey> = targets.iter().filter_map(key_of_data).collect();
         let names: BTreeSet<&str> = objects.iter().map(|key| key.namespace.as_str()).collect();
         let mut namespaces = BTreeMap::new();
-        for name in names {
-            let namespace = current_namespace(shared, name).await?;
-            let end = namespace.and_then(|namespace| restore::of_namespace(&namespace, shared.now()));
-            namespaces.insert(name.to_owned(), end);
+        // A cluster-scoped target has no namespace, and the keeper reports an invalid name for the one target that has it.
+        for name in names.into_iter().filter(|name| object::names::dns1123_label(name).is_empty()) {
+            let is_declared = || {
+                targets
+                    .iter()
+                    .filter_map(|it| Identity::of(&it.object))
+                    .any(|id| id.kind.kind == "Namespace" && id.name == name)
+            };
+            let restoring = match current_namespace(shared, name).await?.filter(|it| !is_terminating(it)) {
+                Some(namespace) => restore::of_namespace(&namespace, shared.now()).map(Restoring::Until),
+                None => (!is_declared()).then_some(Restoring::WithoutNamespace),
+            };
+            namespaces.extend(restoring.map(|restoring| (name.to_owned(), restoring)));
         }
         let parent = restore::pending(parent, GENERATED_AS, shared.now()).map(|restore| restore.until);
         Ok(Data { objects, parent, namespaces })
@@ -51,10 +61,10 @@ impl Data {
         self.objects.is_empty()
     }
 
-    /// Returns the time until which an object is expected from a backup.
-    pub fn restored_by(&self, id: &Identity) -> Option<Timestamp> {
-        let namespace = self.namespaces.get(id.namespace.as_str()).copied().flatten();
-        self.parent.max(namespace).filter(|_| self.objects.contains(&id.object()))
+    /// Returns why an object is not created, if a backup may bring it.
+    pub fn restored_by(&self, id: &Identity) -> Option<Restoring> {
+        let namespace = self.namespaces.get(id.namespace.as_str()).copied();
+        namespace.or(self.parent.map(Restoring::Until)).filter(|_| self.objects.contains(&id.object()))
     }
 
     /// Marks the namespaces in which data has been applied. An admission policy may forbid that, which must not stop the
@@ -95,10 +105,6 @@ pub(super) async fn mark_parent(parent: &Handle) -> Result<(), Error> {
 async fn current_namespace(shared: &Shared, name: &str) -> Result<Option<Arc<Value>>, Error> {
     if let Some(cached) = shared.tenancy.namespace(name).filter(|it| !is_terminating(it)) {
         return Ok(Some(cached));
-    }
-    // A cluster-scoped target has no namespace, and the keeper reports an invalid name for the one target that has it.
-    if !object::names::dns1123_label(name).is_empty() {
-        return Ok(None);
     }
     let live = Live::read(&shared.client.api(&NAMESPACES), "", name).await?;
     Ok(live.map(|live| Arc::new(live.into_value())))

@@ -67,8 +67,13 @@ impl Controller for Tenants {
             settled = projection::reconcile_tenant(shared, object, &mut resource_quotas, &mut problems).await;
             deferred = self.lowering.defer_lowering(object, &self.kinds.resource_quotas.cache, &mut resource_quotas);
         }
-        let observed =
-            Observed { kinds: &self.kinds, namespaces, access: Access::of(shared, &tenant), resource_quotas };
+        let observed = Observed {
+            kinds: &self.kinds,
+            namespaces,
+            access: Access::of(shared, &tenant),
+            semantics: shared.semantics,
+            resource_quotas,
+        };
 
         let plan = plan(&tenant, &observed);
         let mut execution = Execution::new(shared, &observed, handle, &tenant);

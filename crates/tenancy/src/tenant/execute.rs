@@ -1,7 +1,7 @@
 //! Executes the plan of a Tenant. The caches suggest each step; a live read confirms those that delete or grant.
 
 use super::plan::{Applied, Configuration, Kinds, Observed, Step};
-use crate::api::labels::{FINALIZER, NAME, RELABEL, UNRECORDED};
+use crate::api::labels::{FINALIZER, NAME, RELABEL};
 use crate::api::metadata::Uid;
 use crate::api::tenant::Tenant;
 use crate::generated::ignore_gone;
@@ -28,8 +28,8 @@ pub struct Execution<'a> {
     members: HashSet<&'a str>,
     /// The namespaces that have been read from the server.
     confirmed: HashMap<String, Option<Live>>,
-    /// The namespaces whose annotation with the unrecorded keys can be removed once the status is stored.
-    annotated: Vec<Arc<Value>>,
+    /// The namespaces whose annotation with the unrecorded keys changes once the status is stored, each with that patch.
+    annotated: Vec<(Arc<Value>, Value)>,
     /// An error after which the records in the status must not be replaced.
     interruption: Option<Error>,
     /// The errors to report, each with the namespace whose metadata or rules it concerns.
@@ -67,11 +67,10 @@ impl<'a> Execution<'a> {
         self.interruption.take().map_or(Ok(()), Err)
     }
 
-    /// Removes the annotations whose keys the statuses now record. A namespace that has changed is reconciled again.
+    /// Removes the keys that the statuses now record from the annotations. A namespace that has changed is reconciled again.
     pub async fn forget_recorded_keys(&self) -> Result<(), Error> {
-        let patch = map! { "metadata" => map! { "annotations" => map! { UNRECORDED => Value::Null } } };
-        for namespace in &self.annotated {
-            match self.patch_unchanged(namespace, &patch.clone().into()).await {
+        for (namespace, patch) in &self.annotated {
+            match self.patch_unchanged(namespace, patch).await {
                 Err(error) if !is_race(&error) => return Err(error.into()),
                 _ => {}
             }
@@ -129,7 +128,7 @@ impl<'a> Execution<'a> {
             }
             publication.execute(self.shared, &self.kinds.rule_statuses, self.handle, self.tenant).await?;
         }
-        self.annotated.extend(configuration.is_annotated.then_some(namespace));
+        self.annotated.extend(configuration.settlement.clone().map(|patch| (namespace, patch)));
         Ok(())
     }
 

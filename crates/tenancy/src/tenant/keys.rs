@@ -2,18 +2,18 @@
 //!
 //! The Tenant's `status.spaces` and the RuleStatus record them, but only afterwards. Whoever applies a key that they lack
 //! therefore lists it in an annotation of the namespace, in the same write or an earlier one. So does a Tenant that loses
-//! the namespace. The annotation is temporary, because clients of Capsule compare a namespace's annotations exactly.
+//! the namespace. A backup has no status, so the [lasting](Keys::lasting) keys stay in the annotation.
 //!
 //! A Pod Security label is withdrawn only by the Tenant that applied it, while the namespace is still its member. Without
 //! the label, a namespace that has left would accept Pods that it rejected before.
 
-use crate::api::labels::{NAME, TENANT_LABELS, UNRECORDED};
+use crate::api::labels::{CORDONED, NAME, TENANT_LABELS, UNRECORDED};
 use crate::api::metadata::{Field, Metadata};
 use crate::api::rule::{GroupVersionKind, NAMESPACE, Rendered, targets};
 use crate::index::TENANT_LABEL;
 use object::{Value, json, map};
 use runtime::internal::controller::{Error, Handle};
-use runtime::internal::typed;
+use runtime::internal::{Semantics, typed};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -85,6 +85,23 @@ impl Keys {
     /// Returns the keys that are withdrawn once the namespace has lost the Tenant that applied them.
     pub fn after_departure(&self) -> Self {
         Keys(self.0.iter().filter(|key| !key.outlives_membership()).cloned().collect())
+    }
+
+    /// Returns the keys that stay listed, so that they can be withdrawn from a restored `namespace`. Before 0.5, most do not,
+    /// because clients of Capsule compare a namespace's annotations exactly.
+    pub fn lasting(&self, namespace: &Value, semantics: Semantics) -> Self {
+        let is_lasting = |key: &Key| match key.outlives_membership() {
+            // A later Tenant of the same name withdraws it too, which must not admit more Pods.
+            true => namespace.label(&key.key) == Some("privileged"),
+            false => semantics >= Semantics::V0_5 || key.key == CORDONED,
+        };
+        Keys(self.on(NAMESPACE).0.into_iter().filter(is_lasting).collect())
+    }
+
+    /// Makes the annotation of a namespace list only these keys.
+    pub fn replace_annotation(&self, namespace: &mut Value) {
+        Field::Annotations.remove(namespace, UNRECORDED);
+        self.annotate(namespace);
     }
 
     /// Adds the keys to the annotation of a namespace.

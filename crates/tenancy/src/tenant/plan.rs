@@ -4,7 +4,7 @@ use super::keys::Keys;
 use super::owners::Access;
 use super::rule_status::{self, Publication};
 use super::{bindings, metadata};
-use crate::api::labels::{self, FINALIZER, UNRECORDED};
+use crate::api::labels::{self, FINALIZER};
 use crate::api::metadata::{Field, Metadata};
 use crate::api::rule::{NAMESPACE, Rendered, managed};
 use crate::api::tenant::{Items, Tenant};
@@ -16,6 +16,7 @@ use crate::shared::rules;
 use client::Resource;
 use client::resources::{LIMIT_RANGES, RESOURCE_QUOTAS, ROLE_BINDINGS};
 use object::{Value, map};
+use runtime::internal::Semantics;
 use runtime::status::{is_observed, is_ready};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -55,6 +56,7 @@ pub struct Observed<'a> {
     pub kinds: &'a Kinds,
     pub namespaces: Vec<Arc<Value>>,
     pub access: Access,
+    pub semantics: Semantics,
     /// The desired ResourceQuotas, each with its share of the tenant's budget.
     pub resource_quotas: Vec<Value>,
 }
@@ -87,8 +89,8 @@ pub struct Configuration {
     pub namespace: Arc<Value>,
     pub patch: Option<Value>,
     pub publication: Option<Publication>,
-    /// Whether the annotation with the unrecorded keys is to be removed once the Tenant's status is stored.
-    pub is_annotated: bool,
+    /// The patch that leaves only the lasting keys in the annotation, once the Tenant's status has the others.
+    pub settlement: Option<Value>,
 }
 
 /// A Tenant's record of a namespace.
@@ -113,10 +115,12 @@ pub fn plan<'a>(tenant: &Tenant, observed: &Observed<'a>) -> Plan<'a> {
         plan.steps.extend((tenant.object.label(labels::NAME) != Some(tenant.name())).then_some(Step::Label));
         plan.steps.extend((needs_finalizer && !tenant.has_finalizer(FINALIZER)).then_some(Step::SetFinalizer(true)));
         for namespace in namespaces.iter().filter(|it| !is_terminating(it)) {
-            let declared = configure(tenant, &kinds.rule_statuses, namespace).map(|(declared, configuration)| {
-                plan.steps.extend(configuration.map(Step::Configure));
-                declared
-            });
+            let declared = configure(tenant, &kinds.rule_statuses, namespace, observed.semantics).map(
+                |(declared, configuration)| {
+                    plan.steps.extend(configuration.map(Step::Configure));
+                    declared
+                },
+            );
             plan.declared.insert(namespace.name().to_owned(), declared);
         }
         // Limits come first, so that owners never have access to a namespace without them.
@@ -199,6 +203,7 @@ fn configure(
     tenant: &Tenant,
     rule_statuses: &Generated,
     namespace: &Arc<Value>,
+    semantics: Semantics,
 ) -> Result<(Metadata, Option<Box<Configuration>>), String> {
     let (declared, rules) = (metadata::of_namespace(tenant, namespace)?, rules::render(tenant, namespace)?);
     let published = rule_statuses.cache.get(namespace.name(), rule_status::NAME).unwrap_or_default();
@@ -240,19 +245,31 @@ fn configure(
     let publication =
         (updates_objects || !is_published).then_some(Publication { object, rules, applied, updates_objects });
 
-    let is_annotated = desired.annotation(UNRECORDED).is_some();
-    let has_work = patch.is_some() || publication.is_some() || is_annotated;
-    let configuration = Configuration { namespace: namespace.clone(), patch, publication, is_annotated };
+    let mut settled = desired.clone();
+    wanted.lasting(&desired, semantics).replace_annotation(&mut settled);
+    let settlement = metadata::patch(&desired, &settled);
+    let has_work = patch.is_some() || publication.is_some() || settlement.is_some();
+    let configuration = Configuration { namespace: namespace.clone(), patch, publication, settlement };
     Ok((declared, has_work.then(|| Box::new(configuration))))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::labels::UNRECORDED;
 
     const SPEC: &str = "{cordoned: true, owners: [{kind: User, name: alice}],
         limitRanges: {items: [{limits: [{type: Pod, max: {cpu: '1'}}]}]},
         rules: [{enforce: {metadata: [{kinds: [ConfigMap, Namespace], labels: {backup: {managed: 'off'}}}]}}]}";
+
+    fn merge(namespace: &mut Value, patch: &Value) {
+        for (field, (key, value)) in Field::ALL.iter().flat_map(|f| f.of(patch).iter().map(move |it| (f, it))) {
+            match value.as_str() {
+                Some(value) => field.set(namespace, key, value),
+                None => field.remove(namespace, key),
+            }
+        }
+    }
 
     fn parse(text: &str) -> Value {
         object::yaml::parse(text.as_bytes()).unwrap()
@@ -286,8 +303,13 @@ mod tests {
             let owners = tenant.spec.owners.iter().map(|it| (it.subject(), it.cluster_roles.clone())).collect();
             let namespaces = self.namespace.label(TENANT_LABEL).map(|_| Arc::new(self.namespace.clone()));
             let access = Access { owners, ..Access::default() };
-            let observed =
-                Observed { kinds: &kinds, namespaces: Vec::from_iter(namespaces), access, resource_quotas: Vec::new() };
+            let observed = Observed {
+                kinds: &kinds,
+                namespaces: Vec::from_iter(namespaces),
+                access,
+                semantics: Semantics::V0_4,
+                resource_quotas: Vec::new(),
+            };
             let Plan { steps, declared } = plan(&tenant, &observed);
             let id = |object: &Value| (object.str_at(&["kind"]).unwrap().to_owned(), object.name().to_owned());
             let ready = "conditions: [{type: Ready, status: 'True'}]";
@@ -299,15 +321,7 @@ mod tests {
                             .set_at(&["metadata", "finalizers"], Vec::from_iter(is_set.then_some(FINALIZER)).into());
                     }
                     Step::Configure(configuration) => {
-                        let patch = configuration.patch.clone().unwrap_or_default();
-                        for (field, (key, value)) in
-                            Field::ALL.iter().flat_map(|f| f.of(&patch).iter().map(move |it| (f, it)))
-                        {
-                            match value.as_str() {
-                                Some(value) => field.set(&mut self.namespace, key, value),
-                                None => field.remove(&mut self.namespace, key),
-                            }
-                        }
+                        merge(&mut self.namespace, &configuration.patch.clone().unwrap_or_default());
                         if crashes {
                             return steps.len();
                         }
@@ -320,7 +334,7 @@ mod tests {
                             );
                             self.generated.insert(id(&object), object);
                         }
-                        Field::Annotations.remove(&mut self.namespace, UNRECORDED);
+                        merge(&mut self.namespace, &configuration.settlement.clone().unwrap_or_default());
                     }
                     Step::Write(_, object) | Step::Grant(object) => {
                         _ = self.generated.insert(id(object), object.clone())
@@ -367,7 +381,7 @@ mod tests {
             let mut world = World::new();
             world.reconcile(crashes);
             assert_eq!(world.labels(), ["backup", TENANT_LABEL, "own", labels::CORDONED]);
-            assert_eq!(world.namespace.annotation(UNRECORDED).is_some(), crashes);
+            assert_eq!(world.namespace.annotation(UNRECORDED).unwrap().contains("backup"), crashes);
             world.tenant.set_at(&["spec"], parse("{}"));
             world.reconcile(false);
             assert_eq!(world.labels(), [TENANT_LABEL, "own"]);
