@@ -86,3 +86,45 @@ def test_no_chart_replaces_a_password_that_was_restored_with_a_volume(e: Environ
         e.cluster.apply(secret)
         release.deploy("which was restored with a volume")
         assert release.get("Secret", name)["data"] == secret["data"]
+
+
+def with_pod(**fields: object) -> Json:
+    """Returns a StatefulSet that retains its claims, with some fields in the spec of its Pods."""
+    template = SPEC["template"] | {"spec": SPEC["template"]["spec"] | fields}
+    return DATABASE | {"spec": SPEC | {"template": template, "persistentVolumeClaimRetentionPolicy": {}}}
+
+
+def test_a_rollback_removes_a_service_account_and_one_of_two_protocols(e: Environment) -> None:
+    def service(*protocols: str) -> Json:
+        return new("Service", "dns", spec={"ports": [{"name": it.lower(), "port": 53, "protocol": it} for it in protocols]})
+
+    def state() -> tuple[list[str], str | None]:
+        pod = e.cluster.send("GET", "/apis/apps/v1/namespaces/ports/statefulsets/db").body["spec"]["template"]["spec"]
+        return [port["protocol"] for port in release.get("Service", "dns")["spec"]["ports"]], pod.get("serviceAccountName")
+
+    release = Release(e.cluster, "ports", e.allowed.publish("ports", "1.0.0", service("TCP"), with_pod()))
+    release.deploy()
+    release.deploy(chart=e.allowed.publish("ports", "2.0.0", service("TCP", "UDP"), with_pod(serviceAccountName="db")))
+    assert state() == (["TCP", "UDP"], "db")
+    run(release, "rollback", "--wait")
+    assert state() == (["TCP"], None)
+
+
+def test_a_failed_atomic_installation_leaves_the_password_of_its_claims(e: Environment) -> None:
+    workload = with_pod(volumes=[{"name": "password", "secret": {"secretName": "password"}}])
+    chart = e.allowed.publish("undone", "1.0.0", workload, new("Secret", "unused"), new("Job", "empty", apiVersion="batch/v1"))
+    release = Release(e.cluster, "undone", chart)
+    release.deploy("uninstalled", options={"atomic": True})
+    assert [secret["metadata"]["name"] for secret in release.items("Secret")] == ["password"]
+
+
+def test_a_secret_keeps_its_mark_in_a_forced_upgrade_and_stays_when_it_becomes_a_hook(e: Environment) -> None:
+    key = new("Secret", "key", data={"key": "b2xk"})
+    release = Release(e.cluster, "forced", e.allowed.publish("forced", "1.0.0", key))
+    release.deploy()
+    mark = {"metadata": {"annotations": {"prune.stanchion.dev/keep": "true"}}}
+    uid = e.cluster.send("PATCH", "/api/v1/namespaces/forced/secrets/key", mark, media=MERGE).body["metadata"]["uid"]
+    for version, secret in [("2.0.0", key), ("3.0.0", as_hook(key, "pre-upgrade"))]:
+        release.deploy(chart=e.allowed.publish("forced", version, secret), options={"force": True})
+        metadata = release.get("Secret", "key")["metadata"]
+        assert (metadata["uid"], metadata["annotations"]["prune.stanchion.dev/keep"]) == (uid, "true")

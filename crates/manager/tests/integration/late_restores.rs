@@ -9,6 +9,7 @@ use crate::restores::{restore, restore_with_managers};
 use crate::several_parents::{APPLICATION, SECRET, application, has_password};
 
 const BINDING: &str = "rbac.authorization.k8s.io/v1/RoleBinding";
+const REVISION: &str = "core.oam.dev/v1beta1/ApplicationRevision";
 const NOTES: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}, data: {text: seed}}";
 
 /// Passes the time for which the manager waits for a restore.
@@ -35,20 +36,22 @@ async fn an_application_waits_for_the_tenant_of_its_namespace() {
 
 #[tokio::test(start_paused = true)]
 async fn a_label_since_the_last_run_does_not_reset_an_object_that_is_applied_once() {
-    let (old, new) = (Fixture::new().await, Fixture::new().await);
-    let policy = "spec: {policies: [{name: once, type: apply-once, properties: {enable: true}}], ";
-    old.apply(&application("default", "app", NOTES).replacen("spec: {", policy, 1)).await;
-    settle().await;
-    old.merge("ConfigMap", "default", "notes", "{data: {text: edited}}").await;
-    old.merge(APPLICATION, "default", "app", "{metadata: {labels: {team: shop}}}").await;
-    for (kind, name) in
-        [("ConfigMap", "notes"), ("core.oam.dev/v1beta1/ApplicationRevision", "app-v1"), (APPLICATION, "app")]
-    {
-        restore(&new, &old.find(kind, "default", name).await.unwrap()).await;
+    for (gate, phase) in [("", "running"), ("{name: gate, type: suspend}", "workflowSuspending")] {
+        let (old, new) = (Fixture::new().await, Fixture::new().await);
+        let steps = format!("{{name: a, type: apply-component, properties: {{component: app}}}}, {gate}");
+        let policy = "{name: once, type: apply-once, properties: {enable: true}}";
+        let fields = format!("spec: {{policies: [{policy}], workflow: {{steps: [{steps}]}}, ");
+        old.apply(&application("default", "app", NOTES).replacen("spec: {", &fields, 1)).await;
+        settle().await;
+        old.merge("ConfigMap", "default", "notes", "{data: {text: edited}}").await;
+        old.merge(APPLICATION, "default", "app", "{metadata: {labels: {team: shop}}}").await;
+        for (kind, name) in [("ConfigMap", "notes"), (REVISION, "app-v1"), (APPLICATION, "app")] {
+            restore(&new, &old.find(kind, "default", name).await.unwrap()).await;
+        }
+        outwait().await;
+        assert_eq!(new.find(APPLICATION, "default", "app").await.unwrap().str_at(&["status", "status"]), Some(phase));
+        assert_eq!(data(&new.there("default", "notes").await, "text"), Some("edited"));
     }
-    outwait().await;
-    new.until(APPLICATION, "default", "app", |it| it.is_some_and(runtime::status::is_ready)).await;
-    assert_eq!(data(&new.there("default", "notes").await, "text"), Some("edited"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -80,7 +83,9 @@ async fn the_token_of_a_missing_permit_is_deleted() {
 #[tokio::test(start_paused = true)]
 async fn a_copy_of_a_secret_does_not_return_into_another_tenant() {
     let f = Fixture::new().await;
-    replicate(&f, "g", &block("", &SECRET.replace("password", "'{{tenant.name}}'"))).await;
+    let secret = SECRET.replace("password", "'{{tenant.name}}'");
+    let orphans = format!("{{policy: {{deletion: Orphan}}, rawItems: [{NOTES}]}}");
+    replicate(&f, "g", &format!("resources: [{{rawItems: [{secret}]}}, {orphans}]")).await;
     let saved = f.find("Secret", "solar-b", "solar").await.unwrap();
     f.namespace("solar-b", "wind").await;
     settle().await;
@@ -115,5 +120,97 @@ async fn a_child_that_its_live_parent_has_dropped_loses_its_access_but_not_its_d
                 .await
                 .is_some_and(|it| !runtime::status::is_deleted(&it))
         );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_application_waits_for_any_secret() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    old.apply(&application("default", "app", SECRET)).await;
+    settle().await;
+    for (kind, namespace, name) in [
+        (REVISION, "default", "app-v1"),
+        ("core.oam.dev/v1beta1/ResourceTracker", "", "app-v1-default"),
+        (APPLICATION, "default", "app"),
+    ] {
+        restore(&new, &old.find(kind, namespace, name).await.unwrap()).await;
+    }
+    assert!(!has_password(&new, "default").await);
+    outwait().await;
+    assert!(has_password(&new, "default").await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_application_runs_with_the_definition_that_it_had() {
+    for (was_restarted, expected) in [(false, "v1"), (true, "v2")] {
+        let (old, new) = (Fixture::new().await, Fixture::new().await);
+        let definition = |version: &str| {
+            let template = format!("{{output: {{apiVersion: v1, kind: ConfigMap, data: {{from: {version}}}}}}}");
+            let head = "apiVersion: core.oam.dev/v1beta1, kind: ComponentDefinition, metadata: {name: web, namespace: default}";
+            format!("{{{head}, spec: {{schematic: {{template: {template}}}}}}}")
+        };
+        old.apply(&definition("v1")).await;
+        old.apply(&application("default", "app", "").replace("k8s-objects, properties: {objects: []}", "web")).await;
+        settle().await;
+        old.apply(&definition("v2")).await;
+        if was_restarted {
+            ::application::ops::workflow::restart(&old.client, "default", "app").await.unwrap();
+        }
+        settle().await;
+        new.apply(&definition("v2")).await;
+        for (kind, name) in [(REVISION, "app-v1"), (APPLICATION, "app")] {
+            restore(&new, &old.find(kind, "default", name).await.unwrap()).await;
+            settle().await;
+        }
+        assert_eq!(data(&new.there("default", "app").await, "from"), Some(expected));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_token_or_a_promotion_that_a_replication_has_revoked_does_not_return() {
+    let token = "{apiVersion: v1, kind: Secret, type: kubernetes.io/service-account-token,
+        metadata: {name: ops, annotations: {kubernetes.io/service-account.name: default}}}";
+    let promoted =
+        "{apiVersion: v1, kind: ServiceAccount, metadata: {name: ops, labels: {projectcapsule.dev/promote: 'false'}}}";
+    for (kind, object, has_parent) in
+        [("Secret", token, true), ("Secret", token, false), ("ServiceAccount", promoted, true)]
+    {
+        let f = Fixture::new().await;
+        f.apply("{apiVersion: capsule.clastix.io/v1beta2, kind: CapsuleConfiguration, metadata: {name: default}, spec: {allowServiceAccountPromotion: true}}").await;
+        replicate(&f, "g", &block("", object)).await;
+        settle().await;
+        let saved = f.find(kind, "solar-b", "ops").await.unwrap();
+        match has_parent {
+            true => replicate(&f, "g", &block("", NOTES)).await,
+            false => f.delete(GTR, "", "g").await,
+        }
+        settle().await;
+        restore_with_managers(&f, &saved).await;
+        outwait().await;
+        assert_eq!(f.find(kind, "solar-b", "ops").await, None, "{kind} {has_parent}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_namespace_loses_the_labels_that_its_tenant_has_withdrawn() {
+    const KEYS: [&str; 3] = ["projectcapsule.dev/cordoned", "pod-security.kubernetes.io/enforce", "tier"];
+    for (semantics, tier) in [(Semantics::V0_4, Some("gold")), (Semantics::V0_5, None)] {
+        let (old, new) = (Fixture::with_semantics(semantics).await, Fixture::with_semantics(semantics).await);
+        old.namespace("solar-c", "solar").await;
+        let options = format!("{{additionalMetadata: {{labels: {{{}: privileged, tier: gold}}}}}}", KEYS[1]);
+        old.merge(
+            "capsule.clastix.io/v1beta2/Tenant",
+            "",
+            "solar",
+            &format!("spec: {{cordoned: true, namespaceOptions: {options}}}"),
+        )
+        .await;
+        settle().await;
+        let saved = old.find("Namespace", "", "solar-c").await.unwrap();
+        assert_eq!(KEYS.map(|key| saved.label(key).is_some()), [true; 3]);
+        restore(&new, &saved).await;
+        settle().await;
+        let restored = new.find("Namespace", "", "solar-c").await.unwrap();
+        assert_eq!(KEYS.map(|key| restored.label(key)), [None, None, tier]);
     }
 }

@@ -3,6 +3,7 @@
 use runtime::internal::Semantics;
 
 use crate::common::{Fixture, GTR, gtr};
+use crate::permits::{request, template};
 use crate::removals::{password, replicate, settle};
 use crate::replications::{CLAIM, block, claim_state};
 
@@ -248,5 +249,61 @@ async fn withdrawing_merged_replicas_deletes_no_claim() {
         f.until(GTR, "", "g", |it| it.is_none()).await;
         let set = f.find("apps/v1/StatefulSet", "solar-b", "db").await.unwrap();
         assert_eq!(set.at(&["spec", "replicas"]), Some(&expected.into()), "{policy}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cordon_the_policy_orphan_or_another_workload_keeps_a_replication_from_scaling_claims_away() {
+    for (policy, is_cordoned, is_mounted) in [("deletion: Orphan", false, false), ("", true, false), ("", false, true)]
+    {
+        let f = Fixture::with_semantics(Semantics::V0_5).await;
+        let scaled = |replicas: i64| {
+            let fields =
+                format!("spec: {{replicas: {replicas}, persistentVolumeClaimRetentionPolicy: {{whenScaled: Delete}}, ");
+            block(policy, &database().replacen("spec: {", &fields, 1))
+        };
+        replicate(&f, "g", &scaled(1)).await;
+        if is_mounted {
+            create_claim(&f, "solar-b").await;
+            f.merge("PersistentVolumeClaim", "solar-b", "data-db-0", "spec: {volumeName: disk}").await;
+            let volumes = "volumes: [{name: v, persistentVolumeClaim: {claimName: data-db-0}}], containers:";
+            f.apply(
+                &database().replacen("name: db", "name: reader, namespace: solar-b", 1).replace("containers:", volumes),
+            )
+            .await;
+        }
+        f.merge("capsule.clastix.io/v1beta2/Tenant", "", "solar", &format!("spec: {{cordoned: {is_cordoned}}}")).await;
+        settle().await;
+        f.apply(&gtr("g", &scaled(0))).await;
+        settle().await;
+        let set = f.find("apps/v1/StatefulSet", "solar-b", "db").await.unwrap();
+        assert_eq!(set.at(&["spec", "replicas"]), Some(&1_i64.into()), "{policy} {is_cordoned}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_generated_key_in_an_adopted_secret_outlasts_a_deselection() {
+    let f = Fixture::with_semantics(Semantics::V0_5).await;
+    f.apply("{apiVersion: v1, kind: Secret, metadata: {name: password, namespace: solar-b}, data: {own: YQ==}}").await;
+    let block = password("creation: Merge").replace("object == null", "object == null || !has(object.data.value)");
+    replicate(&f, "g", &format!("resources: [{block}]")).await;
+    f.merge(GTR, "", "g", "spec: {tenantSelector: {matchLabels: {tier: none}}}").await;
+    settle().await;
+    assert!(f.find("Secret", "solar-b", "password").await.unwrap().at(&["data", "value"]).is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_permit_replaces_no_key_of_a_secret() {
+    for (key, expected) in [("own", "YQ=="), ("added", "Yg==")] {
+        let f = Fixture::with_semantics(Semantics::V0_5).await;
+        f.apply("{apiVersion: v1, kind: Secret, metadata: {name: password, namespace: solar-a}, data: {own: YQ==}}")
+            .await;
+        let target =
+            format!("{{apiVersion: v1, kind: Secret, metadata: {{name: password}}, stringData: {{{key}: b}}}}");
+        let resources = format!("[{{policy: {{creation: Merge}}, targets: [{target}]}}]");
+        template(&f, &format!("{{approvals: {{auto: true}}, defaultDuration: 1h, resources: {resources}}}")).await;
+        request(&f, "p", "").await;
+        settle().await;
+        assert_eq!(f.find("Secret", "solar-a", "password").await.unwrap().str_at(&["data", key]), Some(expected));
     }
 }

@@ -22,6 +22,7 @@ mod referring;
 mod rendering;
 mod replacement;
 mod reported;
+mod returns;
 mod rollbacks;
 mod rollouts;
 mod running;

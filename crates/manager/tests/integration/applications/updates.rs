@@ -6,7 +6,7 @@ use runtime::internal::Semantics;
 use super::deletion::{CLAIMS, objects};
 use super::fixture::{Fixture, spec, with};
 use super::incidents::{child, database, deploy_database, hub, replicas};
-use super::rollouts::{CLAIM, pass, settings};
+use super::rollouts::{CLAIM, pass, settings, web};
 
 #[tokio::test(start_paused = true)]
 async fn a_first_version_does_not_scale_away_what_it_adopts() {
@@ -22,14 +22,19 @@ async fn a_first_version_does_not_scale_away_what_it_adopts() {
 
 #[tokio::test(start_paused = true)]
 async fn a_rule_for_claims_protects_them_from_scaling() {
-    for (kind, expected) in [("PersistentVolumeClaim", 3), ("Secret", 1)] {
+    for (selector, expected) in [
+        ("resourceTypes: [PersistentVolumeClaim]", 3),
+        ("resourceTypes: [PersistentVolumeClaim], componentNames: [db]", 3),
+        ("resourceNames: [data-db-2]", 3),
+        ("resourceTypes: [Secret]", 1),
+    ] {
         let hub = hub(Semantics::V0_5).await;
         deploy_database(&hub, "{}", &[database(3, "Delete")]).await;
-        let rule = format!("{{selector: {{resourceTypes: [{kind}]}}, strategy: never}}");
+        let rule = format!("{{selector: {{{selector}}}, strategy: never}}");
         let policy = format!("policies: [{{name: p, type: garbage-collect, properties: {{rules: [{rule}]}}}}]");
         hub.f.apply("app", "{}", &with(&[database(1, "Delete")], &policy)).await;
         pass(10).await;
-        assert_eq!(replicas(&hub).await, expected, "{kind}");
+        assert_eq!(replicas(&hub).await, expected, "{selector}");
     }
 }
 
@@ -61,4 +66,51 @@ async fn a_claim_is_held_while_a_workload_mounts_it() {
         hub.deploy("{}", &spec(&[own])).await;
         hub.expect("/default/data; held /default/data InUse").await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_is_held_while_a_statefulset_uses_it_through_its_template() {
+    let hub = hub(Semantics::V0_5).await;
+    hub.deploy("{}", &spec(&[objects("disk", &CLAIM.replace("name: data", "name: data-db-0"))])).await;
+    deploy_database(&hub, "{}", &[database(1, "Retain")]).await;
+    hub.expect("/default/data-db-0; held /default/data-db-0 InUse").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_protection_that_the_destructive_edit_adds_is_in_time() {
+    let deleting = database(3, "Delete, whenDeleted: Delete").replace("replicas:", "serviceName: old, replicas:");
+    let marked = deleting.replace("{name: db}", "{name: db, annotations: {prune.stanchion.dev/keep: 'true'}}");
+    let retaining = deleting.replace("whenDeleted: Delete", "whenDeleted: Retain");
+    let rule = "{selector: {resourceTypes: [StatefulSet]}, strategy: {recreateFields: [spec.serviceName]}}";
+    let policy = format!("policies: [{{name: p, type: resource-update, properties: {{rules: [{rule}]}}}}]");
+    for (edited, stays) in [
+        (marked.replace("replicas: 3", "replicas: 1"), true),
+        (marked.replace("old", "new"), true),
+        (retaining.replace("old", "new"), true),
+        (deleting.replace("old", "new"), false),
+    ] {
+        let hub = hub(Semantics::V0_4).await;
+        deploy_database(&hub, "{}", std::slice::from_ref(&deleting)).await;
+        let state = async || hub.f.get(&STATEFUL_SETS, "db").await.unwrap().get("spec").cloned();
+        let before = state().await;
+        hub.f.apply("app", "{}", &with(std::slice::from_ref(&edited), &policy)).await;
+        pass(10).await;
+        assert_eq!(state().await == before, stays, "{edited}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_approved_password_stays_if_its_approved_claim_does() {
+    const CONFIRM: &str = "{prune.stanchion.dev/confirm: 'true'}";
+    let hub = hub(Semantics::V0_5).await;
+    hub.deploy(CONFIRM, &spec(&[objects("db", &format!("{CLAIM}, {}", crate::several_parents::SECRET))])).await;
+    hub.f.edit(&CLAIMS, "data", "{spec: {volumeName: disk}}").await;
+    hub.deploy(CONFIRM, &spec(&[settings(1)])).await;
+    let mounting =
+        web().replace("containers:", "volumes: [{name: v, persistentVolumeClaim: {claimName: data}}], containers:");
+    hub.f.apply("other", "{}", &spec(&[mounting])).await;
+    pass(5).await;
+    hub.decide(&Vec::from_iter(hub.held().await.into_values().map(|(uid, _)| uid)), &[]).await;
+    pass(5).await;
+    hub.expect("/default/data; held /default/data InUse; held /default/password NeededByData").await;
 }

@@ -1,0 +1,106 @@
+//! A rollback reaches the state of its target, and leaves nothing behind that affects later versions.
+
+use application::api::kinds;
+use application::internal::operations::{RollbackRequest, reclaim_restored_spec};
+use application::ops::FIELD_MANAGER;
+use client::resources::{CONFIG_MAPS, JOBS, SERVICES};
+use client::{DeleteParams, Patch};
+use runtime::internal::Semantics;
+
+use super::deletion::{Hub, objects};
+use super::fixture::{Fixture, component, spec, with};
+use super::incidents::hub;
+use super::rollouts::{AUTOMATIC, CLAIM, expect_rollouts, first_version, operations, pass, settings, web};
+use super::safety::{complete_job, job};
+
+const ROLLED_BACK: [&str; 3] = ["app-v1 edit succeeded", "app-v2 edit failed", "app-v1 rollback succeeded"];
+const WORKFLOW: &str = "workflow: {steps: [{name: a, type: apply-component, properties: {component: a}}]}";
+
+async fn roll_back(hub: &Hub) {
+    operations(hub).rollback("default", "app", RollbackRequest::default()).await.unwrap();
+    expect_rollouts(hub, &["app-v1 edit succeeded", "app-v2 edit succeeded", "app-v1 rollback succeeded"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_next_apply_removes_a_restored_workflow() {
+    for manager in ["user", FIELD_MANAGER] {
+        let hub = hub(Semantics::V0_4).await;
+        hub.deploy("{}", &with(&[settings(1)], WORKFLOW)).await;
+        hub.deploy("{}", &spec(&[settings(2)])).await;
+        roll_back(&hub).await;
+        if manager == FIELD_MANAGER {
+            reclaim_restored_spec(&hub.f.client, "default", "app").await.unwrap();
+        }
+        let head = "apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {name: app}";
+        let object = Fixture::parse(&format!("{{{head}, spec: {}}}", spec(&[settings(3)])));
+        let apply = Patch::Apply { object, manager: manager.to_owned(), force: true };
+        hub.f.client.api(&kinds::APPLICATIONS).patch("default", "app", &apply, &Default::default()).await.unwrap();
+        assert_eq!(hub.app().await.at(&["spec", "workflow"]), None, "{manager}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn kubectl_takes_a_restored_workflow_for_its_own() {
+    const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+    let hub = hub(Semantics::V0_4).await;
+    hub.deploy("{}", &with(&[settings(1)], WORKFLOW)).await;
+    hub.deploy(&format!(r#"{{{LAST_APPLIED}: '{{"spec":{{"components":[]}}}}'}}"#), &spec(&[settings(2)])).await;
+    roll_back(&hub).await;
+    let recorded = Fixture::parse(hub.app().await.annotation(LAST_APPLIED).unwrap());
+    assert_eq!(recorded.get("spec"), Some(&Fixture::parse(&with(&[], WORKFLOW))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_version_that_may_be_rolled_back_prunes_nothing_after_its_failure() {
+    let policy = "policies: [{name: p, type: garbage-collect, properties: {continueOnFailure: true}}]";
+    let hub = hub(Semantics::V0_4).await;
+    hub.deploy(AUTOMATIC, &with(&[objects("db", CLAIM)], policy)).await;
+    hub.f.apply("app", AUTOMATIC, &with(&[web()], policy)).await;
+    pass(30).await;
+    assert_eq!(hub.claims().await.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_automatic_rollback_holds_only_the_objects_that_existed_before() {
+    let hub = first_version(Semantics::V0_4, AUTOMATIC).await;
+    hub.f.client.api(&CONFIG_MAPS).create("default", &Fixture::parse("metadata: {name: found}")).await.unwrap();
+    let policy =
+        "policies: [{name: p, type: take-over, properties: {rules: [{selector: {resourceTypes: [ConfigMap]}}]}}]";
+    let components = [web(), component("found", "found", "{}"), component("new", "new", "{}")];
+    hub.f.apply("app", AUTOMATIC, &with(&components, policy)).await;
+    pass(70).await;
+    expect_rollouts(&hub, &ROLLED_BACK).await;
+    hub.expect("; held /default/found NotRemovedByEdit").await;
+    assert_eq!(hub.f.get(&CONFIG_MAPS, "found").await.unwrap().annotation("prune.stanchion.dev/adopted"), Some("true"));
+    hub.f.gone(&CONFIG_MAPS, "new").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_job_of_a_later_version_does_not_block_a_rollback() {
+    let hub = hub(Semantics::V0_5).await;
+    for value in [1, 2] {
+        _ = hub.f.client.api(&JOBS).delete("default", "migrate", &DeleteParams::background()).await;
+        let migration = job("migrate").replace("image: i", &format!("image: i{value}"));
+        hub.f.apply("app", "{}", &spec(&[migration, settings(value)])).await;
+        pass(5).await;
+        complete_job(&hub.f, "migrate", true).await;
+        pass(5).await;
+    }
+    roll_back(&hub).await;
+    hub.f.data_is("a", r#"{"value":"1"}"#).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_object_that_no_health_policy_reads_has_to_become_ready() {
+    let hub = first_version(Semantics::V0_5, "{}").await;
+    let mut definition = Fixture::parse("{apiVersion: core.oam.dev/v1beta1, kind: TraitDefinition}");
+    let service = r#"{apiVersion: "v1", kind: "Service", metadata: name: "lb", spec: {type: "LoadBalancer", ports: [{port: 80}]}}"#;
+    definition
+        .set_at(&["spec", "schematic", "cue", "template"], format!("outputs: lb: {service}\nparameter: {{}}").into());
+    hub.put(&kinds::TRAIT_DEFINITIONS, "balanced", definition).await;
+    hub.f.apply("app", "{}", &spec(&[settings(2).replacen("type:", "traits: [{type: balanced}], type:", 1)])).await;
+    pass(30).await;
+    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit "]).await;
+    hub.f.edit_part(&SERVICES, "lb", "status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}", "status").await;
+    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded"]).await;
+}
