@@ -32,8 +32,6 @@ pub struct Revision {
 #[derive(Clone, Debug)]
 pub(crate) struct Restored {
     pub has_succeeded: bool,
-    /// The value of [`Entry::definitions`] for its last run.
-    pub definitions: String,
 }
 
 impl Revision {
@@ -62,8 +60,7 @@ impl Revision {
             Record::of(&self.object).0.into_iter().partition(|entry| self.is_before_restore(entry));
         let has_succeeded = |entry: &Entry| entry.outcome() == Some(Outcome::Succeeded);
         let is_repeating = later.iter().all(|entry| entry.cause == Cause::Repetition && !has_succeeded(entry));
-        let latest = earlier.iter().rfind(|entry| entry.cause != Cause::Recovery).filter(|_| is_repeating)?;
-        Some(Restored { has_succeeded: earlier.iter().any(has_succeeded), definitions: latest.definitions.clone() })
+        (is_repeating && !earlier.is_empty()).then(|| Restored { has_succeeded: earlier.iter().any(has_succeeded) })
     }
 
     /// Returns whether a rollout of the revision has succeeded. Its metadata is enough for that.

@@ -183,6 +183,17 @@ impl Record {
             && self.last_success().is_some()
     }
 
+    /// Returns the digest of the definitions with which the version last ran, unless all were built in.
+    pub fn definitions(&self) -> Option<&str> {
+        self.0.iter().map(|entry| entry.definitions.as_str()).rfind(|digest| !digest.is_empty())
+    }
+
+    /// Returns whether the version last ran with other definitions than at first, and not in a rollback or its repetition.
+    pub fn has_other_definitions(&self) -> bool {
+        let first = self.0.iter().map(|entry| entry.definitions.as_str()).find(|digest| !digest.is_empty());
+        first != self.definitions() && !self.repeats_rollback(Some(Cause::Repetition))
+    }
+
     /// Returns when the version first succeeded after it was last selected.
     pub fn first_success(&self) -> Option<Timestamp> {
         let mut ends = self.since_selection().iter().filter_map(|entry| entry.end);

@@ -25,6 +25,7 @@ mod repair;
 mod resolve;
 mod restart;
 mod restored;
+mod reuse;
 mod rollouts;
 mod room;
 mod schedule;

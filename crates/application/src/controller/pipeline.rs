@@ -82,15 +82,13 @@ impl Controller {
             return Ok(());
         }
         let retired = self.retired(&declared.version.application, &dispatcher.trackers);
+        let stored = self.with_metadata(pass.application, &declared.revision);
         let decision = decide(Observed {
             has_retired: !retired.is_empty(),
             needs_approval: Hold::of(pass.application).is_some_and(|hold| hold.is_automatic)
                 && declared.version.plan.all().any(|step| step.kind == "suspend"),
-            was_terminated: self.was_terminated(pass, &declared.revision),
-            is_selected_again: rollback_replaces_edit(
-                pass.application,
-                &self.with_metadata(pass.application, &declared.revision),
-            ),
+            was_terminated: rollouts::was_terminated(pass, &stored),
+            is_selected_again: rollback_replaces_edit(pass.application, &stored),
             reported: &pass.reported,
             revision: &declared.revision,
             trackers: &dispatcher.trackers,
@@ -123,6 +121,9 @@ impl Controller {
         }
         pass.expire_restart(restart).await.map_err(Stopped::at("Workflow"))?;
         if matches!(decision.rollout, Rollout::Start | Rollout::Continue) && !declared.is_runnable {
+            let cause = decision.rollout.is_new().then(|| rollouts::cause_of(pass, &stored, restart.is_due(now)));
+            let repeated = Box::pin(self.as_repeated(pass.application, &declared, &stored, cause)).await?;
+            declared = repeated.unwrap_or(declared);
             self.make_runnable(pass.application, &mut declared.version, false).await.map_err(Stopped::at("Parsed"))?;
         }
         Box::pin(retire(&retired, dispatcher)).await.map_err(Stopped::at("Workflow"))?;

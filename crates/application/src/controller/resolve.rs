@@ -7,7 +7,7 @@ use runtime::internal::controller;
 use super::Controller;
 use super::edits::{annotating, patch_unless_edited};
 use super::pass::Pass;
-use super::restart::Restart;
+use super::reuse::Reuse;
 use crate::api::error::Error;
 use crate::api::hold::Hold;
 use crate::api::kinds::REVISIONS;
@@ -54,12 +54,15 @@ impl Controller {
         for warning in &version.warnings {
             self.record_event(application, EventType::Warning, "GlobalPolicyFailed", warning);
         }
-        let stored = revisions.iter().find(|it| known.as_ref().is_some_and(|known| known.name == it.name));
-        if let Some(declared) = Box::pin(self.as_before_restore(pass, &mut version, stored)).await? {
-            return Ok(declared);
-        }
+        let known = match known {
+            Some(known) => match Box::pin(self.reuse(pass, &mut version, known, &revisions)).await? {
+                Reuse::Recorded(declared) => return Ok(*declared),
+                Reuse::Revision(revision) => Some(revision),
+                Reuse::Nothing => None,
+            },
+            None => None,
+        };
         if let Some(revision) = known.clone().filter(|revision| pass.reported.is_run_of(revision)) {
-            version.load_components(&self.catalogue, false).await.map_err(Stopped::at("Parsed"))?;
             self.check_sources(application, &version).await.map_err(&parsed)?;
             return Ok(Declared { version, revision, is_runnable: false });
         }
@@ -80,36 +83,6 @@ impl Controller {
             None => self.create_revision(pass, &version, &revisions).await.map_err(&unrevised)?,
         };
         Ok(Declared { version, revision, is_runnable: true })
-    }
-
-    /// Returns the version that a `stored` revision has recorded, if that is the one in a backup, and its definitions have changed
-    /// since. A restore is no reason to deploy the new ones.
-    async fn as_before_restore(
-        &self,
-        pass: &Pass<'_>,
-        current: &mut Version,
-        stored: Option<&Revision>,
-    ) -> Result<Option<Declared>, Stopped> {
-        let Pass { application, reported, .. } = pass;
-        let is_repeated = |it: &&Revision| reported.revision.as_ref().is_none_or(|running| running.name == it.name);
-        let Some((name, restored)) = stored.filter(is_repeated).and_then(|it| Some((&it.name, it.before_restore()?)))
-        else {
-            return Ok(None);
-        };
-        current.load_components(&self.catalogue, false).await.map_err(Stopped::at("Parsed"))?;
-        let is_restart = Restart::of(application, self.now()).is_due(self.now());
-        if is_restart || ["", &current.definitions_digest()].contains(&restored.definitions.as_str()) {
-            return Ok(None);
-        }
-        let revision =
-            Revision::fetch(&self.client, application.namespace(), name).await.map_err(Stopped::at("Revision"))?;
-        let Some(revision) = revision else { return Ok(None) };
-        let version = Version::resolve(&self.catalogue, application, Some(&revision)).await?;
-        if version.definitions_digest() != restored.definitions {
-            return Ok(None);
-        }
-        self.check_sources(application, &version).await.map_err(Stopped::at("Parsed"))?;
-        Ok(Some(Declared { version, revision, is_runnable: false }))
     }
 
     /// Loads the definitions of the steps, and the objects that components refer to.

@@ -43,17 +43,6 @@ impl Controller {
         self.semantics() >= Semantics::V0_5 || AutoRollback::is_requested(application)
     }
 
-    /// Returns whether a user has terminated the latest rollout of a revision, and a restore has dropped the status that shows it.
-    pub(super) fn was_terminated(&self, Pass { application, reported, .. }: &Pass<'_>, revision: &Revision) -> bool {
-        if !reported.run.key.is_empty() {
-            return false;
-        }
-        let stored = self.with_metadata(application, revision);
-        // A restart also removes the run from the status, but leaves the revision there.
-        (reported.revision.is_none() || stored.is_restored())
-            && Record::of(&stored.object).0.last().is_some_and(|entry| entry.is_terminated)
-    }
-
     /// Ends the rollout of the revision that the declared one replaces.
     pub(super) async fn leave_rollout(&self, application: &Value, former: &Revision) -> Result<(), Error> {
         let stored = Record::of(&self.with_metadata(application, former).object);
@@ -225,6 +214,14 @@ impl Controller {
         let patch = annotating(map! { names::ROLLOUTS => record.to_annotation() });
         self.patch_revision(application, &revision.name, patch, PatchParams::default()).await
     }
+}
+
+/// Returns whether a user has terminated the latest rollout of a revision, and a restore has dropped the status that shows it.
+pub(super) fn was_terminated(Pass { reported, .. }: &Pass<'_>, stored: &Revision) -> bool {
+    // A restart also removes the run from the status, but leaves the revision there.
+    reported.run.key.is_empty()
+        && (reported.revision.is_none() || stored.is_restored())
+        && Record::of(&stored.object).0.last().is_some_and(|entry| entry.is_terminated)
 }
 
 /// Returns whether only its health separates the latest rollout from success, or the version from a recovery.

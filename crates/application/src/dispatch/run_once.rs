@@ -203,7 +203,7 @@ impl Writer<'_> {
                 is_of_helm
                     || self.fleet.journal.restored(self.owner, revision(manifest)).is_some_and(|it| it.has_succeeded)
             }
-            Some(live) => !is_of_helm && is_replaced(self.policies, live, manifest) && has_succeeded(),
+            Some(live) => is_replaced(self.policies, live, manifest) && has_succeeded(),
         };
         if has_run {
             self.fleet.journal.note_outcome(self.owner, entry.key(), revision(manifest), assumed_success(manifest));

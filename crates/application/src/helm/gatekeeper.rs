@@ -25,6 +25,7 @@ use super::rollback::name_of;
 use super::sha256;
 use super::tracked::Target;
 use crate::api::names;
+use crate::api::runs::is_job;
 use crate::api::spec::text;
 use crate::dispatch::cause::Origin;
 use crate::dispatch::lasting;
@@ -208,7 +209,7 @@ impl Gatekeeper<'_, '_, '_> {
         Ok(response)
     }
 
-    /// Changes an update that would not yield the manifest, or would remove an object's protection from deletion.
+    /// Changes an update that would not yield the manifest, would be rejected in a rollback, or would put data at risk.
     fn correct(&self, write: &mut Write, live: &Value) {
         if write.content_type == STRATEGIC_PATCH
             && let Some(patch) = self.progress.lock().leftovers.correction(live)
@@ -216,6 +217,14 @@ impl Gatekeeper<'_, '_, '_> {
             write.content_type = MERGE_PATCH;
             write.body = patch;
             claim(&mut write.body, self.target());
+        }
+        let progress = self.progress.lock();
+        if progress.rollback.has_begun {
+            progress.leftovers.keep_passwords(live, &mut write.body);
+            // The Job of a later revision cannot be changed, and that of the restored one has already run.
+            if is_job(live) && write.method == Method::PATCH {
+                write.body.remove_at(&["spec", "template"]);
+            }
         }
         for key in PROTECTIONS.into_iter().filter(|_| write.method == Method::PUT) {
             if let Some(value) = live.annotation(key).filter(|_| write.body.annotation(key).is_none()) {
@@ -312,11 +321,19 @@ impl Gatekeeper<'_, '_, '_> {
         let path = format!("{}/{}", write.path, object.name());
         let found = self.find(&path).await.ok().flatten();
         let was_spared = self.progress.lock().spared.remove(&path) && role == Role::Hook;
-        let is_leftover = |live: &Value| was_spared || self.inventory.owns(live) && self.inventory.role(live) == role;
+        let is_leftover = |live: &Value| match (self.inventory.owns(live), self.inventory.role(live) == role) {
+            (true, true) => true,
+            // A later version has moved the object to another component, or has orphaned it.
+            (true, false) | (false, true) => was_spared || is_restored,
+            (false, false) => was_spared,
+        };
         let Some(live) = found.filter(is_leftover) else { return Ok(()) };
         // Unless its policy says so, Helm does not replace a hook. After an interruption, every retry would fail.
         if is_restored || role == Role::Hook && !is_run(&live) {
             self.inventory.check_access(&live)?;
+            if is_restored {
+                self.inventory.check_adoption(&live).await?;
+            }
             self.keep_live_values(&live, object).await?;
             (write.method, write.path) = (Method::PATCH, path);
             write.content_type = MERGE_PATCH;

@@ -3,9 +3,11 @@
 //! Helm's client-side patch removes only the fields of the revision that it replaces, which is the last deployed one for
 //! an upgrade. A setting that has broken one upgrade would therefore stay, and break the following ones.
 
-use object::Value;
+use keeper::internal::removal::links;
+use object::{Value, json};
 
 use crate::api::metadata::Object;
+use crate::api::names;
 use crate::merge::three_way::{self, MergeError};
 
 #[derive(Default)]
@@ -61,6 +63,26 @@ impl Leftovers {
         let [replaced, wanted] = [&self.replaced, &self.wanted].map(|all| all.iter().find(|it| describes(it, live)));
         let merged = three_way::merge_after(live, replaced.or(wanted)?, wanted?).ok()?;
         (!merged.is_strategic).then_some(merged.patch)
+    }
+
+    /// Changes the `update` of a live Secret so that it removes no key that a dropped workload has used for its claims.
+    pub fn keep_passwords(&self, live: &Value, update: &mut Value) {
+        let Some(wanted) = self.wanted.iter().find(|it| live.kind() == "Secret" && describes(it, live)) else { return };
+        let is_dropped = |workload: &&Value| !self.wanted.iter().any(|it| describes(it, workload));
+        let users = Vec::from_iter(self.replaced.iter().chain(&self.failed).filter(is_dropped));
+        let mut applied = three_way::original(live).map(Value::from);
+        for (key, value) in live.get("data").and_then(Value::as_object).into_iter().flat_map(|data| data.iter()) {
+            let is_wanted = ["data", "stringData"].iter().any(|field| wanted.at(&[field, key]).is_some());
+            if is_wanted || !users.iter().any(|workload| links::needs_key(workload, live.name(), key)) {
+                continue;
+            }
+            update.set_at(&["data", key], value.clone());
+            // The manager would otherwise remove the key when it applies the manifest.
+            if let Some(applied) = &mut applied {
+                applied.remove_at(&["data", key]);
+                update.set_at(&["metadata", "annotations", names::LAST_APPLIED], json::to_string(applied).into());
+            }
+        }
     }
 }
 

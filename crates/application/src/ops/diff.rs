@@ -217,6 +217,7 @@ pub(super) async fn forecast(
         && history::current(live) == revision
         && history::latest(live, &revisions) == revision
         && StatusView::of(live).run.has_succeeded()
+        && !pinned.as_ref().is_some_and(|pinned| crate::version::rollback_replaces_edit(application, pinned))
         && charts::with_changed_values(client, application, &trackers, files).await.is_empty()
     {
         // The manager does not render a deployed version again.

@@ -20,6 +20,7 @@ use crate::api::kinds::WORKFLOWS;
 use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::{self, Revision};
+use crate::api::rollouts::Record;
 use crate::api::semantics::{self, Semantics};
 use crate::api::spec::{self, Component, components};
 use crate::api::view::SpecView;
@@ -254,11 +255,11 @@ pub(crate) fn rollback_target(application: &Value) -> Option<String> {
     Hold::of(application).map(|hold| hold.revision).or(application.annotation(names::ROLLBACK_TO).map(str::to_owned))
 }
 
-/// Returns whether a rollback names a revision to which an edit has returned without success. It then runs again, because it
-/// uses what the revision has recorded, and so may succeed where the edit could not.
+/// Returns whether a rollback names a revision to which an edit has returned without success, or which has run with other
+/// definitions. It then runs again, because it uses what the revision has recorded.
 pub(crate) fn rollback_replaces_edit(application: &Value, revision: &Revision) -> bool {
-    rollback_target(application).as_ref() == Some(&revision.name)
-        && crate::api::rollouts::Record::of(&revision.object).has_unfinished_return()
+    let differs = |record: Record| record.has_unfinished_return() || record.has_other_definitions();
+    rollback_target(application).as_ref() == Some(&revision.name) && differs(Record::of(&revision.object))
 }
 
 /// Returns the message that explains why a change of some `inputs` is not deployed after a rollback to a revision.

@@ -195,6 +195,17 @@ pub fn used_secrets(workload: &Value) -> Vec<&str> {
     names
 }
 
+/// Returns whether a workload has claims, and reads a key of a Secret, by its name or with the whole Secret.
+pub fn needs_key(workload: &Value, secret: &str, key: &str) -> bool {
+    let pod = pod_spec(workload);
+    let variables = list(pod, "containers").iter().chain(list(pod, "initContainers")).flat_map(|it| list(it, "env"));
+    let references = variables.filter_map(|variable| variable.at(&["valueFrom", "secretKeyRef"]));
+    let of_other_keys =
+        references.filter(|it| it.str_at(&["name"]) == Some(secret) && it.str_at(&["key"]) != Some(key));
+    let uses = used_secrets(workload).into_iter().filter(|name| *name == secret);
+    claims_in_use(workload).next().is_some() && uses.count() > of_other_keys.count()
+}
+
 /// Returns the volumes of which an object exists and is not being deleted. If a request is forbidden, all may exist.
 ///
 /// # Errors
