@@ -21,7 +21,7 @@ use crate::outage::is_transient;
 use crate::parent::Parent;
 use crate::plan::{self, Rivals, Target};
 use crate::policy::{Creation, Deletion};
-use crate::prune::{ENDS_WITH_PERMIT, GENERATED, has_marked_values, is_generated, is_parent};
+use crate::prune::{ENDS_WITH_PERMIT, GENERATED, KEEP, has_marked_values, is_generated, is_parent};
 use crate::removal::{self, Clearance};
 use crate::run::{Done, Work, digest, manager};
 use crate::secrets;
@@ -117,6 +117,11 @@ impl Work<'_> {
         // The label would let a restored object pass for one that the permit's own parent has created.
         if !created && self.parent.family == Family::ResourcePermit {
             object.remove_at(&["metadata", "labels", ENDS_WITH_PERMIT]);
+        }
+        // A child decides about its own data, also when its parent edits it.
+        let is_child = || Identity::of(&object).is_some_and(|id| is_parent(&id.object()));
+        if self.guard.rules.keeps_data && self.parent.family == Family::Replications && is_child() {
+            object.set_at(&["metadata", "annotations", KEEP], "true".into());
         }
         // A template that reuses the live values renders no random ones again.
         if live.is_some_and(|live| live.annotation(GENERATED).is_some()) && desired.origin.contains("generator") {

@@ -200,8 +200,8 @@ impl Abandoned {
         if term != Term::Permit
             && let Some((replication, item)) = appliers.find_map(|manager| applier(shared, id, manager))
         {
-            // It takes a grant back into its inventory, and prunes it as usual. A child would then lose its restored data.
-            let is_former = is_parent(&id.object()) && would_prune(shared, &replication, item, live);
+            // A child is not taken back into the inventory, because it would then lose its restored data.
+            let is_former = would_prune(shared, &replication, item, live);
             return Ok(if is_former { Parent::Former } else { Parent::Undecided });
         }
         let Some((namespace, name)) = application_of(live) else { return Ok(Parent::Gone) };

@@ -69,6 +69,8 @@ pub(crate) struct Entry {
     pub revision_uid: String,
     /// The digest of the definitions with which its workflow last ran, or an empty string if all are built in.
     pub definitions: String,
+    /// The Jobs that have completed before its workflow has. The backup of a namespace has neither them nor the trackers.
+    pub completed_jobs: Vec<String>,
 }
 
 impl Entry {
@@ -85,6 +87,7 @@ impl Entry {
             is_terminated: false,
             revision_uid: String::new(),
             definitions: String::new(),
+            completed_jobs: Vec::new(),
         }
     }
 
@@ -107,22 +110,25 @@ impl Entry {
             "terminated" => self.is_terminated,
             "revisionUID" => self.revision_uid.as_str(),
             "definitions" => self.definitions.as_str(),
+            "completedJobs" => self.completed_jobs.clone(),
         }
         .into()
     }
 
     fn read(stored: &Value) -> Option<Self> {
+        let strings = |key| list(stored, &[key]).iter().filter_map(Value::as_str).map(str::to_owned).collect();
         Some(Entry {
             started: text(stored, "started").parse().ok()?,
             cause: by_name(&CAUSES, &text(stored, "cause")).unwrap_or(Cause::Repetition),
             requested_by: text(stored, "requestedBy"),
-            clusters: list(stored, &["clusters"]).iter().filter_map(Value::as_str).map(str::to_owned).collect(),
+            clusters: strings("clusters"),
             end: by_name(&OUTCOMES, &text(stored, "outcome")).zip(text(stored, "ended").parse().ok()),
             message: text(stored, "message"),
             is_reverted: stored.get("reverted") == Some(&Value::Bool(true)),
             is_terminated: stored.get("terminated") == Some(&Value::Bool(true)),
             revision_uid: text(stored, "revisionUID"),
             definitions: text(stored, "definitions"),
+            completed_jobs: strings("completedJobs"),
         })
     }
 }

@@ -115,6 +115,8 @@ impl Controller {
             progress.definitions.iter().for_each(|digest| digest.clone_into(&mut entry.definitions));
             entry.is_terminated = run.phase == RunPhase::Terminated;
             note_clusters(entry, dispatcher);
+            entry.completed_jobs =
+                if health == State::Healthy { Vec::new() } else { dispatcher.trackers.completed_jobs(&revision.name) };
             match (facts.outcome(entry), facts.time_left(entry)) {
                 (Some(Outcome::Succeeded), _) => record.close(Outcome::Succeeded, facts.now, ""),
                 (Some(outcome), _) => record.close(outcome, facts.now, &message),

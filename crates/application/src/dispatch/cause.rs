@@ -14,7 +14,8 @@ use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::rollbacks;
-use crate::api::spec::list;
+use crate::api::spec::{Component, list};
+use crate::definition::catalog::Known;
 use crate::merge::three_way::owner_of;
 use crate::tracker::{Entry, ResourceKey};
 
@@ -27,6 +28,8 @@ pub(crate) struct Origin<'a> {
     pub previewed: Option<&'a Value>,
     /// The objects of the version that a preview assumes.
     pub objects: Option<&'a BTreeMap<ResourceKey, Entry>>,
+    /// The definitions that a preview assumes.
+    pub definitions: Option<&'a Known>,
     /// Whether Helm undoes the write if its operation fails. Healing completes it after a success.
     pub is_atomic: bool,
 }
@@ -73,7 +76,7 @@ pub(crate) async fn of_rollback(
 }
 
 /// Returns whether an edit can explain the update of a live object: its component or the policies differ from the version that
-/// applied it.
+/// applied it, and its definitions do not. Nothing shows whether the values or the chart have changed an object of a release.
 ///
 /// # Errors
 ///
@@ -85,6 +88,9 @@ pub(super) async fn of_update(
     origin: Origin<'_>,
     is_preview: bool,
 ) -> Result<Cause, client::Error> {
+    if live.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER) {
+        return Ok(Cause::Unexplained);
+    }
     let fetch = async |name: &str| match name {
         "" => Ok(None),
         name => Revision::fetch(client, application.namespace(), name).await,
@@ -101,7 +107,12 @@ pub(super) async fn of_update(
         let component = components.find(|it| it.str_at(&["name"]) == live.label(names::COMPONENT));
         (component.cloned(), list(application, &["spec", "policies"]).to_vec())
     };
-    Ok(if declaration(previous.application()) == declaration(next) { Cause::Unexplained } else { Cause::Edit })
+    let [before, after] = [previous.application(), next].map(declaration);
+    let component = Vec::from_iter(before.0.as_ref().map(Component::read));
+    let definitions = |revision: &Revision| Known::read(&revision.object).digest_for(&component);
+    let current = origin.definitions.map(|known| known.digest_for(&component)).or(recorded.as_ref().map(definitions));
+    let is_redefined = current.is_some_and(|current| current != definitions(&previous));
+    Ok(if before == after || is_redefined { Cause::Unexplained } else { Cause::Edit })
 }
 
 /// Turns a forbidden read into `None` in a preview, whose user may lack a permission of the manager. For the manager it stays an

@@ -7,7 +7,7 @@ use client::Patch;
 use keeper::internal::prune::Rules;
 use keeper::internal::restore::{self, GENERATED_AS};
 use keeper::{Identity, Kind};
-use object::{Status, Value};
+use object::{Map, Status, Value};
 use runtime::status::is_deleted;
 
 use super::write::{Writer, patching};
@@ -16,14 +16,13 @@ use crate::api::metadata::Object;
 use crate::tracker::Entry;
 
 /// Returns whether an Application waits for the saved copy of an object. It does for any Secret, because a chart, a hook or a user
-/// may have added keys.
+/// may have added keys, and for a ConfigMap that it leaves to others to fill.
 pub(crate) fn is_awaited(rules: &Rules, entry: &Entry, manifest: &Value, allows_edits: bool) -> bool {
-    restore::is_irreplaceable(
-        rules,
-        &entry.identity.object(),
-        manifest,
-        allows_edits || entry.identity.kind.kind == "Secret",
-    )
+    let is_empty = ["data", "binaryData"]
+        .iter()
+        .all(|field| manifest.get(field).and_then(Value::as_object).is_none_or(Map::is_empty));
+    let has_foreign_keys = allows_edits || is_empty || entry.identity.kind.kind == "Secret";
+    restore::is_irreplaceable(rules, &entry.identity.object(), manifest, has_foreign_keys)
 }
 
 impl Writer<'_> {

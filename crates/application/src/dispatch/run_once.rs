@@ -11,7 +11,7 @@
 
 use client::{Patch, PatchParams};
 use object::{Map, Value, map};
-use runtime::status::is_deleted;
+use runtime::status::{condition, is_deleted};
 
 use super::record::update;
 use super::write::{MANAGER, Writer};
@@ -29,6 +29,8 @@ use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 
 /// Annotation of a tracker: the last restart for which its outcomes were forgotten, as a JSON string.
 const RESTART: &str = "tracker.stanchion.dev/restart";
+/// The number of completed workloads that one rollout records. All annotations of its revision share 256 KiB.
+const MAX_COMPLETED: usize = 100;
 
 /// Returns whether an object runs to completion.
 pub(crate) fn applies_to(object: &Value) -> bool {
@@ -161,6 +163,15 @@ impl Trackers {
         latest.outcome.filter(|_| is_inheritable)
     }
 
+    /// Returns the keys of the workloads that have succeeded for a revision, as many as its record has room for.
+    pub(crate) fn completed_jobs(&self, revision: &str) -> Vec<String> {
+        let has_failed = |outcome: &Value| outcome.phase() == Some("Failed") || condition(outcome, "Failed").is_some();
+        let runs = self.current.iter().chain(&self.root).flat_map(Tracker::runs);
+        let completed =
+            runs.filter(|(_, run)| run.revision == revision && run.outcome.as_ref().is_some_and(|it| !has_failed(it)));
+        completed.map(|(key, _)| key).take(MAX_COMPLETED).collect()
+    }
+
     fn runs_of(&self, entry: &Entry) -> impl Iterator<Item = (&Tracker, Run)> {
         let key = record_key(entry);
         let trackers = self.iter().filter(|tracker| !tracker.is_deleting());
@@ -201,7 +212,11 @@ impl Writer<'_> {
             _ if !applies_to(manifest) => false,
             None => {
                 is_of_helm
-                    || self.fleet.journal.restored(self.owner, revision(manifest)).is_some_and(|it| it.has_succeeded)
+                    || self
+                        .fleet
+                        .journal
+                        .restored(self.owner, revision(manifest))
+                        .is_some_and(|it| it.has_succeeded || it.completed_jobs.contains(&record_key(entry)))
             }
             Some(live) => is_replaced(self.policies, live, manifest) && has_succeeded(),
         };

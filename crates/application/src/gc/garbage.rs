@@ -210,8 +210,10 @@ impl Garbage {
         };
         // Only a version that was rolled out can lift the protection that an earlier one gave to its objects.
         let is_lifted = occasion == Occasion::Succeeded || writer.orphans;
-        let recorded =
-            garbage.trackers.iter().map(|(tracker, _)| if is_lifted { Ok(None) } else { tracker.policies() });
+        let recorded = garbage.trackers.iter().map(|(tracker, _)| match is_lifted {
+            true => Ok(tracker.policies().ok().flatten().map(Policies::into_read_only)),
+            false => tracker.policies(),
+        });
         let recorded = recorded.collect::<Result<Vec<_>, _>>()?;
         let wanted: HashSet<&ResourceKey> = garbage.wanted.iter().collect();
         let listed = garbage.items.iter().map(|item| item.entry.key());

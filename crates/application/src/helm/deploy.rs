@@ -175,10 +175,8 @@ impl Step<'_, '_, '_> {
         let history = self.recover().await?;
         let Plan { action, wanted, work } = self.plan(&history, wanted, values, &inputs).await?;
         let Some((command, mut progress)) = work else { return self.accept(history, wanted).await };
-        // A forced operation replaces whole objects.
-        if !self.request.options.force {
-            progress.leftovers = self.read_leftovers(&history).await?;
-        }
+        progress.leftovers = self.read_leftovers(&history).await?;
+        progress.leftovers.is_forced = self.request.options.force;
         if action == Action::Upgrade && !self.request.options.skip_hooks {
             self.check_skipped_hooks(&history, &inputs).await?;
         }

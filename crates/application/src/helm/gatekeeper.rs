@@ -11,7 +11,7 @@ use futures_util::TryStreamExt;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, StatusCode};
 use keeper::internal::prune::Guard;
-use keeper::internal::removal::Clearance;
+use keeper::internal::removal::{Clearance, links};
 use object::{Value, json, map};
 use parking_lot::Mutex;
 
@@ -249,13 +249,27 @@ impl Gatekeeper<'_, '_, '_> {
             && Target::of_member(live, &self.target().cluster).is_some_and(|old| old != *self.target())
         {
             ("the previous release has set", "restore the name of the release".to_owned())
-        } else if self.guard.rules.is_strict() && self.inventory.has_outlived_release(live).await? {
+        } else if self.is_kept_password(live).await? {
             ("was kept for its data", "delete the Secret".to_owned())
         } else {
             return Ok(());
         };
         let name = written.name();
         Err(format!("the release would replace key {key} of Secret {name}, which {origin}; pass the current value to the chart, or {remedy}").into())
+    }
+
+    /// Returns whether an object is a Secret that has stayed for the data of an earlier release, with `--semantics 0.5`.
+    async fn is_kept_password(&self, live: &Value) -> Result<bool> {
+        let entry = self.inventory.entry(live)?;
+        let is_candidate = entry.identity.kind.kind == "Secret" && self.inventory.role(live) != Role::Record;
+        if !is_candidate || !self.guard.rules.is_strict() || self.progress.lock().deletable.contains(&entry.key()) {
+            return Ok(false);
+        }
+        if is_held(&self.inventory.dispatcher.lock().await.trackers, &entry) {
+            return Ok(true);
+        }
+        let volumes = self.progress.lock().leftovers.volumes_of_earlier(live);
+        Ok(!links::remaining(&self.inventory.client, live.namespace(), volumes).await?.is_empty())
     }
 
     /// Leaves the values that a rollback does not take back as they are, unless Helm deploys a new version.
@@ -349,7 +363,9 @@ impl Gatekeeper<'_, '_, '_> {
         };
         let (key, role) = (self.inventory.entry(&live)?.key(), self.inventory.role(&live));
         let clearance = if role == Role::Member { self.inventory.clear(&live, self.guard).await? } else { None };
-        let is_data = is_restored(&live) || self.inventory.is_data(&live, self.guard).await?;
+        let is_data = is_restored(&live)
+            || self.is_kept_password(&live).await?
+            || self.inventory.is_data(&live, self.guard).await?;
         let is_inherited = self.inherits(&live);
         let is_needed = role == Role::Member
             && is_of_secrets(request.uri().path())

@@ -181,12 +181,6 @@ impl Inventory<'_, '_, '_> {
         Ok(dispatcher.forget(Slot::Current, &keys).await?)
     }
 
-    /// Returns whether an object is held, or was orphaned when its release was deleted.
-    pub async fn has_outlived_release(&self, live: &Value) -> Result<bool> {
-        let is_orphan = owner_of(live).is_none() && live.annotation(names::PRODUCER).is_some() && !self.is_adoption;
-        Ok(is_orphan || is_held(&self.dispatcher.lock().await.trackers, &self.entry(live)?))
-    }
-
     /// Returns whether deleting an object may destroy data. A Secret that a version has deployed may, even if it becomes a hook.
     pub async fn is_data(&self, live: &Value, guard: &Guard) -> Result<bool> {
         let entry = self.entry(live)?;
@@ -194,11 +188,11 @@ impl Inventory<'_, '_, '_> {
         if entry.identity.kind.kind == "Secret" && self.role(live) != Role::Record {
             let trackers = &self.dispatcher.lock().await.trackers;
             let was_deployed = find(trackers.history.iter().filter(|it| is_active(it)), &entry).is_some();
-            if was_deployed || known.is_marked || self.writer.policies.collects(live) == Collect::Never {
+            if was_deployed || self.writer.policies.collects(live) == Collect::Never {
                 return Ok(true);
             }
         }
-        Ok(self.writer.add_dependents(known, &entry, live, &guard.rules).await?.bears_data())
+        Ok(known.is_marked || self.writer.add_dependents(known, &entry, live, &guard.rules).await?.bears_data())
     }
 
     /// Returns whether a new StatefulSet would delete claims with it that exist already.

@@ -3,7 +3,7 @@
 //! Helm's client-side patch removes only the fields of the revision that it replaces, which is the last deployed one for
 //! an upgrade. A setting that has broken one upgrade would therefore stay, and break the following ones.
 
-use keeper::internal::removal::links;
+use keeper::internal::removal::links::{self, Volumes};
 use object::{Value, json};
 
 use crate::api::metadata::Object;
@@ -18,6 +18,8 @@ pub(super) struct Leftovers {
     replaced: Vec<Value>,
     /// The objects of the new revision. There are none until Helm has stored it.
     wanted: Vec<Value>,
+    /// Whether the operation replaces whole objects, which leaves nothing over.
+    pub is_forced: bool,
 }
 
 /// Returns the revisions whose operations may have written without succeeding, given their metadata with the oldest first.
@@ -30,7 +32,7 @@ pub(super) fn unfinished(secrets: &[Value]) -> &[Value] {
 
 impl Leftovers {
     pub fn new(replaced: Vec<Value>, failed: Vec<Value>) -> Self {
-        Leftovers { failed, replaced, wanted: Vec::new() }
+        Leftovers { failed, replaced, ..Leftovers::default() }
     }
 
     /// Notes the objects of the revision that Helm is about to apply.
@@ -43,7 +45,7 @@ impl Leftovers {
     }
 
     pub fn has_name(&self, name: &str) -> bool {
-        [&self.failed, &self.wanted].iter().all(|all| all.iter().any(|it| it.name() == name))
+        !self.is_forced && [&self.failed, &self.wanted].iter().all(|all| all.iter().any(|it| it.name() == name))
     }
 
     /// Returns the next merge patch that removes leftovers from a live object. It sets the new manifest in the same write, so that
@@ -63,6 +65,17 @@ impl Leftovers {
         let [replaced, wanted] = [&self.replaced, &self.wanted].map(|all| all.iter().find(|it| describes(it, live)));
         let merged = three_way::merge_after(live, replaced.or(wanted)?, wanted?).ok()?;
         (!merged.is_strategic).then_some(merged.patch)
+    }
+
+    /// Returns the volumes of the new revision's workloads that use a Secret, if that is older than the release's revisions.
+    pub fn volumes_of_earlier(&self, secret: &Value) -> Volumes {
+        let mut known = self.replaced.iter().chain(&self.failed);
+        let is_hook = secret.annotation("helm.sh/hook").is_some();
+        if known.any(|manifest| is_hook || describes(manifest, secret)) {
+            return Volumes::new();
+        }
+        let users = self.wanted.iter().filter(|workload| links::used_secrets(workload).contains(&secret.name()));
+        users.flat_map(links::claims_in_use).collect()
     }
 
     /// Changes the `update` of a live Secret so that it removes no key that a dropped workload has used for its claims.

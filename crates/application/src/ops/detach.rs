@@ -1,15 +1,21 @@
 //! Detaching a managed cluster.
 
+use super::{forecast, resources};
+use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
 use crate::dispatch::write::Writer;
+use crate::gc::Occasion;
+use crate::gc::garbage::{Found, Garbage};
 use crate::multicluster::{Connector, Fleet, names, records};
 use crate::policy::Policies;
-use crate::tracker::Entry;
+use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 use client::resources::SECRETS;
 use client::{Client, DeleteParams, Patch, PatchParams};
 use futures_util::{StreamExt, stream};
+use keeper::internal::prune::Guard;
+use keeper::internal::removal::Verdict;
 use object::{Value, map};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -131,31 +137,101 @@ impl<'a> Plan<'a> {
         force: bool,
         mut progress: impl FnMut(usize),
     ) -> Result<usize, Error> {
-        let (started, policies) = (Instant::now(), Policies::default());
+        let (started, owners) = (Instant::now(), self.owners().await?);
+        let mut kept = HashSet::new();
         loop {
-            let all =
-                self.inventory.iter().flat_map(|(owner, entries)| entries.iter().map(move |entry| (owner, entry)));
-            let deletions = all.map(|(owner, entry)| {
-                let writer = Writer { fleet, owner, policies: &policies, orphans: false, actor: None };
-                async move {
-                    match writer.owned(entry).await? {
-                        None => Ok(true),
-                        Some(live) => writer.remove(entry, &live).await,
-                    }
-                }
-            });
-            let results: Vec<Result<bool, String>> =
-                stream::iter(deletions).buffer_unordered(CONCURRENT_DELETES).collect().await;
+            let mut results = Vec::new();
+            for owner in &owners {
+                results.extend(owner.remove(fleet, &mut kept).await?);
+            }
             let left = results.iter().filter(|result| **result != Ok(true)).count();
             let failure = results.into_iter().find_map(Result::err).map(Error::Delete);
             match failure.or_else(|| (started.elapsed() > timeout).then_some(Error::Timeout(left))) {
-                _ if left == 0 => return Ok(0),
-                Some(_) if force => return Ok(left),
+                _ if left == 0 => return Ok(kept.len()),
+                Some(_) if force => return Ok(left + kept.len()),
                 Some(error) => return Err(error),
                 None => progress(left),
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// Returns a sentence for each object with data that [`Cleanup::Delete`] would delete.
+    #[doc(hidden)]
+    pub async fn losses(&self, connector: Arc<dyn Connector>) -> Result<Vec<String>, Error> {
+        let Some(secret) = &self.secret else { return Ok(Vec::new()) };
+        let fleet = Fleet::read(self.client, connector, secret.namespace()).await?;
+        let mut losses = Vec::new();
+        for owner in self.owners().await? {
+            let garbage = owner.garbage(&fleet).await?;
+            losses.extend(garbage.losses(&garbage.decide(&owner.guard)));
+        }
+        Ok(losses)
+    }
+
+    async fn owners(&self) -> Result<Vec<Owner<'_>>, Error> {
+        let mut owners = Vec::new();
+        for (key, entries) in &self.inventory {
+            let failed = |why: String| Error::Delete(format!("failed to read what Application {key} keeps: {why}"));
+            let (namespace, name) = key.split_once('/').unwrap_or_default();
+            let application = self.client.api(&APPLICATIONS).find(namespace, name).await?;
+            let stored = match &application {
+                Some(application) => {
+                    resources::trackers(self.client, application).await.map_err(|it| failed(it.to_string()))?
+                }
+                None => Trackers::default(),
+            };
+            let application = application.unwrap_or_default();
+            owners.push(Owner {
+                key,
+                policies: Policies::for_deletion(&application).map_err(|it| failed(it.to_string()))?,
+                guard: forecast::guard(&stored, &application),
+                trackers: Trackers {
+                    current: Some(Tracker { entries: entries.clone(), ..Tracker::default() }),
+                    ..Trackers::default()
+                },
+            });
+        }
+        Ok(owners)
+    }
+}
+
+/// The part of an Application in the cluster. It is removed as if the Application were deleted.
+struct Owner<'a> {
+    key: &'a str,
+    policies: Policies,
+    guard: Guard,
+    trackers: Trackers,
+}
+
+impl Owner<'_> {
+    fn writer<'a>(&'a self, fleet: &'a Fleet) -> Writer<'a> {
+        Writer { fleet, owner: self.key, policies: &self.policies, orphans: false, actor: None }
+    }
+
+    async fn garbage(&self, fleet: &Fleet) -> Result<Garbage, Error> {
+        let found = Garbage::find(self.writer(fleet), &self.trackers, Occasion::Deleting, &self.guard.rules).await;
+        found.map_err(|error| Error::Delete(error.to_string()))
+    }
+
+    /// Removes the objects, and adds those that stay to `kept`. Returns for each whether it is no longer the Application's.
+    async fn remove(&self, fleet: &Fleet, kept: &mut HashSet<ResourceKey>) -> Result<Vec<Result<bool, String>>, Error> {
+        let garbage = self.garbage(fleet).await?;
+        let removals = garbage.items.iter().zip(garbage.decide(&self.guard)).map(|(item, verdict)| async move {
+            let result = match &item.found {
+                Found::Gone => Ok(true),
+                Found::Present(live) => self
+                    .writer(fleet)
+                    .execute(&item.entry, live, item.facts.content, verdict)
+                    .await
+                    .map_err(String::from),
+                Found::Unreachable(why) | Found::Failed(why) => Err(why.clone()),
+            };
+            ((verdict == Verdict::Orphan && result == Ok(true)).then(|| item.entry.key()), result)
+        });
+        let (orphans, results): (Vec<_>, _) = stream::iter(removals).buffer_unordered(CONCURRENT_DELETES).unzip().await;
+        kept.extend(orphans.into_iter().flatten());
+        Ok(results)
     }
 }
 

@@ -261,8 +261,13 @@ pub(super) async fn forecast(
     let is_replaced = |entry: &Entry, live: Option<&Value>| {
         live.zip(entry.raw.as_ref()).is_some_and(|(live, raw)| run_once::is_replaced(&policies, live, raw))
     };
-    let origin =
-        Origin { revision: &revision, previewed: Some(application), objects: Some(&desired), is_atomic: false };
+    let origin = Origin {
+        revision: &revision,
+        previewed: Some(application),
+        objects: Some(&desired),
+        definitions: Some(&version.definitions),
+        is_atomic: false,
+    };
     for (key, entry) in &desired {
         if !may_add_kinds && is_unserved(fleet, entry).await {
             let version = entry.identity.kind.api_version();
@@ -385,8 +390,9 @@ async fn predict_helm(
     is_return: bool,
 ) -> Result<(Option<Change>, Option<String>), dispatch::Error> {
     let mut manifests = [entry.raw.as_ref(), recorded].map(|manifest| manifest.map(Cow::Borrowed));
-    for manifest in manifests.iter_mut().flatten().filter(|_| is_return) {
-        lasting::keep_live_values(writer, entry, (Stage::Keep, origin), live.as_ref(), manifest).await?;
+    let stage = if is_return { Stage::Keep } else { Stage::Update };
+    for manifest in manifests.iter_mut().flatten() {
+        lasting::keep_live_values(writer, entry, (stage, origin), live.as_ref(), manifest).await?;
     }
     let [wanted, recorded] = manifests;
     let entry = &Entry { raw: wanted.map(Cow::into_owned), ..entry.clone() };

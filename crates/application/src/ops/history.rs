@@ -107,8 +107,9 @@ fn describe_rollouts(revisions: &[Revision]) -> Vec<Value> {
     all.sort_by_key(|(entry, _)| entry.started);
     let describe = |(entry, revision): &(rollouts::Entry, &String)| {
         let mut row = entry.to_value();
-        row.remove_at(&["revisionUID"]);
-        row.remove_at(&["definitions"]);
+        for internal in ["revisionUID", "definitions", "completedJobs"] {
+            row.remove_at(&[internal]);
+        }
         row.set_at(&["revision"], revision.as_str().into());
         row.set_at(&["started"], format!("{:.0}", entry.started).into());
         row.set_at(&["ended"], entry.end.map(|(_, time)| format!("{time:.0}")).unwrap_or_default().into());

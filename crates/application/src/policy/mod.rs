@@ -313,6 +313,11 @@ impl Policies {
         self.apply_once || !self.apply_once_rules.is_empty() || !self.take_over.is_empty()
     }
 
+    /// Returns only the `read-only` rules. No later version gets to delete an object that the Application last only read.
+    pub(crate) fn into_read_only(self) -> Self {
+        Policies { read_only: self.read_only, ..Policies::default() }
+    }
+
     /// Returns whether any rule records objects in the root tracker.
     pub(crate) fn uses_root(&self) -> bool {
         self.collect.rules.iter().any(|rule| rule.1 != Collect::OnUpdate)
@@ -323,6 +328,7 @@ impl Policies {
         let is_kept_by_chart = object.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER)
             && object.annotation("helm.sh/resource-policy").is_some_and(|it| it.trim().eq_ignore_ascii_case("keep"));
         is_kept_by_chart
+            || self.rights(object).read_only
             || self.collects(object) == Collect::Never
             || self.propagation(object) == Some(Propagation::Orphan)
     }

@@ -6,11 +6,13 @@
 
 use std::collections::HashSet;
 
-use client::resources::{CRON_JOBS, DAEMON_SETS, DEPLOYMENTS, PERSISTENT_VOLUME_CLAIMS, PODS, STATEFUL_SETS};
+use client::resources::{
+    CRON_JOBS, DAEMON_SETS, DEPLOYMENTS, JOBS, PERSISTENT_VOLUME_CLAIMS, PODS, REPLICA_SETS, STATEFUL_SETS,
+};
 use client::{Client, Error, ListParams};
 use object::Value;
 use runtime::internal::for_each_served;
-use runtime::status::is_deleted;
+use runtime::status::{condition, is_deleted};
 
 use super::contents::{IsOwn, key_of, metadata};
 use super::links::{Volumes, claims_in_use, is_consumer, remaining, used_secrets, used_volumes};
@@ -78,13 +80,19 @@ pub(super) async fn is_mounted(
 ) -> Result<bool, Error> {
     let mut is_found = false;
     let note = |_: ObjectKey, workload: Value| {
-        let has_ended =
-            is_deleted(&workload) || matches!(workload.str_at(&["status", "phase"]), Some("Succeeded" | "Failed"));
-        is_found |=
-            !has_ended && claims_in_use(&workload).any(|volume| claims.iter().any(|name| volume.includes(name)));
+        is_found |= !has_ended(&workload)
+            && claims_in_use(&workload).any(|volume| claims.iter().any(|name| volume.includes(name)));
     };
     for_each_workload(client, namespace, is_own, note).await?;
     Ok(is_found)
+}
+
+fn has_ended(workload: &Value) -> bool {
+    let is_true = |name| condition(workload, name).is_some_and(|it| it.str_at(&["status"]) == Some("True"));
+    is_deleted(workload)
+        || matches!(workload.str_at(&["status", "phase"]), Some("Succeeded" | "Failed"))
+        || is_true("Complete")
+        || is_true("Failed")
 }
 
 async fn for_each_workload(
@@ -94,10 +102,10 @@ async fn for_each_workload(
     mut visit: impl FnMut(ObjectKey, Value) + Send,
 ) -> Result<(), Error> {
     // The Pods stand for the workloads of operators, whose kinds are unknown.
-    for resource in [STATEFUL_SETS, DEPLOYMENTS, DAEMON_SETS, CRON_JOBS, PODS] {
+    for resource in [STATEFUL_SETS, DEPLOYMENTS, REPLICA_SETS, DAEMON_SETS, CRON_JOBS, JOBS, PODS] {
         let note = |workload: Value| {
             let key = key_of(&resource, &workload);
-            if !is_own(&key) && !is_replica(&workload) {
+            if !is_own(&key) && !is_replica(&key, &workload) {
                 visit(key, workload);
             }
         };
@@ -107,8 +115,11 @@ async fn for_each_workload(
     Ok(())
 }
 
-/// Returns whether an object belongs to a built-in workload. Such a Pod may be outdated, and outlives its owner for a while.
-fn is_replica(object: &Value) -> bool {
+/// Returns whether an object belongs to a built-in workload, or is an earlier version of another. It may be outdated, and
+/// outlives its owner for a while.
+fn is_replica(key: &ObjectKey, object: &Value) -> bool {
     let owners = object.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
-    owners.iter().any(|owner| matches!(owner.str_at(&["apiVersion"]), Some("apps/v1" | "batch/v1")))
+    let is_retired =
+        !owners.is_empty() && object.at(&["spec", "replicas"]) == Some(&Value::Int(0)) && key.kind == "ReplicaSet";
+    is_retired || owners.iter().any(|owner| matches!(owner.str_at(&["apiVersion"]), Some("apps/v1" | "batch/v1")))
 }

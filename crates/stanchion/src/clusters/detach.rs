@@ -3,7 +3,7 @@
 use super::Detach;
 use super::commands::{Session, counted};
 use crate::cluster::{Connections, Failure};
-use crate::terminal::{Progress, say};
+use crate::terminal::{Progress, note, say};
 use application::ops::detach::{Cleanup, Error, Inventory, Plan};
 use std::io::{IsTerminal, Write};
 use std::sync::Arc;
@@ -22,6 +22,10 @@ impl Session {
         } else {
             ask(name, &plan.inventory, delete)?
         };
+        if cleanup == delete {
+            // The deletion reports the same errors, with their remedies.
+            plan.losses(Arc::new(Connections)).await.iter().flatten().for_each(|loss| note!("warning: {loss}"));
+        }
         let mut progress = Progress::new(name);
         let report = move |left| progress.say(&format!("deleting {}", counted(left, "object")));
         let left = plan.execute(cleanup, Arc::new(Connections), report).await.map_err(|error| match &error {
@@ -32,7 +36,7 @@ impl Session {
         })?;
         match cleanup {
             Cleanup::Delete { .. } => {
-                say!("cluster {name} detached; {} deleted", counted(plan.objects() - left, "object"))
+                say!("cluster {name} detached; {} deleted", counted(plan.objects().saturating_sub(left), "object"))
             }
             Cleanup::Orphan if left > 0 => say!("cluster {name} detached; {} orphaned", counted(left, "object")),
             Cleanup::Orphan => say!("cluster {name} detached"),

@@ -4,7 +4,7 @@
 //! rendered. An object that has left the spec is in no rendering. If it may grant access, its field manager leads to its
 //! replication, which then prunes it as usual.
 
-use super::departures::has_moved;
+use super::departures::{has_moved, has_tenant};
 use super::inventory::{Inventory, key};
 use crate::api::TENANT_OWNERS;
 use crate::api::labels::{FINALIZER, PROMOTE, PROMOTE_OWNER};
@@ -19,7 +19,7 @@ use crate::shared::watches::isolated;
 use client::cache::Selection;
 use client::resources::{SECRETS, SERVICE_ACCOUNTS};
 use client::{Cache, Queue, Resource};
-use keeper::internal::prune::TOKEN_OF;
+use keeper::internal::prune::{TOKEN_OF, is_generated};
 use keeper::internal::restore;
 use keeper::tracking::MANAGED_BY;
 use keeper::{Deletion, Desired, Family, Identity, Item, Naming, Policy, State};
@@ -94,10 +94,13 @@ impl Controller for Unlisted {
             let Ok(stored) = typed::read::<Stored>(&parent) else { continue };
             // The first pass records most objects, and needs their Tenant.
             let awaits_pass = !stored.is_observed() && !stored.spec.cordoned && !is_deleted(&parent);
-            // A Secret other than a token may have values that exist nowhere else, so it goes only from the namespace of another tenant.
-            let is_concerned = *handle.api().resource() != SECRETS
-                || live.annotation(TOKEN_OF).is_some()
-                || has_moved(&shared.tenancy, &stored, &item);
+            // No pass may come, so the object is left to the controller of abandoned ones.
+            let is_stalled = !is_applying(&parent, &stored) && has_older_inventory(shared, &parent, &live);
+            let is_concerned = match *handle.api().resource() == SECRETS && live.annotation(TOKEN_OF).is_none() {
+                // It may have values that exist nowhere else, so it goes only from a tenant that it is not meant for.
+                true => has_moved(&shared.tenancy, &stored, &item) || is_deselected(&stored, &item, &live),
+                false => !is_stalled,
+            };
             if is_concerned && !awaits_pass && !awaits_tenant(shared, &item) {
                 let key = client::cache::key(&parent);
                 shared.unlisted.lock().entry(key.clone()).or_default().push(with_policy(item, &stored.spec));
@@ -108,13 +111,29 @@ impl Controller for Unlisted {
     }
 }
 
-/// Returns whether a replication has a complete inventory, and would have deleted a `restored` object that it does not list. The
-/// inventory is complete if the replication has applied all that it declares, or has existed since before the backup.
+/// Returns whether a copy without generated values was made for a Tenant that its global replication no longer selects.
+fn is_deselected(stored: &Stored, item: &Item, live: &Value) -> bool {
+    stored.metadata.namespace.is_empty()
+        && stored.is_observed()
+        && has_tenant(item)
+        && !is_generated(&item.identity.object(), live)
+        && stored.status.selected_tenants.iter().all(|name| *name != item.tenant)
+}
+
+fn is_applying(replication: &Value, stored: &Stored) -> bool {
+    stored.is_observed() && is_ready(replication) && !stored.spec.cordoned
+}
+
+/// Returns whether a replication has listed an object before it was `restored`, and has not lost it with its namespace.
+fn has_older_inventory(shared: &Shared, replication: &Value, restored: &Value) -> bool {
+    let namespace = shared.tenancy.namespace(restored.namespace());
+    namespace.as_deref().into_iter().chain([replication]).all(|object| restore::predates_backup(object, restored))
+}
+
+/// Returns whether a replication has a complete inventory, and would have deleted a `restored` object that it does not list.
 pub(crate) fn would_prune(shared: &Shared, replication: &Value, item: Item, restored: &Value) -> bool {
     let Ok(stored) = typed::read::<Stored>(replication) else { return false };
-    stored.is_observed()
-        && (is_ready(replication) || restore::predates_backup(replication, restored))
-        && !stored.spec.cordoned
+    (is_applying(replication, &stored) || has_older_inventory(shared, replication, restored))
         && !awaits_tenant(shared, &item)
         && with_policy(item, &stored.spec).state.policy.is_some_and(|policy| policy.deletion == Deletion::Remove)
 }
@@ -147,10 +166,10 @@ pub(super) fn naming(parent: &Value) -> Naming {
     Naming::Replication { namespace: namespace.into(), name: parent.name().into() }
 }
 
-/// Completes an item whose policy was lost with the status. Only a role, a binding or a credential is deleted if that may have
-/// been `Orphan`.
+/// Completes an item whose policy was lost with the status. A NetworkPolicy stays if that may have been `Orphan`, because it
+/// may deny access.
 fn with_policy(mut item: Item, spec: &Spec) -> Item {
-    let is_removed = spec.prunes() && ([RBAC, ""].contains(&item.identity.kind.group.as_str()) || !spec.has_orphans());
+    let is_removed = spec.prunes() && (item.identity.kind.kind != "NetworkPolicy" || !spec.has_orphans());
     let deletion = if is_removed { Deletion::Remove } else { Deletion::Orphan };
     item.state = unproven(&item.identity, Policy { deletion, ..Policy::default() });
     honor_orphans(spec, std::slice::from_mut(&mut item));

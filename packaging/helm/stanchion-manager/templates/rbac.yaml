@@ -61,8 +61,8 @@ rules:
 {{- end }}
 {{- /* Before it deletes a Secret, the manager looks for workloads that need it for their claims. */}}
 - {apiGroups: [""], resources: [pods], verbs: [list]}
-- {apiGroups: [apps], resources: [daemonsets, deployments], verbs: [list]}
-- {apiGroups: [batch], resources: [cronjobs], verbs: [list]}
+- {apiGroups: [apps], resources: [daemonsets, replicasets, deployments], verbs: [list]}
+- {apiGroups: [batch], resources: [cronjobs, jobs], verbs: [list]}
 {{- range .Values.rbac.extraRules }}
 - {{ toJson . }}
 {{- end }}
