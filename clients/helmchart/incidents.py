@@ -1,7 +1,7 @@
 """Failed operations, adoptions and restores, none of which may cost a release its data."""
 
-from cluster import MERGE, Json, eventually, new
-from fixture import Environment, Release
+from cluster import MERGE, Cluster, Json, eventually, new
+from fixture import Environment, Release, annotated
 from operations import as_hook, run
 from previews import DATABASE, SPEC
 from releases import CLAIM
@@ -128,3 +128,30 @@ def test_a_secret_keeps_its_mark_in_a_forced_upgrade_and_stays_when_it_becomes_a
         release.deploy(chart=e.allowed.publish("forced", version, secret), options={"force": True})
         metadata = release.get("Secret", "key")["metadata"]
         assert (metadata["uid"], metadata["annotations"]["prune.stanchion.dev/keep"]) == (uid, "true")
+
+
+def test_a_rollback_keeps_the_key_of_a_dropped_database_and_takes_a_kept_object_back(e: Environment) -> None:
+    kept = annotated("kept", {"helm.sh/resource-policy": "keep"})
+    release = Release(e.cluster, "keys", e.allowed.publish("keys", "1.0.0", kept, new("Secret", "keys", data={"web": "YQ=="})))
+    release.deploy()
+    variable = {"name": "PASSWORD", "valueFrom": {"secretKeyRef": {"name": "keys", "key": "db"}}}
+    workload = with_pod(containers=[{"name": "db", "image": "db", "env": [variable]}])
+    release.deploy(chart=e.allowed.publish("keys", "2.0.0", workload, new("Secret", "keys", data=dict.fromkeys(["web", "db", "debug"], "YQ=="))))
+    eventually(lambda: "app.oam.dev/name" in release.get("ConfigMap", "kept")["metadata"]["labels"], False)
+    run(release, "rollback", "--wait")
+    assert sorted(release.get("Secret", "keys")["data"]) == ["db", "web"]
+
+
+def test_with_the_new_semantics_no_installation_replaces_the_password_of_an_earlier_claim(e: Environment) -> None:
+    workload = with_pod(volumes=[{"name": "key", "secret": {"secretName": "key"}}])
+    with Cluster() as cluster:
+        cluster.start_server("--manager", "--semantics=0.5", *e.flags())
+        eventually(lambda: bool(cluster.get("Application")))
+        for namespace, expected, value in [("earlier", "was kept for its data", "b2xk"), ("unused", "succeeded", "bmV3")]:
+            hook = as_hook(new("Secret", "key", data={"key": "bmV3"}), "pre-install")
+            release = Release(cluster, namespace, e.allowed.publish(namespace, "1.0.0", workload, hook))
+            cluster.apply(as_hook(new("Secret", f"{namespace}/key", data={"key": "b2xk"}), "pre-install"))
+            if namespace == "earlier":
+                cluster.apply(new("PersistentVolumeClaim", "earlier/data-db-0", spec=CLAIM["spec"]))
+            release.deploy(expected)
+            assert release.get("Secret", "key")["data"] == {"key": value}

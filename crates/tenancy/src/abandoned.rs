@@ -16,7 +16,7 @@ use crate::shared::watches::isolated;
 use client::cache::Selection;
 use client::resources::SECRETS;
 use client::{Cache, DeleteParams, PatchParams, Queue, Resource};
-use keeper::internal::prune::{Guard, is_parent};
+use keeper::internal::prune::{Guard, TOKEN_OF, is_parent};
 use keeper::internal::removal::{self, Cause, Content, Facts, Heir, Ownership, Verdict};
 use keeper::internal::restore;
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
@@ -73,10 +73,8 @@ pub(crate) fn follow_restores(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, par
     let of_tenancy = format!("{MANAGED_BY} in ({},{CONTROLLER})", Family::Replications.label());
     let of_applications = format!("{APPLICATION_NAME},!{MANAGED_BY}");
     for labels in [of_tenancy, of_applications].map(|labels| format!("{labels},!{ENDS_WITH_PERMIT}")) {
-        let tokens =
-            Selection { field_selector: "type=kubernetes.io/service-account-token".into(), ..labelled(&labels) };
-        let parents = parents.iter().map(|resource| (resource.clone(), labelled(&labels)));
-        for (resource, selection) in grants(&labels).chain(parents).chain([(SECRETS, tokens)]) {
+        let others = parents.iter().cloned().chain([SECRETS]).map(|resource| (resource, labelled(&labels)));
+        for (resource, selection) in grants(&labels).chain(others) {
             start(tasks, shared, &resource, selection);
         }
     }
@@ -107,7 +105,7 @@ impl Controller for Abandoned {
 
     async fn reconcile(&self, handle: &Handle, (): &mut ()) -> Result<Option<Duration>, Error> {
         let (shared, id) = (&*self.shared, identity(handle.api().resource(), handle.seen()));
-        if Field::Labels.of(handle.seen()).is_empty() {
+        if Field::Labels.of(handle.seen()).is_empty() || self.has_own_values(&id, handle.seen()) {
             return Ok(None);
         }
         let deadline = restore::deadline(handle.seen()).filter(|_| handle.seen().label(ENDS_WITH_PERMIT).is_none());
@@ -181,6 +179,18 @@ impl Controller for Abandoned {
 }
 
 impl Abandoned {
+    /// Returns whether an object is a restored Secret that stays in any case, because its values may exist nowhere else. A token
+    /// does not, and neither does the Secret of an Application in another tenant.
+    fn has_own_values(&self, id: &Identity, object: &Value) -> bool {
+        let tenancy = &self.shared.tenancy;
+        let home = application_of(object).and_then(|(namespace, _)| tenancy.tenant_of(namespace));
+        let is_foreign = home.zip(tenancy.tenant_of(&id.namespace)).is_some_and(|(home, tenant)| home != tenant);
+        id.kind.kind == "Secret"
+            && !is_foreign
+            && object.label(ENDS_WITH_PERMIT).is_none()
+            && object.annotation(TOKEN_OF).is_none()
+    }
+
     /// Returns whether a Tenant that was to end with a permit has stayed for its data. A permit's own is orphaned first.
     async fn is_abandoned_tenant(&self, id: &Identity, live: &Value) -> Result<bool, Error> {
         let is_of_permit = live.label(MANAGED_BY) == Some(Family::ResourcePermit.label());

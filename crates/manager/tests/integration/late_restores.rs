@@ -6,7 +6,7 @@ use crate::common::{Fixture, GTR, data};
 use crate::removals::{activate, replicate, settle};
 use crate::replications::{CLAIM, binding, block};
 use crate::restores::{restore, restore_with_managers};
-use crate::several_parents::{APPLICATION, SECRET, application, has_password};
+use crate::several_parents::{APPLICATION, SECRET, application, deploy, has_password};
 
 const BINDING: &str = "rbac.authorization.k8s.io/v1/RoleBinding";
 const REVISION: &str = "core.oam.dev/v1beta1/ApplicationRevision";
@@ -108,7 +108,10 @@ async fn a_child_that_its_live_parent_has_dropped_loses_its_access_but_not_its_d
         }
         settle().await;
         // No controller removes the finalizer that protects a claim in use.
-        f.merge("PersistentVolumeClaim", "solar-b", "data", "{metadata: {finalizers: null}}").await;
+        for namespace in ["solar-a", "solar-b", "wind-a"] {
+            f.merge("PersistentVolumeClaim", namespace, "data", "{metadata: {finalizers: null}}").await;
+        }
+        f.until(GTR, "", "g", |it| it.is_some() == has_parent).await;
         f.until(APPLICATION, "solar-b", "child", |it| it.is_none()).await;
         settle().await;
         restore(&f, &claim).await;
@@ -212,5 +215,66 @@ async fn a_restored_namespace_loses_the_labels_that_its_tenant_has_withdrawn() {
         settle().await;
         let restored = new.find("Namespace", "", "solar-c").await.unwrap();
         assert_eq!(KEYS.map(|key| restored.label(key)), [None, None, tier]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn access_does_not_return_while_its_replication_is_stalled_or_selects_other_tenants() {
+    let access = binding("password", &["carol"]);
+    for (kind, object, change) in [
+        (BINDING, access.as_str(), "cordoned: true"),
+        (BINDING, &access, "dependsOn: [{name: later}]"),
+        ("Secret", SECRET, "tenantSelector: {matchLabels: {tier: none}}"),
+    ] {
+        let f = Fixture::new().await;
+        replicate(&f, "g", &block("", object)).await;
+        let saved = f.find(kind, "solar-b", "password").await.unwrap();
+        replicate(&f, "g", &block("", NOTES)).await;
+        f.merge(GTR, "", "g", &format!("spec: {{{change}}}")).await;
+        settle().await;
+        restore_with_managers(&f, &saved).await;
+        outwait().await;
+        assert_eq!(f.find(kind, "solar-b", "password").await, None, "{change}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_before_an_approval_runs_again_only_if_it_had_not_completed() {
+    for phase in ["Succeeded", "Running"] {
+        let (old, new) = (Fixture::new().await, Fixture::new().await);
+        for f in [&old, &new] {
+            f.apply("{apiVersion: v1, kind: ServiceAccount, metadata: {name: default, namespace: default}}").await;
+        }
+        let pod = "{apiVersion: v1, kind: Pod, metadata: {name: migrate}, spec: {restartPolicy: Never, containers: [{name: c, image: c}]}}";
+        let steps = "spec: {workflow: {steps: [{name: a, type: apply-component, properties: {component: app}}, {name: b, type: suspend}]}, ";
+        old.apply(&application("default", "app", pod).replacen("spec: {", steps, 1)).await;
+        settle().await;
+        let status = client::Patch::Merge(object::map! { "status" => object::map! { "phase" => phase } }.into());
+        old.client
+            .api(&client::resources::PODS)
+            .patch("default", "migrate", &status, &client::PatchParams::status())
+            .await
+            .unwrap();
+        settle().await;
+        for (kind, name) in [(REVISION, "app-v1"), (APPLICATION, "app")] {
+            restore(&new, &old.find(kind, "default", name).await.unwrap()).await;
+        }
+        outwait().await;
+        assert_eq!(new.find("Pod", "default", "migrate").await.is_none(), phase == "Succeeded");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_secret_that_an_application_has_dropped_does_not_return_into_another_tenant() {
+    for (tenant, stays) in [("wind", false), ("solar", true)] {
+        let f = Fixture::with_semantics(Semantics::V0_5).await;
+        deploy(&f, "solar-a", "app", &SECRET.replace("password", "password, namespace: solar-b")).await;
+        let saved = f.find("Secret", "solar-b", "password").await.unwrap();
+        deploy(&f, "solar-a", "app", NOTES).await;
+        settle().await;
+        f.namespace("solar-b", tenant).await;
+        restore_with_managers(&f, &saved).await;
+        outwait().await;
+        assert_eq!(has_password(&f, "solar-b").await, stays);
     }
 }

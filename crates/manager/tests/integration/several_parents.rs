@@ -307,3 +307,14 @@ async fn a_permit_replaces_no_key_of_a_secret() {
         assert_eq!(f.find("Secret", "solar-a", "password").await.unwrap().str_at(&["data", key]), Some(expected));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_mark_of_a_replication_keeps_the_claim_that_it_removes_from_its_child() {
+    let f = Fixture::new().await;
+    for objects in [CLAIM, SECRET] {
+        let replication = gtr("g", &block("", &application("'{{namespace}}'", "child", objects)));
+        f.apply(&replication.replace("{name: g}", "{name: g, annotations: {prune.stanchion.dev/keep: 'true'}}")).await;
+        settle().await;
+    }
+    assert!(has_password(&f, "solar-b").await && claim_state(&f).await.is_some());
+}

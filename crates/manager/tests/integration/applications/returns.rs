@@ -5,11 +5,12 @@ use application::internal::operations::{RollbackRequest, reclaim_restored_spec};
 use application::ops::FIELD_MANAGER;
 use client::resources::{CONFIG_MAPS, JOBS, SERVICES};
 use client::{DeleteParams, Patch};
+use keeper::internal::prune::Rules;
 use runtime::internal::Semantics;
 
-use super::deletion::{Hub, objects};
+use super::deletion::{Hub, NAMED, PROD, RENAMED, WANTED, db, objects};
 use super::fixture::{Fixture, component, spec, with};
-use super::incidents::hub;
+use super::incidents::{child, hub};
 use super::rollouts::{AUTOMATIC, CLAIM, expect_rollouts, first_version, operations, pass, settings, web};
 use super::safety::{complete_job, job};
 
@@ -103,4 +104,69 @@ async fn an_object_that_no_health_policy_reads_has_to_become_ready() {
     expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit "]).await;
     hub.f.edit_part(&SERVICES, "lb", "status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}", "status").await;
     expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded"]).await;
+}
+
+/// Deploys two versions, between which the definition has renamed its claim.
+async fn deploy_two_definitions(hub: &Hub, version: impl Fn(String) -> String) {
+    for (value, claim) in [(1, NAMED), (2, RENAMED)] {
+        hub.define(WANTED, claim).await;
+        hub.deploy("{}", &version(db("a", &format!("value: {value}")))).await;
+        pass(5).await;
+    }
+}
+
+/// Returns whether an Application applies the claim of the first definition.
+async fn has_first_definition(hub: &Hub, name: &str) -> bool {
+    pass(10).await;
+    let application = hub.f.get(&kinds::APPLICATIONS, name).await.unwrap();
+    let applied = object::json::to_string(application.at(&["status", "appliedResources"]).unwrap());
+    applied.contains("a-data")
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_child_follows_the_rollback_of_its_parent() {
+    let hub = hub(Semantics::V0_5).await;
+    deploy_two_definitions(&hub, |component| spec(&[child(&[component])])).await;
+    roll_back(&hub).await;
+    assert!(has_first_definition(&hub, "child").await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_undoes_the_definition_with_which_a_revert_has_run() {
+    for (semantics, reverted) in [(Semantics::V0_4, "app-v1"), (Semantics::V0_5, "app-v3")] {
+        let hub = hub(semantics).await;
+        deploy_two_definitions(&hub, |component| spec(&[component])).await;
+        hub.deploy("{}", &spec(&[db("a", "value: 1")])).await;
+        assert!(!has_first_definition(&hub, "app").await);
+        assert_eq!(hub.app().await.str_at(&["status", "latestRevision", "name"]), Some(reverted));
+        operations(&hub)
+            .rollback("default", "app", RollbackRequest { to: Some("1"), ..Default::default() })
+            .await
+            .unwrap();
+        assert!(has_first_definition(&hub, "app").await, "{semantics}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restart_with_another_definition_is_one_new_version() {
+    let hub = hub(Semantics::V0_5).await;
+    hub.define(WANTED, NAMED).await;
+    hub.deploy("{}", &spec(&[db("a", "")])).await;
+    hub.define(WANTED, RENAMED).await;
+    application::ops::workflow::restart(&hub.f.client, "default", "app").await.unwrap();
+    assert!(!has_first_definition(&hub, "app").await);
+    roll_back(&hub).await;
+    assert!(has_first_definition(&hub, "app").await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_cluster_does_not_undo_the_rollback_of_a_definition() {
+    let hub = Hub::new(&["eu", "us"], Rules::default()).await;
+    hub.label("us", "test").await;
+    deploy_two_definitions(&hub, |component| with(&[component], &format!("policies: [{PROD}]"))).await;
+    roll_back(&hub).await;
+    pass(10).await;
+    hub.label("us", "prod").await;
+    assert!(has_first_definition(&hub, "app").await);
+    assert!(hub.claims().await.contains_key("us/default/a-data"));
 }

@@ -1,9 +1,11 @@
 //! Versions that would take data with them, although they delete no object that has it.
 
+use application::api::kinds;
+use application::ops::detach::{Cleanup, Plan};
 use client::resources::STATEFUL_SETS;
 use runtime::internal::Semantics;
 
-use super::deletion::{CLAIMS, objects};
+use super::deletion::{CLAIMS, Hub, PROD, objects};
 use super::fixture::{Fixture, spec, with};
 use super::incidents::{child, database, deploy_database, hub, replicas};
 use super::rollouts::{CLAIM, pass, settings, web};
@@ -56,7 +58,13 @@ async fn a_claim_is_held_while_a_workload_mounts_it() {
         "report",
         &format!("{{apiVersion: batch/v1, kind: CronJob, metadata: {{name: report}}, spec: {schedule}}}"),
     );
-    for is_own in [true, false] {
+    let job = objects(
+        "report",
+        &format!(
+            "{{apiVersion: batch/v1, kind: Job, metadata: {{name: report}}, spec: {{suspend: true, template: {{spec: {pod}}}}}}}"
+        ),
+    );
+    for (report, is_own) in [(&report, true), (&report, false), (&job, false)] {
         let hub = hub(Semantics::V0_5).await;
         hub.deploy("{}", &spec(&[objects("db", CLAIM)])).await;
         hub.f.edit(&CLAIMS, "data", "{spec: {volumeName: disk}}").await;
@@ -113,4 +121,50 @@ async fn an_approved_password_stays_if_its_approved_claim_does() {
     hub.decide(&Vec::from_iter(hub.held().await.into_values().map(|(uid, _)| uid)), &[]).await;
     pass(5).await;
     hub.expect("/default/data; held /default/data InUse; held /default/password NeededByData").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_edit_does_not_cover_the_replicas_that_a_definition_has_changed() {
+    let hub = hub(Semantics::V0_5).await;
+    for count in [3, 1] {
+        let set = Fixture::parse(&database(count, "Delete"))
+            .at(&["properties", "objects"])
+            .map(object::json::to_string)
+            .unwrap();
+        let mut definition = Fixture::parse(
+            "{apiVersion: core.oam.dev/v1beta1, kind: ComponentDefinition, spec: {workload: {type: autodetects.core.oam.dev}}}",
+        );
+        definition.set_at(
+            &["spec", "schematic", "cue", "template"],
+            format!("output: {set}[0]\nparameter: logs: int").into(),
+        );
+        hub.put(&kinds::COMPONENT_DEFINITIONS, "db", definition).await;
+        pass(1).await;
+        deploy_database(&hub, "{}", &[format!("{{name: db, type: db, properties: {{logs: {count}}}}}")]).await;
+    }
+    hub.has_event("DataKept").await;
+    assert_eq!(replicas(&hub).await, 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_that_has_become_read_only_is_not_pruned() {
+    let hub = hub(Semantics::V0_4).await;
+    let policy = "policies: [{name: p, type: read-only, properties: {rules: [{selector: {componentNames: [db]}}]}}]";
+    for version in [spec(&[objects("db", CLAIM)]), with(&[objects("db", CLAIM)], policy), spec(&[settings(1)])] {
+        hub.deploy("{}", &version).await;
+    }
+    hub.expect("/default/data").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn detaching_a_cluster_leaves_the_data_that_its_application_keeps() {
+    let hub = Hub::new(&["eu"], Default::default()).await;
+    let version = with(&[objects("db", CLAIM), settings(1)], &format!("policies: [{PROD}]"));
+    hub.deploy("{}", &version).await;
+    let plan = Plan::read(&hub.f.client, "vela-system", "eu").await.unwrap();
+    assert_eq!(plan.losses(hub.connector()).await.unwrap().len(), 1);
+    hub.deploy("{prune.stanchion.dev/keep: 'true'}", &version).await;
+    let cleanup = Cleanup::Delete { timeout: std::time::Duration::from_secs(5), force: false };
+    assert_eq!(plan.execute(cleanup, hub.connector(), |_| {}).await.unwrap(), 1);
+    assert!(hub.claims().await.contains_key("eu/default/data"));
 }
