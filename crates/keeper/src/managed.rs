@@ -45,7 +45,9 @@ pub fn is_sole(live: &Value, manager: &str) -> bool {
 /// Returns whether `manager` or another parent created the object, as far as the object shows: `manager`'s entry is as old
 /// as the object, or no foreign entry is. Times have a resolution of one second, and subresources create nothing.
 pub fn came_first(live: &Value, manager: &str) -> bool {
-    has_oldest_apply(live, manager) || came_first_without(live, manager, manager)
+    // An apply that changed nothing has no time, and so has found the mark of another parent's creation.
+    let is_inherited = owns_provenance(live, manager) && last_apply(live, manager).is_none();
+    is_inherited || has_oldest_apply(live, manager) || came_first_without(live, manager, manager)
 }
 
 /// Returns whether the apply of `manager` is at least as old as the object. It is older after a restore from a backup.

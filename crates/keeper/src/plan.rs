@@ -231,7 +231,11 @@ fn has_created(live: &Value, target: Target<'_>, Sharing { heirs, rivals, .. }: 
 pub(crate) fn disowning(verdict: Verdict, live: &Value, target: Target<'_>, sharing: Sharing) -> (Operations, bool) {
     let Target { manager, parent, .. } = target;
     match (verdict, sharing.heirs) {
-        (Verdict::HandOver, _) => (tracking::reprotect(live, parent, false, sharing.family_protects), true),
+        (Verdict::HandOver, _) => (
+            [tracking::reprotect(live, parent, false, sharing.family_protects), tracking::date_heirs(live, manager)]
+                .concat(),
+            true,
+        ),
         (Verdict::Withdraw, _) => (tracking::forget(live, parent), true),
         (_, Heirs::None) => (tracking::orphan(live, parent), false),
         // An heir that has recorded the object as its own would only put the provenance back.

@@ -255,3 +255,18 @@ pub(crate) fn operation(op: &str, path: &[&str], value: Option<Value>) -> Value 
 fn is_at(operation: &Value, field: &str) -> bool {
     operation.get("path").and_then(Value::as_str) == Some(format!("/metadata/{field}").as_str())
 }
+
+/// Returns the patch that passes the time of a `leaving` manager's apply on to the replications whose applies have changed nothing,
+/// and so have none. Only such a time shows that an object comes from a backup.
+pub(crate) fn date_heirs(live: &Value, leaving: &str) -> Operations {
+    let Some(time) = crate::managed::last_apply(live, leaving) else { return Operations::new() };
+    let entries =
+        live.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default().iter().enumerate();
+    let undated = entries.filter(|(_, entry)| {
+        entry.get("time").is_none() && entry.str_at(&["manager"]).is_some_and(crate::names::is_replication_manager)
+    });
+    let date = |(index, _): (usize, _)| {
+        operation("add", &["metadata", "managedFields", &index.to_string(), "time"], Some(time.into()))
+    };
+    guarded(live, undated.map(date).collect())
+}

@@ -10,18 +10,19 @@ use crate::api::metadata::{Field, label_appliers};
 use crate::api::resources::Metadata;
 use crate::api::tenant::revoking_patch;
 use crate::permit::strays::{ADOPTION_POLL, RECHECK, identity, is_adopting, is_disposable, leaving_data, recheck};
-use crate::replication::recovery::{applier, grants, labelled, parse_manager, would_prune};
+use crate::replication::recovery::{applier, grants, is_in_live_namespace, labelled, parse_manager, would_prune};
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
 use client::resources::SECRETS;
 use client::{Cache, DeleteParams, PatchParams, Queue, Resource};
-use keeper::internal::prune::{Guard, TOKEN_OF, is_parent};
+use keeper::internal::prune::{Guard, TOKEN_OF, is_generated, is_parent};
 use keeper::internal::removal::{self, Cause, Content, Facts, Heir, Ownership, Verdict};
 use keeper::internal::restore;
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
 use keeper::{Family, Identity, managed};
 use object::Value;
+use runtime::internal::confinement::is_confined;
 use runtime::internal::controller::{self, Controller, Error, Handle, Live, ignore_gone};
 use runtime::internal::resync_after;
 use std::sync::{Arc, Weak};
@@ -105,7 +106,7 @@ impl Controller for Abandoned {
 
     async fn reconcile(&self, handle: &Handle, (): &mut ()) -> Result<Option<Duration>, Error> {
         let (shared, id) = (&*self.shared, identity(handle.api().resource(), handle.seen()));
-        if Field::Labels.of(handle.seen()).is_empty() || self.has_own_values(&id, handle.seen()) {
+        if Field::Labels.of(handle.seen()).is_empty() {
             return Ok(None);
         }
         let deadline = restore::deadline(handle.seen()).filter(|_| handle.seen().label(ENDS_WITH_PERMIT).is_none());
@@ -121,7 +122,7 @@ impl Controller for Abandoned {
             shared.warn(&live, "PermitMissing", REVOKED);
             return Ok(None);
         }
-        let Some(term) = Term::of(&live) else { return Ok(None) };
+        let Some(term) = Term::of(&live).filter(|_| !self.has_own_values(&id, &live)) else { return Ok(None) };
         let parent = if is_listed { Parent::Present } else { self.find_parent(&id, &live, term).await? };
         let has_parent = matches!(parent, Parent::Present | Parent::Undecided);
         let rules = shared.keeper.guard(&Value::Null).rules;
@@ -180,15 +181,23 @@ impl Controller for Abandoned {
 
 impl Abandoned {
     /// Returns whether an object is a restored Secret that stays in any case, because its values may exist nowhere else. A token
-    /// does not, and neither does the Secret of an Application in another tenant.
+    /// does not, and neither does one in another tenant.
     fn has_own_values(&self, id: &Identity, object: &Value) -> bool {
-        let tenancy = &self.shared.tenancy;
-        let home = application_of(object).and_then(|(namespace, _)| tenancy.tenant_of(namespace));
-        let is_foreign = home.zip(tenancy.tenant_of(&id.namespace)).is_some_and(|(home, tenant)| home != tenant);
         id.kind.kind == "Secret"
-            && !is_foreign
             && object.label(ENDS_WITH_PERMIT).is_none()
             && object.annotation(TOKEN_OF).is_none()
+            && (is_generated(&id.object(), object) || !self.is_in_other_tenant(object))
+    }
+
+    /// Returns whether an object that was made for one tenant has been restored into a live namespace of another.
+    fn is_in_other_tenant(&self, object: &Value) -> bool {
+        let tenancy = &self.shared.tenancy;
+        let copied_for =
+            || label_appliers(object, MANAGED_BY).find_map(|manager| tenancy.tenant(parse_manager(manager)?.0?));
+        let home = application_of(object).and_then(|(namespace, _)| tenancy.tenant_of(namespace));
+        let home = home.or_else(|| Some(copied_for()?.name().to_owned()));
+        home.zip(tenancy.tenant_of(object.namespace())).is_some_and(|(home, tenant)| home != tenant)
+            && is_in_live_namespace(&self.shared, object)
     }
 
     /// Returns whether a Tenant that was to end with a permit has stayed for its data. A permit's own is orphaned first.
@@ -217,6 +226,9 @@ impl Abandoned {
         let Some((namespace, name)) = application_of(live) else { return Ok(Parent::Gone) };
         Ok(match (Live::read(&shared.client.api(&APPLICATIONS), namespace, name).await?, term) {
             (None, _) => Parent::Gone,
+            (Some(application), Term::Restored) if is_confined(&application) && self.is_in_other_tenant(live) => {
+                Parent::Former
+            }
             (Some(application), Term::Restored) if !is_replicated(live, MANAGED_BY) => {
                 self.application_as_parent(&application, id, live).await?
             }

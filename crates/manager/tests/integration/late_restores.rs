@@ -278,3 +278,50 @@ async fn a_secret_that_an_application_has_dropped_does_not_return_into_another_t
         assert_eq!(has_password(&f, "solar-b").await, stays);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_secret_that_precedes_its_tenant_is_not_taken_for_a_deselected_one() {
+    const TENANT: &str = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: late}, spec: {}}";
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    old.apply(TENANT).await;
+    let secret = SECRET.replace("password", "'{{tenant.name}}', namespace: default");
+    replicate(&old, "g", &format!("scope: Tenant\n{}", block("", &secret))).await;
+    settle().await;
+    restore_with_managers(&new, &old.find("Secret", "default", "late").await.unwrap()).await;
+    restore(&new, &old.find(GTR, "", "g").await.unwrap()).await;
+    outwait().await;
+    assert!(new.find("Secret", "default", "late").await.is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_copy_of_a_deleted_replication_returns_only_into_its_own_tenant() {
+    for (tenant, stays) in [("wind", false), ("solar", true)] {
+        let f = Fixture::new().await;
+        replicate(&f, "g", &block("", SECRET)).await;
+        let saved = f.find("Secret", "solar-b", "password").await.unwrap();
+        f.delete(GTR, "", "g").await;
+        settle().await;
+        f.namespace("solar-b", tenant).await;
+        restore_with_managers(&f, &saved).await;
+        outwait().await;
+        assert_eq!(has_password(&f, "solar-b").await, stays);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_binding_that_was_handed_over_is_recognized_as_restored() {
+    let f = Fixture::with_semantics(Semantics::V0_5).await;
+    // With its defaults, the second apply changes nothing.
+    let access = binding("access", &["carol"]).replace("{kind:", "{apiGroup: rbac.authorization.k8s.io, kind:");
+    for name in ["old", "new"] {
+        replicate(&f, name, &block("", &access)).await;
+    }
+    f.delete(GTR, "", "old").await;
+    settle().await;
+    let saved = f.find(BINDING, "solar-b", "access").await.unwrap();
+    f.delete(GTR, "", "new").await;
+    settle().await;
+    restore_with_managers(&f, &saved).await;
+    outwait().await;
+    assert_eq!(f.find(BINDING, "solar-b", "access").await, None);
+}

@@ -748,3 +748,12 @@ async fn a_tenant_resource_does_not_take_an_orphaned_limit() {
     f.apply(&tr("r", &block("force: true", quota))).await;
     f.ready(TR, "solar-a", "r", "False", "applying of 2 resources failed").await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_missing_dependency_does_not_delay_a_revocation() {
+    let f = Fixture::new().await;
+    crate::removals::replicate(&f, "g", &block("", &binding("access", &["carol"]))).await;
+    f.apply(&gtr("g", "dependsOn: [{name: absent}]\nresources: []")).await;
+    f.until("rbac.authorization.k8s.io/v1/RoleBinding", "solar-b", "access", |it| it.is_none()).await;
+    f.ready(GTR, "", "g", "False", "dependency absent not found").await;
+}

@@ -807,7 +807,7 @@ async fn an_abandoned_object_stays_if_it_may_deny_access_or_comes_from_no_backup
 async fn a_live_application_waits_for_its_claim_in_a_restored_namespace() {
     const KIND: &str = "PersistentVolumeClaim";
     let namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}";
-    let notes = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}}";
+    let notes = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}, data: {text: declared}}";
     for (is_restored, has_claim) in [(true, true), (true, false), (false, false)] {
         let f = Fixture::new().await;
         f.apply(namespace).await;

@@ -75,7 +75,7 @@ impl<'a> Gate<'a> {
     ///
     /// # Errors
     ///
-    /// A dependency is missing, or it has failed as a whole and the pass can revoke nothing.
+    /// A dependency is missing or has failed as a whole, and the pass can revoke nothing.
     pub fn new(
         shared: &'a Shared,
         declared: &Replication,
@@ -85,17 +85,17 @@ impl<'a> Gate<'a> {
         let can_revoke = is_whole && inventory.lock().len() > 0;
         let (mut dependencies, mut blocker) = (Vec::new(), None);
         for name in &declared.depends_on {
-            let object =
-                shared.replication(&declared.namespace, name).ok_or_else(|| format!("dependency {name} not found"))?;
-            let dependency = Dependency::of(&object);
-            let is_known = shared.gaps.lock().get(&dependency.key).is_some_and(|(it, _)| *it == dependency.version);
-            if !dependency.is_ready && !is_known {
-                if !can_revoke {
-                    return Err(not_ready(name).into());
-                }
-                blocker.get_or_insert_with(|| not_ready(name));
-            }
-            dependencies.push(dependency);
+            let dependency = shared.replication(&declared.namespace, name).map(|object| Dependency::of(&object));
+            let is_known =
+                |it: &Dependency| shared.gaps.lock().get(&it.key).is_some_and(|(version, _)| *version == it.version);
+            blocker = blocker.or(match &dependency {
+                None => Some(format!("dependency {name} not found")),
+                Some(it) => (!it.is_ready && !is_known(it)).then(|| not_ready(name)),
+            });
+            dependencies.extend(dependency);
+        }
+        if let Some(error) = blocker.take_if(|_| !can_revoke) {
+            return Err(error.into());
         }
         let has_waited = blocker.is_some();
         let (withheld, growing) = Default::default();
@@ -105,7 +105,7 @@ impl<'a> Gate<'a> {
     /// Removes the targets that have to wait from those of a namespace, or of a tenant if `namespace` is empty. Existing
     /// roles and bindings never wait, because their update may revoke access.
     pub fn admit(&mut self, tenant: &str, namespace: &str, targets: &mut Vec<Desired>) -> Option<Wait> {
-        if self.dependencies.is_empty() {
+        if self.dependencies.is_empty() && self.blocker.is_none() {
             return None;
         }
         let object = |target: &Desired| Identity::of(&target.object).map(|id| id.object());

@@ -4,15 +4,16 @@
 //! rendered. An object that has left the spec is in no rendering. If it may grant access, its field manager leads to its
 //! replication, which then prunes it as usual.
 
-use super::departures::{has_moved, has_tenant};
+use super::departures::has_moved;
 use super::inventory::{Inventory, key};
 use crate::api::TENANT_OWNERS;
 use crate::api::labels::{FINALIZER, PROMOTE, PROMOTE_OWNER};
 use crate::api::metadata::label_appliers;
 use crate::api::replication::{Spec, Stored};
 use crate::api::subject::RBAC;
-use crate::index::TENANT_LABEL;
+use crate::index::{TENANT_LABEL, Tenancy};
 use crate::permit::strays::{identity, recheck};
+use crate::resources::block::selector;
 use crate::resources::inventory::honor_orphans;
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
@@ -98,10 +99,18 @@ impl Controller for Unlisted {
             let is_stalled = !is_applying(&parent, &stored) && has_older_inventory(shared, &parent, &live);
             let is_concerned = match *handle.api().resource() == SECRETS && live.annotation(TOKEN_OF).is_none() {
                 // It may have values that exist nowhere else, so it goes only from a tenant that it is not meant for.
-                true => has_moved(&shared.tenancy, &stored, &item) || is_deselected(&stored, &item, &live),
+                true => {
+                    has_moved(&shared.tenancy, &stored, &item)
+                        || restore::predates_backup(&parent, &live)
+                            && is_deselected(&shared.tenancy, &stored, &item, &live)
+                }
                 false => !is_stalled,
             };
-            if is_concerned && !awaits_pass && !awaits_tenant(shared, &item) {
+            // A TenantResource would orphan it there, so it is left to that controller too.
+            let is_foreign = !parent.namespace().is_empty()
+                && has_moved(&shared.tenancy, &stored, &item)
+                && is_in_live_namespace(shared, &live);
+            if is_concerned && !is_foreign && !awaits_pass && !awaits_tenant(shared, &item) {
                 let key = client::cache::key(&parent);
                 shared.unlisted.lock().entry(key.clone()).or_default().push(with_policy(item, &stored.spec));
                 shared.enqueue(&key);
@@ -112,12 +121,12 @@ impl Controller for Unlisted {
 }
 
 /// Returns whether a copy without generated values was made for a Tenant that its global replication no longer selects.
-fn is_deselected(stored: &Stored, item: &Item, live: &Value) -> bool {
+fn is_deselected(tenancy: &Tenancy, stored: &Stored, item: &Item, live: &Value) -> bool {
+    let Ok(tenants) = selector(stored.spec.tenant_selector.as_ref()) else { return false };
     stored.metadata.namespace.is_empty()
-        && stored.is_observed()
-        && has_tenant(item)
+        && tenancy.tenant(&item.tenant).is_some()
+        && tenancy.select(&tenants).iter().all(|tenant| tenant.name() != item.tenant)
         && !is_generated(&item.identity.object(), live)
-        && stored.status.selected_tenants.iter().all(|name| *name != item.tenant)
 }
 
 fn is_applying(replication: &Value, stored: &Stored) -> bool {
@@ -126,8 +135,15 @@ fn is_applying(replication: &Value, stored: &Stored) -> bool {
 
 /// Returns whether a replication has listed an object before it was `restored`, and has not lost it with its namespace.
 fn has_older_inventory(shared: &Shared, replication: &Value, restored: &Value) -> bool {
-    let namespace = shared.tenancy.namespace(restored.namespace());
-    namespace.as_deref().into_iter().chain([replication]).all(|object| restore::predates_backup(object, restored))
+    restore::predates_backup(replication, restored) && is_in_live_namespace(shared, restored)
+}
+
+/// Returns whether an object was restored without its namespace, or has none.
+pub(crate) fn is_in_live_namespace(shared: &Shared, restored: &Value) -> bool {
+    shared
+        .tenancy
+        .namespace(restored.namespace())
+        .is_none_or(|namespace| restore::predates_backup(&namespace, restored))
 }
 
 /// Returns whether a replication has a complete inventory, and would have deleted a `restored` object that it does not list.
