@@ -112,8 +112,8 @@ def test_a_rollback_removes_a_service_account_and_one_of_two_protocols(e: Enviro
 
 def test_a_failed_atomic_installation_leaves_the_password_of_its_claims(e: Environment) -> None:
     workload = with_pod(volumes=[{"name": "password", "secret": {"secretName": "password"}}])
-    chart = e.allowed.publish("undone", "1.0.0", workload, new("Secret", "unused"), new("Job", "empty", apiVersion="batch/v1"))
-    release = Release(e.cluster, "undone", chart)
+    chart = e.allowed.publish("spared-password", "1.0.0", workload, new("Secret", "unused"), new("Job", "empty", apiVersion="batch/v1"))
+    release = Release(e.cluster, "spared-password", chart)
     release.deploy("uninstalled", options={"atomic": True})
     assert [secret["metadata"]["name"] for secret in release.items("Secret")] == ["password"]
 
@@ -147,7 +147,7 @@ def test_with_the_new_semantics_no_installation_replaces_the_password_of_an_earl
     with Cluster() as cluster:
         cluster.start_server("--manager", "--semantics=0.5", *e.flags())
         eventually(lambda: bool(cluster.get("Application")))
-        for namespace, expected, value in [("earlier", "was kept for its data", "b2xk"), ("unused", "succeeded", "bmV3")]:
+        for namespace, expected, value in [("earlier", "was kept for its data", "b2xk"), ("unused", "to become healthy", "bmV3")]:
             hook = as_hook(new("Secret", "key", data={"key": "bmV3"}), "pre-install")
             release = Release(cluster, namespace, e.allowed.publish(namespace, "1.0.0", workload, hook))
             cluster.apply(as_hook(new("Secret", f"{namespace}/key", data={"key": "b2xk"}), "pre-install"))
@@ -155,3 +155,12 @@ def test_with_the_new_semantics_no_installation_replaces_the_password_of_an_earl
                 cluster.apply(new("PersistentVolumeClaim", "earlier/data-db-0", spec=CLAIM["spec"]))
             release.deploy(expected)
             assert release.get("Secret", "key")["data"] == {"key": value}
+
+
+def test_a_removed_release_stays_for_the_period_of_automatic_rollbacks(e: Environment) -> None:
+    release = Release(e.cluster, "period", e.allowed.publish("period", "1.0.0"))
+    release.deploy()
+    terms = {"app.stanchion.dev/auto-rollback": "1m", "app.stanchion.dev/auto-rollback-period": "1h"}
+    assert e.cluster.patch("Application", release.key, {"metadata": {"annotations": terms}, "spec": {"components": []}}).ok
+    release.wait()
+    assert release.history() == ["deployed"]

@@ -18,7 +18,7 @@ def uids(release: Release) -> list[str]:
 
 def test_a_release_takes_over_the_objects_of_its_component(e: Environment) -> None:
     fixed = new("ConfigMap", "fixed", data={"release": "{{ .Release.Name }}"})
-    e.allowed.files["/fixed.tgz"] = archive("fixed", "1.0.0", CLAIM, fixed, templates={})
+    e.allowed.files["/fixed.tgz"] = archive("fixed", "1.0.0", CLAIM, fixed, hook("pre-delete"), templates={})
     release = Release(e.cluster, "handover", {"source": f"{e.allowed.url}/fixed.tgz"})
     plain = {"name": "shop", "type": "k8s-objects", "properties": {"objects": [CLAIM, new("ConfigMap", "fixed")]}}
     assert e.cluster.create(release.manifest() | {"spec": {"components": [plain]}}).ok
@@ -30,17 +30,17 @@ def test_a_release_takes_over_the_objects_of_its_component(e: Environment) -> No
         assert (uids(release), release.get("ConfigMap", "fixed")["data"]) == (before, {"release": name})
         claim = release.get("PersistentVolumeClaim", "data")
         assert is_intact(claim) and claim["metadata"]["annotations"]["meta.helm.sh/release-name"] == name
+        assert "pre-delete" not in release.names()
 
 
 def test_a_renamed_release_replaces_no_password_and_triggers_no_delete_hook(e: Environment) -> None:
-    for name, objects, error in (("secret", [], "would replace key password"), ("hooked", [hook("pre-delete")], "cannot be imported")):
-        release = Release(e.cluster, f"renamed-{name}", e.allowed.publish(name, "1.0.0", *objects))
-        release.deploy()
-        password = release.password()
-        release.deploy(error, release={"name": "store"}, options={"atomic": True})
-        assert release.password() == password and release.settings() and "pre-delete" not in release.names()
-        release.deploy(release={"name": "shop"})
-        assert release.password() == password
+    release = Release(e.cluster, "renamed-hooked", e.allowed.publish("hooked", "1.0.0", hook("pre-delete")))
+    release.deploy()
+    password = release.password()
+    release.deploy("would replace key password", release={"name": "store"}, options={"atomic": True})
+    assert release.password() == password and release.settings() and "pre-delete" not in release.names()
+    release.deploy(release={"name": "shop"})
+    assert release.password() == password
 
 
 def with_values(release: Release, text: str, annotations: Json) -> list[Json]:

@@ -2,8 +2,12 @@
 
 use object::{Value, json, map};
 
-use super::spec::text;
+use super::revision::Revision;
+use super::spec::{name_policies, text};
 use super::{digest, names};
+
+/// The field with the declaration and the revision that an ordinary rollback has replaced. A GitOps tool still has that spec.
+const FORMER: &str = "former";
 
 /// The revision that an Application runs in place of its spec.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,20 +25,29 @@ impl Hold {
     pub fn of(application: &Value) -> Option<Self> {
         let stored = json::parse(application.annotation(names::HOLD)?.as_bytes()).ok()?;
         let is_automatic = stored.get("automatic") == Some(&Value::Bool(true));
-        (text(&stored, "spec") == declaration(application)).then(|| Hold {
-            revision: text(&stored, "revision"),
-            is_automatic,
-            declared: text(&stored, "declared"),
-        })
+        let declared = match text(&stored, "spec") == declaration(application) {
+            true => text(&stored, "declared"),
+            false => stored.get(FORMER)?.str_at(&[&recorded_declaration(application)])?.to_owned(),
+        };
+        Some(Hold { revision: text(&stored, "revision"), is_automatic, declared })
     }
 
-    /// Returns the annotation that holds an Application while it declares what it does now.
-    pub(crate) fn to_annotation(&self, application: &Value) -> String {
-        let stored = map! {
+    /// Returns the annotation that holds an Application while it declares what it does now, or a `former` revision.
+    pub(crate) fn to_annotation(&self, application: &Value, former: Option<&Revision>) -> String {
+        let mut stored = map! {
             "revision" => self.revision.as_str(), "automatic" => self.is_automatic, "spec" => declaration(application),
             "declared" => self.declared.as_str(),
         };
+        if let Some(revision) = former {
+            stored.object_entry(FORMER).insert(recorded_declaration(revision.application()), revision.name.as_str());
+        }
         json::to_string(&stored.into())
+    }
+
+    /// Returns the annotation for an Application whose former spec has returned, so that any further change ends the hold.
+    pub(crate) fn after_return(&self, application: &Value) -> Option<String> {
+        let stored = json::parse(application.annotation(names::HOLD)?.as_bytes()).ok()?;
+        (text(&stored, "spec") != declaration(application)).then(|| self.to_annotation(application, None))
     }
 
     /// Returns the message that explains why the spec is not deployed.
@@ -46,6 +59,13 @@ impl Hold {
             names::HOLD
         )
     }
+}
+
+/// Returns the declaration of an Application in the form that its revision has.
+fn recorded_declaration(application: &Value) -> String {
+    let mut recorded = application.clone();
+    recorded.get_mut("spec").into_iter().for_each(name_policies);
+    declaration(&recorded)
 }
 
 fn declaration(application: &Value) -> String {
@@ -63,13 +83,24 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_stored_hold_covers_a_former_version() {
+        let hold =
+            r#"{"declared":"shop-v1","former":{"published:v2":"shop-v2"},"revision":"shop-v1","spec":"published:v1"}"#;
+        for (version, expected) in [("v1", Some("shop-v1")), ("v2", Some("shop-v2")), ("v3", None)] {
+            let annotations = map! { names::HOLD => hold, names::PUBLISH_VERSION => version };
+            let found = Hold::of(&map! { "metadata" => map! { "annotations" => annotations } }.into());
+            assert_eq!(found.map(|hold| hold.declared).as_deref(), expected);
+        }
+    }
+
+    #[test]
     fn a_stored_hold_ends_only_with_another_version() {
         let stored = include_str!("hold.fixture.json");
         let application = |text: &str| json::parse(text.as_bytes()).unwrap();
         let hold = Hold::of(&application(stored)).unwrap();
         assert_eq!(hold, Hold { revision: "shop-v1".to_owned(), is_automatic: true, declared: "shop-v2".to_owned() });
         assert_eq!(
-            Some(hold.to_annotation(&application(stored)).as_str()),
+            Some(hold.to_annotation(&application(stored), None).as_str()),
             application(stored).annotation(names::HOLD)
         );
         for (old, new, lasts) in

@@ -35,13 +35,16 @@ impl Run {
 
     /// Returns whether the workload had succeeded, and would still exist but for a restore. Backup tools omit finished workloads.
     pub fn is_omitted(&self, tracker_uid: &str) -> bool {
+        self.template.is_some() && self.seen_in.as_deref().is_some_and(|uid| uid != tracker_uid) && self.has_succeeded()
+    }
+
+    /// Returns whether the workload has finished without a failure.
+    pub fn has_succeeded(&self) -> bool {
         let has_failed = |outcome: &Value| {
             outcome.phase() == Some("Failed")
                 || list(outcome, &["status", "conditions"]).iter().any(|it| text(it, "type") == "Failed")
         };
-        self.template.is_some()
-            && self.seen_in.as_deref().is_some_and(|uid| uid != tracker_uid)
-            && self.outcome.as_ref().is_some_and(|outcome| !has_failed(outcome))
+        self.outcome.as_ref().is_some_and(|outcome| !has_failed(outcome))
     }
 
     fn read(stored: &Value) -> Self {

@@ -35,11 +35,12 @@ impl Controller {
             let mut forms = version.components.iter().chain(&overriding).filter(|it| it.name == entry.component);
             forms.all(|component| covers(component, &version.definitions, object))
         };
-        let unready = survey::unready(dispatcher, &pass.status, has_rule, trial).await;
-        survey::record(&unready, dispatcher.is_complete, self.now(), &mut pass.status);
+        let mut unready = survey::unready(dispatcher, &pass.status, has_rule, trial).await;
         if let Some(delay) = survey::next_poll(&unready, self.now()) {
             pass.next.poll(resync_after(delay));
         }
+        unready.retain(|object| !object.is_healthy());
+        survey::record(&unready, dispatcher.is_complete, self.now(), &mut pass.status);
         unready
     }
 

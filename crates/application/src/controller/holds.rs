@@ -17,14 +17,19 @@ use crate::api::revision::Revision;
 const COPIED: [&str; 3] = [names::HOLD, names::ROLLBACKS, names::VALUES_REVISION];
 
 impl Controller {
-    /// Restores a hold that a replacement has dropped, in which case the reconciliation is stale. Otherwise updates the copy.
+    /// Restores a hold that a replacement has dropped, or ties it to a spec that has returned. The reconciliation is stale in
+    /// both cases. Otherwise updates the copy.
     pub(super) async fn preserve_hold(&self, pass: &Pass<'_>, revisions: &[Revision]) -> Result<(), Error> {
         let application = pass.application;
-        if let Some(patch) = revisions.iter().find_map(|revision| restoring_patch(application, &revision.object)) {
+        let hold = Hold::of(application);
+        let narrowed =
+            hold.as_ref().and_then(|hold| Some(annotating(map! { names::HOLD => hold.after_return(application)? })));
+        if let Some(patch) =
+            narrowed.or_else(|| revisions.iter().find_map(|revision| restoring_patch(application, &revision.object)))
+        {
             patch_unless_edited(pass.object, application, patch).await?;
             return Err(controller::Error::Stale(pass.object.describe()).into());
         }
-        let hold = Hold::of(application);
         for revision in revisions {
             let copy = hold.as_ref().filter(|hold| hold.revision == revision.name).map(|_| copy_of(application));
             if revision.object.annotation(names::HOLD_COPY) != copy.as_deref() {

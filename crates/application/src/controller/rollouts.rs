@@ -116,7 +116,7 @@ impl Controller {
             entry.is_terminated = run.phase == RunPhase::Terminated;
             note_clusters(entry, dispatcher);
             entry.completed_jobs =
-                if health == State::Healthy { Vec::new() } else { dispatcher.trackers.completed_jobs(&revision.name) };
+                if health == State::Healthy { Vec::new() } else { dispatcher.trackers.completed_jobs() };
             match (facts.outcome(entry), facts.time_left(entry)) {
                 (Some(Outcome::Succeeded), _) => record.close(Outcome::Succeeded, facts.now, ""),
                 (Some(outcome), _) => record.close(outcome, facts.now, &message),
@@ -174,7 +174,7 @@ impl Controller {
             from: failed.name.clone(),
             to: target.name.clone(),
         };
-        let patch = rollback::holding_patch(application, &record, true);
+        let patch = rollback::holding_patch(application, &record, None, true);
         // The values are recorded first, because a fix can follow as soon as the hold is visible.
         let hold = Hold::of(&::patch::merge::apply(application.clone(), patch.clone()));
         helm::track_held_values(dispatcher, application, hold.as_ref()).await?;

@@ -11,7 +11,7 @@
 
 use client::{Patch, PatchParams};
 use object::{Map, Value, map};
-use runtime::status::{condition, is_deleted};
+use runtime::status::is_deleted;
 
 use super::record::update;
 use super::write::{MANAGER, Writer};
@@ -101,6 +101,11 @@ fn record_key(entry: &Entry) -> String {
     format!("{}/{}/{}/{}", entry.cluster, id.kind.kind, id.namespace, id.name)
 }
 
+/// Returns the name under which a rollout records a run. One that stays after it has finished counts for later versions too.
+fn completion(key: &str, run: &Run) -> String {
+    format!("{key}@{}", run.template.as_ref().unwrap_or(&run.revision))
+}
+
 impl Tracker {
     fn runs(&self) -> Runs {
         runs::read(&self.json_annotation(names::RUNS).unwrap_or_default())
@@ -163,13 +168,16 @@ impl Trackers {
         latest.outcome.filter(|_| is_inheritable)
     }
 
-    /// Returns the keys of the workloads that have succeeded for a revision, as many as its record has room for.
-    pub(crate) fn completed_jobs(&self, revision: &str) -> Vec<String> {
-        let has_failed = |outcome: &Value| outcome.phase() == Some("Failed") || condition(outcome, "Failed").is_some();
-        let runs = self.current.iter().chain(&self.root).flat_map(Tracker::runs);
-        let completed =
-            runs.filter(|(_, run)| run.revision == revision && run.outcome.as_ref().is_some_and(|it| !has_failed(it)));
-        completed.map(|(key, _)| key).take(MAX_COMPLETED).collect()
+    /// Returns the [`completion`] of each workload whose latest run has succeeded, as many as a rollout has room for.
+    pub(crate) fn completed_jobs(&self) -> Vec<String> {
+        let active = self.history.iter().filter(|it| !it.is_archived()).chain(&self.current).chain(&self.root);
+        let latest: Runs = active.flat_map(Tracker::runs).collect();
+        latest
+            .iter()
+            .filter(|(_, run)| run.has_succeeded())
+            .map(|(key, run)| completion(key, run))
+            .take(MAX_COMPLETED)
+            .collect()
     }
 
     fn runs_of(&self, entry: &Entry) -> impl Iterator<Item = (&Tracker, Run)> {
@@ -212,11 +220,12 @@ impl Writer<'_> {
             _ if !applies_to(manifest) => false,
             None => {
                 is_of_helm
-                    || self
-                        .fleet
-                        .journal
-                        .restored(self.owner, revision(manifest))
-                        .is_some_and(|it| it.has_succeeded || it.completed_jobs.contains(&record_key(entry)))
+                    || self.fleet.journal.restored(self.owner, revision(manifest)).is_some_and(|it| {
+                        it.has_succeeded
+                            || it
+                                .completed_jobs
+                                .contains(&completion(&record_key(entry), &Run::of(manifest, revision(manifest))))
+                    })
             }
             Some(live) => is_replaced(self.policies, live, manifest) && has_succeeded(),
         };

@@ -308,6 +308,11 @@ impl Garbage {
         needs::relate(&mut self.items, &self.remainder, self.semantics);
     }
 
+    /// Returns whether a version that stays has an object.
+    pub fn is_deployed(&self, key: &ResourceKey) -> bool {
+        self.remainder.versioned.contains(key)
+    }
+
     /// Returns the name of the ApplicationRevision that dispatched an item, or an empty string.
     pub fn revision(&self, item: &Item) -> &str {
         let tracker = item.tracker.and_then(|index| self.trackers.get(index));

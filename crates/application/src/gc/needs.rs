@@ -26,6 +26,8 @@ pub(super) struct Remainder {
     with_claims: HashSet<String>,
     with_secrets: HashSet<String>,
     deployed: HashSet<String>,
+    /// The objects of those versions.
+    pub versioned: HashSet<ResourceKey>,
     /// The claims and StatefulSets, each with its units if only the root tracker has it.
     volumes: HashMap<ResourceKey, Option<Vec<String>>>,
     /// The Secrets that a remaining workload with claims uses.
@@ -52,6 +54,7 @@ impl Remainder {
             true => {}
             false => self.deployed.extend(units()),
         }
+        self.versioned.extend((!is_in_root).then(|| entry.key()));
         let may_have_data = Content::of(rules, &key, object).needs_secrets(&key) || Volume::of(&key, object).is_some();
         if rules.is_strict() && !is_in_root && may_have_data {
             self.with_deployed_data.extend(units());

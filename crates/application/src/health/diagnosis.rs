@@ -7,12 +7,12 @@ use object::Value;
 use runtime::status::is_deleted;
 
 use super::rejection::{FAILED_CREATE, FAILED_MOUNT};
-use super::{Basis, Health, is_observed, pods};
+use super::{Basis, Health, cron, is_observed, pods};
 use crate::api::hold::Hold;
 use crate::api::metadata::Object;
 use crate::api::spec::{list, text};
+use crate::api::status;
 use crate::api::view::StatusView;
-use crate::api::{names, status};
 use crate::dispatch::located;
 use crate::merge::normalize::is_core;
 use crate::ops::{is_application, summary};
@@ -125,7 +125,11 @@ pub(crate) fn diagnose(live: &Value, manifest: Option<&Value>, worst_pod: Option
         };
         return Diagnosis::new(State::Unhealthy, TERMINATING, message);
     }
-    if has_failed_run(live) {
+    if let Some(pod) = worst_pod.filter(|pod| pod.state == State::Unhealthy && cron::is_active(live)) {
+        let message = format!("{}; no update changes a Job that has begun, so delete it", pod_failure(&pod.reason));
+        return Diagnosis::new(State::Unhealthy, &pod.reason, message);
+    }
+    if cron::has_failed_run(live) {
         return Diagnosis::new(State::Unhealthy, "JobFailed", "its latest Job did not succeed");
     }
     let health = super::of_declared(manifest.unwrap_or(live), live);
@@ -185,22 +189,6 @@ fn of_application(live: &Value, Health { healthy, message }: Health) -> Diagnosi
 /// Returns whether the status of an Application reports that a descendant waits for an approval.
 pub(crate) fn has_suspended_child(application: &Value) -> bool {
     StatusView::of(application).condition(OBJECT_PENDING).is_some_and(|condition| condition.reason == SUSPENDED)
-}
-
-/// Returns whether an object is a CronJob whose latest Job has ended without success. A Job from before the last update of the
-/// CronJob proves nothing, and the next one may be weeks away.
-fn has_failed_run(live: &Value) -> bool {
-    let time = |key| live.str_at(&["status", key]);
-    // Each version labels the CronJob, even if Helm leaves its spec as it is.
-    let is_update =
-        |it: &&Value| it.at(&["fieldsV1", "f:spec"]).is_some() || it.str_at(&["manager"]) == Some(names::MANAGER);
-    let writers = list(live, &["metadata", "managedFields"]).iter().filter(is_update);
-    live.kind() == "CronJob"
-        && live.annotation(super::DISABLED) != Some("true")
-        && super::resting_state(live).is_none()
-        && list(live, &["status", "active"]).is_empty()
-        && time("lastScheduleTime") > time("lastSuccessfulTime")
-        && time("lastScheduleTime") >= writers.filter_map(|entry| entry.str_at(&["time"])).max()
 }
 
 /// Returns the most specific condition that reports a failure of the current generation, with its meaning.
@@ -274,7 +262,8 @@ mod tests {
             ("lastScheduleTime: a", State::Healthy),
         ] {
             let writers = "{time: a, fieldsV1: {'f:spec': {}}}, {time: c, fieldsV1: {'f:status': {}}}";
-            let metadata = format!("{{managedFields: [{writers}, {{time: b, manager: {}}}]}}", names::MANAGER);
+            let metadata =
+                format!("{{managedFields: [{writers}, {{time: b, manager: {}}}]}}", crate::api::names::MANAGER);
             let live = format!("{{apiVersion: batch/v1, kind: CronJob, metadata: {metadata}, status: {{{status}}}}}");
             assert_eq!(
                 diagnose(&object::yaml::parse(live.as_bytes()).unwrap(), None, None).state,

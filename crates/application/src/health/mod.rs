@@ -1,5 +1,6 @@
 //! The health of live objects.
 
+mod cron;
 pub(crate) mod diagnosis;
 pub mod observe;
 pub(crate) mod pods;

@@ -5,7 +5,7 @@ use client::{Client, ListParams};
 use object::Value;
 
 use super::diagnosis::{Diagnosis, State};
-use super::{number, pods};
+use super::{cron, number, pods};
 use crate::api::metadata::Object;
 use crate::api::pod::has_ended;
 use crate::api::spec::text;
@@ -34,9 +34,13 @@ pub(crate) async fn or_worst_pod(client: &Client, workload: &Value, own: &[Value
         return is_current.then(|| Diagnosis::new(State::Unhealthy, FAILED_CREATE, text(&event, "message")));
     }
     // Only a Job counts its ended Pods. An evicted Pod of another workload stays until someone deletes it.
-    let is_batch = workload.api_version().starts_with("batch/");
-    let worst = pods::worst(own.iter().filter(|pod| is_batch || !has_ended(pod)))?;
-    let oldest = own.iter().filter(|pod| awaits_volumes(pod)).min_by_key(|pod| pod.creation_timestamp());
+    let counts = |pod: &&Value| match workload.kind() {
+        "Job" => true,
+        "CronJob" => cron::depends_on(workload, pod),
+        _ => !has_ended(pod),
+    };
+    let worst = pods::worst(own.iter().filter(counts))?;
+    let oldest = own.iter().filter(counts).filter(|pod| awaits_volumes(pod)).min_by_key(|pod| pod.creation_timestamp());
     if let Some(pod) = oldest.filter(|_| worst.state != State::Unhealthy)
         && latest(client, pod, FAILED_MOUNT).await.is_some()
     {

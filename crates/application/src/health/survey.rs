@@ -15,7 +15,7 @@ use super::diagnosis::{
 };
 use super::observe::has_status;
 use super::pods::Doubt;
-use super::{Basis, pods, proof, rejection};
+use super::{Basis, cron, pods, proof, rejection};
 use crate::api::crd::{has_reported, is_third_party};
 use crate::api::metadata::Object;
 use crate::api::names;
@@ -55,6 +55,11 @@ pub(crate) struct Unready<'a> {
 }
 
 impl<'a> Unready<'a> {
+    /// Returns whether it is listed only so that its Pods are read again.
+    pub fn is_healthy(&self) -> bool {
+        self.diagnosis.state == State::Healthy
+    }
+
     /// Returns an object that shows no failure, but lacks a proof of its health.
     fn doubted(entry: &'a Entry, Doubt { left, reason }: Doubt) -> Self {
         Unready {
@@ -139,11 +144,12 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry, trial: Option<Timesta
     };
     let live = live?;
     let (pods, worst) = match diagnose(&live, entry.raw.as_ref(), None).state {
-        State::Healthy if !super::is_paused_midway(&live) => Default::default(),
+        State::Healthy if !super::is_paused_midway(&live) && !cron::is_active(&live) => Default::default(),
         _ => list_pods(writer, entry, &live).await.unwrap_or_default(),
     };
     let mut diagnosis = diagnose(&live, entry.raw.as_ref(), worst.as_ref());
     match diagnosis.state {
+        State::Healthy if cron::is_active(&live) => {}
         State::Healthy => return Some(Unready::doubted(entry, proof::doubt(writer, entry, &live, trial?).await?)),
         State::Unhealthy if is_core(&live, "Pod") => diagnosis.message = pod_failure(&diagnosis.reason).to_owned(),
         State::Unhealthy => {
@@ -222,6 +228,7 @@ fn is_adjusting(live: &Value, pods: &[Value]) -> bool {
 fn unsettled_since(workload: &Value, pods: &[Value]) -> Option<Timestamp> {
     let active = pods.iter().filter(|pod| !has_ended(pod));
     let mut times: Vec<&str> = active.map(|pod| pod.creation_timestamp()).collect();
+    times.extend(cron::last_run(workload).filter(|_| cron::is_active(workload)));
     if rejection::lacks_pods(workload, pods) {
         times.push(workload.creation_timestamp());
         times.extend(list(workload, &["metadata", "managedFields"]).iter().filter_map(|it| it.str_at(&["time"])));

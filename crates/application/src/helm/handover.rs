@@ -9,9 +9,8 @@ use keeper::{Identity, ObjectKey};
 use object::Value;
 
 use super::inventory::is_active;
-use super::record::{RELEASE_NAME, RELEASE_NAMESPACE, Record};
+use super::record::{RELEASE_NAME, RELEASE_NAMESPACE};
 use super::tracked::{Release, Target};
-use crate::api::spec::list;
 use crate::tracker::{Entry, Trackers};
 
 /// The objects that a release may take over.
@@ -29,14 +28,8 @@ impl Handover {
         let is_own = |entry: &&Entry| entry.component == component || is_gone(&entry.component);
         let previous: Vec<&Entry> = previous.filter(is_here).filter(is_own).collect();
         let wanted = trackers.current.as_ref().map(Release::all).unwrap_or_default();
-        // The delete hooks of the old release would act on objects that are still in use.
-        let may_yield = |entry: &&Entry| {
-            let release = Target::of_record(entry).filter(|old| wanted.iter().all(|release| release.target != *old))?;
-            let record = Record::read(entry.raw.clone()?)?;
-            Some((release, !has_delete_hooks(&record)))
-        };
-        let releases: Vec<(Target, bool)> = previous.iter().filter_map(may_yield).collect();
-        let yields = |old: Target| releases.contains(&(old.clone(), true)) && !releases.contains(&(old, false));
+        let releases = Vec::from_iter(previous.iter().filter_map(|entry| Target::of_record(entry)));
+        let yields = |old: Target| releases.contains(&old) && wanted.iter().all(|release| release.target != old);
         let is_free = |entry: &&Entry| {
             Target::of_record(entry).is_none()
                 && entry.raw.as_ref().is_some_and(|raw| Target::of_member(raw, &target.cluster).is_none_or(yields))
@@ -75,9 +68,4 @@ pub(super) fn is_restored(live: &Value) -> bool {
 pub(super) fn changed_key<'a>(live: &'a Value, written: &Value) -> Option<&'a str> {
     let mut data = live.get("data")?.as_object()?.iter();
     data.find(|(key, value)| written.at(&["data", key]) != Some(value)).map(|(key, _)| key)
-}
-
-fn has_delete_hooks(record: &Record) -> bool {
-    let mut events = record.hooks().iter().flat_map(|hook| list(hook, &["events"]));
-    events.any(|event| matches!(event.as_str(), Some("pre-delete" | "post-delete")))
 }

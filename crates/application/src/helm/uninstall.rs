@@ -8,6 +8,7 @@ use std::time::Duration;
 use client::resources::SECRETS;
 use keeper::internal::prune::Guard;
 use keeper::internal::removal::Verdict;
+use keeper::{Identity, ObjectKey};
 use object::Value;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -56,6 +57,11 @@ pub(crate) async fn run_delete_hooks(
         if skips_hooks(garbage, &target) {
             continue;
         }
+        if let Some(object) = inherited_object(garbage, &target) {
+            let warning = format!("release {}: no delete hooks were run, because {object} stays in use", target.name);
+            dispatcher.writer.fleet.journal.note_warning(dispatcher.writer.owner, warning);
+            continue;
+        }
         let deleted = decided.iter().filter(|(item, verdict)| item.is_candidate() && verdict.is_deletion());
         let deletable = deleted.map(|(item, _)| item.entry.key()).collect();
         let name = target.name.clone();
@@ -70,12 +76,32 @@ pub(crate) async fn run_delete_hooks(
 pub(crate) fn describe_uninstallations(application: &Value, garbage: &Garbage, verdicts: &[Verdict]) -> Vec<String> {
     let decided: Vec<(&Item, Verdict)> = garbage.items.iter().zip(verdicts.iter().copied()).collect();
     let describe = |target: Target| {
-        let secrets = garbage.items.iter().filter(|item| target.has_record(&item.entry.key()));
-        let latest = secrets.filter_map(|item| Record::read(item.object().clone())).max_by_key(Record::number);
-        let runs_hooks = application.annotation(SKIP_HOOKS) != Some("true") && !skips_hooks(garbage, &target);
+        let latest = latest_record(garbage, &target);
+        let runs_hooks = application.annotation(SKIP_HOOKS) != Some("true")
+            && !skips_hooks(garbage, &target)
+            && inherited_object(garbage, &target).is_none();
         preview::describe(&target, "uninstalled", "delete", latest.as_ref().filter(|_| runs_hooks))
     };
     doomed(&decided, &garbage.wanted, None).into_iter().map(describe).collect()
+}
+
+fn latest_record(garbage: &Garbage, target: &Target) -> Option<Record> {
+    let secrets = garbage.items.iter().filter(|item| target.has_record(&item.entry.key()));
+    secrets.filter_map(|item| Record::read(item.object().clone())).max_by_key(Record::number)
+}
+
+/// Returns an object of a release with delete hooks that another component has taken over. The hooks might destroy its data.
+fn inherited_object(garbage: &Garbage, target: &Target) -> Option<ObjectKey> {
+    let latest = latest_record(garbage, target)?;
+    let mut events = latest.hooks().iter().flat_map(|hook| list(hook, &["events"]));
+    events.find(|event| matches!(event.as_str(), Some("pre-delete" | "post-delete")))?;
+    let objects = latest.objects().ok()?;
+    // The manifest has a namespace for cluster-scoped objects too.
+    let mut keys = objects
+        .iter()
+        .filter_map(Identity::of)
+        .flat_map(|id| [id.object(), ObjectKey { namespace: "".into(), ..id.object() }]);
+    keys.find(|object| garbage.is_deployed(&ResourceKey { cluster: target.cluster.clone(), object: object.clone() }))
 }
 
 fn skips_hooks(garbage: &Garbage, target: &Target) -> bool {

@@ -136,7 +136,7 @@ impl Forecast {
         if let Some(period) = period.filter(|_| period::delays(&garbage, &verdicts)) {
             let period = SignedDuration::from_secs(period.as_secs().max(1));
             self.outlook.push(format!(
-                "garbage collection deletes data, so it would wait for {period:#} of the rollback period"
+                "garbage collection deletes data or a release, so it would wait for {period:#} of the rollback period"
             ));
         }
         self.losses.extend(garbage.losses(&verdicts));

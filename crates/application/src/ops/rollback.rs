@@ -139,7 +139,8 @@ pub(super) async fn request(
                 to: target.name.clone(),
             };
             if holds {
-                let mut patch = holding_patch(&application, &record, false);
+                let mut patch =
+                    holding_patch(&application, &record, replaced_revision(&application, &revisions), false);
                 patch.set_at(&["metadata", "resourceVersion"], application.resource_version().into());
                 let params = PatchParams { field_manager: HOLD_MANAGER.into(), ..PatchParams::default() };
                 let held = client.api(&APPLICATIONS).patch(namespace, name, &Patch::Merge(patch), &params).await?;
@@ -188,8 +189,25 @@ pub(super) async fn request(
     })
 }
 
+/// Returns the revision of the last edit, if ordinary rollbacks have replaced its spec since.
+fn replaced_revision<'a>(application: &Value, revisions: &'a [Revision]) -> Option<&'a Revision> {
+    let mut edited = history::latest(application, revisions).to_owned();
+    for Record { from, to, .. } in Record::all(application) {
+        if to != edited {
+            break;
+        }
+        edited = from;
+    }
+    revisions.iter().find(|it| it.name == edited && !has_spec_of(application, it))
+}
+
 /// Returns the merge patch that holds an Application at the target of a rollback, and records that.
-pub(crate) fn holding_patch(application: &Value, record: &Record, is_automatic: bool) -> Value {
+pub(crate) fn holding_patch(
+    application: &Value,
+    record: &Record,
+    former: Option<&Revision>,
+    is_automatic: bool,
+) -> Value {
     let mut recorded = application.clone();
     record.add_to(&mut recorded);
     let running = application.annotation(names::ROLLBACK_TO).is_none().then(|| record.from.clone());
@@ -199,7 +217,7 @@ pub(crate) fn holding_patch(application: &Value, record: &Record, is_automatic: 
     let declared = earlier.map(|earlier| earlier.declared).or(running).unwrap_or_default();
     let hold = Hold { revision: record.to.clone(), is_automatic, declared };
     let annotations =
-        map! { names::HOLD => hold.to_annotation(application), ROLLBACKS => recorded.annotation(ROLLBACKS) };
+        map! { names::HOLD => hold.to_annotation(application, former), ROLLBACKS => recorded.annotation(ROLLBACKS) };
     map! { "metadata" => map! { "annotations" => annotations } }.into()
 }
 

@@ -251,11 +251,19 @@ impl Awaited {
 
     /// Returns why the manager will not continue with the version.
     fn abandonment(&self, application: &Value) -> Option<String> {
-        if let Some(hold) = Hold::of(application).filter(|hold| Some(hold) != Hold::of(&self.applied).as_ref()) {
-            return Some(format!("was rolled back: {}", hold.message()));
-        }
-        if is_superseded(&self.applied, application) {
-            return Some("was superseded by another version before it was running".to_owned());
+        let is_awaited = |hold: &Hold| {
+            Hold::of(&self.applied).is_some_and(|awaited| match self.target {
+                // A GitOps tool may have restored the spec that an earlier rollback replaced.
+                Some(_) => awaited.revision == hold.revision,
+                None => awaited == *hold,
+            })
+        };
+        match Hold::of(application) {
+            Some(hold) if !is_awaited(&hold) => return Some(format!("was rolled back: {}", hold.message())),
+            None if is_superseded(&self.applied, application) => {
+                return Some("was superseded by another version before it was running".to_owned());
+            }
+            _ => {}
         }
         let pause = status::pause(application)?;
         Some(format!("is {pause}; run `stanchion app unpause {}` to continue", application.name()))

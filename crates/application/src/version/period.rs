@@ -8,17 +8,23 @@ use crate::api::auto_rollback::AutoRollback;
 use crate::api::revision::Revision;
 use crate::api::rollouts::{self, Entry, Outcome, Record};
 use crate::gc::garbage::{Garbage, Item};
+use crate::helm;
 
 /// Returns the objects with data that the `verdicts` delete.
 pub(crate) fn lost_data<'a>(garbage: &'a Garbage, verdicts: &'a [Verdict]) -> impl Iterator<Item = &'a Item> {
-    let deleted = garbage.items.iter().zip(verdicts).filter(|(_, verdict)| verdict.is_deletion());
-    deleted.map(|(item, _)| item).filter(|item| item.is_candidate() && item.is_data())
+    deleted(garbage, verdicts).filter(|item| item.is_data())
 }
 
-/// Returns whether a prune waits for the end of the period, because an automatic rollback would find data of the previous
-/// version gone. The user has decided about a held object.
+fn deleted<'a>(garbage: &'a Garbage, verdicts: &'a [Verdict]) -> impl Iterator<Item = &'a Item> {
+    let deleted = garbage.items.iter().zip(verdicts).filter(|(_, verdict)| verdict.is_deletion());
+    deleted.map(|(item, _)| item).filter(|item| item.is_candidate())
+}
+
+/// Returns whether a prune waits for the end of the period, because an automatic rollback would find data or a Helm release
+/// of the previous version gone. The user has decided about a held object.
 pub(crate) fn delays(garbage: &Garbage, verdicts: &[Verdict]) -> bool {
-    lost_data(garbage, verdicts).any(|item| !matches!(item.cause, Cause::Held(_)))
+    let is_needed = |item: &Item| item.is_data() || helm::is_revision(&item.entry);
+    deleted(garbage, verdicts).any(|item| is_needed(item) && !matches!(item.cause, Cause::Held(_)))
 }
 
 /// Returns the part of the period that remains if a rollout with this `cause` succeeds `now`. A new version has no `revision`.

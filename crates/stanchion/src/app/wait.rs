@@ -193,8 +193,10 @@ fn print_reservations(application: &Value) {
     if view::text(&summary, &["health"]) != "healthy" {
         note!("warning: {}", view::text(&summary, &["message"]));
     }
-    if let Some(kept) = status::condition(application, status::DATA_KEPT) {
-        note!("warning: {}", view::text(&printable(kept), &["message"]));
+    let failed_prune =
+        status::condition(application, "Ready").filter(|ready| view::text(ready, &["reason"]) == "ReconcileError");
+    for condition in status::condition(application, status::DATA_KEPT).into_iter().chain(failed_prune) {
+        note!("warning: {}", view::text(&printable(condition), &["message"]));
     }
     if let Some(message) = prune::message(&printable(application)) {
         note!("warning: held instead of deleted: {message}");

@@ -170,3 +170,23 @@ async fn a_new_cluster_does_not_undo_the_rollback_of_a_definition() {
     assert!(has_first_definition(&hub, "app").await);
     assert!(hub.claims().await.contains_key("us/default/a-data"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_hold_after_an_ordinary_rollback_outlasts_the_next_sync_and_ends_with_a_revert() {
+    let hub = hub(Semantics::V0_5).await;
+    let version = |value| with(&[settings(value)], "policies: [{type: garbage-collect, properties: {}}]");
+    for value in [1, 2] {
+        hub.deploy("{}", &version(value)).await;
+    }
+    roll_back(&hub).await;
+    operations(&hub)
+        .rollback("default", "app", RollbackRequest { to: Some("1"), holds: true, ..Default::default() })
+        .await
+        .unwrap();
+    for (value, is_held) in [(2, true), (1, false)] {
+        hub.f.apply("app", "{}", &version(value)).await;
+        pass(10).await;
+        assert_eq!(hub.f.data("a").await, r#"{"value":"1"}"#);
+        assert_eq!(hub.app().await.annotation("app.stanchion.dev/hold").is_some(), is_held);
+    }
+}

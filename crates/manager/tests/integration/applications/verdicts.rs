@@ -372,3 +372,34 @@ async fn an_evicted_pod_is_no_failure_of_its_deployment() {
     pass(10).await;
     assert_eq!(health(&hub).await, "progressing");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_cronjob_is_unhealthy_while_the_pod_of_its_job_cannot_start() {
+    let hub = first_version(Semantics::V0_5, "{}").await;
+    let pod = "spec: {restartPolicy: Never, containers: [{name: c, image: c}]}";
+    let schedule = format!("{{schedule: '* * * * *', jobTemplate: {{spec: {{template: {{{pod}}}}}}}}}");
+    let cron = format!("{{apiVersion: batch/v1, kind: CronJob, metadata: {{name: report}}, spec: {schedule}}}");
+    hub.deploy("{}", &spec(&[objects("report", &cron)])).await;
+    let status = format!("status: {{active: [{{name: report-1}}], lastScheduleTime: '{:.0}'}}", clock::now());
+    hub.f.edit_part(&CRON_JOBS, "report", &status, "status").await;
+    let owner = "{apiVersion: batch/v1, kind: Job, name: report-1, uid: job}";
+    let metadata = format!("{{name: run, labels: {{job-name: report-1}}, ownerReferences: [{owner}]}}");
+    _ = hub
+        .f
+        .client
+        .api(&client::resources::SERVICE_ACCOUNTS)
+        .create("default", &Fixture::parse("metadata: {name: default}"))
+        .await;
+    hub.f
+        .client
+        .api(&PODS)
+        .create("default", &Fixture::parse(&format!("{{metadata: {metadata}, {pod}}}")))
+        .await
+        .unwrap();
+    for (reason, expected) in [("ContainerCreating", "healthy"), ("ImagePullBackOff", "unhealthy")] {
+        let status = format!("status: {{containerStatuses: [{{name: c, state: {{waiting: {{reason: {reason}}}}}}}]}}");
+        hub.f.edit_part(&PODS, "run", &status, "status").await;
+        pass(10).await;
+        assert_eq!(health(&hub).await, expected);
+    }
+}
