@@ -76,10 +76,15 @@ pub fn last_saved_write(object: &Value) -> Option<Timestamp> {
     times.filter(|time| created.duration_since(*time) > ROUNDING).max()
 }
 
-/// Returns whether an object existed before the backup from which another one was `restored`, and so was not restored itself.
-pub fn predates_backup(object: &Value, restored: &Value) -> bool {
-    let created = object.meta_str("creationTimestamp").parse::<Timestamp>().ok();
-    created.zip(last_saved_write(restored)).is_some_and(|(created, written)| created <= written)
+/// Returns whether an object is no part of the restore that has brought another one back: it is older than the backup, or than the
+/// time that a restore may take. An earlier restore has made all objects younger than the writes that their field managers show.
+pub fn predates_restore(object: &Value, restored: &Value) -> bool {
+    let created = |it: &Value| it.meta_str("creationTimestamp").parse::<Timestamp>().ok();
+    let times = created(object).zip(last_saved_write(restored));
+    // Velero names its restores, so these may take longer.
+    let [own, other] = [object, restored].map(|it| it.label("velero.io/restore-name"));
+    let is_same_restore = own.is_some() && own == other;
+    times.is_some_and(|(time, written)| time <= written || !is_same_restore && deadline(object) < created(restored))
 }
 
 /// Returns the merge patch that lets [`is_restored`] recognize a copy of a stored record, unless the record has had it.
@@ -119,6 +124,19 @@ pub fn is_marked(parent: &Value, annotation: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_object_of_an_earlier_restore_predates_the_next() {
+        let created = |time: &str| {
+            let text = format!(
+                "metadata: {{creationTimestamp: '2030-01-01T{time}:00Z', managedFields: [{{time: '2030-01-01T01:00:00Z'}}]}}"
+            );
+            object::yaml::parse(text.as_bytes()).unwrap()
+        };
+        let found =
+            ["00:30", "02:00", "02:59", "03:10"].map(|time| predates_restore(&created(time), &created("03:00")));
+        assert_eq!(found, [true, true, false, false]);
+    }
 
     #[test]
     fn a_stored_record_shows_that_it_was_restored() {

@@ -10,13 +10,15 @@ use crate::api::metadata::{Field, label_appliers};
 use crate::api::resources::Metadata;
 use crate::api::tenant::revoking_patch;
 use crate::permit::strays::{ADOPTION_POLL, RECHECK, identity, is_adopting, is_disposable, leaving_data, recheck};
-use crate::replication::recovery::{applier, grants, is_in_live_namespace, labelled, parse_manager, would_prune};
+use crate::replication::recovery::{
+    applier, grants, has_unique_values, is_in_live_namespace, labelled, parse_manager, would_prune,
+};
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
 use client::resources::SECRETS;
 use client::{Cache, DeleteParams, PatchParams, Queue, Resource};
-use keeper::internal::prune::{Guard, TOKEN_OF, is_generated, is_parent};
+use keeper::internal::prune::{Guard, TOKEN_OF, is_parent};
 use keeper::internal::removal::{self, Cause, Content, Facts, Heir, Ownership, Verdict};
 use keeper::internal::restore;
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
@@ -183,20 +185,24 @@ impl Abandoned {
     /// Returns whether an object is a restored Secret that stays in any case, because its values may exist nowhere else. A token
     /// does not, and neither does one in another tenant.
     fn has_own_values(&self, id: &Identity, object: &Value) -> bool {
+        let is_in_other_tenant =
+            || self.has_left_tenant(object) && self.shared.tenancy.tenant_of(object.namespace()).is_some();
         id.kind.kind == "Secret"
             && object.label(ENDS_WITH_PERMIT).is_none()
             && object.annotation(TOKEN_OF).is_none()
-            && (is_generated(&id.object(), object) || !self.is_in_other_tenant(object))
+            && (has_unique_values(id, object) || !is_in_other_tenant())
     }
 
-    /// Returns whether an object that was made for one tenant has been restored into a live namespace of another.
-    fn is_in_other_tenant(&self, object: &Value) -> bool {
+    /// Returns whether an object that was made for a tenant has been restored into a live namespace outside it.
+    fn has_left_tenant(&self, object: &Value) -> bool {
         let tenancy = &self.shared.tenancy;
         let copied_for =
             || label_appliers(object, MANAGED_BY).find_map(|manager| tenancy.tenant(parse_manager(manager)?.0?));
         let home = application_of(object).and_then(|(namespace, _)| tenancy.tenant_of(namespace));
         let home = home.or_else(|| Some(copied_for()?.name().to_owned()));
-        home.zip(tenancy.tenant_of(object.namespace())).is_some_and(|(home, tenant)| home != tenant)
+        home.is_some()
+            && !object.namespace().is_empty()
+            && home != tenancy.tenant_of(object.namespace())
             && is_in_live_namespace(&self.shared, object)
     }
 
@@ -226,7 +232,7 @@ impl Abandoned {
         let Some((namespace, name)) = application_of(live) else { return Ok(Parent::Gone) };
         Ok(match (Live::read(&shared.client.api(&APPLICATIONS), namespace, name).await?, term) {
             (None, _) => Parent::Gone,
-            (Some(application), Term::Restored) if is_confined(&application) && self.is_in_other_tenant(live) => {
+            (Some(application), Term::Restored) if is_confined(&application) && self.has_left_tenant(live) => {
                 Parent::Former
             }
             (Some(application), Term::Restored) if !is_replicated(live, MANAGED_BY) => {

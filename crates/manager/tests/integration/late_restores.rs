@@ -325,3 +325,17 @@ async fn a_binding_that_was_handed_over_is_recognized_as_restored() {
     outwait().await;
     assert_eq!(f.find(BINDING, "solar-b", "access").await, None);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_secret_with_the_key_of_a_user_stays_in_any_tenant() {
+    let f = Fixture::with_semantics(Semantics::V0_5).await;
+    deploy(&f, "solar-a", "app", &SECRET.replace("password", "password, namespace: solar-b")).await;
+    f.merge("Secret", "solar-b", "password", "stringData: {added: key}").await;
+    let saved = f.find("Secret", "solar-b", "password").await.unwrap();
+    deploy(&f, "solar-a", "app", NOTES).await;
+    settle().await;
+    f.namespace("solar-b", "wind").await;
+    restore_with_managers(&f, &saved).await;
+    outwait().await;
+    assert!(has_password(&f, "solar-b").await);
+}

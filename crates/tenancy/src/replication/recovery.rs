@@ -33,6 +33,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
+/// The field manager of the objects of Applications.
+const APPLICATION_MANAGER: &str = "kubevela";
+
 /// The kinds that grant access, and hold no values.
 const GRANTS: [Resource; 6] = [
     Resource::known(RBAC, "v1", "rolebindings", "RoleBinding", true),
@@ -101,7 +104,7 @@ impl Controller for Unlisted {
                 // It may have values that exist nowhere else, so it goes only from a tenant that it is not meant for.
                 true => {
                     has_moved(&shared.tenancy, &stored, &item)
-                        || restore::predates_backup(&parent, &live)
+                        || restore::predates_restore(&parent, &live)
                             && is_deselected(&shared.tenancy, &stored, &item, &live)
                 }
                 false => !is_stalled,
@@ -120,13 +123,24 @@ impl Controller for Unlisted {
     }
 }
 
-/// Returns whether a copy without generated values was made for a Tenant that its global replication no longer selects.
+/// Returns whether a Secret has values that its parent cannot render again: generated ones, or those of another client.
+pub(crate) fn has_unique_values(id: &Identity, secret: &Value) -> bool {
+    let entries = secret.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default();
+    let is_of_other = |entry: &Value| {
+        let is_parent =
+            entry.str_at(&["manager"]).is_some_and(|it| it == APPLICATION_MANAGER || parse_manager(it).is_some());
+        !is_parent && ["f:data", "f:stringData"].iter().any(|field| entry.at(&["fieldsV1", field]).is_some())
+    };
+    is_generated(&id.object(), secret) || entries.iter().any(is_of_other)
+}
+
+/// Returns whether a copy without unique values was made for a Tenant that its global replication no longer selects.
 fn is_deselected(tenancy: &Tenancy, stored: &Stored, item: &Item, live: &Value) -> bool {
     let Ok(tenants) = selector(stored.spec.tenant_selector.as_ref()) else { return false };
     stored.metadata.namespace.is_empty()
         && tenancy.tenant(&item.tenant).is_some()
         && tenancy.select(&tenants).iter().all(|tenant| tenant.name() != item.tenant)
-        && !is_generated(&item.identity.object(), live)
+        && !has_unique_values(&item.identity, live)
 }
 
 fn is_applying(replication: &Value, stored: &Stored) -> bool {
@@ -135,7 +149,7 @@ fn is_applying(replication: &Value, stored: &Stored) -> bool {
 
 /// Returns whether a replication has listed an object before it was `restored`, and has not lost it with its namespace.
 fn has_older_inventory(shared: &Shared, replication: &Value, restored: &Value) -> bool {
-    restore::predates_backup(replication, restored) && is_in_live_namespace(shared, restored)
+    restore::predates_restore(replication, restored) && is_in_live_namespace(shared, restored)
 }
 
 /// Returns whether an object was restored without its namespace, or has none.
@@ -143,7 +157,7 @@ pub(crate) fn is_in_live_namespace(shared: &Shared, restored: &Value) -> bool {
     shared
         .tenancy
         .namespace(restored.namespace())
-        .is_none_or(|namespace| restore::predates_backup(&namespace, restored))
+        .is_none_or(|namespace| restore::predates_restore(&namespace, restored))
 }
 
 /// Returns whether a replication has a complete inventory, and would have deleted a `restored` object that it does not list.
