@@ -20,6 +20,7 @@ use crate::plan::{self, DELETING, Heirs, Sharing, Target};
 use crate::policy::Deletion;
 use crate::promise::{self, Declarer};
 use crate::prune::{Guard, NAMESPACE, is_generated};
+use crate::removal::links::mounted;
 use crate::removal::{
     Cause, Content, Contents, Dependents, Facts, Need, Ownership, Standing, Verdict, contains, decide, has_contents,
     is_container,
@@ -82,7 +83,7 @@ impl Work<'_> {
     }
 
     /// Decides about the data among `items` without acting. Their containers are released first, and must not take any along
-    /// that would stay or wait.
+    /// that would stay or wait. A claim also stays with a workload that mounts it.
     pub async fn find_spared(
         &self,
         prune: Prune<'_>,
@@ -90,23 +91,24 @@ impl Work<'_> {
         linkable: &Linkable,
     ) -> HashMap<ObjectKey, Contents> {
         let rules = &prune.guard.rules;
-        let may_be_data = |item: &&Item| rules.may_be_data(item) || rules.may_own_data(&item.identity.object());
+        let is_relevant = |item: &&Item| rules.may_be_data(item) || rules.reads_neighbours();
         let forecast = |item: Item| async move {
-            let manager = manager(self.parent, &item);
+            let (manager, key) = (manager(self.parent, &item), item.identity.object());
             let observed = self.observe(&item, &manager, prune.guard).await.transpose()?;
-            let survey = async { self.survey(&item, &observed?, prune, linkable, false).await };
-            let contents = match survey.await.map(|it| (it.facts.bears_data(), decide(&it.facts, prune.guard))) {
-                Ok((false, _) | (_, Verdict::Delete(_) | Verdict::Leave)) => return None,
-                Ok((_, Verdict::Wait(_))) | Err(_) => Contents::Unknown,
-                Ok((_, Verdict::Orphan | Verdict::HandOver | Verdict::Withdraw | Verdict::Hold(_))) => {
-                    Contents::Staying
-                }
+            let claims = observed.iter().filter(|_| rules.reads_neighbours()).flat_map(|it| mounted(&it.live));
+            let mut data = Vec::from_iter(claims.map(|claim| claim.key(&key.namespace)));
+            let survey = async { self.survey(&item, &observed?, prune, linkable, false).await }.await;
+            data.extend(survey.as_ref().map_or(true, |it| it.facts.bears_data()).then_some(key));
+            let contents = match survey.map(|it| decide(&it.facts, prune.guard)) {
+                Ok(Verdict::Delete(_) | Verdict::Leave) => return None,
+                Ok(Verdict::Wait(_)) | Err(_) => Contents::Unknown,
+                Ok(Verdict::Orphan | Verdict::HandOver | Verdict::Withdraw | Verdict::Hold(_)) => Contents::Staying,
             };
-            Some((item.identity.object(), contents))
+            Some(Vec::from_iter(data.into_iter().map(|key| (key, contents))))
         };
-        let data = Vec::from_iter(items.iter().filter(may_be_data).map(|item| (item.tenant.clone(), item.clone())));
-        let mut spared = HashMap::new();
-        in_turns(data, self.keeper.shared.options.width.max(1), forecast, |found| spared.extend(found)).await;
+        let items = Vec::from_iter(items.iter().filter(is_relevant).map(|item| (item.tenant.clone(), item.clone())));
+        let (mut spared, width) = (HashMap::new(), self.keeper.shared.options.width.max(1));
+        in_turns(items, width, forecast, |found| spared.extend(found.unwrap_or_default())).await;
         spared
     }
 
@@ -230,7 +232,9 @@ impl Work<'_> {
             && (prune.cause != Cause::Requested && prune.holds.keys().any(is_inside)
                 || self.keeper.shared.index.lock().staying(&self.parent.key).any(is_inside));
         // The namespaces of a Tenant contain more.
-        let spared = prune.spared.iter().filter(|(other, _)| is_inside(other) || is_inside(&namespace_key(other)));
+        let spared = prune.spared.iter().filter(|&(other, contents)| {
+            is_inside(other) || is_inside(&namespace_key(other)) || (other, *contents) == (&key, Contents::Staying)
+        });
         let contents = spared.map(|(_, contents)| *contents).chain(has_staying.then_some(Contents::Staying)).max();
         let hold = prune.holds.get(&key);
         // A user can approve held values before their data.

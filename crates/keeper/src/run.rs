@@ -155,7 +155,9 @@ impl Keeper {
         let may_be_generated =
             |item: &mut Item| holds_values(&item.identity.object()) && prune.guard.rules.may_be_data(item);
         let values = Vec::from_iter(others.extract_if(.., may_be_generated));
-        let spared = match containers.is_empty() {
+        let may_be_mounted =
+            |item: &Item| prune.guard.rules.reads_neighbours() && item.identity.kind.kind == "PersistentVolumeClaim";
+        let spared = match containers.is_empty() && !others.iter().any(may_be_mounted) {
             true => HashMap::new(),
             false => Box::pin(work.find_spared(prune, &others, &linkable)).await,
         };

@@ -138,8 +138,12 @@ impl Garbage {
             (Some(_), Found::Gone) => !source.item.is_data(),
             (Some(_), Found::Present(_)) => true,
         });
-        let outlives = |(item, verdict): &(&Item, &Verdict)| {
-            item.part.role == Role::Secret && matches!(verdict, Verdict::Hold(_) | Verdict::Wait(_) | Verdict::HandOver)
+        let outlives = |(item, verdict): &(&Item, &Verdict)| match verdict {
+            _ if item.part.role != Role::Secret => false,
+            Verdict::Hold(_) | Verdict::Wait(_) | Verdict::HandOver => true,
+            // A later installation must know that the password is still needed.
+            Verdict::Orphan => self.reads_neighbours && item.facts.standing == Standing::Own,
+            Verdict::Delete(_) | Verdict::Leave | Verdict::Withdraw => false,
         };
         let undeleted =
             self.items.iter().zip(verdicts).filter(outlives).map(|(item, _)| (&item.entry, &item.part.units));

@@ -8,7 +8,7 @@ use crate::gc::Occasion;
 use crate::gc::garbage::{Found, Garbage};
 use crate::multicluster::{Connector, Fleet, names, records};
 use crate::policy::Policies;
-use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
+use crate::tracker::{Entry, ResourceKey, Trackers};
 use client::resources::SECRETS;
 use client::{Client, DeleteParams, Patch, PatchParams};
 use futures_util::{StreamExt, stream};
@@ -186,14 +186,24 @@ impl<'a> Plan<'a> {
                 key,
                 policies: Policies::for_deletion(&application).map_err(|it| failed(it.to_string()))?,
                 guard: forecast::guard(&stored, &application),
-                trackers: Trackers {
-                    current: Some(Tracker { entries: entries.clone(), ..Tracker::default() }),
-                    ..Trackers::default()
-                },
+                trackers: restricted_to(stored, entries),
             });
         }
         Ok(owners)
     }
+}
+
+/// Returns trackers with exactly the given entries. Each stays with the policies under which it was dispatched.
+fn restricted_to(mut trackers: Trackers, entries: &[Entry]) -> Trackers {
+    let wanted: HashSet<ResourceKey> = entries.iter().map(Entry::key).collect();
+    let Trackers { history, current, root, component_revisions, .. } = &mut trackers;
+    for tracker in history.iter_mut().chain(current).chain(root).chain(component_revisions) {
+        tracker.entries.retain(|entry| wanted.contains(&entry.key()));
+    }
+    let known: HashSet<ResourceKey> = trackers.iter().flat_map(|tracker| &tracker.entries).map(Entry::key).collect();
+    let unknown = entries.iter().filter(|entry| !known.contains(&entry.key())).cloned();
+    trackers.current.get_or_insert_default().entries.extend(unknown);
+    trackers
 }
 
 /// The part of an Application in the cluster. It is removed as if the Application were deleted.

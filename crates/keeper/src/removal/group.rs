@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use object::Value;
 
+use super::links::{claims_in_use, used_secrets};
 use super::{Cause, Choice, Contents, Facts, Need, Verdict, contains, decide, has_contents};
 use crate::identity::ObjectKey;
 use crate::prune::{Guard, NAMESPACE, Reason, kind_of};
@@ -73,11 +74,38 @@ pub fn decide_all(
     let mut facts: Vec<Facts> = candidates.iter().map(own).collect();
     let verdicts = |facts: &[Facts]| Vec::from_iter(facts.iter().map(|facts| decide(facts, guard)));
     let staying = if guard.rules.is_enabled { staying } else { &[] };
+    if guard.rules.reads_neighbours() {
+        note_mounts(candidates, &verdicts(&facts), &mut facts);
+    }
     note_contents(candidates, &verdicts(&facts), staying, &mut facts);
     note_needs(candidates, &verdicts(&facts), &mut facts);
     // A Secret that is held now needs its Namespace.
     note_contents(candidates, &verdicts(&facts), staying, &mut facts);
     verdicts(&facts)
+}
+
+/// Marks the claims of the workloads that stay, and the Secrets that a deleted parent has to leave with them.
+fn note_mounts(candidates: &[Candidate<'_>], verdicts: &[Verdict], facts: &mut [Facts]) {
+    let decided = candidates.iter().zip(verdicts);
+    for (workload, _) in decided.filter(|(_, it)| matches!(it, Verdict::Orphan | Verdict::HandOver | Verdict::Hold(_)))
+    {
+        let claims = Vec::from_iter(claims_in_use(workload.object).map(|claim| claim.key(&workload.key.namespace)));
+        if claims.is_empty() {
+            continue;
+        }
+        let secrets = used_secrets(workload.object);
+        let others = candidates.iter().zip(&mut *facts);
+        for (other, facts) in others.filter(|(it, _)| it.cluster == workload.cluster && it.key != workload.key) {
+            let is_password = other.part.role == Role::Secret
+                && other.key.namespace == workload.key.namespace
+                && secrets.contains(&other.key.name.as_str());
+            if is_password && facts.cause == Cause::Requested {
+                facts.need = Need::RemainingClaims;
+            } else if claims.iter().any(|claim| *claim == other.key || contains(&other.key, other.object, claim)) {
+                facts.contents = Contents::Staying;
+            }
+        }
+    }
 }
 
 /// Marks the containers of objects which stay.

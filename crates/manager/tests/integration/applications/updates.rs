@@ -77,6 +77,18 @@ async fn a_claim_is_held_while_a_workload_mounts_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_claim_is_held_when_its_workload_is_kept() {
+    let hub = hub(Semantics::V0_5).await;
+    let pod = "{restartPolicy: Never, containers: [{name: c, image: c}], volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}";
+    let schedule = format!("{{schedule: '0 0 * * *', jobTemplate: {{spec: {{template: {{spec: {pod}}}}}}}}}");
+    let report = format!("{{apiVersion: batch/v1, kind: CronJob, metadata: {{name: report}}, spec: {schedule}}}");
+    let policy = "policies: [{type: garbage-collect, properties: {rules: [{selector: {resourceTypes: [CronJob]}, propagation: orphan}]}}]";
+    hub.deploy("{}", &with(&[objects("db", CLAIM), objects("report", &report)], policy)).await;
+    hub.deploy("{}", &with(&[settings(1)], policy)).await;
+    hub.expect("/default/data; held /default/data InUse").await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_claim_is_held_while_a_statefulset_uses_it_through_its_template() {
     let hub = hub(Semantics::V0_5).await;
     hub.deploy("{}", &spec(&[objects("disk", &CLAIM.replace("name: data", "name: data-db-0"))])).await;
