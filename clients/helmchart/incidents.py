@@ -1,6 +1,6 @@
 """Failed operations, adoptions and restores, none of which may cost a release its data."""
 
-from cluster import MERGE, Cluster, Json, eventually, new
+from cluster import MERGE, Cluster, Json, eventually, new, pod
 from fixture import Environment, Release, annotated
 from operations import as_hook, run
 from previews import DATABASE, SPEC
@@ -154,6 +154,8 @@ def test_with_the_new_semantics_no_installation_replaces_the_password_of_an_earl
             if namespace == "earlier":
                 cluster.apply(new("PersistentVolumeClaim", "earlier/data-db-0", spec=CLAIM["spec"]))
             release.deploy(expected)
+            if namespace == "earlier":
+                release.deploy(expected, values={"attempt": 2})
             assert release.get("Secret", "key")["data"] == {"key": value}
 
 
@@ -163,4 +165,46 @@ def test_a_removed_release_stays_for_the_period_of_automatic_rollbacks(e: Enviro
     terms = {"app.stanchion.dev/auto-rollback": "1m", "app.stanchion.dev/auto-rollback-period": "1h"}
     assert e.cluster.patch("Application", release.key, {"metadata": {"annotations": terms}, "spec": {"components": []}}).ok
     release.wait()
+    assert release.history() == ["deployed"]
+
+
+def test_a_rollback_stops_a_delete_hook_and_saves_the_claim(e: Environment) -> None:
+    job = new("Job", "wipe", apiVersion="batch/v1", spec={"template": {"spec": pod("wipe", restartPolicy="Never")["spec"]}})
+    release = Release(e.cluster, "regretted", e.allowed.publish("regretted", "1.0.0", CLAIM, as_hook(job, "pre-delete")))
+    release.deploy()
+    claim, password = release.get("PersistentVolumeClaim", "data")["metadata"]["uid"], release.password()
+    assert e.cluster.patch("Application", release.key, {"spec": {"components": []}}).ok
+    path = "/apis/batch/v1/namespaces/regretted/jobs/wipe"
+    eventually(lambda: e.cluster.send("GET", path).ok)
+    assert "delete hooks of release shop" in str(release.application()["status"]["conditions"])
+    run(release, "rollback", "--wait")
+    assert not e.cluster.send("GET", path).ok
+    assert (release.get("PersistentVolumeClaim", "data")["metadata"]["uid"], release.password()) == (claim, password)
+
+
+def test_a_job_of_a_chart_runs_again_unless_it_has_succeeded(e: Environment) -> None:
+    spec = {"ttlSecondsAfterFinished": 0, "template": {"spec": pod("migrate", restartPolicy="Never")["spec"]}}
+    release = Release(e.cluster, "due", e.allowed.publish("due", "1.0.0", new("Job", "migrate", apiVersion="batch/v1", spec=spec)))
+    manifest = release.manifest()
+    manifest["metadata"]["annotations"] = {"app.stanchion.dev/auto-rollback": "1h"}
+    assert e.cluster.create(manifest).ok
+    path = "/apis/batch/v1/namespaces/due/jobs/migrate"
+    eventually(lambda: e.cluster.send("GET", path).ok)
+    first = e.cluster.send("GET", path).body["metadata"]
+    assert first["finalizers"] and e.cluster.send("DELETE", f"{path}?propagationPolicy=Background").ok
+    eventually(lambda: e.cluster.send("GET", path).body["metadata"].get("uid", first["uid"]) != first["uid"])
+
+
+def test_a_failed_run_of_a_chart_is_repeated_by_an_unrelated_edit(e: Environment) -> None:
+    release = Release(e.cluster, "owed", e.allowed.publish("owed", "1.0.0", new("Pod", "migrate", spec=pod("migrate", restartPolicy="Never")["spec"])))
+    e.cluster.apply(new("ServiceAccount", "owed/default"))
+    release.deploy()
+    path = "/api/v1/namespaces/owed/pods/migrate"
+    assert e.cluster.send("PATCH", f"{path}/status", {"status": {"phase": "Failed"}}, media=MERGE).ok
+    eventually(lambda: "Pod owed/migrate" in str(release.application()["status"]) and "unhealthy" in str(release.application()["status"]))
+    assert e.cluster.send("DELETE", path).ok
+    manifest = release.manifest()
+    manifest["spec"]["components"].append({"name": "notes", "type": "k8s-objects", "properties": {"objects": [new("ConfigMap", "notes")]}})
+    assert e.cluster.patch("Application", release.key, manifest).ok
+    eventually(lambda: e.cluster.send("GET", path).ok)
     assert release.history() == ["deployed"]

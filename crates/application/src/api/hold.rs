@@ -6,7 +6,7 @@ use super::revision::Revision;
 use super::spec::{name_policies, text};
 use super::{digest, names};
 
-/// The field with the declaration and the revision that an ordinary rollback has replaced. A GitOps tool still has that spec.
+/// The field with the declarations and revisions that ordinary rollbacks have replaced. A GitOps tool may still have any of them.
 const FORMER: &str = "former";
 
 /// The revision that an Application runs in place of its spec.
@@ -33,13 +33,15 @@ impl Hold {
     }
 
     /// Returns the annotation that holds an Application while it declares what it does now, or a `former` revision.
-    pub(crate) fn to_annotation(&self, application: &Value, former: Option<&Revision>) -> String {
+    pub(crate) fn to_annotation(&self, application: &Value, former: &[&Revision]) -> String {
         let mut stored = map! {
             "revision" => self.revision.as_str(), "automatic" => self.is_automatic, "spec" => declaration(application),
             "declared" => self.declared.as_str(),
         };
-        if let Some(revision) = former {
-            stored.object_entry(FORMER).insert(recorded_declaration(revision.application()), revision.name.as_str());
+        for revision in former {
+            for declared in [revision.application(), &reapplied(application, revision)] {
+                stored.object_entry(FORMER).insert(recorded_declaration(declared), revision.name.as_str());
+            }
         }
         json::to_string(&stored.into())
     }
@@ -47,7 +49,7 @@ impl Hold {
     /// Returns the annotation for an Application whose former spec has returned, so that any further change ends the hold.
     pub(crate) fn after_return(&self, application: &Value) -> Option<String> {
         let stored = json::parse(application.annotation(names::HOLD)?.as_bytes()).ok()?;
-        (text(&stored, "spec") != declaration(application)).then(|| self.to_annotation(application, None))
+        (text(&stored, "spec") != declaration(application)).then(|| self.to_annotation(application, &[]))
     }
 
     /// Returns the message that explains why the spec is not deployed.
@@ -59,6 +61,16 @@ impl Hold {
             names::HOLD
         )
     }
+}
+
+/// Returns an Application after an apply of a revision's manifest, which leaves the annotations of a rollback in place.
+fn reapplied(application: &Value, revision: &Revision) -> Value {
+    let mut applied = application.clone();
+    applied.set_at(&["spec"], revision.spec());
+    if !revision.publish_version.is_empty() {
+        applied.set_at(&["metadata", "annotations", names::PUBLISH_VERSION], revision.publish_version.as_str().into());
+    }
+    applied
 }
 
 /// Returns the declaration of an Application in the form that its revision has.

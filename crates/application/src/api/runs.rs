@@ -19,6 +19,8 @@ pub(crate) struct Run {
     pub outcome: Option<Value>,
     /// Whether the finished workload still has the finalizer.
     pub is_held: bool,
+    /// Whether it has to show a result. A workload of a chart otherwise counts as succeeded once it is absent.
+    pub is_due: bool,
     /// The digest of its Pod template, unless the workload is deleted when it has finished.
     pub template: Option<String>,
     /// The UID that the tracker had when the finished workload was seen, or an empty string if it never was. A restore from a
@@ -47,12 +49,18 @@ impl Run {
         self.outcome.as_ref().is_some_and(|outcome| !has_failed(outcome))
     }
 
+    /// Returns whether the workload has failed, or still has to show a result. Its next run is due in both cases.
+    pub fn owes_success(&self) -> bool {
+        (self.is_due || self.outcome.is_some()) && !self.has_succeeded()
+    }
+
     fn read(stored: &Value) -> Self {
         let optional = |key| stored.str_at(&[key]).map(str::to_owned);
         Run {
             revision: text(stored, "revision"),
             outcome: stored.get("outcome").cloned(),
             is_held: stored.get("held").is_some(),
+            is_due: stored.get("due").is_some(),
             template: optional("template"),
             seen_in: optional("seenIn"),
         }
@@ -63,6 +71,7 @@ impl Run {
             "revision" => self.revision.as_str(),
             "outcome" => self.outcome.clone(),
             "held" => self.is_held.then_some(true),
+            "due" => self.is_due.then_some(true),
             "template" => self.template.as_deref(),
             "seenIn" => self.seen_in.as_deref(),
         };
@@ -103,6 +112,8 @@ mod tests {
         let omitted = |uid| Vec::from_iter(runs.iter().filter(|(_, run)| run.is_omitted(uid)).map(|(key, _)| &**key));
         assert_eq!(omitted("7c1f"), ["/Job/shop/inherited"]);
         assert_eq!(omitted("restored"), ["/Job/shop/inherited", "/Job/shop/migrate"]);
+        let owing = runs.iter().filter(|(_, run)| run.owes_success()).map(|(key, _)| &**key);
+        assert_eq!(Vec::from_iter(owing), ["/Job/shop/chart", "/Job/shop/failed"]);
         assert_eq!(to_value(&runs), stored);
     }
 }

@@ -13,6 +13,19 @@ pub(super) fn is_edited(before: &Value, after: &Value) -> bool {
         || declared_annotations(before).ne(declared_annotations(after))
 }
 
+/// Like [`is_edited`], but ignores the labels and annotations of other tools, which change no verdict about a deletion.
+pub(super) fn has_new_instructions(before: &Value, after: &Value) -> bool {
+    let is_instruction = |key: &str| key.contains("oam.dev/") || key.contains("stanchion.dev/");
+    let [before, after] = [before, after].map(|application| {
+        let mut metadata = application.get("metadata").cloned().unwrap_or_default();
+        for field in ["labels", "annotations"] {
+            metadata.object_entry(field).retain(|key, _| is_instruction(key));
+        }
+        Value::from(map! { "metadata" => metadata })
+    });
+    is_edited(&before, &after)
+}
+
 fn declared_annotations(application: &Value) -> impl Iterator<Item = (&str, &Value)> {
     let annotations = application.annotations();
     annotations.into_iter().flat_map(Map::iter).filter(|(key, _)| !names::BOOKKEEPING.contains(key))

@@ -1,5 +1,6 @@
 //! Deletes surplus revisions, and everything that belongs to a deleted Application.
 
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use client::DeleteParams;
@@ -8,6 +9,7 @@ use keeper::internal::prune::Guard;
 use object::{Value, map};
 use runtime::internal::controller::{self, Handle, ignore_gone};
 
+use super::garbage::run_delete_hooks;
 use super::pass::{Pass, State};
 use super::{Controller, is_edited};
 use crate::api::error::Error;
@@ -23,7 +25,6 @@ use crate::dispatch::write::Writer;
 use crate::gc::garbage::Garbage;
 use crate::gc::sweep::{SOON, Waiting};
 use crate::gc::{self, Occasion};
-use crate::helm;
 use crate::policy::Policies;
 use crate::tracker::Tracker;
 
@@ -127,7 +128,7 @@ impl Controller {
         let writer = Writer { fleet: &self.fleet, owner: &key, policies: &policies, orphans, actor: actor.as_ref() };
         let mut dispatcher = Dispatcher { writer, client: &self.client, trackers, is_complete: true };
         dispatcher.note_unproven();
-        let mut waiting = self.delete_objects(application, &mut dispatcher).await?;
+        let mut waiting = self.delete_objects(pass, &mut dispatcher).await?;
         if waiting.is_none() {
             for revision in revisions {
                 if !self.delete_revision(revision).await? {
@@ -141,17 +142,21 @@ impl Controller {
 
     async fn delete_objects(
         &self,
-        application: &Value,
+        &Pass { object, application, .. }: &Pass<'_>,
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<Option<Waiting>, Error> {
         let guard = self.guard(application);
         let mut garbage = Box::pin(self.find_remains(application, dispatcher, &guard)).await?;
         let verdicts = garbage.decide(&guard);
-        let has_run = Box::pin(helm::run_delete_hooks(application, &garbage, &verdicts, dispatcher)).await;
+        let has_run = run_delete_hooks(object, application, (&garbage, &verdicts), dispatcher).await;
         self.report_releases(application, dispatcher);
-        if has_run.map_err(|error| error.to_string())? {
+        match has_run? {
+            ControlFlow::Break(waiting) => return Ok(Some(waiting)),
             // The hooks have added objects.
-            garbage = Box::pin(self.find_remains(application, dispatcher, &guard)).await?;
+            ControlFlow::Continue(true) => {
+                garbage = Box::pin(self.find_remains(application, dispatcher, &guard)).await?
+            }
+            ControlFlow::Continue(false) => {}
         }
         dispatcher.sweep(&garbage, &garbage.decide(&guard), &depends(application)).await
     }

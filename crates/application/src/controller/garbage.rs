@@ -1,15 +1,19 @@
 //! Garbage collection of a live Application, and the reports about held objects.
 
 use std::collections::HashSet;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use client::events::EventType;
 use client::{Patch, PatchParams};
+use futures_util::FutureExt;
 use keeper::internal::prune::{self, APPROVE, DELETION_HELD, Guard, RELEASE, Rules};
 use keeper::internal::removal::{Cause, Verdict};
 use object::{Value, map};
+use runtime::internal::controller::Handle;
 use runtime::metrics::Gauge;
 
+use super::edits::has_new_instructions;
 use super::pass::Pass;
 use super::resolve::Declared;
 use super::verdict::Standing;
@@ -21,9 +25,9 @@ use crate::api::spec::depends;
 use crate::api::status::{self, HELD_DELETIONS, Status};
 use crate::dispatch::record::Slot;
 use crate::dispatch::{Dispatcher, located};
-use crate::gc::Occasion;
 use crate::gc::garbage::Garbage;
 use crate::gc::sweep::{SOON, Waiting};
+use crate::gc::{AWAITS_EDIT, Occasion};
 use crate::helm;
 use crate::tracker::Trackers;
 use crate::version::period;
@@ -35,6 +39,21 @@ use crate::workflow::{Run, RunPhase};
 const LISTED: usize = 100;
 /// The message of a version whose workflow has succeeded, but which has not been healthy yet.
 const AWAITS_HEALTH: &str = "waiting for the version to become healthy";
+
+/// Runs the delete hooks that the verdicts call for. Returns whether there were any, or why the verdicts have to wait.
+pub(super) async fn run_delete_hooks(
+    object: &Handle,
+    application: &Value,
+    (garbage, verdicts): (&Garbage, &[Verdict]),
+    dispatcher: &mut Dispatcher<'_>,
+) -> Result<ControlFlow<Waiting, bool>, Error> {
+    let has_changed =
+        || object.confirm().map(|live| !live.is_ok_and(|live| !has_new_instructions(application, &live))).boxed();
+    match Box::pin(helm::run_delete_hooks(application, garbage, verdicts, dispatcher, &has_changed)).await {
+        Err(helm::Error::Running(message)) => Ok(ControlFlow::Break(Waiting { message, is_away: false })),
+        outcome => Ok(ControlFlow::Continue(outcome.map_err(|error| error.to_string())?)),
+    }
+}
 
 impl Controller {
     /// Sets the rules of the deletion guard.
@@ -120,11 +139,13 @@ impl Controller {
         // The cache may lack an edit that declares the data again, or withdraws an approval.
         let loses_data = period::lost_data(&garbage, &verdicts).next().is_some();
         if loses_data && is_edited(application, &*object.confirm().await?) {
-            return Ok(Some(Waiting { message: "Waiting for the latest edit.".to_owned(), is_away: false }));
+            return Ok(Some(Waiting { message: AWAITS_EDIT.to_owned(), is_away: false }));
         }
-        Box::pin(helm::run_delete_hooks(application, &garbage, &verdicts, dispatcher))
-            .await
-            .map_err(|error| error.to_string())?;
+        if let ControlFlow::Break(waiting) =
+            run_delete_hooks(object, application, (&garbage, &verdicts), dispatcher).await?
+        {
+            return Ok(Some(waiting));
+        }
         let swept = dispatcher.sweep(&garbage, &verdicts, &depends(&version.application)).await;
 
         let still_held: HashSet<String> = dispatcher.trackers.held().into_iter().map(|(_, hold)| hold.uid).collect();

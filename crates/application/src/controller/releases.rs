@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use client::events::EventType;
 use object::Value;
+use runtime::internal::Semantics;
 
 use super::Controller;
 use super::decision::Rollout;
 use super::resolve::{Declared, run_key};
+use crate::api::auto_rollback::AutoRollback;
 use crate::api::hold::Hold;
 use crate::api::names;
 use crate::api::rollouts::{Cause, Record};
@@ -53,9 +55,22 @@ impl Controller {
         let revisions = self.revisions(application);
         let is_return = lasting::is_return(&stored, &revisions);
         let has_succeeded = stored.has_ever_succeeded();
-        let terms =
-            Terms { guard, is_pinned, is_rollback, repeats_rollback, is_return, has_succeeded, is_held, components };
+        let proves_jobs = guard.rules.semantics >= Semantics::V0_5 || AutoRollback::is_requested(application);
+        let terms = Terms {
+            guard,
+            is_pinned,
+            is_rollback,
+            repeats_rollback,
+            is_return,
+            has_succeeded,
+            is_held,
+            proves_jobs,
+            components,
+        };
         self.fleet.releases.set_terms(key, Some(terms));
+        if is_rollback {
+            Box::pin(helm::stop_hooks(dispatcher, &revision.name)).await;
+        }
         match rollout {
             Rollout::Start => {
                 // Under the pin of a rollback, any other run would restore the recorded values again.

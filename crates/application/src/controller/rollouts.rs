@@ -174,7 +174,7 @@ impl Controller {
             from: failed.name.clone(),
             to: target.name.clone(),
         };
-        let patch = rollback::holding_patch(application, &record, None, true);
+        let patch = rollback::holding_patch(application, &record, &[], true);
         // The values are recorded first, because a fix can follow as soon as the hold is visible.
         let hold = Hold::of(&::patch::merge::apply(application.clone(), patch.clone()));
         helm::track_held_values(dispatcher, application, hold.as_ref()).await?;

@@ -19,6 +19,7 @@ use crate::api::auto_rollback::AutoRollback;
 use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
 use crate::api::names;
+use crate::api::runs::is_job;
 use crate::api::spec::list;
 use crate::merge::three_way;
 use crate::policy::{Policies, Propagation};
@@ -232,10 +233,25 @@ impl Writer<'_> {
         }
     }
 
+    /// Returns whether the Pods of a Job that is no longer wanted are stopped. Release 0.4.0 left them running, and had no holds.
+    pub(crate) fn stops_pods(&self) -> bool {
+        let semantics = self.fleet.prune_rules.lock().semantics;
+        semantics >= Semantics::V0_5 || self.fleet.releases.terms(self.owner).is_some_and(|terms| terms.is_held)
+    }
+
     fn deletion(&self, live: &Value) -> DeleteParams {
         // Helm deletes in the background. The server's default for a Job would leave its Pods running.
         let is_of_release = live.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER);
-        exactly(live, self.policies.propagation(live).or(is_of_release.then_some(Propagation::Cascading)))
+        let cascades = is_of_release || self.stops_pods();
+        let propagation = self.policies.propagation(live).or(cascades.then_some(Propagation::Cascading));
+        if propagation.is_none() && is_job(live) && live.at(&["status", "active"]).and_then(Value::as_int) > Some(0) {
+            let warning = format!(
+                "Job {} is deleted, but its Pods keep running; with --semantics 0.5, they would stop",
+                live.name()
+            );
+            self.fleet.journal.note_warning(self.owner, warning);
+        }
+        exactly(live, propagation)
     }
 }
 

@@ -13,7 +13,7 @@ use client::{Patch, PatchParams};
 use object::{Map, Value, map};
 use runtime::status::is_deleted;
 
-use super::record::update;
+use super::record::{Slot, update};
 use super::write::{MANAGER, Writer};
 use super::{Dispatcher, Error};
 use crate::api::metadata::Object;
@@ -96,6 +96,10 @@ pub(crate) fn is_replaced(policies: &Policies, live: &Value, manifest: &Value) -
         && original(live).is_some_and(|applied| template(&applied.into()) != template(manifest))
 }
 
+fn can_finish(entry: &Entry) -> bool {
+    matches!(entry.identity.kind.kind.as_str(), "Job" | "Pod")
+}
+
 fn record_key(entry: &Entry) -> String {
     let id = &entry.identity;
     format!("{}/{}/{}/{}", entry.cluster, id.kind.kind, id.namespace, id.name)
@@ -134,7 +138,10 @@ impl Tracker {
         let is_new = self.set_json_annotation(RESTART, &restart.into());
         if is_new {
             let mut runs = self.runs();
-            runs.values_mut().for_each(|run| run.outcome = None);
+            for run in runs.values_mut() {
+                run.is_due = run.owes_success();
+                run.outcome = None;
+            }
             self.set_runs(&runs);
         }
         is_new
@@ -142,8 +149,7 @@ impl Tracker {
 
     /// Returns whether the workload of an entry has finished.
     pub(crate) fn has_finished(&self, entry: &Entry) -> bool {
-        matches!(entry.identity.kind.kind.as_str(), "Job" | "Pod")
-            && self.runs().get(&record_key(entry)).is_some_and(|run| run.outcome.is_some())
+        can_finish(entry) && self.runs().get(&record_key(entry)).is_some_and(|run| run.outcome.is_some())
     }
 }
 
@@ -162,8 +168,7 @@ impl Trackers {
         if self.runs_of(entry).any(|(_, run)| run.revision == next.revision) {
             return None;
         }
-        let active = self.runs_of(entry).filter(|(tracker, _)| !tracker.is_archived());
-        let (tracker, latest) = active.max_by_key(|(tracker, _)| tracker.position())?;
+        let (tracker, latest) = self.latest_run(entry)?;
         let is_inheritable = latest.is_omitted(tracker.uid()) && latest.template == next.template;
         latest.outcome.filter(|_| is_inheritable)
     }
@@ -178,6 +183,14 @@ impl Trackers {
             .map(|(key, run)| completion(key, run))
             .take(MAX_COMPLETED)
             .collect()
+    }
+
+    fn owes_success(&self, entry: &Entry) -> bool {
+        can_finish(entry) && self.latest_run(entry).is_some_and(|(_, latest)| latest.owes_success())
+    }
+
+    fn latest_run(&self, entry: &Entry) -> Option<(&Tracker, Run)> {
+        self.runs_of(entry).filter(|(tracker, _)| !tracker.is_archived()).max_by_key(|(tracker, _)| tracker.position())
     }
 
     fn runs_of(&self, entry: &Entry) -> impl Iterator<Item = (&Tracker, Run)> {
@@ -211,7 +224,7 @@ impl Writer<'_> {
     }
 
     /// Notes that a workload without a recorded outcome has finished, and returns whether it did. An absent one has if its revision
-    /// had succeeded before a restore, or if Helm has created it, which it does only once for a revision. One that another version has
+    /// had succeeded before a restore, or if Helm has created it, which it does only once for a revision, and no result is due. One that another version has
     /// replaced has if its revision has ever succeeded.
     pub(super) fn assume_finished(&self, entry: &Entry, manifest: &Value, live: Option<&Value>) -> bool {
         let is_of_helm = manifest.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER);
@@ -219,7 +232,7 @@ impl Writer<'_> {
         let has_run = match live {
             _ if !applies_to(manifest) => false,
             None => {
-                is_of_helm
+                is_of_helm && !self.fleet.journal.is_due(self.owner, &entry.key())
                     || self.fleet.journal.restored(self.owner, revision(manifest)).is_some_and(|it| {
                         it.has_succeeded
                             || it
@@ -316,6 +329,7 @@ impl Dispatcher<'_> {
         for entry in entries {
             let Some(manifest) = entry.raw.as_ref().filter(|raw| applies_to(raw)) else { continue };
             let mut run = Run::of(manifest, revision(manifest));
+            run.is_due = self.trackers.owes_success(entry);
             if let Some(outcome) = self.trackers.inheritable_outcome(entry)
                 && fleet.live(entry).await.map_err(Error::Cluster)?.is_none()
             {
@@ -326,6 +340,24 @@ impl Dispatcher<'_> {
             runs.insert(record_key(entry), run);
         }
         Ok(runs)
+    }
+
+    /// Records that a workload which Helm is about to create has to show a result, and keeps it from disappearing before that.
+    pub(crate) async fn begin_run(&mut self, entry: &Entry, workload: &mut Value) -> Result<(), Error> {
+        let version = self.trackers.current.as_ref().map_or("", |current| current.label(names::APP_REVISION));
+        let is_listed = |tracker: &Tracker| tracker.entries.iter().any(|other| other.key() == entry.key());
+        let slot = if self.trackers.current.as_ref().is_some_and(is_listed) { Slot::Current } else { Slot::Root };
+        let run = Run { is_due: true, ..Run::of(workload, version) };
+        workload.set_at(&["metadata", "labels", names::APP_REVISION], version.into());
+        hold(workload);
+        self.writer.fleet.journal.forget_outcome(self.writer.owner, &entry.key());
+        self.writer.fleet.journal.note_due(self.writer.owner, entry.key());
+        let record = |tracker: &mut Tracker| {
+            let mut runs = tracker.runs();
+            runs.insert(record_key(entry), run);
+            tracker.set_runs(&runs)
+        };
+        self.update(slot, record).await
     }
 
     /// Stores the outcomes of the workloads that have finished, and then removes their finalizers.
@@ -365,6 +397,9 @@ impl Dispatcher<'_> {
             if runs != tracker.runs() {
                 update(&api, tracker, |it| it.set_runs(&runs)).await?;
             }
+        }
+        for entry in self.trackers.iter().flat_map(|it| &it.entries).filter(|it| self.trackers.owes_success(it)) {
+            writer.fleet.journal.note_due(writer.owner, entry.key());
         }
         for (entry, live) in held {
             errors.extend(writer.release(&entry, &live).await.err());

@@ -15,6 +15,9 @@ use crate::api::revision::{Revision, is_ownerless};
 use crate::policy::GarbageCollect;
 use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 
+/// The message of a prune whose verdicts an edit has superseded.
+pub(crate) const AWAITS_EDIT: &str = "Waiting for the latest edit.";
+
 /// The finalizer that `kubectl delete --cascade=orphan` adds.
 const CASCADE_ORPHAN: &str = "orphan";
 

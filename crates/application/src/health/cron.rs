@@ -21,10 +21,21 @@ pub(super) fn is_active(live: &Value) -> bool {
     is_assessed(live) && !list(live, &["status", "active"]).is_empty()
 }
 
-/// Returns whether the health of a CronJob depends on one of its Pods. An earlier one matters if it blocks the next run.
+/// Returns whether the health of a CronJob depends on one of its Pods.
 pub(super) fn depends_on(live: &Value, pod: &Value) -> bool {
-    let is_exclusive = live.str_at(&["spec", "concurrencyPolicy"]) == Some("Forbid");
-    !has_ended(pod) && (is_exclusive || Some(pod.creation_timestamp()) >= last_update(live))
+    !has_ended(pod) && matters(live, pod.creation_timestamp())
+}
+
+/// Returns the UID of the latest active Job of a CronJob, if its health depends on that Job and none of its `pods` is running.
+pub(super) fn job_without_pods<'a>(live: &'a Value, pods: &[Value]) -> Option<&'a str> {
+    let is_relevant =
+        is_active(live) && matters(live, last_run(live)?) && !pods.iter().any(|pod| depends_on(live, pod));
+    list(live, &["status", "active"]).last().filter(|_| is_relevant)?.str_at(&["uid"])
+}
+
+/// A run from before the last update matters only if it blocks the next one.
+fn matters(live: &Value, started: &str) -> bool {
+    live.str_at(&["spec", "concurrencyPolicy"]) == Some("Forbid") || Some(started) >= last_update(live)
 }
 
 /// Returns the time for which the latest Job was scheduled.

@@ -235,6 +235,7 @@ pub(crate) fn pod_failure(reason: &str) -> &'static str {
         "CrashLoopBackOff" => "a container keeps crashing",
         "OOMKilled" => "a container ran out of memory",
         "Error" => "a container exited with an error",
+        FAILED_CREATE => "a Pod was rejected",
         FAILED_MOUNT => "a Pod cannot mount a volume",
         "Evicted" => "a Pod was evicted",
         "CreateContainerConfigError" => "a Pod cannot start with its configuration",

@@ -1,4 +1,4 @@
-//! Finds the failures that only Events report: the rejected Pods of a StatefulSet, DaemonSet or Job, and failed mounts.
+//! Finds the failures that only Events report: the rejected Pods of a StatefulSet, DaemonSet, Job or CronJob, and failed mounts.
 
 use client::resources::EVENTS;
 use client::{Client, ListParams};
@@ -28,8 +28,8 @@ pub(crate) fn lacks_pods(workload: &Value, own: &[Value]) -> bool {
 
 /// Returns the failure that Events report for a workload or its Pods, or else the diagnosis of its worst Pod.
 pub(crate) async fn or_worst_pod(client: &Client, workload: &Value, own: &[Value]) -> Option<Diagnosis> {
-    if lacks_pods(workload, own) {
-        let event = latest(client, workload, FAILED_CREATE).await?;
+    if let Some(creator) = lacks_pods(workload, own).then(|| workload.uid()).or(cron::job_without_pods(workload, own)) {
+        let event = latest(client, workload.namespace(), creator, FAILED_CREATE).await?;
         let is_current = own.iter().all(|pod| pod.creation_timestamp() <= last_seen(&event));
         return is_current.then(|| Diagnosis::new(State::Unhealthy, FAILED_CREATE, text(&event, "message")));
     }
@@ -42,7 +42,7 @@ pub(crate) async fn or_worst_pod(client: &Client, workload: &Value, own: &[Value
     let worst = pods::worst(own.iter().filter(counts))?;
     let oldest = own.iter().filter(counts).filter(|pod| awaits_volumes(pod)).min_by_key(|pod| pod.creation_timestamp());
     if let Some(pod) = oldest.filter(|_| worst.state != State::Unhealthy)
-        && latest(client, pod, FAILED_MOUNT).await.is_some()
+        && latest(client, pod.namespace(), pod.uid(), FAILED_MOUNT).await.is_some()
     {
         return Some(Diagnosis::new(State::Unhealthy, FAILED_MOUNT, ""));
     }
@@ -61,10 +61,10 @@ fn awaits_volumes(pod: &Value) -> bool {
 }
 
 /// Returns the latest Event of an object with a reason, if the client may list Events.
-async fn latest(client: &Client, object: &Value, reason: &str) -> Option<Value> {
-    let field_selector = format!("involvedObject.uid={},reason={reason}", object.uid());
+async fn latest(client: &Client, namespace: &str, uid: &str, reason: &str) -> Option<Value> {
+    let field_selector = format!("involvedObject.uid={uid},reason={reason}");
     let params = ListParams { field_selector, ..ListParams::default() };
-    let events = client.api(&EVENTS).list(object.namespace(), &params).await.ok()?.items;
+    let events = client.api(&EVENTS).list(namespace, &params).await.ok()?.items;
     events.into_iter().max_by(|a, b| last_seen(a).cmp(last_seen(b)))
 }
 

@@ -362,7 +362,7 @@ impl Step<'_, '_, '_> {
             return Ok(());
         }
         let message = format!(
-            "the installation of release {} was interrupted before its post-install hooks had succeeded: {hooks}; to go on without them, restart the workflow; to install the release again, remove the component, approve the deletion of any held objects, and add it back",
+            "the installation of release {} was interrupted before its post-install hooks had succeeded: {hooks}; to go on without them, restart the workflow, after ending any hold; to install the release again, remove the component, approve the deletion of any held objects, and add it back",
             target.name
         );
         Err(self.fail_until_restart(message, inputs).await?)

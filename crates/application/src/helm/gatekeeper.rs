@@ -11,7 +11,7 @@ use futures_util::TryStreamExt;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, StatusCode};
 use keeper::internal::prune::Guard;
-use keeper::internal::removal::{Clearance, links};
+use keeper::internal::removal::{Clearance, Consumed, links};
 use object::{Value, json, map};
 use parking_lot::Mutex;
 
@@ -29,6 +29,7 @@ use crate::api::runs::is_job;
 use crate::api::spec::text;
 use crate::dispatch::cause::Origin;
 use crate::dispatch::lasting;
+use crate::dispatch::run_once;
 use crate::merge::three_way::PROTECTIONS;
 use crate::policy::Stage;
 
@@ -195,6 +196,14 @@ impl Gatekeeper<'_, '_, '_> {
         let role = self.inventory.role(&object);
         self.progress.lock().has_written |= role != Role::Prerequisite;
         self.progress.lock().hook = (role == Role::Hook && is_run(&object)).then(|| name_of(&object));
+        if write.method == Method::POST
+            && role == Role::Member
+            && run_once::applies_to(&object)
+            && self.inventory.proves_jobs()
+        {
+            let entry = self.inventory.entry(&object)?;
+            self.inventory.dispatcher.lock().await.begin_run(&entry, &mut write.body).await?;
+        }
         let is_new = write.method == Method::POST && !self.inventory.takes_over_claims(&object, self.guard).await?;
         let response = self.send(write.request(false)?).await?;
         if !response.status().is_success() {
@@ -268,8 +277,13 @@ impl Gatekeeper<'_, '_, '_> {
         if is_held(&self.inventory.dispatcher.lock().await.trackers, &entry) {
             return Ok(true);
         }
-        let volumes = self.progress.lock().leftovers.volumes_of_earlier(live);
-        Ok(!links::remaining(&self.inventory.client, live.namespace(), volumes).await?.is_empty())
+        if self.progress.lock().leftovers.has_written(live, self.inventory.owns(live)) {
+            return Ok(false);
+        }
+        let (client, volumes) = (&self.inventory.client, self.progress.lock().leftovers.volumes_of(live));
+        Ok(!links::remaining(client, live.namespace(), volumes).await?.is_empty()
+            || !self.inventory.owns(live)
+                && Consumed::read(client, live.namespace(), &|_| false, false).await?.includes(live.name()))
     }
 
     /// Leaves the values that a rollback does not take back as they are, unless Helm deploys a new version.

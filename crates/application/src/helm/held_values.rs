@@ -39,7 +39,7 @@ pub(crate) async fn track_held_values(
         }
         return Ok(None);
     };
-    let id = short_digest(&hold.to_annotation(application, None));
+    let id = short_digest(&hold.to_annotation(application, &[]));
     let is_recorded = stored.is_some_and(|stored| text(&stored, "hold") == id);
     let mut releases = match is_recorded {
         true => ReleaseValues::held(&dispatcher.trackers),

@@ -165,6 +165,11 @@ impl Inventory<'_, '_, '_> {
         Ok(())
     }
 
+    /// Returns whether the Jobs of the release have to show a result.
+    pub fn proves_jobs(&self) -> bool {
+        self.writer.fleet.releases.terms(self.writer.owner).is_some_and(|terms| terms.proves_jobs)
+    }
+
     /// Lets the previous version heal its objects again, if Helm has rolled back to the revision that it dispatched.
     pub async fn resume_healing(&self, before: &History) -> Result<()> {
         let Some(restored) = before.secrets.iter().rfind(|it| it.label("status") == Some("deployed")) else {

@@ -67,15 +67,18 @@ impl Leftovers {
         (!merged.is_strategic).then_some(merged.patch)
     }
 
-    /// Returns the volumes of the new revision's workloads that use a Secret, if that is older than the release's revisions.
-    pub fn volumes_of_earlier(&self, secret: &Value) -> Volumes {
+    /// Returns whether a revision of the release has written a Secret. One that has failed may not have come that far.
+    pub fn has_written(&self, secret: &Value, is_owned: bool) -> bool {
         let mut known = self.replaced.iter().chain(&self.failed);
         let is_hook = secret.annotation("helm.sh/hook").is_some();
-        if known.any(|manifest| is_hook || describes(manifest, secret)) {
-            return Volumes::new();
-        }
+        self.replaced.iter().any(|manifest| describes(manifest, secret))
+            || is_owned && known.any(|manifest| is_hook || describes(manifest, secret))
+    }
+
+    /// Returns the volumes that a Secret was kept for, and those of the new revision's workloads that use it.
+    pub fn volumes_of(&self, secret: &Value) -> Volumes {
         let users = self.wanted.iter().filter(|workload| links::used_secrets(workload).contains(&secret.name()));
-        users.flat_map(links::claims_in_use).collect()
+        users.flat_map(links::claims_in_use).chain(links::recorded(secret)).collect()
     }
 
     /// Changes the `update` of a live Secret so that it removes no key that a dropped workload has used for its claims.

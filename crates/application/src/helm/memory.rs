@@ -23,6 +23,8 @@ struct Releases {
     terms: Option<Terms>,
     changes: BTreeMap<Target, Arc<Change>>,
     delays: BTreeMap<Target, Delay>,
+    /// Whether the previous reconciliation has reported that delete hooks are about to run.
+    has_announced: bool,
 }
 
 /// What the controller knows about the version that it reconciles.
@@ -41,6 +43,8 @@ pub(crate) struct Terms {
     pub has_succeeded: bool,
     /// Whether a hold keeps the Application at the version.
     pub is_held: bool,
+    /// Whether a chart's Job has to show a result, instead of counting as succeeded once it is gone.
+    pub proves_jobs: bool,
     /// The names of the version's components.
     pub components: Arc<[String]>,
 }
@@ -72,7 +76,11 @@ impl Memory {
         let mut all = self.0.lock();
         let releases = all.entry(owner.to_owned()).or_default();
         let result = edit(releases);
-        if releases.terms.is_none() && releases.changes.is_empty() && releases.delays.is_empty() {
+        if releases.terms.is_none()
+            && releases.changes.is_empty()
+            && releases.delays.is_empty()
+            && !releases.has_announced
+        {
             all.remove(owner);
         }
         result
@@ -114,6 +122,11 @@ impl Memory {
             Some(change) => releases.changes.insert(target.clone(), change),
             None => releases.changes.remove(target),
         });
+    }
+
+    /// Sets whether delete hooks have been announced, and returns the previous value.
+    pub(super) fn set_announced(&self, owner: &str, has_announced: bool) -> bool {
+        self.edit(owner, |releases| std::mem::replace(&mut releases.has_announced, has_announced))
     }
 
     /// Returns the message of the failure that still delays a release.

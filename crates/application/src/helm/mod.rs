@@ -58,7 +58,7 @@ pub(crate) use sources::missing_sources;
 pub use sources::{ValuesReference, declared_values, values_references};
 pub(crate) use tracked::{has_releases, is_in_wanted_release, is_of_release};
 pub(crate) use uninstall::{describe_uninstallations, run_delete_hooks};
-pub(crate) use upkeep::{Start, attend, begin_run, changed_values, create_namespaces, has_values_sources};
+pub(crate) use upkeep::{Start, attend, begin_run, changed_values, create_namespaces, has_values_sources, stop_hooks};
 
 /// Returns the SHA-256 digest of some bytes in hexadecimal.
 pub(crate) fn sha256(bytes: &[u8]) -> String {

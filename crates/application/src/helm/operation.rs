@@ -8,12 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use client::resources::{JOBS, PODS};
 use client::{Client, Response};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use http::{Method, Request, StatusCode};
 use keeper::Cluster;
 use keeper::internal::prune::Guard;
+use keeper::internal::removal::Clearance;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
@@ -23,7 +25,7 @@ use super::command::Command;
 use super::error::Result;
 use super::gatekeeper::{Gatekeeper, forward, rejection};
 use super::gateway::Exchange;
-use super::inventory::Inventory;
+use super::inventory::{Inventory, Role};
 use super::process;
 use super::progress::{Outcome, Progress};
 use super::settings::{Settings, Slot};
@@ -86,6 +88,18 @@ impl Operation {
 
     pub fn outcome(&self) -> Option<Outcome> {
         self.progress.lock().outcome.clone()
+    }
+
+    /// Deletes the Job or Pod that Helm waits for, if any.
+    pub async fn delete_hook(&self, inventory: &Inventory<'_, '_, '_>) -> Result<()> {
+        let Some((kind, name)) = self.progress.lock().hook.clone() else { return Ok(()) };
+        let api = inventory.client.api(&if kind == "Job" { JOBS } else { PODS });
+        match api.find(&inventory.target.namespace, &name).await? {
+            Some(live) if inventory.owns(&live) && inventory.role(&live) == Role::Hook => {
+                inventory.delete(&live, Clearance::TO_REPLACE).await
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Handles Helm's requests until it exits or pauses, for one turn at most. Unless `waits` is set, this returns at

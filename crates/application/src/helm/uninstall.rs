@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
 use client::resources::SECRETS;
+use futures_util::future::BoxFuture;
 use keeper::internal::prune::Guard;
 use keeper::internal::removal::Verdict;
 use keeper::{Identity, ObjectKey};
@@ -33,16 +34,21 @@ const SKIP_HOOKS: &str = "app.stanchion.dev/skip-delete-hooks";
 /// After waiting this long for a slot, a reconciliation reports its status and tries again.
 const PATIENCE: Duration = Duration::from_secs(20);
 
+/// Reads whether the Application has been edited since the verdicts were made.
+type IsEdited<'a> = &'a (dyn Fn() -> BoxFuture<'a, bool> + Sync);
+
 /// Uninstalls the releases that have delete hooks and whose Secrets are all to be deleted. Returns whether there were any.
 ///
 /// # Errors
 ///
-/// If a hook fails. Nothing may be deleted then.
+/// If a hook fails. [`Error::Running`] means that the status has to be reported first, or that an edit has superseded the
+/// verdicts. Nothing may be deleted in any of these cases.
 pub(crate) async fn run_delete_hooks(
     application: &Value,
     garbage: &Garbage,
     verdicts: &[Verdict],
     dispatcher: &mut Dispatcher<'_>,
+    is_edited: IsEdited<'_>,
 ) -> Result<bool> {
     if runtime::status::is_deleted(application) {
         super::upkeep::stop_operations(dispatcher).await;
@@ -52,6 +58,7 @@ pub(crate) async fn run_delete_hooks(
     }
     let order = dispatcher.writer.policies.collect.by_dependency.then(|| depends(application));
     let decided: Vec<(&Item, Verdict)> = garbage.items.iter().zip(verdicts.iter().copied()).collect();
+    let is_announced = dispatcher.writer.fleet.releases.set_announced(dispatcher.writer.owner, false);
     let mut has_run = false;
     for target in doomed(&decided, &garbage.wanted, order.as_ref()) {
         if skips_hooks(garbage, &target) {
@@ -65,8 +72,9 @@ pub(crate) async fn run_delete_hooks(
         let deleted = decided.iter().filter(|(item, verdict)| item.is_candidate() && verdict.is_deletion());
         let deletable = deleted.map(|(item, _)| item.entry.key()).collect();
         let name = target.name.clone();
-        has_run |= uninstall(target, deletable, dispatcher).await.map_err(|error| {
-            format!("failed to run the delete hooks of release {name}: {error}; to skip them, annotate the Application with {SKIP_HOOKS}=true")
+        has_run |= uninstall(target, deletable, dispatcher, is_announced, is_edited).await.map_err(|error| match error {
+            Error::Running(_) => error,
+            _ => format!("failed to run the delete hooks of release {name}: {error}; to skip them, annotate the Application with {SKIP_HOOKS}=true").into(),
         })?;
     }
     Ok(has_run)
@@ -129,7 +137,13 @@ fn doomed(
     releases.into_iter().filter(|(target, is_due)| *is_due && !stays(target)).map(|(target, _)| target).collect()
 }
 
-async fn uninstall(target: Target, deletable: HashSet<ResourceKey>, dispatcher: &mut Dispatcher<'_>) -> Result<bool> {
+async fn uninstall(
+    target: Target,
+    deletable: HashSet<ResourceKey>,
+    dispatcher: &mut Dispatcher<'_>,
+    is_announced: bool,
+    is_edited: IsEdited<'_>,
+) -> Result<bool> {
     let (writer, name) = (dispatcher.writer, target.name.clone());
     // Clean-up has to finish when the Application has lost its permissions, and hooks never get the manager's.
     let skip = |reason: String| {
@@ -161,6 +175,13 @@ async fn uninstall(target: Target, deletable: HashSet<ResourceKey>, dispatcher: 
             }
         }
     }
+    // The status is not written while the hooks run.
+    if !is_announced {
+        memory.set_announced(writer.owner, true);
+        return Err(Error::Running(format!(
+            "Waiting for the delete hooks of release {name}; to skip them, annotate the Application with {SKIP_HOOKS}=true."
+        )));
+    }
     if !runtime::internal::release_worker(&format!("namespace/{}", writer.home())) {
         return Err(Error::Busy);
     }
@@ -172,6 +193,11 @@ async fn uninstall(target: Target, deletable: HashSet<ResourceKey>, dispatcher: 
         let has_started = operation.progress.lock().has_started;
         match operation.outcome() {
             None if !has_started && began.elapsed() > PATIENCE => return Err(Error::Busy),
+            None | Some(Outcome::Succeeded) if is_edited().await => {
+                // The hook might destroy the data of a release that is wanted again.
+                operation.delete_hook(&inventory).await?;
+                return Err(Error::Running(gc::AWAITS_EDIT.to_owned()));
+            }
             None => {}
             Some(Outcome::Succeeded) => {
                 memory.clear_delay(writer.owner, &inventory.target);

@@ -124,6 +124,27 @@ pub(crate) async fn attend(dispatcher: &mut Dispatcher<'_>, version: &str) {
     futures_util::future::join_all(work.collect::<Vec<_>>()).await;
 }
 
+/// Kills the operations that wait for a hook of another version than the one that a rollback has returned to.
+pub(crate) async fn stop_hooks(dispatcher: &mut Dispatcher<'_>, version: &str) {
+    let (writer, dispatcher) = (dispatcher.writer, &Mutex::new(dispatcher));
+    for (target, change) in writer.fleet.releases.changes(writer.owner) {
+        let hook = change.operation.progress.lock().hook.clone().filter(|_| change.wanted.version != version);
+        let Some((kind, name)) = hook.filter(|_| change.operation.outcome().is_none()) else { continue };
+        writer.fleet.releases.set_change(writer.owner, &target, None);
+        let stopped = async {
+            if !writer.stops_pods() {
+                return Err("only a hold or --semantics 0.5 would stop it".into());
+            }
+            let client = writer.fleet.client_as(&target.cluster, writer.actor)?;
+            let inventory = Inventory { writer, dispatcher, client, target, component: None, is_adoption: false };
+            change.operation.delete_hook(&inventory).await
+        };
+        if let Err(error) = stopped.await {
+            writer.fleet.journal.note_warning(writer.owner, format!("the hook {kind} {name} keeps running: {error}"));
+        }
+    }
+}
+
 /// Kills the operations of an Application that is being deleted. A release that stays must not be left pending, because
 /// Helm would reject every further operation.
 pub(super) async fn stop_operations(dispatcher: &mut Dispatcher<'_>) {

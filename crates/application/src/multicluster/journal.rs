@@ -20,6 +20,8 @@ pub(crate) struct Journal(Mutex<HashMap<String, Observations>>);
 struct Observations {
     /// The outcomes of finished workloads, by object and ApplicationRevision.
     outcomes: HashMap<(ResourceKey, String), Value>,
+    /// The workloads whose absence is no sign of success.
+    due: Vec<ResourceKey>,
     drift: Vec<String>,
     replaced_data: Vec<String>,
     kept_data: BTreeMap<ResourceKey, String>,
@@ -109,6 +111,21 @@ impl Journal {
     /// Notes that a run-to-completion workload has finished for a revision.
     pub fn note_outcome(&self, owner: &str, key: ResourceKey, revision: &str, outcome: Value) {
         self.0.lock().entry(owner.to_owned()).or_default().outcomes.insert((key, revision.to_owned()), outcome);
+    }
+
+    /// Forgets the outcome of a workload that runs again.
+    pub fn forget_outcome(&self, owner: &str, key: &ResourceKey) {
+        self.0.lock().entry(owner.to_owned()).or_default().outcomes.retain(|(other, _), _| other != key);
+    }
+
+    /// Notes that a workload has to run, unless it has an outcome.
+    pub fn note_due(&self, owner: &str, key: ResourceKey) {
+        self.0.lock().entry(owner.to_owned()).or_default().due.push(key);
+    }
+
+    /// Returns whether a workload has to run, unless it has an outcome.
+    pub fn is_due(&self, owner: &str, key: &ResourceKey) -> bool {
+        self.0.lock().get(owner).is_some_and(|observed| observed.due.contains(key))
     }
 
     /// Returns the outcome of a workload, if it has finished for a revision.

@@ -140,7 +140,7 @@ pub(super) async fn request(
             };
             if holds {
                 let mut patch =
-                    holding_patch(&application, &record, replaced_revision(&application, &revisions), false);
+                    holding_patch(&application, &record, &replaced_revisions(&application, &revisions), false);
                 patch.set_at(&["metadata", "resourceVersion"], application.resource_version().into());
                 let params = PatchParams { field_manager: HOLD_MANAGER.into(), ..PatchParams::default() };
                 let held = client.api(&APPLICATIONS).patch(namespace, name, &Patch::Merge(patch), &params).await?;
@@ -189,25 +189,20 @@ pub(super) async fn request(
     })
 }
 
-/// Returns the revision of the last edit, if ordinary rollbacks have replaced its spec since.
-fn replaced_revision<'a>(application: &Value, revisions: &'a [Revision]) -> Option<&'a Revision> {
-    let mut edited = history::latest(application, revisions).to_owned();
+/// Returns the revisions whose specs ordinary rollbacks have replaced since the last edit.
+fn replaced_revisions<'a>(application: &Value, revisions: &'a [Revision]) -> Vec<&'a Revision> {
+    let mut chain = vec![history::latest(application, revisions).to_owned()];
     for Record { from, to, .. } in Record::all(application) {
-        if to != edited {
+        if chain.last() != Some(&to) {
             break;
         }
-        edited = from;
+        chain.push(from);
     }
-    revisions.iter().find(|it| it.name == edited && !has_spec_of(application, it))
+    revisions.iter().filter(|it| chain.contains(&it.name) && !has_spec_of(application, it)).collect()
 }
 
 /// Returns the merge patch that holds an Application at the target of a rollback, and records that.
-pub(crate) fn holding_patch(
-    application: &Value,
-    record: &Record,
-    former: Option<&Revision>,
-    is_automatic: bool,
-) -> Value {
+pub(crate) fn holding_patch(application: &Value, record: &Record, former: &[&Revision], is_automatic: bool) -> Value {
     let mut recorded = application.clone();
     record.add_to(&mut recorded);
     let running = application.annotation(names::ROLLBACK_TO).is_none().then(|| record.from.clone());

@@ -323,7 +323,7 @@ impl Awaited {
         let blocks = |service: &Value| {
             service.get("healthy") != Some(&Value::Bool(true)) && service.str_at(&["details", FAILURE]) == Some(cause)
         };
-        (self.needs_health(application) || reported.services.iter().any(blocks)).then(|| cause.to_owned())
+        (self.awaits_health(application) || reported.services.iter().any(blocks)).then(|| cause.to_owned())
     }
 }
 

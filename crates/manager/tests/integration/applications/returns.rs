@@ -190,3 +190,19 @@ async fn a_hold_after_an_ordinary_rollback_outlasts_the_next_sync_and_ends_with_
         assert_eq!(hub.app().await.annotation("app.stanchion.dev/hold").is_some(), is_held);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_hold_covers_each_spec_that_a_chain_of_rollbacks_has_replaced() {
+    let hub = hub(Semantics::V0_5).await;
+    for value in [1, 2, 3] {
+        hub.deploy("{}", &spec(&[settings(value)])).await;
+    }
+    for (to, holds) in [("2", false), ("1", false), ("1", true)] {
+        let request = RollbackRequest { to: Some(to), holds, ..Default::default() };
+        operations(&hub).rollback("default", "app", request).await.unwrap();
+        pass(10).await;
+    }
+    hub.f.apply("app", "{}", &spec(&[settings(2)])).await;
+    pass(10).await;
+    assert_eq!(hub.f.data("a").await, r#"{"value":"1"}"#);
+}

@@ -63,7 +63,7 @@ pub async fn pass(seconds: u64) {
 
 pub async fn first_version(semantics: Semantics, annotations: &str) -> Hub {
     let hub = Hub::new(&[], Rules { semantics, ..Rules::default() }).await;
-    hub.deploy(annotations, &spec(&[settings(1), component("old", "old", "{}")])).await;
+    hub.deploy(annotations, &spec(&[settings(1), component("old", "old", "{value: old}")])).await;
     hub
 }
 

@@ -380,8 +380,12 @@ async fn a_cronjob_is_unhealthy_while_the_pod_of_its_job_cannot_start() {
     let schedule = format!("{{schedule: '* * * * *', jobTemplate: {{spec: {{template: {{{pod}}}}}}}}}");
     let cron = format!("{{apiVersion: batch/v1, kind: CronJob, metadata: {{name: report}}, spec: {schedule}}}");
     hub.deploy("{}", &spec(&[objects("report", &cron)])).await;
-    let status = format!("status: {{active: [{{name: report-1}}], lastScheduleTime: '{:.0}'}}", clock::now());
+    let status = format!("status: {{active: [{{name: report-1, uid: job}}], lastScheduleTime: '{:.0}'}}", clock::now());
     hub.f.edit_part(&CRON_JOBS, "report", &status, "status").await;
+    let event = "{metadata: {name: rejected}, reason: FailedCreate, involvedObject: {namespace: default, uid: job}}";
+    hub.f.client.api(&client::resources::EVENTS).create("default", &Fixture::parse(event)).await.unwrap();
+    pass(10).await;
+    assert_eq!(health(&hub).await, "unhealthy");
     let owner = "{apiVersion: batch/v1, kind: Job, name: report-1, uid: job}";
     let metadata = format!("{{name: run, labels: {{job-name: report-1}}, ownerReferences: [{owner}]}}");
     _ = hub
