@@ -201,10 +201,10 @@ def test_a_failed_run_of_a_chart_is_repeated_by_an_unrelated_edit(e: Environment
     release.deploy()
     path = "/api/v1/namespaces/owed/pods/migrate"
     assert e.cluster.send("PATCH", f"{path}/status", {"status": {"phase": "Failed"}}, media=MERGE).ok
-    eventually(lambda: "Pod owed/migrate" in str(release.application()["status"]) and "unhealthy" in str(release.application()["status"]))
+    eventually(lambda: "ObjectFailed" in str(release.application()["status"]))
     assert e.cluster.send("DELETE", path).ok
     manifest = release.manifest()
-    manifest["spec"]["components"].append({"name": "notes", "type": "k8s-objects", "properties": {"objects": [new("ConfigMap", "notes")]}})
+    manifest["spec"]["components"] += ({"name": "notes", "type": "k8s-objects", "properties": {"objects": [new("ConfigMap", "notes")]}},)
     assert e.cluster.patch("Application", release.key, manifest).ok
     eventually(lambda: e.cluster.send("GET", path).ok)
     assert release.history() == ["deployed"]

@@ -57,6 +57,7 @@ impl Controller {
         let has_succeeded = stored.has_ever_succeeded();
         let proves_jobs = guard.rules.semantics >= Semantics::V0_5 || AutoRollback::is_requested(application);
         let terms = Terms {
+            version: revision.name.clone(),
             guard,
             is_pinned,
             is_rollback,

@@ -233,6 +233,16 @@ impl Dispatcher<'_> {
         Ok(*records.find(|record| revision(record) == Some(deployed)).unwrap_or(&latest))
     }
 
+    /// Returns whether the object of an earlier version is absent, and would block the current version if it were recreated.
+    async fn has_made_room(&self, (tracker, entry): Recorded<'_>) -> Result<bool, Error> {
+        let version = self.trackers.current.as_ref().map_or("", |current| current.label(names::APP_REVISION));
+        let Writer { fleet, owner, .. } = self.writer;
+        let Some(raw) = entry.raw.as_ref().filter(|_| !entry.deleted && !self.is_complete) else { return Ok(false) };
+        let is_earlier = raw.label(names::APP_REVISION).unwrap_or(tracker.label(names::APP_REVISION)) != version;
+        let blocks = || run_once::applies_to(raw) || fleet.releases.is_rejected(owner, &entry.key(), version);
+        Ok(is_earlier && blocks() && self.writer.read(entry).await?.is_none())
+    }
+
     /// Keeps the object of one entry; whether the entry has served its time.
     async fn keep_one(&self, entry: &Entry, policies: &Result<Option<Policies>, Error>) -> Result<bool, Error> {
         let policies = policies.as_ref().map_err(ToString::to_string)?.as_ref().unwrap_or(self.writer.policies);
@@ -328,7 +338,8 @@ impl Dispatcher<'_> {
             let replaced = replaced.get(&key).map_or(&[][..], Vec::as_slice);
             let heal = async move {
                 let (tracker, entry) = dispatcher.deployed(latest, replaced).await?;
-                match policies.get(tracker.name()).filter(|_| !tracker.has_finished(entry)) {
+                let is_wanted = !tracker.has_finished(entry) && !dispatcher.has_made_room((tracker, entry)).await?;
+                match policies.get(tracker.name()).filter(|_| is_wanted) {
                     Some(policies) => dispatcher.keep_one(entry, policies).await,
                     None => Ok(false),
                 }

@@ -285,6 +285,8 @@ impl Writer<'_> {
             }
             journal.note_outcome(self.owner, entry.key(), &revision, outcome);
         };
+        // Only the latest run may be found without a revision.
+        journal.forget_outcome(self.owner, entry.key(), "");
         if let Some(outcome) = &run.outcome {
             note(outcome.clone());
             if !run.is_held {
@@ -350,7 +352,7 @@ impl Dispatcher<'_> {
         let run = Run { is_due: true, ..Run::of(workload, version) };
         workload.set_at(&["metadata", "labels", names::APP_REVISION], version.into());
         hold(workload);
-        self.writer.fleet.journal.forget_outcome(self.writer.owner, &entry.key());
+        self.writer.fleet.journal.forget_outcome(self.writer.owner, entry.key(), version);
         self.writer.fleet.journal.note_due(self.writer.owner, entry.key());
         let record = |tracker: &mut Tracker| {
             let mut runs = tracker.runs();

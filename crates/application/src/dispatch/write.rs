@@ -318,6 +318,9 @@ impl Writer<'_> {
                 cluster.create(id, &object, &params).await
             }
         };
+        if !is_made && written.as_ref().is_err_and(client::Error::is_invalid) {
+            self.fleet.releases.note_rejection(self.owner, entry.key());
+        }
         let written = written.map_err(failed)?;
         let version = written.resource_version();
         let is_changed = dry_run || live.as_ref().is_none_or(|live| live.resource_version() != version);

@@ -116,7 +116,9 @@ pub(crate) async fn unready<'a>(
     let mut all: Vec<Unready<'a>> = side_by_side(reads).await.into_iter().flatten().collect();
     for object in &mut all {
         let mut current = dispatcher.trackers.current.iter().flat_map(|tracker| &tracker.entries);
-        object.is_final = object.is_final && current.any(|entry| entry.key() == object.entry.key());
+        // Helm may be about to replace it.
+        let is_pending = crate::helm::is_of_release(object.entry) && writer.fleet.releases.is_busy(writer.owner);
+        object.is_final = object.is_final && !is_pending && current.any(|entry| entry.key() == object.entry.key());
     }
     all.sort_by_cached_key(|it| (it.entry.cluster.clone(), it.entry.component.clone(), it.entry.key()));
     all
@@ -140,7 +142,7 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry, trial: Option<Timesta
     };
     let live = match &entry.raw {
         Some(manifest) => writer.as_run(entry, manifest, live),
-        None => live,
+        None => live.or_else(|| writer.finished(entry, &entry.to_object())),
     };
     let live = live?;
     let (pods, worst) = match diagnose(&live, entry.raw.as_ref(), None).state {

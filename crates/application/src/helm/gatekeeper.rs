@@ -93,6 +93,7 @@ impl Gatekeeper<'_, '_, '_> {
         let live = if may_be_inherited { self.find(path).await? } else { None };
         let response = match live.filter(|live| self.inherits(live)) {
             Some(mut live) => {
+                self.progress.lock().has_inherited = true;
                 claim(&mut live, self.target());
                 respond(StatusCode::OK, &live)
             }
@@ -187,6 +188,10 @@ impl Gatekeeper<'_, '_, '_> {
         // The dry run proves that the Application may write the object, which a tracker entry has to imply.
         let trial = self.send(write.request(true)?).await?;
         if !trial.status().is_success() {
+            if let Some(live) = live.as_ref().filter(|_| trial.status() == StatusCode::UNPROCESSABLE_ENTITY) {
+                let writer = self.inventory.writer;
+                writer.fleet.releases.note_rejection(writer.owner, self.inventory.entry(live)?.key());
+            }
             return Ok(trial);
         }
         let object = parse_body(trial).await?;
@@ -323,6 +328,11 @@ impl Gatekeeper<'_, '_, '_> {
             object.set_at(&["metadata", "name"], name.into());
         }
         let role = self.inventory.role(object);
+        // A failed atomic installation uninstalls the release.
+        let is_for_deletion = |events: &str| events.split(',').all(|event| event.trim().ends_with("-delete"));
+        if object.annotation("helm.sh/hook").is_some_and(is_for_deletion) && self.progress.lock().has_inherited {
+            return Err("no delete hook may run, because the previous version still needs the objects".into());
+        }
         if role != Role::Prerequisite {
             self.inventory.mark(object);
         }

@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use keeper::internal::prune::Guard;
 use parking_lot::Mutex;
+use runtime::internal::Semantics;
 use tokio::time::Instant;
 
 use super::operation::Operation;
 use super::plan::{Action, History};
 use super::tracked::Target;
 use super::versions::Deployed;
+use crate::tracker::ResourceKey;
 
 /// The Helm operations and delays of all Applications.
 #[derive(Default)]
@@ -25,11 +27,15 @@ struct Releases {
     delays: BTreeMap<Target, Delay>,
     /// Whether the previous reconciliation has reported that delete hooks are about to run.
     has_announced: bool,
+    /// The objects whose update the server has rejected as invalid, each with the version that has tried it.
+    rejected: BTreeMap<ResourceKey, String>,
 }
 
 /// What the controller knows about the version that it reconciles.
 #[derive(Clone, Default)]
 pub(crate) struct Terms {
+    /// The name of its ApplicationRevision.
+    pub version: String,
     pub guard: Guard,
     /// Whether the version retains the values that it was deployed with.
     pub is_pinned: bool,
@@ -80,6 +86,7 @@ impl Memory {
             && releases.changes.is_empty()
             && releases.delays.is_empty()
             && !releases.has_announced
+            && releases.rejected.is_empty()
         {
             all.remove(owner);
         }
@@ -122,6 +129,26 @@ impl Memory {
             Some(change) => releases.changes.insert(target.clone(), change),
             None => releases.changes.remove(target),
         });
+    }
+
+    /// Notes that the version cannot update an object, such as for an immutable field. Has no effect before `--semantics 0.5`.
+    pub fn note_rejection(&self, owner: &str, key: ResourceKey) {
+        self.edit(owner, |Releases { terms, rejected, .. }| {
+            if let Some(terms) = terms.as_ref().filter(|terms| terms.guard.rules.semantics >= Semantics::V0_5) {
+                rejected.retain(|_, version| *version == terms.version);
+                rejected.insert(key, terms.version.clone());
+            }
+        });
+    }
+
+    /// Returns whether a version has failed to update an object in that way.
+    pub fn is_rejected(&self, owner: &str, key: &ResourceKey, version: &str) -> bool {
+        self.edit(owner, |releases| releases.rejected.get(key).is_some_and(|tried| tried == version))
+    }
+
+    /// Returns whether Helm is still changing one of an Application's releases.
+    pub fn is_busy(&self, owner: &str) -> bool {
+        self.changes(owner).values().any(|change| change.operation.outcome().is_none())
     }
 
     /// Sets whether delete hooks have been announced, and returns the previous value.

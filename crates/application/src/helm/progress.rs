@@ -33,6 +33,8 @@ pub(super) struct Progress {
     pub held_data: HashMap<ResourceKey, Value>,
     pub rollback: Rollback,
     pub handover: Handover,
+    /// Whether the release has found an object to take over from the previous version.
+    pub has_inherited: bool,
     pub leftovers: Leftovers,
     /// Whether the operation has received its slot.
     pub has_started: bool,

@@ -114,8 +114,8 @@ impl Journal {
     }
 
     /// Forgets the outcome of a workload that runs again.
-    pub fn forget_outcome(&self, owner: &str, key: &ResourceKey) {
-        self.0.lock().entry(owner.to_owned()).or_default().outcomes.retain(|(other, _), _| other != key);
+    pub fn forget_outcome(&self, owner: &str, key: ResourceKey, revision: &str) {
+        self.0.lock().entry(owner.to_owned()).or_default().outcomes.remove(&(key, revision.to_owned()));
     }
 
     /// Notes that a workload has to run, unless it has an outcome.

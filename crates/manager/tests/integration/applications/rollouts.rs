@@ -612,3 +612,21 @@ async fn each_run_has_an_identity_of_its_own() {
     workflow::restart(&hub.f.client, "default", "app").await.unwrap();
     hub.f.until("another run has begun", async |_| id().await.filter(|id| *id != first)).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_object_that_blocks_its_update_can_be_deleted_to_make_room() {
+    let frozen = |value| {
+        let map = format!(
+            "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: frozen}}, immutable: true, data: {{value: {value}}}}}"
+        );
+        spec(&[objects("frozen", &map)])
+    };
+    let hub = first_version(Semantics::V0_5, "{}").await;
+    hub.deploy("{}", &frozen("old")).await;
+    hub.f.apply("app", "{}", &frozen("new")).await;
+    pass(600).await;
+    hub.f.client.api(&CONFIG_MAPS).delete("default", "frozen", &Default::default()).await.unwrap();
+    pass(10).await;
+    workflow::restart(&hub.f.client, "default", "app").await.unwrap();
+    hub.f.data_is("frozen", r#"{"value":"new"}"#).await;
+}
