@@ -112,7 +112,7 @@ mod tests {
         let hold = Hold::of(&application(stored)).unwrap();
         assert_eq!(hold, Hold { revision: "shop-v1".to_owned(), is_automatic: true, declared: "shop-v2".to_owned() });
         assert_eq!(
-            Some(hold.to_annotation(&application(stored), None).as_str()),
+            Some(hold.to_annotation(&application(stored), &[]).as_str()),
             application(stored).annotation(names::HOLD)
         );
         for (old, new, lasts) in

@@ -4,6 +4,7 @@ pub(crate) mod auto_rollback;
 pub mod compression;
 pub(crate) mod confinement;
 pub(crate) mod crd;
+pub(crate) mod cron_job;
 pub(crate) mod digest;
 pub(crate) mod error;
 pub(crate) mod expression;

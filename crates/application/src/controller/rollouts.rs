@@ -101,7 +101,10 @@ impl Controller {
             repaired_at,
             now: self.now(),
         };
-        pass.state.active_since.take_if(|_| is_suspended);
+        // A cluster that returns needs the whole time to catch up.
+        let entries = || dispatcher.trackers.iter().filter(|it| !it.is_archived()).flat_map(|it| &it.entries);
+        let awaits_cluster = health == State::Unknown && entries().any(|it| self.fleet.trouble(&it.cluster).is_some());
+        pass.state.active_since.take_if(|_| is_suspended || awaits_cluster);
         for left in
             facts.grace_left(&record).into_iter().chain(facts.patience_left(&record)).filter(|left| left.is_positive())
         {

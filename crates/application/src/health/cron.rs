@@ -2,54 +2,44 @@
 
 use object::Value;
 
+use crate::api::cron_job::CronJob;
 use crate::api::metadata::Object;
-use crate::api::names;
 use crate::api::pod::has_ended;
-use crate::api::spec::list;
 
 /// Returns whether an object is a CronJob whose latest Job has ended without success.
 pub(super) fn has_failed_run(live: &Value) -> bool {
-    let scheduled = last_run(live);
-    is_assessed(live)
-        && !is_active(live)
-        && scheduled > live.str_at(&["status", "lastSuccessfulTime"])
-        && scheduled >= last_update(live)
+    assessed(live)
+        .is_some_and(|it| it.active_job.is_none() && it.last_run > it.last_success && it.last_run >= it.last_update)
 }
 
 /// Returns whether an object is a CronJob with a Job that has not ended. Only its Pods show whether it ever will.
 pub(super) fn is_active(live: &Value) -> bool {
-    is_assessed(live) && !list(live, &["status", "active"]).is_empty()
+    assessed(live).is_some_and(|it| it.active_job.is_some())
 }
 
 /// Returns whether the health of a CronJob depends on one of its Pods.
 pub(super) fn depends_on(live: &Value, pod: &Value) -> bool {
-    !has_ended(pod) && matters(live, pod.creation_timestamp())
+    !has_ended(pod) && CronJob::of(live).is_some_and(|it| matters(&it, pod.creation_timestamp()))
 }
 
 /// Returns the UID of the latest active Job of a CronJob, if its health depends on that Job and none of its `pods` is running.
 pub(super) fn job_without_pods<'a>(live: &'a Value, pods: &[Value]) -> Option<&'a str> {
-    let is_relevant =
-        is_active(live) && matters(live, last_run(live)?) && !pods.iter().any(|pod| depends_on(live, pod));
-    list(live, &["status", "active"]).last().filter(|_| is_relevant)?.str_at(&["uid"])
-}
-
-/// A run from before the last update matters only if it blocks the next one.
-fn matters(live: &Value, started: &str) -> bool {
-    live.str_at(&["spec", "concurrencyPolicy"]) == Some("Forbid") || Some(started) >= last_update(live)
+    let cron = assessed(live)?;
+    let is_relevant = matters(&cron, cron.last_run?) && !pods.iter().any(|pod| depends_on(live, pod));
+    cron.active_job.filter(|_| is_relevant)
 }
 
 /// Returns the time for which the latest Job was scheduled.
 pub(super) fn last_run(live: &Value) -> Option<&str> {
-    live.str_at(&["status", "lastScheduleTime"])
+    CronJob::of(live)?.last_run
 }
 
-fn is_assessed(live: &Value) -> bool {
-    live.kind() == "CronJob" && live.annotation(super::DISABLED) != Some("true") && super::resting_state(live).is_none()
+/// A run from before the last update matters only if it blocks the next one.
+fn matters(cron: &CronJob<'_>, started: &str) -> bool {
+    cron.is_exclusive || Some(started) >= cron.last_update
 }
 
-fn last_update(live: &Value) -> Option<&str> {
-    // Each version labels the CronJob, even if Helm leaves its spec as it is.
-    let is_update =
-        |it: &&Value| it.at(&["fieldsV1", "f:spec"]).is_some() || it.str_at(&["manager"]) == Some(names::MANAGER);
-    list(live, &["metadata", "managedFields"]).iter().filter(is_update).filter_map(|it| it.str_at(&["time"])).max()
+fn assessed(live: &Value) -> Option<CronJob<'_>> {
+    CronJob::of(live)
+        .filter(|_| live.annotation(super::DISABLED) != Some("true") && super::resting_state(live).is_none())
 }

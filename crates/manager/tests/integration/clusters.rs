@@ -547,6 +547,29 @@ async fn what_changed_while_a_cluster_was_away_is_put_right_when_it_is_back() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_deadline_of_a_rollout_begins_again_when_its_cluster_returns() {
+    use crate::applications::rollouts::{AUTOMATIC, pass, web};
+
+    const US: &str = "{name: t, type: topology, properties: {clusters: [us]}}";
+    let f = Fixture::new().await;
+    f.apply(&spec("a", "1", US)).await;
+    f.ready().await;
+    f.line("us").set(State::Down);
+    let edit = format!("{{metadata: {{annotations: {AUTOMATIC}}}, spec: {{components: [{}]}}}}", web());
+    f.hub
+        .api(&kinds::APPLICATIONS)
+        .patch("default", "app", &Patch::Merge(parse(&edit)), &PatchParams::default())
+        .await
+        .unwrap();
+    pass(300).await;
+    f.line("us").set(State::Up);
+    for (seconds, is_held) in [(55, false), (120, true)] {
+        pass(seconds).await;
+        assert_eq!(f.app().await.unwrap().annotation("app.stanchion.dev/hold").is_some(), is_held);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_cluster_that_is_silent_holds_up_no_other() {
     let f = Fixture::new().await;
     f.line("us").set(State::Silent);

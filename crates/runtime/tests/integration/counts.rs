@@ -67,7 +67,7 @@ fn the_counts_only_fall() {
         (
             "accesses by string key in application; use api's types",
             count(&["application"], "api", accesses_by_key),
-            471,
+            469,
         ),
         // Most of these are released.
         ("results in application whose error is a String", count(&["application"], "", string_errors), 82),

@@ -124,6 +124,13 @@ pub(crate) fn label_appliers<'a>(object: &'a Value, label: &str) -> impl Iterato
     })
 }
 
+/// Returns the field managers that have set values of a Secret.
+pub(crate) fn value_writers(secret: &Value) -> impl Iterator<Item = &str> {
+    let entries = secret.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default();
+    let has_values = |entry: &&Value| ["f:data", "f:stringData"].iter().any(|it| entry.at(&["fieldsV1", it]).is_some());
+    entries.iter().filter(has_values).filter_map(|entry| entry.str_at(&["manager"]))
+}
+
 /// Returns the names of an object's field managers.
 pub(crate) fn field_managers(object: &Value) -> impl Iterator<Item = &str> {
     let entries = object.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default();

@@ -8,7 +8,7 @@ use super::departures::has_moved;
 use super::inventory::{Inventory, key};
 use crate::api::TENANT_OWNERS;
 use crate::api::labels::{FINALIZER, PROMOTE, PROMOTE_OWNER};
-use crate::api::metadata::label_appliers;
+use crate::api::metadata::{label_appliers, value_writers};
 use crate::api::replication::{Spec, Stored};
 use crate::api::subject::RBAC;
 use crate::index::{TENANT_LABEL, Tenancy};
@@ -125,13 +125,8 @@ impl Controller for Unlisted {
 
 /// Returns whether a Secret has values that its parent cannot render again: generated ones, or those of another client.
 pub(crate) fn has_unique_values(id: &Identity, secret: &Value) -> bool {
-    let entries = secret.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default();
-    let is_of_other = |entry: &Value| {
-        let is_parent =
-            entry.str_at(&["manager"]).is_some_and(|it| it == APPLICATION_MANAGER || parse_manager(it).is_some());
-        !is_parent && ["f:data", "f:stringData"].iter().any(|field| entry.at(&["fieldsV1", field]).is_some())
-    };
-    is_generated(&id.object(), secret) || entries.iter().any(is_of_other)
+    let is_parent = |manager| manager == APPLICATION_MANAGER || parse_manager(manager).is_some();
+    is_generated(&id.object(), secret) || !value_writers(secret).all(is_parent)
 }
 
 /// Returns whether a copy without unique values was made for a Tenant that its global replication no longer selects.

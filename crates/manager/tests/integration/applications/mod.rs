@@ -24,7 +24,7 @@ mod replacement;
 mod reported;
 mod returns;
 mod rollbacks;
-mod rollouts;
+pub mod rollouts;
 mod running;
 mod safety;
 mod scenarios;
