@@ -167,7 +167,10 @@ impl Writer<'_> {
             let other_digest = (!content).max(1);
             let differs = is_scaled || self.fleet.journal.keeps_data(self.owner, entry);
             keeper.settle(self.owner, id, if differs { other_digest } else { content }, repaired);
-            Box::pin(self.mark_namespace(entry, desired)).await;
+            // After an upgrade of the manager, only data is worth a write to a namespace before the next rollout.
+            if stage != Stage::Keep || self.is_irreplaceable(entry, desired) {
+                Box::pin(self.mark_namespace(entry, desired)).await;
+            }
         }
         if stage == Stage::Keep && applied == Applied::Made && self.is_irreplaceable(entry, desired) {
             self.fleet.journal.note_replaced_data(self.owner, located(entry));
