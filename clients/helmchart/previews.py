@@ -10,7 +10,7 @@ from fixture import Environment, Release, helm, hook
 from operations import INVALID, TAKE_OVER, as_hook
 from releases import CLAIM, POD, is_intact
 
-SPEC = {
+SPEC: Json = {
     "replicas": 2,
     "selector": {"matchLabels": {"app": "web"}},
     "template": POD,
