@@ -4,12 +4,10 @@ use std::time::Duration;
 
 use client::events::EventType;
 use object::Value;
-use runtime::internal::Semantics;
 
 use super::Controller;
 use super::decision::Rollout;
 use super::resolve::{Declared, run_key};
-use crate::api::auto_rollback::AutoRollback;
 use crate::api::hold::Hold;
 use crate::api::names;
 use crate::api::rollouts::{Cause, Record};
@@ -55,7 +53,7 @@ impl Controller {
         let revisions = self.revisions(application);
         let is_return = lasting::is_return(&stored, &revisions);
         let has_succeeded = stored.has_ever_succeeded();
-        let proves_jobs = guard.rules.semantics >= Semantics::V0_5 || AutoRollback::is_requested(application);
+        let proves_jobs = self.needs_health(application);
         let terms = Terms {
             version: revision.name.clone(),
             guard,
