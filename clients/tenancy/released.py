@@ -3,6 +3,7 @@
 import os
 import pathlib
 import random
+import re
 import subprocess
 import tarfile
 from typing import Any
@@ -56,7 +57,7 @@ def is_temporary_access(obj: Json) -> bool:
 
 
 def state(saved: list[Saved]) -> dict[str, Any]:
-    """Returns what each subject may do, all values and claims, and the parents that have not been reconciled."""
+    """Returns what each subject may do, all values and claims, the workflows that await an approval, and the parents that have not been reconciled."""
     objects = {key(obj): obj for _, obj in saved}
     result: dict[str, Any] = {name: "pending" for name, obj in objects.items() if obj["kind"] in PARENTS and not is_reconciled(obj)}
     for name, obj in objects.items():
@@ -65,6 +66,12 @@ def state(saved: list[Saved]) -> dict[str, Any]:
             rules = objects.get(f"{role['kind']}/{namespace * (role['kind'] == 'Role')}/{role['name']}", {}).get("rules")
             for subject in obj.get("subjects", []):
                 result[f"{subject['kind']} {subject.get('namespace', '')}/{subject['name']} as {role['name']} in {namespace}"] = sorted(map(str, rules or []))
+        elif obj["kind"] == "Application" and obj.get("status", {}).get("status") == "workflowSuspending":
+            result[name] = "suspended"
+        elif obj["kind"] == "ConfigMap" and obj["metadata"]["name"].startswith("workflow-"):
+            # A restored workflow runs again, and seals its outputs with a new nonce.
+            owners = [owner["name"] for owner in obj["metadata"].get("ownerReferences", [])]
+            result[name] = (owners, re.sub(r'sealed:v1:[^"]+', "sealed", obj["data"]["vars"]))
         elif obj["kind"] in ("Secret", "ConfigMap", "PersistentVolumeClaim") and obj["metadata"]["name"] not in OF_CLUSTER:
             result[name] = obj.get("data")
     return result

@@ -2,6 +2,7 @@
 
 use client::resources::CONFIG_MAPS;
 use client::{Client, Error, Patch, PatchParams};
+use keeper::internal::restore;
 use object::{Map, Value, json, map};
 
 use crate::api::kinds::APPLICATIONS;
@@ -13,6 +14,14 @@ const VARS: &str = "vars";
 
 fn is_owned_by(store: &Value, application: &Value) -> bool {
     list(store, &["metadata", "ownerReferences"]).iter().any(|owner| text(owner, "uid") == application.uid())
+}
+
+/// Returns whether a ConfigMap is the context of a run before a restore, which has removed its owner. Nothing else would delete it.
+fn is_left_by_restore(store: &Value) -> bool {
+    let data = store.get("data").and_then(Value::as_object);
+    list(store, &["metadata", "ownerReferences"]).is_empty()
+        && restore::last_saved_write(store).is_some()
+        && data.is_some_and(|data| data.keys().eq([VARS]))
 }
 
 /// Reads the outputs from the ConfigMap that `status.workflow.contextBackend` refers to.
@@ -48,19 +57,23 @@ pub(crate) async fn save(
     let data = map! { VARS => json::to_string(&outputs.clone().into()) };
     let usual = format!("workflow-{}-context", application.name());
     let unique = format!("{usual}-{}", application.uid());
+    let owners = vec![map! {
+        "apiVersion" => APPLICATIONS.api_version(), "kind" => "Application", "controller" => true,
+        "name" => application.name(), "uid" => application.uid(),
+    }];
     for name in [backend.map_or(usual, |backend| text(backend, "name")), unique.clone()] {
         let stored = match api.find(namespace, &name).await? {
-            Some(store) if !is_owned_by(&store, application) => continue,
-            Some(_) => {
-                api.patch(namespace, &name, &Patch::Merge(map! { "data" => data }.into()), &PatchParams::default())
-                    .await?
+            Some(store) => {
+                let mut patch = map! { "data" => data.clone() };
+                if is_left_by_restore(&store) {
+                    patch.insert("metadata", map! { "uid" => store.uid(), "ownerReferences" => owners });
+                } else if !is_owned_by(&store, application) {
+                    continue;
+                }
+                api.patch(namespace, &name, &Patch::Merge(patch.into()), &PatchParams::default()).await?
             }
             None => {
-                let owner = map! {
-                    "apiVersion" => APPLICATIONS.api_version(), "kind" => "Application", "controller" => true,
-                    "name" => application.name(), "uid" => application.uid(),
-                };
-                let metadata = map! { "name" => name.as_str(), "ownerReferences" => vec![owner] };
+                let metadata = map! { "name" => name.as_str(), "ownerReferences" => owners };
                 api.create(namespace, &map! { "metadata" => metadata, "data" => data }.into()).await?
             }
         };
