@@ -18,6 +18,9 @@ use crate::removal::links::Volume;
 /// that time.
 pub const GENERATED_AS: &str = "tenancy.stanchion.dev/generated-as";
 
+/// Label of each object that Velero has restored.
+pub const RESTORE_NAME: &str = "velero.io/restore-name";
+
 /// Annotation of a record: the UID with which the manager has written it.
 const WRITTEN_AS: &str = "tenancy.stanchion.dev/written-as";
 
@@ -82,7 +85,7 @@ pub fn predates_restore(object: &Value, restored: &Value) -> bool {
     let created = |it: &Value| it.meta_str("creationTimestamp").parse::<Timestamp>().ok();
     let times = created(object).zip(last_saved_write(restored));
     // Velero names its restores, so these may take longer.
-    let [own, other] = [object, restored].map(|it| it.label("velero.io/restore-name"));
+    let [own, other] = [object, restored].map(|it| it.label(RESTORE_NAME));
     let is_same_restore = own.is_some() && own == other;
     times.is_some_and(|(time, written)| time <= written || !is_same_restore && deadline(object) < created(restored))
 }

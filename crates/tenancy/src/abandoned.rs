@@ -11,14 +11,14 @@ use crate::api::resources::Metadata;
 use crate::api::tenant::revoking_patch;
 use crate::permit::strays::{ADOPTION_POLL, RECHECK, identity, is_adopting, is_disposable, leaving_data, recheck};
 use crate::replication::recovery::{
-    applier, grants, has_unique_values, is_in_live_namespace, labelled, parse_manager, would_prune,
+    applier, grants, has_unique_values, has_values, is_in_live_namespace, labelled, parse_manager, would_prune,
 };
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
 use client::resources::SECRETS;
 use client::{Cache, DeleteParams, PatchParams, Queue, Resource};
-use keeper::internal::prune::{Guard, TOKEN_OF, is_parent};
+use keeper::internal::prune::{Guard, is_parent};
 use keeper::internal::removal::{self, Cause, Content, Facts, Heir, Ownership, Verdict};
 use keeper::internal::restore;
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
@@ -187,9 +187,8 @@ impl Abandoned {
     fn has_own_values(&self, id: &Identity, object: &Value) -> bool {
         let is_in_other_tenant =
             || self.has_left_tenant(object) && self.shared.tenancy.tenant_of(object.namespace()).is_some();
-        id.kind.kind == "Secret"
+        has_values(id, object)
             && object.label(ENDS_WITH_PERMIT).is_none()
-            && object.annotation(TOKEN_OF).is_none()
             && (has_unique_values(id, object) || !is_in_other_tenant())
     }
 
@@ -226,7 +225,7 @@ impl Abandoned {
             && let Some((replication, item)) = appliers.find_map(|manager| applier(shared, id, manager))
         {
             // A child is not taken back into the inventory, because it would then lose its restored data.
-            let is_former = would_prune(shared, &replication, item, live);
+            let is_former = would_prune(shared, &replication, item, live).await;
             return Ok(if is_former { Parent::Former } else { Parent::Undecided });
         }
         let Some((namespace, name)) = application_of(live) else { return Ok(Parent::Gone) };
@@ -292,7 +291,7 @@ fn deleted_appliers<'a>(
 }
 
 /// Returns the namespace and the name of the Application in this cluster that manages an object.
-fn application_of(object: &Value) -> Option<(&str, &str)> {
+pub(crate) fn application_of(object: &Value) -> Option<(&str, &str)> {
     let is_local = matches!(object.label("app.oam.dev/cluster"), None | Some("" | "local"));
     object.label("app.oam.dev/namespace").zip(object.label(APPLICATION_NAME)).filter(|_| is_local)
 }

@@ -5,7 +5,7 @@ use runtime::internal::Semantics;
 use crate::common::{Fixture, GTR, data};
 use crate::removals::{activate, replicate, settle};
 use crate::replications::{CLAIM, binding, block};
-use crate::restores::{restore, restore_with_managers};
+use crate::restores::{as_restored, restore, restore_with_managers};
 use crate::several_parents::{APPLICATION, SECRET, application, deploy, has_password};
 
 const BINDING: &str = "rbac.authorization.k8s.io/v1/RoleBinding";
@@ -328,14 +328,67 @@ async fn a_binding_that_was_handed_over_is_recognized_as_restored() {
 
 #[tokio::test(start_paused = true)]
 async fn a_restored_secret_with_the_key_of_a_user_stays_in_any_tenant() {
-    let f = Fixture::with_semantics(Semantics::V0_5).await;
-    deploy(&f, "solar-a", "app", &SECRET.replace("password", "password, namespace: solar-b")).await;
-    f.merge("Secret", "solar-b", "password", "stringData: {added: key}").await;
-    let saved = f.find("Secret", "solar-b", "password").await.unwrap();
-    deploy(&f, "solar-a", "app", NOTES).await;
-    settle().await;
-    f.namespace("solar-b", "wind").await;
-    restore_with_managers(&f, &saved).await;
+    for is_copy in [false, true] {
+        let f = Fixture::with_semantics(Semantics::V0_5).await;
+        let declare = async |object: &str| match is_copy {
+            true => replicate(&f, "g", &block("protect: false", object)).await,
+            false => deploy(&f, "solar-a", "app", &object.replace("password", "password, namespace: solar-b")).await,
+        };
+        declare(SECRET).await;
+        f.merge("Secret", "solar-b", "password", "stringData: {added: key}").await;
+        let mut saved = f.find("Secret", "solar-b", "password").await.unwrap();
+        declare(NOTES).await;
+        settle().await;
+        f.namespace("solar-b", "wind").await;
+        saved.remove_at(&["metadata", "labels", "capsule.clastix.io/tenant"]);
+        restore_with_managers(&f, &saved).await;
+        outwait().await;
+        assert!(has_password(&f, "solar-b").await);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn admission_keeps_the_secret_of_any_parent_out_of_another_tenant() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: password, namespace: solar-a}, stringData: {a: b}}";
+    for parent in ["replication", "permit", "application", "platform", "none"] {
+        let (old, new) = (Fixture::new().await, Fixture::new().await);
+        match parent {
+            "replication" => replicate(&old, "g", &block("", secret)).await,
+            "permit" => _ = activate(&old, "", secret).await,
+            "application" => deploy(&old, "solar-b", "app", secret).await,
+            "platform" => deploy(&old, "default", "app", secret).await,
+            _ => _ = old.apply(secret).await,
+        }
+        let mut saved = as_restored(&old.find("Secret", "solar-a", "password").await.unwrap());
+        new.namespace("solar-a", "wind").await;
+        settle().await;
+        let api = new.client.acting_as("velero", &["system:masters"]).api(&client::resources::SECRETS);
+        let dry_run = client::WriteParams { dry_run: true, ..Default::default() };
+        api.create_with("solar-a", &saved, &dry_run).await.expect("a copy is no restore");
+        saved.set_at(&["metadata", "labels", "velero.io/restore-name"], "nightly".into());
+        let rejection = api.create("solar-a", &saved).await.err();
+        let names_tenant = rejection.map(|error| error.to_string().contains("was made for tenant"));
+        assert_eq!(names_tenant, (parent != "none").then_some(true), "{parent}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_namespace_gets_no_access_until_its_cordoned_replication_confirms_it() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    let (stays, revoked) = (binding("stays", &["dave"]), binding("revoked", &["carol"]));
+    old.namespace("solar-c", "solar").await;
+    replicate(&new, "g", &block("", &stays)).await;
+    replicate(&old, "g", &block("", &format!("{stays}, {revoked}"))).await;
+    new.merge(GTR, "", "g", "spec: {cordoned: true}").await;
     outwait().await;
-    assert!(has_password(&f, "solar-b").await);
+    restore(&new, &old.find("Namespace", "", "solar-c").await.unwrap()).await;
+    for name in ["stays", "revoked"] {
+        restore_with_managers(&new, &old.find(BINDING, "solar-c", name).await.unwrap()).await;
+    }
+    outwait().await;
+    for name in ["stays", "revoked"] {
+        assert_eq!(new.find(BINDING, "solar-c", name).await, None);
+    }
+    new.merge(GTR, "", "g", "spec: {cordoned: false}").await;
+    new.until(BINDING, "solar-c", "stays", |it| it.is_some()).await;
 }

@@ -19,12 +19,18 @@ const UNTRUSTED_KEYS: &str = "app.stanchion.dev/untrusted-keys";
 /// The objects of a backup that carry a record in their metadata, one of each kind.
 const BACKUP: &[u8] = include_bytes!("restores.fixture.yaml");
 
-/// Creates an object as Velero does.
-pub async fn restore(f: &Fixture, saved: &Value) -> Value {
+/// Returns an object as Velero sends it.
+pub fn as_restored(saved: &Value) -> Value {
     let mut object = saved.clone();
     object.remove_at(&["status"]);
     let saved_fields = ["name", "namespace", "labels", "annotations", "finalizers"];
     object.object_entry("metadata").retain(|key, _| saved_fields.contains(&key));
+    object
+}
+
+/// Creates an object as Velero does.
+pub async fn restore(f: &Fixture, saved: &Value) -> Value {
+    let object = as_restored(saved);
     let api = f.client.acting_as("velero", &["system:masters"]).api(&f.resource(&object).await);
     test_kit::once_allowed(async || api.create(object.namespace(), &object).await).await.unwrap()
 }

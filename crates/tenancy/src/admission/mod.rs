@@ -4,6 +4,7 @@
 //! * `inquiry`: the dry run with which owners find their namespaces;
 //! * `bookkeeping`: the work that a write to a namespace leaves for the controllers;
 //! * `rules`: the restrictions on objects in a tenant, one file per rule;
+//! * `restores`: the Secrets that a backup must not bring into another tenant;
 //! * `specs`: validation of Capsule's own kinds;
 //! * `pools`: defaults and guards for resource pools and their claims;
 //! * `confinement`: the record that a replication or a permit template is confined;
@@ -27,6 +28,7 @@ mod pools;
 mod protection;
 pub(crate) mod quota;
 pub(crate) mod rejection;
+mod restores;
 mod rules;
 mod specs;
 mod trust;
@@ -293,6 +295,7 @@ impl Admission {
             GROUP if request.subresource.is_empty() => specs::mutate(request, object),
             _ => false,
         };
+        restores::check(shared, request, object)?;
         Ok(namespaces::stamp(shared, request, object) | changed)
     }
 

@@ -6,6 +6,7 @@
 
 use super::departures::has_moved;
 use super::inventory::{Inventory, key};
+use super::successors::Declarations;
 use crate::api::TENANT_OWNERS;
 use crate::api::labels::{FINALIZER, PROMOTE, PROMOTE_OWNER};
 use crate::api::metadata::{label_appliers, value_writers};
@@ -20,8 +21,8 @@ use crate::shared::watches::isolated;
 use client::cache::Selection;
 use client::resources::{SECRETS, SERVICE_ACCOUNTS};
 use client::{Cache, Queue, Resource};
-use keeper::internal::prune::{TOKEN_OF, is_generated};
-use keeper::internal::restore;
+use keeper::internal::prune::{TOKEN_OF, is_generated, is_parent};
+use keeper::internal::{permit_uid, restore};
 use keeper::tracking::MANAGED_BY;
 use keeper::{Deletion, Desired, Family, Identity, Item, Naming, Policy, State};
 use object::Value;
@@ -98,16 +99,15 @@ impl Controller for Unlisted {
             let Ok(stored) = typed::read::<Stored>(&parent) else { continue };
             // The first pass records most objects, and needs their Tenant.
             let awaits_pass = !stored.is_observed() && !stored.spec.cordoned && !is_deleted(&parent);
-            // No pass may come, so the object is left to the controller of abandoned ones.
-            let is_stalled = !is_applying(&parent, &stored) && has_older_inventory(shared, &parent, &live);
-            let is_concerned = match *handle.api().resource() == SECRETS && live.annotation(TOKEN_OF).is_none() {
+            let is_concerned = match has_values(&id, &live) {
                 // It may have values that exist nowhere else, so it goes only from a tenant that it is not meant for.
                 true => {
                     has_moved(&shared.tenancy, &stored, &item)
                         || restore::predates_restore(&parent, &live)
                             && is_deselected(&shared.tenancy, &stored, &item, &live)
                 }
-                false => !is_stalled,
+                // If no pass may come, the object is left to the controller of abandoned ones.
+                false => is_applying(&parent, &stored) || !has_dropped(shared, &parent, &stored, &id, &live).await,
             };
             // A TenantResource would orphan it there, so it is left to that controller too.
             let is_foreign = !parent.namespace().is_empty()
@@ -115,7 +115,7 @@ impl Controller for Unlisted {
                 && is_in_live_namespace(shared, &live);
             if is_concerned && !is_foreign && !awaits_pass && !awaits_tenant(shared, &item) {
                 let key = client::cache::key(&parent);
-                shared.unlisted.lock().entry(key.clone()).or_default().push(with_policy(item, &stored.spec));
+                shared.unlisted.lock().entry(key.clone()).or_default().push(with_policy(item, &stored.spec, &live));
                 shared.enqueue(&key);
             }
         }
@@ -123,10 +123,19 @@ impl Controller for Unlisted {
     }
 }
 
+/// Returns whether an object is a Secret other than the token of a ServiceAccount.
+pub(crate) fn has_values(id: &Identity, object: &Value) -> bool {
+    id.kind.kind == SECRETS.kind && object.annotation(TOKEN_OF).is_none()
+}
+
 /// Returns whether a Secret has values that its parent cannot render again: generated ones, or those of another client.
 pub(crate) fn has_unique_values(id: &Identity, secret: &Value) -> bool {
-    let is_parent = |manager| manager == APPLICATION_MANAGER || parse_manager(manager).is_some();
-    is_generated(&id.object(), secret) || !value_writers(secret).all(is_parent)
+    is_generated(&id.object(), secret) || !value_writers(secret).all(is_parents_manager)
+}
+
+/// Returns whether a field manager is that of an Application, a replication or a permit.
+pub(crate) fn is_parents_manager(manager: &str) -> bool {
+    manager == APPLICATION_MANAGER || parse_manager(manager).is_some() || permit_uid(manager).is_some()
 }
 
 /// Returns whether a copy without unique values was made for a Tenant that its global replication no longer selects.
@@ -142,9 +151,12 @@ fn is_applying(replication: &Value, stored: &Stored) -> bool {
     stored.is_observed() && is_ready(replication) && !stored.spec.cordoned
 }
 
-/// Returns whether a replication has listed an object before it was `restored`, and has not lost it with its namespace.
-fn has_older_inventory(shared: &Shared, replication: &Value, restored: &Value) -> bool {
-    restore::predates_restore(replication, restored) && is_in_live_namespace(shared, restored)
+/// Returns whether an unlisted object counts as one that a replication had given up before it was `restored`. An inventory also
+/// loses the objects of a deleted namespace. The next pass renders access again, but a child needs its records, so the spec decides.
+async fn has_dropped(shared: &Shared, replication: &Value, stored: &Stored, id: &Identity, restored: &Value) -> bool {
+    let may_be_wanted = is_parent(&id.object()) && !is_in_live_namespace(shared, restored);
+    restore::predates_restore(replication, restored)
+        && (!may_be_wanted || Declarations::new(shared, replication).omits(stored, id).await)
 }
 
 /// Returns whether an object was restored without its namespace, or has none.
@@ -156,11 +168,14 @@ pub(crate) fn is_in_live_namespace(shared: &Shared, restored: &Value) -> bool {
 }
 
 /// Returns whether a replication has a complete inventory, and would have deleted a `restored` object that it does not list.
-pub(crate) fn would_prune(shared: &Shared, replication: &Value, item: Item, restored: &Value) -> bool {
+pub(crate) async fn would_prune(shared: &Shared, replication: &Value, item: Item, restored: &Value) -> bool {
     let Ok(stored) = typed::read::<Stored>(replication) else { return false };
-    (is_applying(replication, &stored) || has_older_inventory(shared, replication, restored))
+    (is_applying(replication, &stored) || has_dropped(shared, replication, &stored, &item.identity, restored).await)
         && !awaits_tenant(shared, &item)
-        && with_policy(item, &stored.spec).state.policy.is_some_and(|policy| policy.deletion == Deletion::Remove)
+        && with_policy(item, &stored.spec, restored)
+            .state
+            .policy
+            .is_some_and(|policy| policy.deletion == Deletion::Remove)
 }
 
 /// Returns whether the namespace of an item names its Tenant, which has not been restored yet.
@@ -192,9 +207,10 @@ pub(super) fn naming(parent: &Value) -> Naming {
 }
 
 /// Completes an item whose policy was lost with the status. A NetworkPolicy stays if that may have been `Orphan`, because it
-/// may deny access.
-fn with_policy(mut item: Item, spec: &Spec) -> Item {
-    let is_removed = spec.prunes() && (item.identity.kind.kind != "NetworkPolicy" || !spec.has_orphans());
+/// may deny access. So does a Secret with unique values.
+fn with_policy(mut item: Item, spec: &Spec, live: &Value) -> Item {
+    let is_unique = has_values(&item.identity, live) && has_unique_values(&item.identity, live);
+    let is_removed = spec.prunes() && !is_unique && (item.identity.kind.kind != "NetworkPolicy" || !spec.has_orphans());
     let deletion = if is_removed { Deletion::Remove } else { Deletion::Orphan };
     item.state = unproven(&item.identity, Policy { deletion, ..Policy::default() });
     honor_orphans(spec, std::slice::from_mut(&mut item));

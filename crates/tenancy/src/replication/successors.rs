@@ -153,6 +153,11 @@ impl<'a> Declarations<'a> {
         Some(Relation { declarer: deletion.map(|deletion| Declarer { name, deletion }), is_pruner, message })
     }
 
+    /// Returns whether the pruner, whose parsed form is `stored`, can be rendered and does not declare an object.
+    pub async fn omits(&self, stored: &Stored, id: &Identity) -> bool {
+        self.render(self.pruner, stored, &id.namespace).await.is_some_and(|objects| !objects.contains_key(&id.object()))
+    }
+
     /// Renders a replication for one namespace, or for all if that is empty.
     async fn render(&self, object: &Value, stored: &Stored, namespace: &str) -> Rendering {
         let declared = Replication::compile(stored).ok()?;
