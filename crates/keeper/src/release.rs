@@ -108,7 +108,11 @@ impl Work<'_> {
         };
         let items = Vec::from_iter(items.iter().filter(is_relevant).map(|item| (item.tenant.clone(), item.clone())));
         let (mut spared, width) = (HashMap::new(), self.keeper.shared.options.width.max(1));
-        in_turns(items, width, forecast, |found| spared.extend(found.unwrap_or_default())).await;
+        // A claim has a forecast of its own, and one for each workload that mounts it.
+        let mut spare = |(key, contents): (ObjectKey, Contents)| {
+            spared.entry(key).and_modify(|known| *known = contents.max(*known)).or_insert(contents);
+        };
+        in_turns(items, width, forecast, |found| found.into_iter().flatten().for_each(&mut spare)).await;
         spared
     }
 

@@ -14,7 +14,7 @@ use super::contents::{key_of, metadata, read_contents};
 use super::links::Volume;
 use super::{Content, Contents, Facts};
 use crate::identity::ObjectKey;
-use crate::prune::{Rules, is_marked};
+use crate::prune::{Rules, has_claims, is_marked};
 
 /// A search for the data among the dependents of an object.
 #[derive(Clone, Copy)]
@@ -36,14 +36,19 @@ impl Dependents<'_> {
     ///
     /// A request fails, and is not forbidden.
     pub async fn add_to(self, facts: Facts, key: &ObjectKey, live: &Value) -> Result<Facts, Error> {
-        if !self.rules.may_own_data(key) || is_deleted(live) {
+        let is_custom = self.rules.may_own_data(key);
+        let is_workload = self.rules.reads_neighbours() && matches!(key.group.as_str(), "apps" | "batch");
+        if !(is_custom || is_workload && !has_claims(key, live)) || is_deleted(live) {
             return Ok(facts);
         }
         let contents = match Box::pin(self.read(live)).await {
             Err(error) if error.is_forbidden() => Some(Contents::Nothing).filter(|_| !self.is_preview),
             contents => contents?,
         };
-        let Some(contents) = contents else { return Ok(facts) };
+        // A user makes a workload the owner of a claim so that both are deleted together, unless the claim is marked.
+        let Some(contents) = contents.filter(|contents| is_custom || *contents == Contents::Staying) else {
+            return Ok(facts);
+        };
         let content = if facts.content == Content::Data { Content::Data } else { self.content };
         let is_marked = self.rules.keeps_data || is_marked(live);
         Ok(Facts { content, is_marked, contents: contents.max(facts.contents), ..facts })

@@ -140,3 +140,18 @@ async fn a_replication_holds_an_owner_or_deletes_it_without_its_dependents() {
         );
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_built_in_workload_stays_only_for_a_marked_claim() {
+    const DEPLOYMENT: &str = "apps/v1/Deployment";
+    for mark in [KEEP, ""] {
+        let f = Fixture::with_semantics(Semantics::V0_5).await;
+        let template = "{metadata: {labels: {app: db}}, spec: {containers: [{name: db, image: db}]}}";
+        let spec = format!("{{selector: {{matchLabels: {{app: db}}}}, template: {template}}}");
+        let workload = format!("{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: db}}, spec: {spec}}}");
+        f.apply(&application("default", "app", &workload)).await;
+        create_claim(&f, "default", &format!("{}, {mark}", owned_by(&f, DEPLOYMENT, "default").await)).await;
+        delete(&f, "default", "app").await;
+        assert_eq!(f.find(DEPLOYMENT, "default", "db").await.is_some(), !mark.is_empty());
+    }
+}
