@@ -5,7 +5,7 @@ use object::Value;
 
 use super::error::Error;
 use super::names::{AUTO_ROLLBACK, AUTO_ROLLBACK_PERIOD};
-use super::rollouts::{Cause, Record};
+use super::rollouts::Record;
 
 /// The terms of an Application's automatic rollbacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,13 +46,18 @@ impl AutoRollback {
 
     /// Returns whether the version with this record can be rolled back: only after an edit, and only once.
     pub fn applies_to(record: &Record) -> bool {
-        record.since_selection().first().is_some_and(|first| first.cause == Cause::Edit)
-            && record.0.iter().all(|entry| !entry.is_reverted)
+        record.is_selected_by_edit() && record.0.iter().all(|entry| !entry.is_reverted)
     }
 
     /// Returns for how much longer a failure of a version that has succeeded leads to a rollback.
     pub fn period_left(self, record: &Record, now: Timestamp) -> Option<SignedDuration> {
-        let left = self.period.saturating_sub(now.duration_since(record.first_success()?));
-        (Self::applies_to(record) && left.is_positive()).then_some(left)
+        self.probation_left(record, None, now).filter(|_| Self::applies_to(record))
+    }
+
+    /// Returns the rest of a period that begins with the success of an edit, or again at `restart`.
+    pub fn probation_left(self, record: &Record, restart: Option<Timestamp>, now: Timestamp) -> Option<SignedDuration> {
+        let start = restart.into_iter().fold(record.first_success()?, Timestamp::max);
+        let left = self.period.saturating_sub(now.duration_since(start));
+        (record.is_selected_by_edit() && left.is_positive()).then_some(left)
     }
 }

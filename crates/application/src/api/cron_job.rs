@@ -23,7 +23,7 @@ impl<'a> CronJob<'a> {
         // Each version labels the CronJob, even if Helm leaves its spec as it is.
         let is_update =
             |it: &&Value| it.at(&["fieldsV1", "f:spec"]).is_some() || it.str_at(&["manager"]) == Some(names::MANAGER);
-        let updates = list(live, &["metadata", "managedFields"]).iter().filter(is_update);
+        let updates = live.managed_fields().iter().filter(is_update);
         (live.kind() == "CronJob").then(|| CronJob {
             is_exclusive: live.str_at(&["spec", "concurrencyPolicy"]) == Some("Forbid"),
             active_job: list(live, &["status", "active"]).last().map(|job| job.str_at(&["uid"]).unwrap_or_default()),

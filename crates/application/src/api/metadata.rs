@@ -12,6 +12,7 @@ pub(crate) trait Object {
     fn finalizers(&self) -> Vec<&str>;
     fn labels(&self) -> Option<&Map>;
     fn annotations(&self) -> Option<&Map>;
+    fn managed_fields(&self) -> &[Value];
     fn spec(&self) -> Option<&Value>;
     /// Returns `status.phase`, which Pods, claims and Namespaces have.
     fn phase(&self) -> Option<&str>;
@@ -48,6 +49,10 @@ impl Object for Value {
 
     fn annotations(&self) -> Option<&Map> {
         self.at(&["metadata", "annotations"])?.as_object()
+    }
+
+    fn managed_fields(&self) -> &[Value] {
+        self.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default()
     }
 
     fn spec(&self) -> Option<&Value> {

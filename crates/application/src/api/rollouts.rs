@@ -200,6 +200,19 @@ impl Record {
         first != self.definitions() && !self.repeats_rollback(Some(Cause::Repetition))
     }
 
+    /// Returns the latest edit, change of values or rollback, unless a rollout has succeeded since. `next` is the cause of a rollout
+    /// that begins now.
+    pub fn pending_change(&self, next: Option<Cause>) -> Option<Cause> {
+        let unproven = self.0.iter().rev().take_while(|entry| entry.outcome() != Some(Outcome::Succeeded));
+        let mut causes = next.into_iter().chain(unproven.map(|entry| entry.cause));
+        causes.find(|cause| matches!(cause, Cause::Edit | Cause::Values | Cause::Rollback))
+    }
+
+    /// Returns whether an edit has selected the version, and no rollback.
+    pub fn is_selected_by_edit(&self) -> bool {
+        self.since_selection().first().is_some_and(|first| first.cause == Cause::Edit)
+    }
+
     /// Returns when the version first succeeded after it was last selected.
     pub fn first_success(&self) -> Option<Timestamp> {
         let mut ends = self.since_selection().iter().filter_map(|entry| entry.end);

@@ -115,11 +115,13 @@ fn resume(
     if was_terminated && !is_selected_again {
         return (Rollout::Start, Run { terminated: true, ..Run::new(key, now) });
     }
-    // The root tracker holds only the latest manifests, and `apply-once` records none. Only Helm can roll a release back.
+    // The root tracker holds only the latest manifests, and `apply-once` heals none. Only Helm can roll a release back.
     let is_whole = |tracker: &Tracker| {
         tracker.entries.iter().all(|entry| entry.raw.is_some() || entry.deleted)
             && !helm::has_releases(tracker)
-            && tracker.policies().is_ok_and(|policies| policies.is_none_or(|policies| !policies.uses_root()))
+            && tracker
+                .policies()
+                .is_ok_and(|policies| policies.is_none_or(|policies| !policies.uses_root() && !policies.apply_once))
             && trackers.root.as_ref().is_none_or(|root| root.entries.len() == root.holds().len())
     };
     let recorded = StatusView::of(&revision.object).run.source.map(Run::read).unwrap_or_default();

@@ -18,7 +18,6 @@ use super::pass::Pass;
 use super::resolve::Declared;
 use super::verdict::Standing;
 use super::{Controller, is_edited};
-use crate::api::auto_rollback::AutoRollback;
 use crate::api::error::Error;
 use crate::api::hold::Hold;
 use crate::api::spec::depends;
@@ -80,7 +79,7 @@ impl Controller {
         let occasion = match run.phase {
             RunPhase::Succeeded if is_success => Occasion::Succeeded,
             // An automatic rollback needs the objects that `continueOnFailure` would prune.
-            _ if AutoRollback::is_requested(pass.application) => Occasion::Running,
+            _ if self.is_revocable(pass.application) => Occasion::Running,
             // The objects of the previous version stay until this one is healthy.
             RunPhase::Succeeded => Occasion::Failed,
             RunPhase::Executing | RunPhase::Suspending => Occasion::Running,

@@ -42,6 +42,9 @@ pub struct State {
     pub(super) unready_since: Option<jiff::Timestamp>,
     /// When this process last corrected drift.
     pub(super) repaired_at: Option<jiff::Timestamp>,
+    /// Whether the previous reconciliation found that the version fails its probation, and when that was last the case.
+    pub(super) is_failing: bool,
+    pub(super) failed_at: Option<jiff::Timestamp>,
     /// The trackers by name, while a restored Application waits for the objects that they record.
     pub(super) restored_trackers: HashMap<String, Tracker>,
 }

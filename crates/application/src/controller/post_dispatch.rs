@@ -91,7 +91,7 @@ async fn refresh(
     let definition = definitions.component(&component.kind);
     let look = Look { component, definition, definitions, placement, context, wants_output: true };
     let (service, live) = look.at_known(&render(None)?, &[], dispatcher.writer).await?;
-    if !service.health.healthy {
+    if !service.health.healthy || dispatcher.writer.policies.apply_once {
         return Ok(());
     }
     let (later, mut changed) = (later_traits(component, definitions), Vec::new());

@@ -45,7 +45,8 @@ impl Controller {
         let (key, is_published) = (dispatcher.writer.owner, !revision.publish_version.is_empty());
         let is_named = rollback_target(application).as_ref() == Some(&revision.name);
         let stored = self.with_metadata(application, revision);
-        let repeats_rollback = Record::of(&stored.object).repeats_rollback(cause);
+        let record = Record::of(&stored.object);
+        let repeats_rollback = record.repeats_rollback(cause);
         let is_pinned = is_named || is_published || repeats_rollback;
         let is_rollback = is_named || is_published && revision.succeeded;
         let components = SpecView::of(&version.application).components.iter().map(|it| it.name.to_owned()).collect();
@@ -53,7 +54,6 @@ impl Controller {
         let revisions = self.revisions(application);
         let is_return = lasting::is_return(&stored, &revisions);
         let has_succeeded = stored.has_ever_succeeded();
-        let proves_jobs = self.needs_health(application);
         let terms = Terms {
             version: revision.name.clone(),
             guard,
@@ -63,7 +63,9 @@ impl Controller {
             is_return,
             has_succeeded,
             is_held,
-            proves_jobs,
+            needs_health: self.needs_health(application),
+            time: self.now(),
+            change: record.pending_change(cause),
             components,
         };
         self.fleet.releases.set_terms(key, Some(terms));

@@ -22,10 +22,13 @@ use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::rollouts::{Cause, Entry, Outcome, Record};
-use crate::api::status::VALUES_CHANGED;
+use crate::api::status::{INTERRUPTED, VALUES_CHANGED};
 use crate::dispatch::Dispatcher;
+use crate::dispatch::lineage::MAX_ANCESTORS;
 use crate::health::diagnosis::{State, failed_job, has_suspended_child};
+use crate::health::survey;
 use crate::helm;
+use crate::merge::three_way::owner_of;
 use crate::ops::{history, rollback, summary};
 use crate::workflow::RunPhase;
 
@@ -40,7 +43,17 @@ impl Controller {
 
     /// Returns whether a version succeeds only once it has proved its health.
     pub(super) fn needs_health(&self, application: &Value) -> bool {
-        self.semantics() >= Semantics::V0_5 || AutoRollback::is_requested(application)
+        self.semantics() >= Semantics::V0_5 || self.is_revocable(application)
+    }
+
+    /// Returns whether an Application or one of its ancestors has automatic rollbacks.
+    pub(super) fn is_revocable(&self, application: &Value) -> bool {
+        let parent = |child: &Value| {
+            let owner = owner_of(child)?;
+            owner.split_once('/').and_then(|(namespace, name)| self.applications.get(namespace, name))
+        };
+        let mut ancestors = std::iter::successors(parent(application), |child| parent(child)).take(MAX_ANCESTORS);
+        AutoRollback::is_requested(application) || ancestors.any(|it| AutoRollback::is_requested(&it))
     }
 
     /// Ends the rollout of the revision that the declared one replaces.
@@ -90,7 +103,14 @@ impl Controller {
             is_unready.then(|| pass.state.unready_since.filter(|_| cause.is_none()).unwrap_or(began));
         let (unready_since, repaired_at) = (pass.state.unready_since, pass.state.repaired_at);
         let has_failed_job = reported.as_ref().is_some_and(|it| failed_job(it).is_some());
+        let is_interrupted = Box::pin(self.report_interruption(pass, has_succeeded(&record), dispatcher)).await;
+        // No reconciliation has to run while a failure lasts.
+        if pass.state.is_failing {
+            pass.state.failed_at = Some(began);
+        }
         let facts = Facts {
+            failed_at: pass.state.failed_at,
+            is_interrupted,
             run,
             is_suspended,
             health,
@@ -139,7 +159,9 @@ impl Controller {
         if facts.is_reverted(&record) && !progress.has_new_values {
             Box::pin(self.roll_back(pass, revision, &message, dispatcher)).await?;
         }
-        Ok(match facts.period_left(&record) {
+        pass.state.is_failing = facts.fails_probation(&record);
+        let probation = facts.probation_left(&record).filter(|_| dispatcher.awaits_prune());
+        Ok(match probation.or_else(|| facts.period_left(&record)) {
             _ if !is_success => Standing::Unproven,
             Some(left) => {
                 pass.next.poll(Duration::try_from(left).ok());
@@ -151,6 +173,20 @@ impl Controller {
             }
             None => Standing::Final,
         })
+    }
+
+    /// Reports and returns whether a version has been stopped by hand, if its own prune or that of a parent may depend on that.
+    async fn report_interruption(&self, pass: &mut Pass<'_>, has_succeeded: bool, dispatcher: &Dispatcher<'_>) -> bool {
+        let matters = dispatcher.awaits_prune() || owner_of(pass.application).is_some();
+        let interruption = match has_succeeded && matters && self.is_revocable(pass.application) {
+            true => survey::interruption(dispatcher).await,
+            false => None,
+        };
+        match &interruption {
+            Some(message) => pass.status.condition(INTERRUPTED, true, INTERRUPTED, message),
+            None => pass.status.drop_conditions(&[INTERRUPTED]),
+        }
+        interruption.is_some()
     }
 
     /// Holds an Application at its last good version, if it has one.

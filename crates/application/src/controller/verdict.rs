@@ -16,6 +16,8 @@ pub(super) struct Facts<'a> {
     pub health: State,
     /// Whether a Job of the version has stopped retrying.
     pub has_failed_job: bool,
+    /// Whether another client has stopped or undone the version since its success.
+    pub is_interrupted: bool,
     pub terms: Option<AutoRollback>,
     /// Since when the manager has worked on the Application without a pause or a suspension.
     pub active_since: Timestamp,
@@ -23,6 +25,8 @@ pub(super) struct Facts<'a> {
     pub unready_since: Option<Timestamp>,
     /// When the manager last corrected drift.
     pub repaired_at: Option<Timestamp>,
+    /// When the version was last known to fail its probation.
+    pub failed_at: Option<Timestamp>,
     pub now: Timestamp,
 }
 
@@ -97,9 +101,21 @@ impl Facts<'_> {
         Some(grace.saturating_sub(self.now.duration_since(repaired_at))).filter(SignedDuration::is_positive)
     }
 
-    /// Returns whether the data of the previous version stays beyond the period, because a user may have to roll back.
+    /// Returns the time until the version has been seen without a failure for a whole period. The data of the previous version
+    /// stays for that long, even if only a user can still roll back.
+    pub fn probation_left(&self, record: &Record) -> Option<SignedDuration> {
+        self.terms?.probation_left(record, self.failed_at.max(Some(self.active_since)), self.now)
+    }
+
+    /// Returns whether that time begins again. A workload that scales is unready too, so that counts only at the end.
+    pub fn fails_probation(&self, record: &Record) -> bool {
+        self.is_in_doubt()
+            && (self.health == State::Unhealthy || self.is_interrupted || self.probation_left(record).is_none())
+    }
+
+    /// Returns whether the data of the previous version stays in any case, because a user may have to roll back.
     pub fn is_in_doubt(&self) -> bool {
-        self.terms.is_some() && self.health != State::Healthy
+        self.terms.is_some() && (self.health != State::Healthy || self.is_interrupted)
     }
 
     /// Returns the terms of automatic rollbacks if they apply. The user who terminates a workflow decides what happens next.
@@ -135,8 +151,10 @@ mod tests {
             is_suspended,
             health,
             has_failed_job: false,
+            is_interrupted: false,
             terms: Some(TERMS),
             active_since: at(0),
+            failed_at: None,
             unready_since: None,
             repaired_at: None,
             now: at(1000),

@@ -142,6 +142,9 @@ impl Controller {
             RunPhase::Suspending => {}
             _ => return,
         }
+        if let Some(delay) = fresh.iter().filter_map(|service| service.proven_in).min() {
+            pass.next.poll(delay);
+        }
         pass.next.wait(deadline);
     }
 }

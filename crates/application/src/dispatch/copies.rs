@@ -33,8 +33,8 @@ impl Writer<'_> {
     pub(super) fn verified_copy(&self, entry: &Entry, desired: &Value, stage: Stage) -> Option<Value> {
         let copy = self.current_copy(entry)?;
         let live = copy.object.as_ref();
-        let access = three_way::access(Some(live), self.owner, self.policies.rights(desired), "");
-        if is_deleted(live) || access != Ok(Access::Write(None)) || live.annotation(names::SHARED_BY).is_some() {
+        let access = self.access(entry, Some(live), self.policies.rights(desired), "").ok()?;
+        if is_deleted(live) || access != Access::Write(None) || live.annotation(names::SHARED_BY).is_some() {
             return None;
         }
         let wanted = self.policies.once(desired, Some(live), stage).ok()??;

@@ -6,7 +6,7 @@ use crate::merge::normalize::built_in;
 
 /// Returns the path of the first field that a manifest sets and the response to its write lacks. A server may omit an empty
 /// value, and ignores the status.
-pub(super) fn first(manifest: &Value, stored: &Value) -> Option<String> {
+pub(crate) fn first(manifest: &Value, stored: &Value) -> Option<String> {
     let fields = manifest.as_object().filter(|_| built_in(manifest).is_none())?.iter();
     let mut declared = fields.filter(|(key, _)| !["metadata", "status"].contains(key));
     declared.find_map(|(key, value)| Some(format!("{key}{}", missing(value, stored.get(key))?)))

@@ -130,21 +130,32 @@ fn note_kept(writer: Writer<'_>, entry: &Entry, kept: &str, remedy: &str) {
     writer.fleet.journal.note_kept_data(writer.owner, entry, message);
 }
 
-/// Returns whether an autoscaler targets a workload. One that the Application is about to prune does not count.
-async fn is_autoscaled(writer: Writer<'_>, entry: &Entry, origin: Origin<'_>) -> Result<bool, client::Error> {
-    let (fleet, id) = (writer.fleet, &entry.identity);
+/// Returns the autoscalers that target a workload.
+pub(crate) async fn autoscalers(writer: Writer<'_>, entry: &Entry) -> Result<Vec<Value>, client::Error> {
+    let id = &entry.identity;
     if id.namespace.is_empty() {
-        return Ok(false);
+        return Ok(Vec::new());
     }
     // An Application need not have the permission to read autoscalers, and learns nothing else about them.
-    let client = fleet.client_as(&entry.cluster, None).map_err(client::Error::Content)?;
+    let client = writer.fleet.client_as(&entry.cluster, None).map_err(client::Error::Content)?;
     let Some(resource) = client.resource_of("autoscaling/v1", "HorizontalPodAutoscaler").await? else {
-        return Ok(false);
+        return Ok(Vec::new());
     };
-    let autoscalers = match client.api(&resource).list(&id.namespace, &ListParams::default()).await {
-        Err(error) if error.is_forbidden() => return Ok(false),
+    let mut autoscalers = match client.api(&resource).list(&id.namespace, &ListParams::default()).await {
+        Err(error) if error.is_forbidden() => Vec::new(),
         listed => listed?.items,
     };
+    autoscalers.retain(|autoscaler| {
+        let target = |key| autoscaler.str_at(&["spec", "scaleTargetRef", key]).unwrap_or_default();
+        let group = target("apiVersion").split_once('/').map_or("", |(group, _)| group);
+        (group, target("kind"), target("name")) == (&*id.kind.group, &*id.kind.kind, &*id.name)
+    });
+    Ok(autoscalers)
+}
+
+/// Returns whether an autoscaler targets a workload. One that the Application is about to prune does not count.
+async fn is_autoscaled(writer: Writer<'_>, entry: &Entry, origin: Origin<'_>) -> Result<bool, client::Error> {
+    let (fleet, id, autoscalers) = (writer.fleet, &entry.identity, autoscalers(writer, entry).await?);
     // The manager claims the objects of earlier versions until the workflow has shown which ones the current version has.
     let is_declared = |object: keeper::ObjectKey| match origin.objects {
         Some(objects) => objects.contains_key(&ResourceKey { object, cluster: entry.cluster.clone() }),
@@ -158,9 +169,5 @@ async fn is_autoscaled(writer: Writer<'_>, entry: &Entry, origin: Origin<'_>) ->
         let key = keeper::ObjectKey { group, kind, namespace: id.namespace.clone(), name: autoscaler.name().into() };
         knows_pruned && owner_of(autoscaler).as_deref() == Some(writer.owner) && !is_declared(key)
     };
-    Ok(autoscalers.iter().filter(|it| !is_pruned(it)).any(|autoscaler| {
-        let target = |key| autoscaler.str_at(&["spec", "scaleTargetRef", key]).unwrap_or_default();
-        let group = target("apiVersion").split_once('/').map_or("", |(group, _)| group);
-        (group, target("kind"), target("name")) == (&*id.kind.group, &*id.kind.kind, &*id.name)
-    }))
+    Ok(!autoscalers.iter().all(is_pruned))
 }

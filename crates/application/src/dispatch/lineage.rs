@@ -8,7 +8,7 @@ use crate::api::spec::{list, text};
 use crate::merge::three_way::owner_of;
 
 /// The number of parents that are followed. Labels can form a cycle.
-pub(super) const MAX_ANCESTORS: usize = 8;
+pub(crate) const MAX_ANCESTORS: usize = 8;
 
 /// Returns whether an object belongs to the Application `owner`, to one of its descendants, or to an object of these. A parent
 /// that no longer exists counts too, because a rollback may have pruned it.

@@ -1,10 +1,11 @@
 //! Records rendered objects in trackers, applies them, and corrects their drift.
 
+mod access;
 pub(crate) mod cause;
 mod confinement;
 mod copies;
 pub(crate) mod drift;
-mod dropped;
+pub(crate) mod dropped;
 mod first;
 pub(crate) mod lasting;
 pub(crate) mod lineage;
@@ -29,6 +30,7 @@ use tokio::sync::Mutex;
 
 use crate::api::kinds::TRACKERS;
 use crate::api::names;
+use crate::helm::Terms;
 use crate::merge::normalize;
 use crate::policy::{Policies, Stage};
 use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
@@ -251,7 +253,10 @@ impl Dispatcher<'_> {
             // If the object still exists, garbage collection decides about it.
             (_, true) => Ok(writer.owned(entry).await?.is_none()),
             (Some(raw), false) if !policies.apply_once => {
-                Ok(writer.converge(entry, raw, Stage::Keep, Attempt::Real { is_new: false }).await? == Applied::Stale)
+                let applied = writer.converge(entry, raw, Stage::Keep, Attempt::Real { is_new: false }).await?;
+                // The health still needs the record while the version may be rolled back.
+                let is_open = |terms: Terms| terms.is_unproven() || terms.needs_health && self.awaits_prune();
+                Ok(applied == Applied::Stale && !writer.fleet.releases.terms(writer.owner).is_some_and(is_open))
             }
             (_, false) => Ok(false),
         }
@@ -261,6 +266,12 @@ impl Dispatcher<'_> {
     fn recorded(&self) -> HashMap<ResourceKey, Option<&Value>> {
         let known = [&self.trackers.current, &self.trackers.root].into_iter().flatten();
         known.flat_map(|tracker| &tracker.entries).map(|entry| (entry.key(), entry.raw.as_ref())).collect()
+    }
+
+    /// Returns whether another version than the current one still has objects that are going to be pruned.
+    pub(crate) fn awaits_prune(&self) -> bool {
+        !self.writer.policies.collect.keep_legacy
+            && self.trackers.history.iter().any(|tracker| !tracker.is_archived() && !tracker.is_deleting())
     }
 
     /// Returns whether a terminating tracker has the name of the current one.

@@ -3,6 +3,8 @@
 use std::collections::HashSet;
 
 use client::Api;
+use keeper::internal::prune::holds_values;
+use keeper::internal::removal::is_container;
 
 use super::{Dispatcher, Error};
 use crate::api::{digest, names};
@@ -42,7 +44,10 @@ impl Dispatcher<'_> {
         let (mut of_version, mut of_root) = (Vec::new(), Vec::new());
         for entry in entries {
             let collects = entry.raw.as_ref().map(|raw| policies.collects(raw)).unwrap_or_default();
-            let raw = entry.raw.clone().filter(|_| !policies.apply_once);
+            // Without healing, only the health needs manifests, and it does not read those of the largest kinds.
+            let key = entry.identity.object();
+            let raw =
+                entry.raw.clone().filter(|_| !(policies.apply_once && (holds_values(&key) || is_container(&key))));
             let entry = Entry { raw, skip_gc: entry.skip_gc || collects == Collect::Never, ..entry.clone() };
             if collects == Collect::OnUpdate { of_version.push(entry) } else { of_root.push(entry) }
         }

@@ -248,7 +248,7 @@ impl Writer<'_> {
         let is_healing = stage == Stage::Keep;
         let stage = if is_applied { Stage::Keep } else { stage };
         let rights = self.policies.rights(desired);
-        let access = three_way::access(live.as_ref(), self.owner, rights, &described(id)).map_err(Error::Denied)?;
+        let access = self.access(entry, live.as_ref(), rights, &described(id))?;
         let live = match live {
             Some(live) if stage == Stage::Update && access == Access::Write(None) && !dry_run => {
                 Some(self.stop_sharing(cluster, id, live).await.map_err(failed)?)
@@ -375,7 +375,7 @@ impl Writer<'_> {
                 }
             }
         }
-        Ok(live.filter(|live| !self.is_off_limits(live)).filter(|live| {
+        Ok(live.filter(|live| !self.is_off_limits(live) && !self.is_of_namesake(entry, live)).filter(|live| {
             three_way::owner_of(live).is_some_and(|owner| owner == self.owner)
                 || live.annotation(names::SHARED_BY).is_some_and(|all| all.split(',').any(|one| one == self.owner))
         }))

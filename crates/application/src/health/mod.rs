@@ -2,6 +2,7 @@
 
 mod cron;
 pub(crate) mod diagnosis;
+mod interference;
 pub mod observe;
 pub(crate) mod pods;
 mod proof;

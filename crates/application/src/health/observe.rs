@@ -1,7 +1,10 @@
 //! Assesses the health of components from their live objects.
 
+use std::time::Duration;
+
 use object::{Map, Value, map};
 
+use super::proof::{self, Demand};
 use super::{Basis, Health};
 use crate::api::metadata::Object;
 use crate::api::names;
@@ -56,17 +59,14 @@ pub struct Service {
     pub(crate) basis: Basis,
     /// Whether it has failed in a way that the step does not retry.
     pub(crate) is_final: bool,
+    /// The time until it may have proved its health, if a step waits only for that.
+    pub(crate) proven_in: Option<Duration>,
 }
 
 impl Service {
     /// Returns why a workflow step has to wait for the component, if it has to.
     pub(crate) fn blocker(&self) -> Option<&str> {
         (!self.awaited.healthy).then_some(&self.awaited.message)
-    }
-
-    /// Makes a step wait for every part of the component if `is_strict` is set.
-    pub(crate) fn strict_if(self, is_strict: bool) -> Self {
-        if is_strict { Service { awaited: self.health.clone(), ..self } } else { self }
     }
 
     /// A component of which nothing can be known, and why.
@@ -116,6 +116,7 @@ impl Service {
             awaited: health.clone(),
             basis: Basis::Observed,
             is_final: false,
+            proven_in: None,
             health,
             told,
             traits,
@@ -194,6 +195,38 @@ impl Look<'_> {
     /// If it cannot be known.
     pub async fn at(&self, objects: &[Value], writer: Writer<'_>) -> Brought {
         Ok(self.at_known(objects, &[], writer).await?)
+    }
+
+    /// Assesses the `objects` that a step has applied. If the step `wants_status`, it waits for all of them.
+    ///
+    /// # Errors
+    ///
+    /// If an object cannot be read.
+    pub(crate) async fn for_step(
+        &self,
+        objects: &[Value],
+        wants_status: bool,
+        writer: Writer<'_>,
+    ) -> Result<(Service, Live), Error> {
+        let (mut service, live) = self.at_known(objects, &[], writer).await?;
+        if wants_status {
+            service.awaited = service.health.clone();
+        }
+        let terms = writer.fleet.releases.terms(writer.owner);
+        let trial = terms.filter(|it| it.is_unproven() && service.awaited.healthy);
+        let Some(now) = trial.map(|terms| terms.time) else { return Ok((service, live)) };
+        let counts = |(index, object): &(usize, &Value)| {
+            health::takes_time(object) && (!self.is_plain() || wants_status || self.is_awaited(*index, object))
+        };
+        for (_, object) in objects.iter().enumerate().filter(counts).collect::<Vec<_>>() {
+            let entry = writer.scoped_entry(object.clone()).await?;
+            if let Some(doubt) = Box::pin(proof::of_step(writer, &entry, self.demand(object), now)).await {
+                service.awaited = Health::bad(&format!("{}: {}", named(&entry), doubt.reason));
+                service.proven_in = Duration::try_from(doubt.left).ok();
+                break;
+            }
+        }
+        Ok((service, live))
     }
 
     /// Like [`Look::at`], where `are_live` marks the objects that have just been read.
@@ -314,6 +347,16 @@ impl Look<'_> {
         }
         drop(context);
         Ok((service, all))
+    }
+
+    fn demand(&self, object: &Value) -> Demand {
+        if self.is_plain() || crate::helm::is_awaited(&self.component.properties, object) {
+            Demand::Proof
+        } else if covers(self.component, self.definitions, object) {
+            Demand::ProofIfReady
+        } else {
+            Demand::None
+        }
     }
 
     fn is_plain(&self) -> bool {

@@ -7,7 +7,7 @@ use confidential::Redactor;
 use futures_util::FutureExt;
 use jiff::{SignedDuration, Timestamp};
 use object::Value;
-use runtime::status::is_deleted;
+use runtime::status::{condition, is_deleted};
 
 use super::diagnosis::{
     Diagnosis, FAILURE, JOB_FAILED, OBJECT_FAILED, OBJECT_PENDING, SUSPENDED, State, WAITING, diagnose, is_failed_job,
@@ -21,12 +21,12 @@ use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::pod::has_ended;
 use crate::api::spec::{list, text};
-use crate::api::status::Status;
+use crate::api::status::{INTERRUPTED, Status};
 use crate::dispatch::write::Writer;
-use crate::dispatch::{Dispatcher, side_by_side};
+use crate::dispatch::{Dispatcher, located, side_by_side};
 use crate::merge::normalize::is_core;
 use crate::ops::is_application;
-use crate::tracker::{Entry, Tracker};
+use crate::tracker::Entry;
 
 /// The bounds of the interval at which the Pods of an unready workload are read.
 const MIN_POLL: Duration = Duration::from_secs(2);
@@ -102,14 +102,12 @@ pub(crate) async fn unready<'a>(
                 is_workload || takes_time && !(has_service(services, entry) && has_rule(entry))
             }
         };
-        let complete = dispatcher.trackers.current.as_ref().filter(|_| dispatcher.is_complete);
-        let is_leftover = || complete.is_some_and(|version| !is_part_of(version, entry));
         let read = match trial {
             _ if is_relevant => inspect(writer, entry, trial).boxed(),
             Some(now) if is_third_party(&kind.group) => unproven(writer, entry, now).boxed(),
             _ => continue,
         };
-        if !entry.deleted && !is_leftover() && writer.fleet.trouble(&entry.cluster).is_none() {
+        if !entry.deleted && is_judged(dispatcher, entry) && writer.fleet.trouble(&entry.cluster).is_none() {
             reads.push((entry.cluster.clone(), read));
         }
     }
@@ -124,9 +122,30 @@ pub(crate) async fn unready<'a>(
     all
 }
 
-/// Returns whether the health of a complete version depends on an object. The root tracker also has the objects that have
+/// Describes a part of the version that another client has stopped, undone or deleted, or that could not be read.
+pub(crate) async fn interruption(dispatcher: &Dispatcher<'_>) -> Option<String> {
+    let (writer, mut entries) = (dispatcher.writer, dispatcher.kept());
+    let has_work = |raw: &Value| super::takes_time(raw) || is_application(raw);
+    entries.retain(|_, entry| entry.raw.as_ref().is_some_and(has_work) && is_judged(dispatcher, entry));
+    for entry in entries.values() {
+        let kind = &entry.identity.kind;
+        let reason = match writer.read(entry).await {
+            Ok(Some(child)) if is_application(&child) => condition(&child, INTERRUPTED).map(|_| "it is interrupted"),
+            Ok(Some(live)) => proof::of_interference(writer, entry, &live, true).await.map(|doubt| doubt.reason),
+            Ok(None) => super::keeps_pods_running(&kind.group, &kind.kind).then_some("it was deleted"),
+            Err(error) => error.is_transient().then_some(proof::UNREAD.reason),
+        };
+        if let Some(reason) = reason {
+            return Some(format!("{}: {reason}", located(entry)));
+        }
+    }
+    None
+}
+
+/// Returns whether the health of the current version depends on an object. The root tracker also has the objects that have
 /// outlived their versions, and the hooks of releases.
-fn is_part_of(version: &Tracker, entry: &Entry) -> bool {
+pub(crate) fn is_judged(dispatcher: &Dispatcher<'_>, entry: &Entry) -> bool {
+    let Some(version) = dispatcher.trackers.current.as_ref().filter(|_| dispatcher.is_complete) else { return true };
     let is_own = match &entry.raw {
         Some(raw) => raw.label(names::APP_REVISION).is_none_or(|it| it == version.label(names::APP_REVISION)),
         None => !crate::helm::is_of_release(entry),
@@ -144,7 +163,7 @@ async fn inspect<'a>(writer: Writer<'_>, entry: &'a Entry, trial: Option<Timesta
         Some(manifest) => writer.as_run(entry, manifest, live),
         None => live.or_else(|| writer.finished(entry, &entry.to_object())),
     };
-    let live = live?;
+    let Some(live) = live else { return Some(Unready::doubted(entry, trial.and(proof::of_absence(writer, entry))?)) };
     let (pods, worst) = match diagnose(&live, entry.raw.as_ref(), None).state {
         State::Healthy if !super::is_paused_midway(&live) && !cron::is_active(&live) => Default::default(),
         _ => list_pods(writer, entry, &live).await.unwrap_or_default(),
@@ -233,7 +252,7 @@ fn unsettled_since(workload: &Value, pods: &[Value]) -> Option<Timestamp> {
     times.extend(cron::last_run(workload).filter(|_| cron::is_active(workload)));
     if rejection::lacks_pods(workload, pods) {
         times.push(workload.creation_timestamp());
-        times.extend(list(workload, &["metadata", "managedFields"]).iter().filter_map(|it| it.str_at(&["time"])));
+        times.extend(workload.managed_fields().iter().filter_map(|it| it.str_at(&["time"])));
     }
     times.into_iter().filter_map(|time| time.parse().ok()).max()
 }

@@ -3,8 +3,10 @@
 use object::Value;
 use runtime::status::is_deleted;
 
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::pod::containers;
+use crate::api::spec::list;
 use crate::dispatch::named;
 use crate::health::survey;
 use crate::tracker::Entry;
@@ -30,6 +32,17 @@ pub(crate) fn unready_workloads<'a>(objects: &[survey::Unready<'a>]) -> Vec<Unre
     objects.iter().filter(|it| is_workload(it.entry)).map(describe).collect()
 }
 
+/// Returns whether the properties of a component make its step wait for an object of its release.
+pub(crate) fn is_awaited(properties: &Value, object: &Value) -> bool {
+    let is_set = |option| properties.at(&["options", option]) == Some(&Value::Bool(true));
+    let is_listed = |check: &Value| {
+        let field = |name| check.str_at(&["resource", name]);
+        field("kind") == Some(object.kind()) && field("name").is_none_or(|name| name == object.name())
+    };
+    object.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER)
+        && (is_set("wait") || is_set("atomic") || list(properties, &["healthStatus"]).iter().any(is_listed))
+}
+
 /// Returns why a container of a Pod cannot start or has crashed.
 fn failure(pod: &Value) -> Option<String> {
     let mut unready = containers(pod).filter(|container| !is_deleted(pod) && !container.is_ready);
@@ -43,6 +56,21 @@ fn failure(pod: &Value) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_step_awaits_the_objects_that_its_properties_select() {
+        let parse = |text: &str| object::yaml::parse(text.as_bytes()).unwrap();
+        let mut web = parse("{kind: Deployment, metadata: {name: web}}");
+        web.set_at(&["metadata", "annotations", names::PRODUCER], names::HELM_PRODUCER.into());
+        for (properties, expected) in [
+            ("options: {wait: false}", false),
+            ("options: {wait: true}", true),
+            ("healthStatus: [{resource: {kind: Deployment}}]", true),
+            ("healthStatus: [{resource: {kind: Deployment, name: db}}]", false),
+        ] {
+            assert_eq!(is_awaited(&parse(properties), &web), expected, "{properties}");
+        }
+    }
 
     #[test]
     fn a_starting_container_is_no_failure() {

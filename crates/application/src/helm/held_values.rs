@@ -8,8 +8,9 @@ use super::short_digest;
 use super::sources::declared_sources;
 use super::tracked::Release;
 use crate::api::hold::Hold;
+use crate::api::metadata::Object;
 use crate::api::names;
-use crate::api::spec::{list, text};
+use crate::api::spec::text;
 use crate::api::values::{ReleaseValues, Report, Source};
 use crate::dispatch::lineage::descends_from;
 use crate::dispatch::record::Slot;
@@ -97,7 +98,7 @@ async fn is_written_by(client: &Client, owner: &str, object: Value, key: &str) -
     let is_patch = |entry: &Value| {
         entry.str_at(&["manager"]) == Some(names::MANAGER) && entry.at(&["fieldsV1", "f:data", &field]).is_some()
     };
-    if owner_of(&object).is_none() && list(&object, &["metadata", "managedFields"]).iter().any(is_patch) {
+    if owner_of(&object).is_none() && object.managed_fields().iter().any(is_patch) {
         return Ok(true);
     }
     descends_from(client, owner, object).await

@@ -94,12 +94,13 @@ impl Inventory<'_, '_, '_> {
 
     /// Checks that no other Application, policy or restriction forbids writing an object.
     pub fn check_access(&self, object: &Value) -> Result<()> {
-        let id = self.entry(object)?.identity;
-        self.writer.check_restrictions(&id)?;
+        let entry = self.entry(object)?;
+        let id = &entry.identity;
+        self.writer.check_restrictions(id)?;
         let rights = Rights { take_over: true, ..self.writer.policies.rights(object) };
-        match three_way::access(Some(object), self.writer.owner, rights, &described(&id))? {
+        match self.writer.access(&entry, Some(object), rights, &described(id))? {
             Access::Write(_) => Ok(()),
-            _ => Err(format!("Helm cannot write {}, because it is read-only or shared", described(&id)).into()),
+            _ => Err(format!("Helm cannot write {}, because it is read-only or shared", described(id)).into()),
         }
     }
 
@@ -167,7 +168,7 @@ impl Inventory<'_, '_, '_> {
 
     /// Returns whether the Jobs of the release have to show a result.
     pub fn proves_jobs(&self) -> bool {
-        self.writer.fleet.releases.terms(self.writer.owner).is_some_and(|terms| terms.proves_jobs)
+        self.writer.fleet.releases.terms(self.writer.owner).is_some_and(|terms| terms.needs_health)
     }
 
     /// Lets the previous version heal its objects again, if Helm has rolled back to the revision that it dispatched.

@@ -13,6 +13,7 @@ use super::operation::Operation;
 use super::plan::{Action, History};
 use super::tracked::Target;
 use super::versions::Deployed;
+use crate::api::rollouts::Cause;
 use crate::tracker::ResourceKey;
 
 /// The Helm operations and delays of all Applications.
@@ -49,10 +50,21 @@ pub(crate) struct Terms {
     pub has_succeeded: bool,
     /// Whether a hold keeps the Application at the version.
     pub is_held: bool,
-    /// Whether a chart's Job has to show a result, instead of counting as succeeded once it is gone.
-    pub proves_jobs: bool,
+    /// Whether the version has to prove its health. A chart's Job then does not count as succeeded once it is gone.
+    pub needs_health: bool,
+    /// The start of the reconciliation.
+    pub time: jiff::Timestamp,
+    /// The latest edit, change of values or rollback, if no rollout has succeeded since.
+    pub change: Option<Cause>,
     /// The names of the version's components.
     pub components: Arc<[String]>,
+}
+
+impl Terms {
+    /// Returns whether the version has yet to prove its health. A rollback or a repetition runs what has done so.
+    pub fn is_unproven(&self) -> bool {
+        self.needs_health && (!self.has_succeeded || matches!(self.change, Some(Cause::Edit | Cause::Values)))
+    }
 }
 
 /// An installation, upgrade or rollback whose result is not recorded yet.

@@ -46,7 +46,7 @@ mod workspace;
 
 pub(crate) use deploy::{check, deploy};
 pub(crate) use error::Error;
-pub(crate) use health::unready_workloads;
+pub(crate) use health::{is_awaited, unready_workloads};
 pub(crate) use held_values::track_held_values;
 pub use input::loses_last_line;
 pub(crate) use masking::ValuesMask;

@@ -6,7 +6,12 @@
 use kinds::PatchSchema;
 use object::{Map, Value, json};
 
+use crate::api::metadata::Object;
 use crate::api::names::MANAGER;
+use crate::api::spec::text;
+
+/// The field managers of Kubernetes' own controllers.
+const CONTROL_PLANE: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
 
 /// The other field managers of an object, each with its field set (`fieldsV1`) at one position in the object.
 #[derive(Clone, Default)]
@@ -15,7 +20,7 @@ pub(crate) struct Owners<'a>(Vec<(&'a str, &'a Value)>);
 impl<'a> Owners<'a> {
     /// Returns the other managers at the root of a live object.
     pub fn of(live: &'a Value) -> Self {
-        let entries = live.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default();
+        let entries = live.managed_fields();
         let sets = entries.iter().filter_map(|entry| Some((entry.str_at(&["manager"])?, entry.get("fieldsV1")?)));
         Owners(sets.filter(|(manager, _)| *manager != MANAGER).collect())
     }
@@ -46,6 +51,22 @@ impl<'a> Owners<'a> {
     pub fn names(&self) -> impl Iterator<Item = &'a str> {
         self.0.iter().map(|(manager, _)| *manager)
     }
+}
+
+/// Returns whether a live object may have fields of other clients that stay away once they are removed. Controllers put their
+/// own fields and finalizers back, so a replacement for their sake would repeat forever.
+pub(super) fn may_have_edits(live: &Value) -> bool {
+    let entries = live.managed_fields();
+    let reports_status = |entry: &&Value| entry.str_at(&["subresource"]) == Some("status");
+    let controllers = entries.iter().filter(reports_status).map(|entry| text(entry, "manager"));
+    let controllers = Vec::from_iter(controllers.chain(CONTROL_PLANE.map(str::to_owned)));
+    entries.is_empty()
+        || Owners::of(live).0.iter().any(|(manager, set)| {
+            let has_only = |set: &Value, key| set.as_object().is_some_and(|fields| fields.keys().eq([key]));
+            let is_finalizer =
+                has_only(set, "f:metadata") && set.get("f:metadata").is_some_and(|it| has_only(it, "f:finalizers"));
+            !is_finalizer && controllers.iter().all(|controller| controller != manager)
+        })
 }
 
 /// Adds an empty map or list to `modified` wherever it drops one that also holds entries of others.

@@ -87,7 +87,7 @@ pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy:
             _ => return Err(format!("cannot compare field {name}: no such field")),
         }
     }
-    if strategy.replace && !is_core(live, "Service") {
+    if strategy.replace && !is_core(live, "Service") && (before != after || foreign::may_have_edits(live)) {
         for path in BOOKKEEPING.iter().filter(|_| before == after) {
             match live.at(path) {
                 Some(value) => modified.set_at(path, value.clone()),
@@ -497,6 +497,24 @@ mod tests {
             panic!()
         };
         assert_eq!(replaced.meta_str("resourceVersion"), "7");
+    }
+
+    #[test]
+    fn an_unchanged_object_is_not_replaced_for_the_fields_of_controllers() {
+        let plain = r#"{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"a"}}"#;
+        let replace = Strategy { replace: true, ..Strategy::default() };
+        for (manager, field, is_replaced) in [
+            ("kube-controller-manager", "annotations", false),
+            ("operator", "annotations", false),
+            ("backup", "finalizers", false),
+            ("kubectl", "annotations", true),
+        ] {
+            let entry = format!(r#"{{"manager":"{manager}","fieldsV1":{{"f:metadata":{{"f:{field}":{{}}}}}}}}"#);
+            let status = r#"{"manager":"operator","subresource":"status"}"#;
+            let live = live(plain, &format!(r#"{{"metadata":{{"managedFields":[{entry},{status}]}}}}"#));
+            let found = change(Some(&live), &parse(plain), &parse(plain), &replace).unwrap();
+            assert_eq!(found != Change::None, is_replaced, "{manager}");
+        }
     }
 
     #[test]

@@ -442,9 +442,7 @@ async fn simulate(
     is_return: bool,
 ) -> Prediction {
     let (Some(desired), policies) = (&entry.raw, writer.policies) else { return Ok(None) };
-    let Access::Write(_) = three_way::access(live.as_ref(), writer.owner, policies.rights(desired), &named(entry))
-        .map_err(dispatch::Error::Denied)?
-    else {
+    let Access::Write(_) = writer.access(entry, live.as_ref(), policies.rights(desired), &named(entry))? else {
         return Ok(None);
     };
     let Some(mut wanted) = policies.once(desired, live.as_ref(), stage)? else { return Ok(None) };

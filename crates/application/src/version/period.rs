@@ -37,5 +37,5 @@ pub(crate) fn remainder(
     let mut record = revision.map(|revision| Record::of(&revision.object)).unwrap_or_default();
     record.begin(Entry::new(now, cause, String::new()));
     record.close(Outcome::Succeeded, now, "");
-    AutoRollback::of(application).ok()??.period_left(&record, now)
+    AutoRollback::of(application).ok()??.probation_left(&record, None, now)
 }

@@ -25,8 +25,8 @@ use crate::cue_template::Template;
 use crate::definition::catalog::BUILT_IN_STEPS;
 use crate::dispatch::write::Writer;
 use crate::dispatch::{self, Dispatcher, named, side_by_side, try_dispatch};
-use crate::health::Basis;
 use crate::health::observe::{Live, Look, Service};
+use crate::health::{Basis, survey};
 use crate::multicluster::Fleet;
 use crate::policy::placement::{Placement, of_step, overridden_under, placements};
 use crate::render::schematic::Schematic;
@@ -265,7 +265,7 @@ impl Executor<'_> {
             context: &self.context,
             wants_output: !step.outputs.is_empty(),
         };
-        let (service, live) = look.at_known(&objects, &[], writer).await?;
+        let (service, live) = look.for_step(&objects, false, writer).await?;
         Ok(outcome(&service, &live))
     }
 
@@ -304,8 +304,8 @@ impl Executor<'_> {
                     wants_output: !step.outputs.is_empty(),
                 };
                 try_dispatch(writer, &Mutex::new(dispatcher), vec![object.clone()]).await?;
-                let (service, live) = look.at_known(&[object], &[], writer).await?;
-                let service = service.strict_if(Request::giving(&step.outputs).wants_status);
+                let (service, live) =
+                    look.for_step(&[object], Request::giving(&step.outputs).wants_status, writer).await?;
                 let mut outcome = outcome(&service, &live);
                 if let StepOutcome::Succeeded(output) = &mut outcome {
                     // KubeVela's definitions of these steps return the object here.
@@ -388,16 +388,14 @@ impl Executor<'_> {
             let mut environment = Environment::online(self.application, patch).at(placement).deployed(is_deploy);
             let objects = session.render(component, self.definitions, None, &mut environment).await?;
             try_dispatch(writer, dispatcher, objects.clone()).await?;
-            let (service, live) = look.at_known(&objects, &[], writer).await?;
-            let service = service.strict_if(wants_status);
+            let (service, live) = look.for_step(&objects, wants_status, writer).await?;
             if !has_later || service.blocker().is_some() {
                 return Ok((service, live));
             }
             // The `PostDispatch` traits have waited for the component to become healthy.
             let objects = session.render(component, self.definitions, Some(&live), &mut environment).await?;
             try_dispatch(writer, dispatcher, objects.clone()).await?;
-            let (service, live) = look.at_known(&objects, &[], writer).await?;
-            Ok::<_, Error>((service.strict_if(wants_status), live))
+            Ok::<_, Error>(look.for_step(&objects, wants_status, writer).await?)
         };
         match (work.await, self.fleet.trouble(&placement.cluster)) {
             (Err(_), Some(why)) => away(why),
@@ -539,7 +537,8 @@ impl Executor<'_> {
     /// Assesses the health of every component as it was last rendered, in all placements in parallel. Nothing is applied, and the
     /// health of a component that cannot be read is unknown.
     pub async fn look(&mut self, placements: &[(Component, Placement)], dispatcher: &Dispatcher<'_>) {
-        let kept = dispatcher.kept();
+        let mut kept = dispatcher.kept();
+        kept.retain(|_, entry| survey::is_judged(dispatcher, entry));
         let (fleet, definitions) = (self.fleet, self.definitions);
         let this = &*self;
         let work = placements.iter().map(|(component, placement)| {

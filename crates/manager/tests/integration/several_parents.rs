@@ -318,3 +318,31 @@ async fn the_mark_of_a_replication_keeps_the_claim_that_it_removes_from_its_chil
     }
     assert!(has_password(&f, "solar-b").await && claim_state(&f).await.is_some());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_password_stays_with_a_claim_that_an_interrupted_deletion_has_orphaned() {
+    let f = Fixture::with_semantics(Semantics::V0_5).await;
+    f.apply(&application("default", "app", &format!("{CLAIM}, {SECRET}"))).await;
+    assert!(has_password(&f, "default").await);
+    let orphaning = "metadata: {labels: {app.oam.dev/name: null, app.oam.dev/namespace: null}}";
+    f.merge("PersistentVolumeClaim", "default", "data", orphaning).await;
+    delete(&f, "default", "app").await;
+    assert!(has_password(&f, "default").await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_application_leaves_the_objects_of_its_namesake_in_a_hub() {
+    for (cluster, stays) in [("eu", true), ("local", false)] {
+        let f = Fixture::with_semantics(Semantics::V0_5).await;
+        let owner = "app.oam.dev/name: app, app.oam.dev/namespace: default, oam.dev/render-hash: a";
+        let metadata =
+            format!("name: password, namespace: default, labels: {{{owner}, app.oam.dev/cluster: {cluster}}}");
+        f.apply(&SECRET.replace("name: password", &metadata)).await;
+        f.apply(&application("default", "app", SECRET)).await;
+        settle().await;
+        let status = object::json::to_string(&f.find(APPLICATION, "default", "app").await.unwrap());
+        assert_eq!(status.contains("of another control plane"), stays, "{status}");
+        delete(&f, "default", "app").await;
+        assert_eq!(has_password(&f, "default").await, stays);
+    }
+}

@@ -5,7 +5,7 @@ use client::{Client, ListParams};
 use object::{Value, map};
 
 use crate::api::metadata::Object;
-use crate::api::spec::{list, text};
+use crate::api::spec::text;
 use crate::api::status::{DRIFT_CORRECTED, condition};
 use crate::dispatch::drift::{Field, differences};
 use crate::ops::change::Change;
@@ -27,7 +27,7 @@ pub(super) fn fields(change: &Change, live: Option<&Value>) -> Vec<Value> {
         return vec![item("", Value::Null, Value::Null, "", "").into()];
     };
     let describe = |field: Field<'_>| {
-        let writes = list(live, &["metadata", "managedFields"]).iter();
+        let writes = live.managed_fields().iter();
         let writes = writes.map(|write| (text(write, "time"), text(write, "manager")));
         let (time, manager) = writes.filter(|(_, it)| field.managers.contains(&it.as_str())).max().unwrap_or_default();
         item(&field.path, field.after.clone(), field.before.clone(), &manager, &time).into()

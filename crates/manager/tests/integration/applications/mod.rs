@@ -8,6 +8,7 @@ mod election;
 mod fixture;
 mod fleet;
 mod incidents;
+mod interference;
 mod keeping;
 mod library;
 mod life;

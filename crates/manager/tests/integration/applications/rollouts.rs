@@ -32,10 +32,11 @@ pub fn web() -> String {
 }
 
 pub async fn report(f: &Fixture, is_ready: bool) {
-    f.until("the Deployment exists", async |f: &Fixture| f.get(&DEPLOYMENTS, "web").await).await;
+    let live = f.until("the Deployment exists", async |f: &Fixture| f.get(&DEPLOYMENTS, "web").await).await;
+    let generation = runtime::status::generation(&live);
     let (count, progress) = if is_ready { (1, "True") } else { (0, "False") };
     let status = format!(
-        "{{status: {{observedGeneration: 1, replicas: 1, updatedReplicas: 1, readyReplicas: {count}, availableReplicas: {count},
+        "{{status: {{observedGeneration: {generation}, replicas: 1, updatedReplicas: 1, readyReplicas: {count}, availableReplicas: {count},
           conditions: [{{type: Progressing, status: '{progress}', reason: Test}}]}}}}"
     );
     f.edit_part(&DEPLOYMENTS, "web", &status, "status").await;

@@ -14,7 +14,7 @@ use super::rollouts::{AUTOMATIC, expect_rollouts, first_version, operations, pas
 const HOLD: &str = "app.stanchion.dev/hold";
 const CRON_JOBS: Resource = Resource::known("batch", "v1", "cronjobs", "CronJob", true);
 
-fn child(annotations: &str, component: &str) -> String {
+pub fn child(annotations: &str, component: &str) -> String {
     let metadata = format!("{{name: child, annotations: {annotations}}}");
     let content = format!("metadata: {metadata}, spec: {{components: [{component}]}}");
     spec(&[objects("child", &format!("{{apiVersion: core.oam.dev/v1beta1, kind: Application, {content}}}"))])
@@ -406,4 +406,16 @@ async fn a_cronjob_is_unhealthy_while_the_pod_of_its_job_cannot_start() {
         pass(10).await;
         assert_eq!(health(&hub).await, expected);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_workload_that_outlasts_its_version_does_not_fail_its_component() {
+    let hub = first_version(Semantics::V0_5, "{}").await;
+    let rule = "{selector: {resourceTypes: [Deployment]}, strategy: onAppDelete}";
+    let keep = format!("policies: [{{name: gc, type: garbage-collect, properties: {{rules: [{rule}]}}}}]");
+    for component in [web(), objects("web", "{apiVersion: v1, kind: ConfigMap, metadata: {name: page}}")] {
+        hub.f.apply("app", "{}", &with(&[component], &keep)).await;
+        pass(10).await;
+    }
+    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit superseded", "app-v3 edit succeeded"]).await;
 }
