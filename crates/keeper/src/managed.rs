@@ -98,16 +98,19 @@ pub(crate) fn has_keeper_entry(live: &Value) -> bool {
     managers.any(|manager| names::is_replication_manager(manager) || names::is_permit_manager(manager))
 }
 
-/// Returns whether both an Application and a replication or a permit manage the object. A copy can have the label of an
-/// Application too, but its replication has applied that.
+/// Returns whether both an Application and a replication or a permit manage the object.
 pub(crate) fn has_two_families(live: &Value) -> bool {
+    names::Family::ALL.iter().any(|family| live.label(names::MANAGED_BY) == Some(family.label()))
+        && has_application(live)
+}
+
+/// Returns whether an Application manages the object. A copy can have its label too, but the replication has applied that.
+pub(crate) fn has_application(live: &Value) -> bool {
     let is_of_keeper = |entry: &&Value| {
         entry.str_at(&["manager"]).is_some_and(|it| names::is_replication_manager(it) || names::is_permit_manager(it))
     };
     let mut applied_labels = entries(live).iter().filter(is_of_keeper).flat_map(|entry| keys(entry, "labels"));
-    names::Family::ALL.iter().any(|family| live.label(names::MANAGED_BY) == Some(family.label()))
-        && live.label(APPLICATION_NAME).is_some()
-        && !applied_labels.any(|label| label == APPLICATION_NAME)
+    live.label(APPLICATION_NAME).is_some() && !applied_labels.any(|label| label == APPLICATION_NAME)
 }
 
 /// Returns whether a parent has withdrawn from a binding, and owns only its immutable role, which it could not give up.

@@ -119,8 +119,7 @@ impl Rules {
 
     /// Returns whether an object is a custom resource whose dependents are searched for data.
     pub fn may_own_data(&self, key: &ObjectKey) -> bool {
-        let is_custom = || kinds::internal::prerelease::all_groups().all(|group| key.group != group);
-        self.reads_neighbours() && is_custom() && !is_parent(key) && kind_of(key) != TENANT
+        self.reads_neighbours() && is_custom(key)
     }
 
     /// Returns whether the object of an item may be data, for callers that have not read it.
@@ -345,6 +344,13 @@ pub fn unmark_copy(copy: &mut Value) {
 /// Returns whether an object has values that were generated once.
 pub fn is_generated(key: &ObjectKey, object: &Value) -> bool {
     holds_values(key) && object.annotation(GENERATED) == Some("true")
+}
+
+/// Returns whether an object is a custom resource that the manager does not reconcile itself.
+pub(crate) fn is_custom(key: &ObjectKey) -> bool {
+    kinds::internal::prerelease::all_groups().all(|group| key.group != group)
+        && !is_parent(key)
+        && kind_of(key) != TENANT
 }
 
 /// Returns the UIDs in the annotation [`APPROVE`] or [`RELEASE`] of a parent.

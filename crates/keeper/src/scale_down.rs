@@ -51,6 +51,8 @@ impl Work<'_> {
         };
         let is_kept = rules.is_strict() && desired.policy.deletion == Deletion::Orphan;
         let mut facts = Facts { contents, is_kept, ..Facts::of(rules, &key, &doomed, cause) };
+        // The field managers show both parents only after the first write.
+        facts.has_contender |= managed::has_application(live);
         if let Some(surroundings) = self.surroundings {
             // The StatefulSet stays with its parent, so no heir has to be found.
             let staying = Facts { heir: Heir::Ready, cause: Cause::Requested, ..facts };
@@ -66,7 +68,7 @@ impl Work<'_> {
                 reason.name()
             )),
             _ => Some(format!(
-                "scaling down would delete claims that are kept; remove the annotation {KEEP} or the policy Orphan first"
+                "scaling down would delete claims that are kept; remove the annotation {KEEP} or the policy Orphan first, or scale it through its other parent"
             )),
         })
     }

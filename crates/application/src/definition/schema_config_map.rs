@@ -17,14 +17,14 @@ pub fn name(kind: DefinitionKind, owner: &str) -> String {
 /// Creates or updates the ConfigMap of `owner`, a definition or a DefinitionRevision. It is deleted with its owner.
 pub async fn publish(client: &Client, kind: DefinitionKind, owner: &Value, schema: &Value) -> Result<(), Error> {
     let (api, name) = (client.api(&CONFIG_MAPS), name(kind, owner.name()));
-    let mut labels: Map = owner.at(&["metadata", "labels"]).and_then(Value::as_object).cloned().unwrap_or_default();
+    let mut labels: Map = owner.labels().cloned().unwrap_or_default();
     // The definition may belong to an Application; the ConfigMap does not.
     labels.retain(|key, _| !key.starts_with("app.oam.dev/"));
     labels.insert("definition.oam.dev", "schema");
     labels.insert(NAME_LABEL, if owner.name().len() <= 63 { owner.name() } else { "" });
     let reference = map! {
-        "apiVersion" => owner.str_at(&["apiVersion"]),
-        "kind" => owner.str_at(&["kind"]),
+        "apiVersion" => owner.api_version(),
+        "kind" => owner.kind(),
         "name" => owner.name(),
         "uid" => owner.uid(),
         "controller" => true,

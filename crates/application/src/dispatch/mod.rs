@@ -29,6 +29,7 @@ use object::{Value, map};
 use tokio::sync::Mutex;
 
 use crate::api::kinds::TRACKERS;
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::helm::Terms;
 use crate::merge::normalize;
@@ -91,9 +92,9 @@ pub(crate) async fn try_dispatch(
 
 /// Returns whether a manifest is the Namespace or the CRD of one of `all`.
 fn is_prerequisite(manifest: &Value, all: &[Value]) -> bool {
-    match manifest.str_at(&["kind"]) {
-        Some("Namespace") => all.iter().any(|other| other != manifest && other.namespace() == manifest.name()),
-        Some("CustomResourceDefinition") => {
+    match manifest.kind() {
+        "Namespace" => all.iter().any(|other| other != manifest && other.namespace() == manifest.name()),
+        "CustomResourceDefinition" => {
             all.iter().any(|other| other.get("kind") == manifest.at(&["spec", "names", "kind"]))
         }
         _ => false,

@@ -10,7 +10,7 @@ use keeper::internal::prune::{Guard, Rules};
 use keeper::internal::removal::links::Volumes;
 use keeper::internal::removal::{
     Candidate, Cause, Content, Contents, Facts, Heir, Ownership, Part, Role, Verdict, decide, decide_all, has_contents,
-    inspect,
+    inspect, is_workload,
 };
 use object::Value;
 use runtime::internal::Semantics;
@@ -217,7 +217,10 @@ impl Garbage {
         let recorded = recorded.collect::<Result<Vec<_>, _>>()?;
         let wanted: HashSet<&ResourceKey> = garbage.wanted.iter().collect();
         let listed = garbage.items.iter().map(|item| item.entry.key());
-        let inventory: HashSet<ResourceKey> = listed.chain(garbage.wanted.iter().cloned()).collect();
+        // A live workload may mount more than its manifest does. In a preview, it does not have that manifest yet.
+        let is_described = |key: &&ResourceKey| writer.fleet.is_preview() || !is_workload(&key.object);
+        let inventory: HashSet<ResourceKey> =
+            listed.chain(garbage.wanted.iter().filter(is_described).cloned()).collect();
         // A held object that is rendered again is no garbage.
         let lookups = garbage.items.iter_mut().filter(|item| !wanted.contains(&item.entry.key())).map(|item| {
             let policies = item.tracker.and_then(|index| recorded.get(index)?.as_ref());

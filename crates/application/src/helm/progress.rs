@@ -12,6 +12,7 @@ use super::inventory::Role;
 use super::leftovers::Leftovers;
 use super::record::Record;
 use super::rollback::{Name, Rollback};
+use crate::policy::is_kept_by_helm;
 use crate::tracker::ResourceKey;
 
 /// The state of one Helm process. It lasts across reconciliations.
@@ -95,12 +96,15 @@ impl Progress {
     }
 
     /// Notes the Secrets that the claims of a written object need, unless undoing the operation deletes these claims too.
+    /// Those of a workload that Helm keeps stay.
     pub fn note_needs(&mut self, key: &ResourceKey, object: &Value, rules: &Rules) {
-        let is_undone = |volume: &Volume| {
-            let owner = ResourceKey { cluster: key.cluster.clone(), object: volume.key(&key.object.namespace) };
-            self.deletable.contains(&owner) && rules.is_data(&owner.object, object)
-        };
-        if !used_volumes(&key.object, object).iter().all(is_undone) {
+        let key_of =
+            |volume: &Volume| ResourceKey { cluster: key.cluster.clone(), object: volume.key(&key.object.namespace) };
+        let volumes = Vec::from_iter(used_volumes(&key.object, object).iter().map(key_of));
+        if rules.reads_neighbours() && is_kept_by_helm(object) {
+            self.deletable.retain(|created| !volumes.contains(created));
+        }
+        if !volumes.iter().all(|owner| self.deletable.contains(owner) && rules.is_data(&owner.object, object)) {
             self.needed_secrets.extend(used_secrets(object).into_iter().map(str::to_owned));
         }
     }
@@ -178,6 +182,25 @@ impl Deletion {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_kept_workload_retains_its_new_claim_and_its_password() {
+        for policy in ["keep", "none"] {
+            let pod = format!(
+                "{{apiVersion: v1, kind: Pod, metadata: {{name: db, annotations: {{helm.sh/resource-policy: {policy}}}}},
+                  spec: {{volumes: [{{secret: {{secretName: password}}}}, {{persistentVolumeClaim: {{claimName: data}}}}]}}}}"
+            );
+            let pod = object::yaml::parse(pod.as_bytes()).unwrap();
+            let key = crate::tracker::Entry::of(&pod).unwrap().key();
+            let claim = ResourceKey { object: Volume::Claim("data".into()).key(""), ..key.clone() };
+            let mut progress = Progress { deletable: [claim].into(), ..Progress::default() };
+            progress.note_needs(&key, &pod, &Rules { keeps_data: true, ..Rules::default() });
+            assert_eq!(
+                [progress.deletable.is_empty(), progress.needed_secrets.contains("password")],
+                [policy == "keep"; 2]
+            );
+        }
+    }
     use crate::helm::record::tests::record;
     use crate::helm::yaml;
 

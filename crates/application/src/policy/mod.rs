@@ -325,8 +325,8 @@ impl Policies {
 
     /// Returns whether garbage collection must leave an object in place.
     pub(crate) fn protects(&self, object: &Value) -> bool {
-        let is_kept_by_chart = object.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER)
-            && object.annotation("helm.sh/resource-policy").is_some_and(|it| it.trim().eq_ignore_ascii_case("keep"));
+        let is_kept_by_chart =
+            object.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER) && is_kept_by_helm(object);
         is_kept_by_chart
             || self.rights(object).read_only
             || self.collects(object) == Collect::Never
@@ -393,6 +393,11 @@ impl Policies {
         }
         Ok(Some(Cow::Owned(merged)))
     }
+}
+
+/// Returns whether Helm leaves an object of a release in place.
+pub(crate) fn is_kept_by_helm(object: &Value) -> bool {
+    object.annotation("helm.sh/resource-policy").is_some_and(|it| it.trim().eq_ignore_ascii_case("keep"))
 }
 
 #[cfg(test)]

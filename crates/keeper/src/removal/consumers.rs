@@ -101,11 +101,13 @@ async fn for_each_workload(
     is_own: IsOwn<'_>,
     mut visit: impl FnMut(ObjectKey, Value) + Send,
 ) -> Result<(), Error> {
+    let mut with_earlier_pods = HashSet::new();
     // The Pods stand for the workloads of operators, whose kinds are unknown.
     for resource in [STATEFUL_SETS, DEPLOYMENTS, REPLICA_SETS, DAEMON_SETS, CRON_JOBS, JOBS, PODS] {
         let note = |workload: Value| {
             let key = key_of(&resource, &workload);
-            if !is_own(&key) && !is_replica(&key, &workload) {
+            if !is_own(&key) && !is_replica(&key, &workload, &with_earlier_pods) {
+                with_earlier_pods.extend(retains_pods(&workload).then(|| workload.meta_str("uid").to_owned()));
                 visit(key, workload);
             }
         };
@@ -115,11 +117,29 @@ async fn for_each_workload(
     Ok(())
 }
 
+/// Returns whether an object is a built-in workload.
+pub fn is_workload(key: &ObjectKey) -> bool {
+    matches!(key.group.as_str(), "apps" | "batch")
+}
+
+/// Returns whether the update strategy of a workload lets Pods of an earlier template run on.
+fn retains_pods(workload: &Value) -> bool {
+    let Some(strategy) = workload.at(&["spec", "updateStrategy"]).filter(|_| !is_deleted(workload)) else {
+        return false;
+    };
+    strategy.str_at(&["type"]) == Some("OnDelete")
+        || strategy.at(&["rollingUpdate", "partition"]).and_then(Value::as_int) > Some(0)
+}
+
 /// Returns whether an object belongs to a built-in workload, or is an earlier version of another. It may be outdated, and
-/// outlives its owner for a while.
-fn is_replica(key: &ObjectKey, object: &Value) -> bool {
+/// outlives its owner for a while. The Pods of the owners with the UIDs in `lasting` stand for themselves.
+fn is_replica(key: &ObjectKey, object: &Value, lasting: &HashSet<String>) -> bool {
     let owners = object.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
     let is_retired =
         !owners.is_empty() && object.at(&["spec", "replicas"]) == Some(&Value::Int(0)) && key.kind == "ReplicaSet";
-    is_retired || owners.iter().any(|owner| matches!(owner.str_at(&["apiVersion"]), Some("apps/v1" | "batch/v1")))
+    is_retired
+        || owners.iter().any(|owner| {
+            matches!(owner.str_at(&["apiVersion"]), Some("apps/v1" | "batch/v1"))
+                && owner.str_at(&["uid"]).is_none_or(|uid| !lasting.contains(uid))
+        })
 }

@@ -94,14 +94,19 @@ fn note_mounts(candidates: &[Candidate<'_>], verdicts: &[Verdict], facts: &mut [
             continue;
         }
         let secrets = used_secrets(workload.object);
-        let others = candidates.iter().zip(&mut *facts);
-        for (other, facts) in others.filter(|(it, _)| it.cluster == workload.cluster && it.key != workload.key) {
-            let is_password = other.part.role == Role::Secret
-                && other.key.namespace == workload.key.namespace
-                && secrets.contains(&other.key.name.as_str());
+        let is_other = |it: &Candidate<'_>| it.cluster == workload.cluster && it.key != workload.key;
+        let is_mounted = |it: &&Candidate<'_>| {
+            is_other(it) && claims.iter().any(|claim| *claim == it.key || contains(&it.key, it.object, claim))
+        };
+        // The workload may be a backup, which needs no password itself.
+        let units = BTreeSet::from_iter(candidates.iter().filter(is_mounted).flat_map(|it| &it.part.units));
+        for (other, facts) in candidates.iter().zip(&mut *facts).filter(|(it, _)| is_other(it)) {
+            let is_used = other.key.namespace == workload.key.namespace && secrets.contains(&other.key.name.as_str());
+            let is_password =
+                other.part.role == Role::Secret && (is_used || other.part.units.iter().any(|it| units.contains(it)));
             if is_password && facts.cause == Cause::Requested {
                 facts.need = Need::RemainingClaims;
-            } else if claims.iter().any(|claim| *claim == other.key || contains(&other.key, other.object, claim)) {
+            } else if is_mounted(&other) {
                 facts.contents = Contents::Staying;
             }
         }

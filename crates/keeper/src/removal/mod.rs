@@ -18,7 +18,7 @@ mod tests;
 use client::{DeleteParams, Error, Patch, PatchParams, Propagation};
 use object::{Value, map};
 
-pub use consumers::Consumed;
+pub use consumers::{Consumed, is_workload};
 pub use contents::{Inspection, contains, has_contents, inspect, is_container, read_contents};
 pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Ownership, Standing};
 pub use group::{Candidate, Part, Role, decide_all};
@@ -34,6 +34,9 @@ use crate::surroundings::namespace_of;
 
 /// The message of [`Obstacle::Heir`].
 pub(crate) const AWAITS_HEIR: &str = "waiting for another parent to adopt the object";
+
+/// The fields of a workload's spec that no update can change.
+const IMMUTABLE: [&str; 4] = ["selector", "serviceName", "podManagementPolicy", "volumeClaimTemplates"];
 
 /// The decision about one object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -152,10 +155,15 @@ pub async fn withdraw(
     }
     let apply = |object| Patch::Apply { object, manager: manager.to_owned(), force: false };
     let response = cluster.patch(id, &apply(object.clone()), params).await;
-    // A forced apply can make the parent the only owner of a binding's role, without which its subjects could not be removed.
-    let Some(role) = live.get("roleRef").filter(|_| response.as_ref().is_err_and(Error::is_invalid)) else {
+    if !response.as_ref().is_err_and(Error::is_invalid) {
         return response;
-    };
-    object.set_at(&["roleRef"], role.clone());
-    cluster.patch(id, &apply(object), params).await
+    }
+    // A forced apply can make the parent the only owner of an immutable field, without which no other could be removed.
+    let owned =
+        IMMUTABLE.into_iter().filter(|field| is_workload(&id.object()) && managed::owns_in_spec(live, manager, field));
+    let mut retaining = object.clone();
+    for path in owned.map(|field| vec!["spec", field]).chain([vec!["roleRef"]]) {
+        live.at(&path).into_iter().for_each(|value| retaining.set_at(&path, value.clone()));
+    }
+    if retaining == object { response } else { cluster.patch(id, &apply(retaining), params).await }
 }

@@ -12,9 +12,9 @@ use runtime::status::is_deleted;
 
 use super::contents::{key_of, metadata, read_contents};
 use super::links::Volume;
-use super::{Content, Contents, Facts};
+use super::{Content, Contents, Facts, is_workload};
 use crate::identity::ObjectKey;
-use crate::prune::{Rules, has_claims, is_marked};
+use crate::prune::{Rules, has_claims, is_custom, is_marked};
 
 /// A search for the data among the dependents of an object.
 #[derive(Clone, Copy)]
@@ -36,17 +36,16 @@ impl Dependents<'_> {
     ///
     /// A request fails, and is not forbidden.
     pub async fn add_to(self, facts: Facts, key: &ObjectKey, live: &Value) -> Result<Facts, Error> {
-        let is_custom = self.rules.may_own_data(key);
-        let is_workload = self.rules.reads_neighbours() && matches!(key.group.as_str(), "apps" | "batch");
-        if !(is_custom || is_workload && !has_claims(key, live)) || is_deleted(live) {
+        if !(is_custom(key) || is_workload(key) && !has_claims(key, live)) || is_deleted(live) {
             return Ok(facts);
         }
         let contents = match Box::pin(self.read(live)).await {
             Err(error) if error.is_forbidden() => Some(Contents::Nothing).filter(|_| !self.is_preview),
             contents => contents?,
         };
-        // A user makes a workload the owner of a claim so that both are deleted together, unless the claim is marked.
-        let Some(contents) = contents.filter(|contents| is_custom || *contents == Contents::Staying) else {
+        // A mark counts under any rules, and for any of these owners.
+        let Some(contents) = contents.filter(|contents| self.rules.may_own_data(key) || *contents == Contents::Staying)
+        else {
             return Ok(facts);
         };
         let content = if facts.content == Content::Data { Content::Data } else { self.content };

@@ -11,6 +11,7 @@ mod handovers;
 mod hostile;
 mod inventory_model;
 mod late_restores;
+mod mounts;
 mod namespaces;
 mod owners;
 mod permit_model;

@@ -144,8 +144,8 @@ async fn a_replication_holds_an_owner_or_deletes_it_without_its_dependents() {
 #[tokio::test(start_paused = true)]
 async fn a_built_in_workload_stays_only_for_a_marked_claim() {
     const DEPLOYMENT: &str = "apps/v1/Deployment";
-    for mark in [KEEP, ""] {
-        let f = Fixture::with_semantics(Semantics::V0_5).await;
+    for (semantics, mark) in [(Semantics::V0_4, KEEP), (Semantics::V0_5, KEEP), (Semantics::V0_5, "")] {
+        let f = Fixture::with_semantics(semantics).await;
         let template = "{metadata: {labels: {app: db}}, spec: {containers: [{name: db, image: db}]}}";
         let spec = format!("{{selector: {{matchLabels: {{app: db}}}}, template: {template}}}");
         let workload = format!("{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: db}}, spec: {spec}}}");
