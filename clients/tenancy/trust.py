@@ -324,7 +324,7 @@ def test_an_upgrade_trusts_what_is_not_confined_once(shared: Cluster) -> None:
             c.apply(application("once-1/later", outside("once-later")))
         eventually(lambda: "system:stanchion:tenant:once" in outcome(c, application("once-1/later")))
         upgraded = {name for name, reason in listed(c, "once-1").items() if reason.startswith("Upgrade")}
-        assert upgraded == {"Application/old", "ComponentDefinition/own", "TenantResource/old"}
+        assert upgraded == {"Application/old", "ComponentDefinition/own", "TenantResource/old"}, listed(c, "once-1")
 
 
 def test_clean_up_releases_what_belongs_to_another_tenant(c: Cluster) -> None:

@@ -12,10 +12,12 @@ use runtime::internal::confinement::{UNCONFINE, is_confined};
 use runtime::status::{generation, is_deleted};
 
 /// Labels and annotations that controllers add or remove by themselves, and that do not select what is executed.
-const VOLATILE: [&str; 7] = [
+const VOLATILE: [&str; 9] = [
     UNCONFINE,
+    keeper::internal::restore::GENERATED_AS,
     "app.oam.dev/restart-workflow",
     "app.stanchion.dev/last-revision",
+    "app.stanchion.dev/records",
     "kubectl.kubernetes.io/last-applied-configuration",
     "prune.stanchion.dev/approve",
     "prune.stanchion.dev/release",
@@ -146,6 +148,8 @@ mod tests {
             ("uid: a, generation: 2, finalizers: [f], resourceVersion: '9'", "spec: {x: 1}, status: {y: 1}", true),
             ("uid: a, generation: 2, labels: {capsule.clastix.io/tenant: t}", "spec: {x: 1}", true),
             ("uid: a, generation: 3, deletionTimestamp: '2026-01-01T00:00:00Z'", "spec: {x: 1}", true),
+            ("uid: a, generation: 2, annotations: {app.stanchion.dev/records: r}", "spec: {x: 1}", true),
+            ("uid: a, generation: 2, annotations: {tenancy.stanchion.dev/generated-as: g}", "spec: {x: 1}", true),
             ("uid: b, generation: 2", "spec: {x: 1}", false),
             ("uid: a, generation: 4", "spec: {x: 1}", false),
             ("uid: a, generation: 2", "spec: {x: 2}", false),
