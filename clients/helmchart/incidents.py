@@ -118,6 +118,18 @@ def test_a_failed_atomic_installation_leaves_the_password_of_its_claims(e: Envir
     assert [secret["metadata"]["name"] for secret in release.items("Secret")] == ["password"]
 
 
+def test_a_failed_atomic_installation_leaves_the_password_of_a_marked_claim(e: Environment) -> None:
+    claim = new("PersistentVolumeClaim", "data", spec={"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
+    claim["metadata"]["annotations"] = {"prune.stanchion.dev/keep": "true"}
+    volumes = [{"name": "password", "secret": {"secretName": "password"}}, {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    pods = {"metadata": {"labels": {"app": "db"}}, "spec": {"containers": [{"name": "db", "image": "db"}], "volumes": volumes}}
+    workload = new("Deployment", "db", apiVersion="apps/v1", spec={"replicas": 0, "selector": {"matchLabels": {"app": "db"}}, "template": pods})
+    chart = e.allowed.publish("marked-claim", "1.0.0", claim, workload, new("Secret", "password"), new("Job", "empty", apiVersion="batch/v1"))
+    release = Release(e.cluster, "marked-claim", chart)
+    release.deploy("uninstalled", options={"atomic": True})
+    assert [secret["metadata"]["name"] for secret in release.items("Secret")] == ["password"]
+
+
 def test_a_secret_keeps_its_mark_in_a_forced_upgrade_and_stays_when_it_becomes_a_hook(e: Environment) -> None:
     key = new("Secret", "key", data={"key": "b2xk"})
     release = Release(e.cluster, "forced", e.allowed.publish("forced", "1.0.0", key))

@@ -21,7 +21,7 @@ use crate::outage::is_transient;
 use crate::parent::Parent;
 use crate::plan::{self, Rivals, Target};
 use crate::policy::{Creation, Deletion};
-use crate::prune::{ENDS_WITH_PERMIT, GENERATED, KEEP, has_marked_values, is_generated, is_parent};
+use crate::prune::{ENDS_WITH_PERMIT, GENERATED, KEEP, has_marked_values, is_custom, is_generated, is_parent};
 use crate::removal::{self, Clearance};
 use crate::run::{Done, Work, digest, manager};
 use crate::secrets;
@@ -134,12 +134,15 @@ impl Work<'_> {
     /// deletes it before any verdict, so it must be one that a rendering brings back.
     fn is_referenced(&self, desired: &Desired, live: Option<&Value>) -> bool {
         let rules = self.keeper.shared.prune_rules.lock();
-        // An Application or a replication can gain data at any time.
+        // An Application, a replication or the custom resource of an operator can gain data at any time.
         let is_data = |object: &Value| {
             let key = Identity::of(object).map(|id| id.object());
-            key.is_some_and(|key| is_parent(&key) || rules.is_data(&key, object) || has_marked_values(&key, object))
+            key.is_some_and(|key| {
+                is_parent(&key) || is_custom(&key) || rules.is_data(&key, object) || has_marked_values(&key, object)
+            })
         };
         rules.semantics < Semantics::V0_5
+            && !self.guard.rules.keeps_data
             && desired.policy.deletion == Deletion::Remove
             && desired.condition.is_none()
             && !is_data(&desired.object)

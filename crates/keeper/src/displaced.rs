@@ -7,8 +7,10 @@
 
 use object::{Map, Value, json, map};
 
+use crate::identity::Identity;
 use crate::managed;
 use crate::names::{DISPLACED as PREFIX, is_tracking_label, permit_uid};
+use crate::removal::scaling;
 use crate::tracking::{Operations, guarded, operation};
 
 /// One replaced value. Both values are null if the object already had the permit's, which a correction may replace later.
@@ -54,16 +56,24 @@ pub(crate) fn record(object: &mut Value, live: &Value, result: &Value, manager: 
 }
 
 /// Returns the patch that restores the values which `manager` has displaced, unless someone has changed them since, or another
-/// permit still needs them.
+/// permit still needs them. Replicas stay if Kubernetes would delete their claims.
 pub(crate) fn restore(live: &Value, manager: &str) -> Operations {
     let Some(key) = annotation(manager) else { return Operations::new() };
     let others = Vec::from_iter(of_others(live, &key));
     let is_due =
         |it: &Displaced| is_content(&it.path) && find(live, &it.path) == Some(&it.after) && !others.contains(it);
-    let unchanged = read(live.annotation(&key)).into_iter().filter(|it| !it.before.is_null()).filter(is_due);
+    let mut due =
+        Vec::from_iter(read(live.annotation(&key)).into_iter().filter(|it| !it.before.is_null() && is_due(it)));
+    let mut result = live.clone();
+    for Displaced { path, before, .. } in &due {
+        result.set_at(&Vec::from_iter(path.iter().map(String::as_str)), before.clone());
+    }
+    if Identity::of(live).is_some_and(|id| scaling::loses_claims(&id.object(), live, &result)) {
+        due.retain(|it| it.path.get(1).is_none_or(|field| !scaling::FIELDS.contains(&field.as_str())));
+    }
     let replace =
         |it: Displaced| operation("replace", &Vec::from_iter(it.path.iter().map(String::as_str)), Some(it.before));
-    guarded(live, unchanged.map(replace).collect())
+    guarded(live, due.into_iter().map(replace).collect())
 }
 
 /// Returns the merge patch that undoes the changes of all permits to a Namespace, if it has lost their field managers.
@@ -271,6 +281,18 @@ mod tests {
             assert_eq!(is_truthful(old, old, new), expected, "{old:?} {new:?}");
         }
         assert!(!is_truthful(&first, &Value::Null, &first));
+    }
+
+    #[test]
+    fn replicas_do_not_return_if_that_deletes_claims() {
+        for (policy, expected) in [("Retain", 1), ("Delete", 0)] {
+            let record = r#"[{"path": ["spec", "replicas"], "before": 1, "after": 3}]"#;
+            let set = format!(
+                "{{apiVersion: apps/v1, kind: StatefulSet, metadata: {{name: db, annotations: {{{PREFIX}a: '{record}'}}}},
+                  spec: {{replicas: 3, volumeClaimTemplates: [{{}}], persistentVolumeClaimRetentionPolicy: {{whenScaled: {policy}}}}}}}"
+            );
+            assert_eq!(restored(&object::yaml::parse(set.as_bytes()).unwrap(), "a").len(), expected, "{policy}");
+        }
     }
 
     #[test]

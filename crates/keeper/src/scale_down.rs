@@ -52,7 +52,8 @@ impl Work<'_> {
         let is_kept = rules.is_strict() && desired.policy.deletion == Deletion::Orphan;
         let mut facts = Facts { contents, is_kept, ..Facts::of(rules, &key, &doomed, cause) };
         // The field managers show both parents only after the first write.
-        facts.has_contender |= managed::has_application(live);
+        facts.has_contender |=
+            managed::has_application(live) || managed::other_replications(live, manager).next().is_some();
         if let Some(surroundings) = self.surroundings {
             // The StatefulSet stays with its parent, so no heir has to be found.
             let staying = Facts { heir: Heir::Ready, cause: Cause::Requested, ..facts };

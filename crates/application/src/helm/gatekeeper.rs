@@ -381,6 +381,19 @@ impl Gatekeeper<'_, '_, '_> {
         Ok(())
     }
 
+    /// Returns whether any of the claims that need a Secret outlasts the undoing of this operation.
+    async fn is_needed(&self, secret: &str) -> Result<bool> {
+        let volumes = self.progress.lock().needs.get(secret).cloned().unwrap_or_default();
+        let created = self.progress.lock().deletable.clone();
+        for key in volumes {
+            let Some(key) = key.filter(|key| created.contains(key)) else { return Ok(true) };
+            if !self.inventory.loses_volume(&key, &created, self.guard).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     async fn delete(&self, request: Request<Bytes>) -> Result<Response> {
         let Some(live) = self.find(request.uri().path()).await? else {
             return Ok(rejection(StatusCode::NOT_FOUND, "the object was not found"));
@@ -394,7 +407,7 @@ impl Gatekeeper<'_, '_, '_> {
         let is_needed = role == Role::Member
             && is_of_secrets(request.uri().path())
             && self.inventory.component.is_some()
-            && self.progress.lock().needed_secrets.contains(live.name());
+            && self.is_needed(live.name()).await?;
         let is_listed = self.progress.lock().deletable.contains(&key) && !is_needed;
         // In an uninstallation, garbage collection has already decided.
         let is_deletable = match is_listed && is_data && self.inventory.component.is_some() {

@@ -5,7 +5,7 @@
 
 use std::collections::HashSet;
 
-use client::resources::SECRETS;
+use client::resources::{PERSISTENT_VOLUME_CLAIMS, SECRETS, STATEFUL_SETS};
 use client::{Client, DeleteParams, ListParams, Patch, PatchParams};
 use keeper::internal::prune::{Guard, Rules, has_claims};
 use keeper::internal::removal::{self, Cause, Clearance, Facts, Verdict, links};
@@ -220,6 +220,15 @@ impl Inventory<'_, '_, '_> {
         let contents = removal::read_contents(&client, &key, live, &guard.rules, &is_own, false).await?;
         let facts = Facts { contents, ..Facts::of(&guard.rules, &key, live, Cause::Requested) };
         Ok(removal::decide(&facts, guard).is_deletion())
+    }
+
+    /// Returns whether a failed operation deletes a claim or a StatefulSet that it has `created`, or has done so.
+    pub async fn loses_volume(&self, key: &ResourceKey, created: &HashSet<ResourceKey>, guard: &Guard) -> Result<bool> {
+        let resource = if key.object.group.is_empty() { PERSISTENT_VOLUME_CLAIMS } else { STATEFUL_SETS };
+        match self.client.api(&resource).find(&key.object.namespace, &key.object.name).await? {
+            Some(live) if !runtime::status::is_deleted(&live) => self.may_undo_creation(&live, created, guard).await,
+            _ => Ok(true),
+        }
     }
 
     /// Returns the permission to delete an object that has left the manifest, if garbage collection would delete it

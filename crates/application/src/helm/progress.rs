@@ -24,8 +24,9 @@ pub(super) struct Progress {
     /// The objects of the release that Helm may delete: those that garbage collection has given up, and those that this
     /// operation has created, for `atomic` and `cleanupOnFail`.
     pub deletable: HashSet<ResourceKey>,
-    /// The names of the Secrets of the written workloads whose claims would outlast a failure of the operation.
-    pub needed_secrets: HashSet<String>,
+    /// The objects whose deletion takes the claims of the written workloads along, by the names of the Secrets that these use.
+    /// `None` stands for claims that outlast their StatefulSet.
+    pub needs: HashMap<String, Vec<Option<ResourceKey>>>,
     /// The kinds and names of the hooks of the new revision.
     pub hooks: HashSet<Name>,
     /// The paths of the objects whose deletion was not forwarded. They are reported as gone, or Helm would wait for that.
@@ -95,8 +96,7 @@ impl Progress {
         };
     }
 
-    /// Notes the Secrets that the claims of a written object need, unless undoing the operation deletes these claims too.
-    /// Those of a workload that Helm keeps stay.
+    /// Notes the Secrets that the claims of a written object need. The claims of a workload that Helm keeps stay.
     pub fn note_needs(&mut self, key: &ResourceKey, object: &Value, rules: &Rules) {
         let key_of =
             |volume: &Volume| ResourceKey { cluster: key.cluster.clone(), object: volume.key(&key.object.namespace) };
@@ -104,8 +104,11 @@ impl Progress {
         if rules.reads_neighbours() && is_kept_by_helm(object) {
             self.deletable.retain(|created| !volumes.contains(created));
         }
-        if !volumes.iter().all(|owner| self.deletable.contains(owner) && rules.is_data(&owner.object, object)) {
-            self.needed_secrets.extend(used_secrets(object).into_iter().map(str::to_owned));
+        for secret in used_secrets(object) {
+            self.needs
+                .entry(secret.to_owned())
+                .or_default()
+                .extend(volumes.iter().map(|it| rules.is_data(&it.object, object).then(|| it.clone())));
         }
     }
 
@@ -195,10 +198,7 @@ mod tests {
             let claim = ResourceKey { object: Volume::Claim("data".into()).key(""), ..key.clone() };
             let mut progress = Progress { deletable: [claim].into(), ..Progress::default() };
             progress.note_needs(&key, &pod, &Rules { keeps_data: true, ..Rules::default() });
-            assert_eq!(
-                [progress.deletable.is_empty(), progress.needed_secrets.contains("password")],
-                [policy == "keep"; 2]
-            );
+            assert_eq!((progress.deletable.is_empty(), progress.needs["password"].len()), (policy == "keep", 1));
         }
     }
     use crate::helm::record::tests::record;

@@ -28,7 +28,7 @@ pub use table::{Row, decide};
 use crate::cluster::{Cluster, Deleted};
 use crate::identity::Identity;
 use crate::managed;
-use crate::names::LIFECYCLE_MANAGER;
+use crate::names::{LIFECYCLE_MANAGER, is_replication_manager};
 use crate::prune::{KEEP, Reason, is_parent};
 use crate::surroundings::namespace_of;
 
@@ -159,8 +159,11 @@ pub async fn withdraw(
         return response;
     }
     // A forced apply can make the parent the only owner of an immutable field, without which no other could be removed.
-    let owned =
-        IMMUTABLE.into_iter().filter(|field| is_workload(&id.object()) && managed::owns_in_spec(live, manager, field));
+    // The same goes for a required field of a Pod template, whose earlier value only a permit records.
+    let lacks_value =
+        is_replication_manager(manager) && response.as_ref().is_err_and(|it| it.has_cause("FieldValueRequired"));
+    let fields = IMMUTABLE.into_iter().chain(lacks_value.then_some("template"));
+    let owned = fields.filter(|field| is_workload(&id.object()) && managed::owns_in_spec(live, manager, field));
     let mut retaining = object.clone();
     for path in owned.map(|field| vec!["spec", field]).chain([vec!["roleRef"]]) {
         live.at(&path).into_iter().for_each(|value| retaining.set_at(&path, value.clone()));

@@ -65,7 +65,7 @@ async fn an_edit_holds_a_claim_that_only_the_live_workload_mounts() {
 async fn a_replication_releases_a_statefulset_into_which_it_has_forced_a_whole_manifest() {
     let f = Fixture::new().await;
     f.apply(&database().replacen("{name: db,", "{name: db, namespace: solar-a,", 1)).await;
-    replicate(&f, "g", &block("creation: Merge, force: true", &database())).await;
+    replicate(&f, "g", &block("creation: Merge, force: true", &database().replace("image: db", "image: other"))).await;
     f.delete(GTR, "", "g").await;
     f.until(GTR, "", "g", |it| it.is_none()).await;
     let live = f.find(STATEFUL_SET, "solar-a", "db").await.unwrap();
@@ -73,15 +73,20 @@ async fn a_replication_releases_a_statefulset_into_which_it_has_forced_a_whole_m
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replication_does_not_scale_the_claims_of_an_application_away() {
-    let f = Fixture::new().await;
-    let set = |replicas: u8| {
-        let fields =
-            format!("spec: {{replicas: {replicas}, persistentVolumeClaimRetentionPolicy: {{whenScaled: Delete}}, ");
-        database().replacen("spec: {", &fields, 1)
-    };
-    deploy(&f, "solar-a", "app", &set(2)).await;
-    f.apply(&gtr("g", &block("creation: Merge, force: true", &set(1)))).await;
-    settle().await;
-    assert_eq!(runtime::status::generation(&f.find(STATEFUL_SET, "solar-a", "db").await.unwrap()), 1);
+async fn a_replication_does_not_scale_the_claims_of_another_parent_away() {
+    for is_replicated in [false, true] {
+        let f = Fixture::new().await;
+        let set = |replicas: u8| {
+            let fields =
+                format!("spec: {{replicas: {replicas}, persistentVolumeClaimRetentionPolicy: {{whenScaled: Delete}}, ");
+            database().replacen("spec: {", &fields, 1)
+        };
+        match is_replicated {
+            true => replicate(&f, "first", &block("protect: false", &set(2))).await,
+            false => deploy(&f, "solar-a", "app", &set(2)).await,
+        }
+        f.apply(&gtr("g", &block("creation: Merge, force: true", &set(1)))).await;
+        settle().await;
+        assert_eq!(runtime::status::generation(&f.find(STATEFUL_SET, "solar-a", "db").await.unwrap()), 1);
+    }
 }

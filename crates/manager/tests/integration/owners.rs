@@ -13,7 +13,10 @@ const PROFILE: &str = "db.example/v1/Profile";
 const KEEP: &str = "annotations: {prune.stanchion.dev/keep: 'true'}";
 
 async fn with_operator() -> Fixture {
-    let f = Fixture::with_semantics(Semantics::V0_5).await;
+    with_crds(Fixture::with_semantics(Semantics::V0_5).await).await
+}
+
+async fn with_crds(f: Fixture) -> Fixture {
     for (kind, plural, scope) in [("Database", "databases", "Namespaced"), ("Profile", "profiles", "Cluster")] {
         f.apply(&format!(
             "{{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {{name: {plural}.db.example}},
@@ -154,4 +157,11 @@ async fn a_built_in_workload_stays_only_for_a_marked_claim() {
         delete(&f, "default", "app").await;
         assert_eq!(f.find(DEPLOYMENT, "default", "db").await.is_some(), !mark.is_empty());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_foreground_deletion_reaches_the_custom_resource_of_a_replication() {
+    let f = with_crds(Fixture::new().await).await;
+    replicate(&f, "g", &block("", &instance("Database", "db"))).await;
+    assert_eq!(f.find(DATABASE, "solar-a", "db").await.unwrap().at(&["metadata", "ownerReferences"]), None);
 }
