@@ -158,7 +158,23 @@ impl Record {
     pub fn begin(&mut self, entry: Entry) {
         self.close(Outcome::Superseded, entry.started, "");
         self.0.push(entry);
-        self.0.drain(..self.0.len().saturating_sub(RETAINED));
+        if self.0.len() > RETAINED {
+            let decisive = self.decisive();
+            self.0.remove((0..RETAINED).find(|position| !decisive.contains(&Some(*position))).unwrap_or_default());
+        }
+    }
+
+    /// Returns the positions of the rollouts on which later decisions depend, so that no number of restarts displaces them.
+    fn decisive(&self) -> [Option<usize>; 5] {
+        let is_success = |entry: &Entry| entry.outcome() == Some(Outcome::Succeeded);
+        let selection = self.0.len() - self.since_selection().len();
+        [
+            Some(selection),
+            self.since_selection().iter().position(is_success).map(|offset| selection + offset),
+            self.0.iter().rposition(is_success),
+            self.0.iter().rposition(|entry| entry.is_reverted),
+            self.0.iter().rposition(|entry| entry.cause == Cause::Values),
+        ]
     }
 
     /// Ends the open rollout, if there is one. An outcome is never changed.
@@ -257,6 +273,20 @@ mod tests {
         assert_eq!(record.last_success().map(|entry| entry.revision_uid.as_str()), Some("7c1f"));
         assert_eq!((record.is_rejected(), record.is_unproven()), (true, false));
         assert_eq!(Some(record.to_annotation().as_str()), revision.annotation(names::ROLLOUTS));
+    }
+
+    #[test]
+    fn restarts_displace_neither_the_selection_nor_its_first_success() {
+        let (mut record, at) = (Record::default(), |second| Timestamp::from_second(second).unwrap());
+        record.begin(Entry::new(at(0), Cause::Edit, String::new()));
+        for second in 1..30 {
+            record.begin(Entry::new(at(second), Cause::Restart, String::new()));
+            record.close(Outcome::Succeeded, at(second), "");
+        }
+        assert_eq!(
+            (record.0.len(), record.is_selected_by_edit(), record.first_success()),
+            (RETAINED, true, Some(at(1)))
+        );
     }
 
     #[test]

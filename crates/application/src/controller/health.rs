@@ -18,6 +18,28 @@ use crate::version::Version;
 use crate::workflow::execute::Executor;
 
 impl Controller {
+    /// Assesses the services other than the `fresh` ones, and diagnoses the objects. Returns whether those services are healthy,
+    /// and the objects that are not ready.
+    pub(super) async fn examine<'a>(
+        &self,
+        pass: &mut Pass<'_>,
+        declared: &Declared,
+        dispatcher: &'a Dispatcher<'_>,
+        fresh: &[Service],
+        is_on_trial: bool,
+    ) -> (bool, Vec<Unready<'a>>) {
+        let mut is_first = true;
+        loop {
+            let are_healthy = self.assess(pass, declared, dispatcher, fresh).await;
+            let unready = self.diagnose(pass, Some(&declared.version), dispatcher, is_on_trial).await;
+            // A workload that becomes ready between these two reads would look like one that its definition rejects.
+            let may_be_torn = dispatcher.is_complete && !survey::explains(&unready, &pass.status);
+            if !(may_be_torn && std::mem::take(&mut is_first)) {
+                return (are_healthy, unready);
+            }
+        }
+    }
+
     /// Records which objects have failed, and returns all that are not ready. If the rollout `is_on_trial`, its objects
     /// also have to prove their health.
     pub(super) async fn diagnose<'a>(

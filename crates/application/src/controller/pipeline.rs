@@ -63,6 +63,8 @@ struct Health {
     /// Whether all services are healthy, and no Pod of a release is failing.
     is_healthy: bool,
     pods: Pods,
+    /// Whether an object is not ready, and has no ready Pod.
+    has_outage: bool,
 }
 
 impl Controller {
@@ -150,7 +152,7 @@ impl Controller {
         // From here on, a successful run makes the current tracker the only one that is healed.
         dispatcher.is_complete = progress.run.phase == RunPhase::Succeeded;
         let health = self.maintain(pass, declared, &progress, dispatcher).await;
-        let standing = Box::pin(self.record_rollout(pass, &progress, dispatcher)).await?;
+        let standing = Box::pin(self.record_rollout(pass, &progress, health.has_outage, dispatcher)).await?;
         self.clean_up(pass, declared, &progress, standing, dispatcher).await;
 
         schedule(pass, &progress, health, standing != Standing::Unproven);
@@ -279,13 +281,14 @@ impl Controller {
         }
         // The steps assessed their services before the digest was taken.
         let fresh = if dispatcher.is_complete { &[] } else { services.as_slice() };
-        let are_services_healthy = self.assess(pass, declared, dispatcher, fresh).await;
         pass.status.fields.insert("appliedResources", dispatcher.applied());
         let needs_health = self.needs_health(application);
         let is_on_trial = needs_health && rollouts::awaits_success(progress);
-        let unready = Box::pin(self.diagnose(pass, Some(&declared.version), dispatcher, is_on_trial)).await;
+        let (are_services_healthy, unready) =
+            Box::pin(self.examine(pass, declared, dispatcher, fresh, is_on_trial)).await;
         let pods = self.assess_releases(application, dispatcher, &unready, &mut pass.status);
-        let health = Health { is_healthy: are_services_healthy && pods != Pods::Failing, pods };
+        let has_outage = unready.iter().any(|object| !object.is_serving());
+        let health = Health { is_healthy: are_services_healthy && pods != Pods::Failing, pods, has_outage };
         pass.status.phase(match app_phase(run.phase, health.is_healthy) {
             // Clients take that phase for a success.
             AppPhase::Running if is_on_trial && !unready.is_empty() => AppPhase::RunningWorkflow,
@@ -423,7 +426,7 @@ impl Controller {
 }
 
 /// Requests the reconciliations that the results of the stages call for.
-fn schedule(pass: &mut Pass<'_>, progress: &Progress, Health { is_healthy, pods }: Health, is_success: bool) {
+fn schedule(pass: &mut Pass<'_>, progress: &Progress, Health { is_healthy, pods, .. }: Health, is_success: bool) {
     if pods != Pods::Ready {
         pass.next.poll(None);
     }

@@ -76,6 +76,7 @@ impl Controller {
         &self,
         pass: &mut Pass<'_>,
         progress: &Progress,
+        has_outage: bool,
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<Standing, Error> {
         let &Progress { ref revision, ref run, rollout, cause, time: began, has_ended, .. } = progress;
@@ -91,7 +92,9 @@ impl Controller {
             None => {}
         }
         let has_succeeded = |record: &Record| record.0.last().is_none_or(|it| it.outcome() == Some(Outcome::Succeeded));
-        let reported = (!has_succeeded(&record) || terms.is_some()).then(|| with_status(pass));
+        let needs_health = self.needs_health(application);
+        let guards_prune = terms.is_some() || needs_health && dispatcher.awaits_prune();
+        let reported = (!has_succeeded(&record) || guards_prune).then(|| with_status(pass));
         let (health, message) = reported.as_ref().map_or((State::Healthy, String::new()), summary::health);
         let is_suspended = run.phase == RunPhase::Suspending || reported.as_ref().is_some_and(has_suspended_child);
         if self.fleet.journal.has_drift(dispatcher.writer.owner) {
@@ -111,6 +114,7 @@ impl Controller {
         let facts = Facts {
             failed_at: pass.state.failed_at,
             is_interrupted,
+            has_outage,
             run,
             is_suspended,
             health,
@@ -147,7 +151,6 @@ impl Controller {
                 (None, None) => {}
             }
         }
-        let needs_health = self.needs_health(application);
         let is_success =
             run.phase == RunPhase::Succeeded && (!needs_health || has_succeeded(&record) || health == State::Healthy);
         // The result in the revision's status comes first, because nothing repeats it once the rollout has ended.
@@ -167,7 +170,7 @@ impl Controller {
                 pass.next.poll(Duration::try_from(left).ok());
                 Standing::Revocable
             }
-            None if facts.is_in_doubt() => {
+            None if guards_prune && facts.is_in_doubt() => {
                 pass.next.poll(None);
                 Standing::Revocable
             }
@@ -177,8 +180,10 @@ impl Controller {
 
     /// Reports and returns whether a version has been stopped by hand, if its own prune or that of a parent may depend on that.
     async fn report_interruption(&self, pass: &mut Pass<'_>, has_succeeded: bool, dispatcher: &Dispatcher<'_>) -> bool {
-        let matters = dispatcher.awaits_prune() || owner_of(pass.application).is_some();
-        let interruption = match has_succeeded && matters && self.is_revocable(pass.application) {
+        let application = pass.application;
+        let matters = dispatcher.awaits_prune() && self.needs_health(application)
+            || owner_of(application).is_some() && self.is_revocable(application);
+        let interruption = match has_succeeded && matters {
             true => survey::interruption(dispatcher).await,
             false => None,
         };

@@ -18,6 +18,8 @@ pub(super) struct Facts<'a> {
     pub has_failed_job: bool,
     /// Whether another client has stopped or undone the version since its success.
     pub is_interrupted: bool,
+    /// Whether an object is not ready, and has no ready Pod.
+    pub has_outage: bool,
     pub terms: Option<AutoRollback>,
     /// Since when the manager has worked on the Application without a pause or a suspension.
     pub active_since: Timestamp,
@@ -109,13 +111,13 @@ impl Facts<'_> {
 
     /// Returns whether that time begins again. A workload that scales is unready too, so that counts only at the end.
     pub fn fails_probation(&self, record: &Record) -> bool {
-        self.is_in_doubt()
-            && (self.health == State::Unhealthy || self.is_interrupted || self.probation_left(record).is_none())
+        let may_be_scaling = self.health == State::Progressing && !self.has_outage && !self.is_interrupted;
+        self.is_in_doubt() && !(may_be_scaling && self.probation_left(record).is_some())
     }
 
     /// Returns whether the data of the previous version stays in any case, because a user may have to roll back.
     pub fn is_in_doubt(&self) -> bool {
-        self.terms.is_some() && (self.health != State::Healthy || self.is_interrupted)
+        self.health != State::Healthy || self.is_interrupted
     }
 
     /// Returns the terms of automatic rollbacks if they apply. The user who terminates a workflow decides what happens next.
@@ -152,6 +154,7 @@ mod tests {
             health,
             has_failed_job: false,
             is_interrupted: false,
+            has_outage: false,
             terms: Some(TERMS),
             active_since: at(0),
             failed_at: None,
@@ -180,6 +183,17 @@ mod tests {
         for (since, expected) in [(990, false), (930, true)] {
             let facts = Facts { unready_since: Some(at(since)), ..facts(&run, Progressing) };
             assert_eq!(facts.is_reverted(&Record(vec![success.clone()])), expected, "{since}");
+        }
+    }
+
+    #[test]
+    fn only_a_workload_that_still_serves_may_be_unready_during_its_probation() {
+        let run = Run { phase: RunPhase::Succeeded, ..Run::default() };
+        for (success, has_outage, expected) in [(800, false, false), (800, true, true), (600, false, true)] {
+            let entry =
+                Entry { end: Some((Outcome::Succeeded, at(success))), ..Entry::new(at(0), Cause::Edit, String::new()) };
+            let facts = Facts { has_outage, ..facts(&run, Progressing) };
+            assert_eq!(facts.fails_probation(&Record(vec![entry])), expected, "{success} {has_outage}");
         }
     }
 

@@ -134,7 +134,7 @@ pub(crate) fn diagnose(live: &Value, manifest: Option<&Value>, worst_pod: Option
     }
     let health = super::of_declared(manifest.unwrap_or(live), live);
     if is_application(live) && live.annotation(super::DISABLED) != Some("true") {
-        return of_application(live, health);
+        return of_application(live, manifest, health);
     }
     let hides_failure = super::is_paused_midway(live) && worst_pod.is_some_and(|pod| pod.state == State::Unhealthy);
     if health.healthy && !hides_failure {
@@ -163,7 +163,7 @@ pub(crate) fn diagnose(live: &Value, manifest: Option<&Value>, worst_pod: Option
 }
 
 /// Returns the health of a nested Application, which is that of its own summary if it runs what its parent declares.
-fn of_application(live: &Value, Health { healthy, message }: Health) -> Diagnosis {
+fn of_application(live: &Value, manifest: Option<&Value>, Health { healthy, message }: Health) -> Diagnosis {
     let reported = StatusView::of(live);
     if Hold::of(live).is_some() || healthy && reported.condition(status::EDIT_PINNED).is_some() {
         return Diagnosis::new(
@@ -178,6 +178,13 @@ fn of_application(live: &Value, Health { healthy, message }: Health) -> Diagnosi
             Diagnosis::new(State::Unhealthy, "", "one of its objects has failed")
         }
         State::Unhealthy => Diagnosis::new(State::Unhealthy, "", message),
+        // Its status is as old as the pause.
+        _ if is_paused && manifest.and_then(status::pause).is_none() => {
+            Diagnosis::new(State::Progressing, SUSPENDED, "it is paused, so its health is not known")
+        }
+        State::Unknown if !is_paused && reported.condition("ClustersReachable").is_some() => {
+            Diagnosis::new(State::Progressing, SUSPENDED, "it waits for an unreachable cluster")
+        }
         _ if reported.is_in(status::AppPhase::Suspending) || has_suspended_child(live) => {
             Diagnosis::new(State::Progressing, SUSPENDED, "its workflow or that of a child is suspended")
         }
@@ -186,7 +193,7 @@ fn of_application(live: &Value, Health { healthy, message }: Health) -> Diagnosi
     }
 }
 
-/// Returns whether the status of an Application reports that a descendant waits for an approval.
+/// Returns whether the status of an Application reports that a descendant waits for an approval or a cluster, or is paused.
 pub(crate) fn has_suspended_child(application: &Value) -> bool {
     StatusView::of(application).condition(OBJECT_PENDING).is_some_and(|condition| condition.reason == SUSPENDED)
 }

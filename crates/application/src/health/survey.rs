@@ -60,6 +60,11 @@ impl<'a> Unready<'a> {
         self.diagnosis.state == State::Healthy
     }
 
+    /// Returns whether it is a workload that still has a ready Pod, as it does while it scales.
+    pub fn is_serving(&self) -> bool {
+        self.pods.iter().any(|pod| !is_deleted(pod) && !has_ended(pod) && pods::diagnose(pod).state == State::Healthy)
+    }
+
     /// Returns an object that shows no failure, but lacks a proof of its health.
     fn doubted(entry: &'a Entry, Doubt { left, reason }: Doubt) -> Self {
         Unready {
@@ -243,7 +248,8 @@ async fn list_pods(writer: Writer<'_>, entry: &Entry, workload: &Value) -> Optio
 fn is_adjusting(live: &Value, pods: &[Value]) -> bool {
     let staying = pods.iter().filter(|pod| !is_deleted(pod) && !has_ended(pod));
     let are_pods_ready = pods::worst(staying).is_none_or(|worst| worst.state == State::Healthy);
-    is_application(live) || are_pods_ready && (!pods.is_empty() || !super::is_observed(live))
+    let needs_pods = super::is_observed(live) && super::number(live, "spec", "replicas") != Some(0);
+    is_application(live) || are_pods_ready && !(pods.is_empty() && needs_pods)
 }
 
 fn unsettled_since(workload: &Value, pods: &[Value]) -> Option<Timestamp> {
@@ -300,6 +306,15 @@ pub(crate) fn record(unready: &[Unready<'_>], is_rolled_out: bool, now: Timestam
             _ => {}
         }
     }
+}
+
+/// Returns whether each service that was observed to be unhealthy has one of the `unready` objects.
+pub(crate) fn explains(unready: &[Unready<'_>], status: &Status) -> bool {
+    let mut unhealthy = status.services().iter().filter(|it| !is_healthy(it) && Basis::stored(it) == Basis::Observed);
+    let is_part = |service: &Value, entry: &Entry| {
+        is_of_component(service, entry) && text(service, "namespace") == entry.identity.namespace.as_str()
+    };
+    unhealthy.all(|service| unready.iter().any(|object| is_part(service, object.entry)))
 }
 
 /// Returns when to read the Pods again, because they are not watched. Most failures appear soon after a Pod is created.

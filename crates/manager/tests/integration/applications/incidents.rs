@@ -231,6 +231,9 @@ async fn data_outlasts_the_rollback_period_until_the_version_is_healthy() {
     pass(800).await;
     assert_eq!(hub.f.get(&CLAIMS, "data").await.unwrap().meta_str("deletionTimestamp"), "");
     report(&hub.f, true).await;
+    pass(590).await;
+    assert_eq!(hub.f.get(&CLAIMS, "data").await.unwrap().meta_str("deletionTimestamp"), "");
+    pass(10).await;
     hub.expect("").await;
 }
 

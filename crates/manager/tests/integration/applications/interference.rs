@@ -1,12 +1,17 @@
 //! A version that a user stops or undoes by hand has not proved its health.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use application::api::kinds::APPLICATIONS;
+use application::internal::operations::pause;
 use client::resources::{CONFIG_MAPS, DEPLOYMENTS, PERSISTENT_VOLUME_CLAIMS};
+use client::{Client, Patch, PatchParams};
 use runtime::internal::Semantics;
 use runtime::status::is_deleted;
 
 use super::deletion::{Hub, objects};
-use super::fixture::{spec, with};
+use super::fixture::{Fixture, spec, with};
 use super::rollouts::{AUTOMATIC, expect_rollouts, first_version, pass, report, settings, web};
 use super::verdicts::child;
 use crate::replications::CLAIM;
@@ -137,4 +142,60 @@ async fn the_earlier_data_stays_for_the_period_of_a_second_attempt() {
     assert!(has_claim(&hub).await);
     pass(3600).await;
     assert!(!has_claim(&hub).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_period_does_not_end_on_time_after_a_pause_of_a_child_or_its_withdrawal() {
+    for event in ["pause", "withdrawal", "none"] {
+        let hub = first_version(Semantics::V0_5, AUTOMATIC).await;
+        hub.deploy(AUTOMATIC, &spec(&[objects("data", CLAIM)])).await;
+        let version = if event == "pause" { child("{}", &web()) } else { spec(&[web()]) };
+        hub.f.apply("app", AUTOMATIC, &version).await;
+        report(&hub.f, true).await;
+        pass(300).await;
+        match event {
+            "pause" => _ = pause(&hub.f.client, "default", "child", None).await.unwrap(),
+            "withdrawal" => {
+                stop(&hub).await;
+                hub.f.apply("app", "{}", &version).await;
+            }
+            _ => {}
+        }
+        pass(400).await;
+        assert_eq!(has_claim(&hub).await, event != "none", "{event}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_workload_that_finishes_scaling_between_two_reads_is_not_rolled_back() {
+    let mut hub = first_version(Semantics::V0_4, AUTOMATIC).await;
+    let (is_scaling, api) = (Arc::new(AtomicBool::new(false)), hub.f.client.api(&DEPLOYMENTS));
+    let flag = is_scaling.clone();
+    let connection = test_kit::intercepted(hub.f.connect(), move |inner, request| {
+        let finishes = request.uri().path().ends_with("/deployments/web") && flag.swap(false, Ordering::SeqCst);
+        let api = api.clone();
+        async move {
+            let response = inner.send(request).await;
+            if finishes {
+                let ready = Patch::Merge(Fixture::parse("status: {replicas: 1}"));
+                api.patch("default", "web", &ready, &PatchParams::status()).await.unwrap();
+                pass(1).await;
+            }
+            response
+        }
+    });
+    hub.f.running.abort();
+    hub.f.running = Fixture::start(&Client::new(connection));
+    hub.f.apply("app", AUTOMATIC, &spec(&[web()])).await;
+    report(&hub.f, true).await;
+    pass(5).await;
+    is_scaling.store(true, Ordering::SeqCst);
+    hub.f.edit_part(&DEPLOYMENTS, "web", "status: {replicas: 2}", "status").await;
+    pass(10).await;
+    assert!(!is_scaling.load(Ordering::SeqCst));
+    // The Pods can also be gone before the status shows that.
+    hub.f.edit_part(&DEPLOYMENTS, "web", "spec: {replicas: 0}", "").await;
+    report(&hub.f, true).await;
+    pass(10).await;
+    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit succeeded"]).await;
 }
