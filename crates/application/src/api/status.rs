@@ -185,6 +185,8 @@ pub fn condition<'a>(application: &'a Value, kind: &str) -> Option<&'a Value> {
 
 /// The condition of an Application whose publish version keeps an edit from being deployed.
 pub(crate) const EDIT_PINNED: &str = "EditPinned";
+/// The condition of a version that has succeeded, while the data or the releases of earlier ones wait to be pruned.
+pub(crate) const PRUNE_PENDING: &str = "PrunePending";
 /// The condition of a version that another client has stopped after its success, so that the data of its predecessor stays.
 pub(crate) const INTERRUPTED: &str = "Interrupted";
 /// The reason of [`EDIT_PINNED`] if the pin of a rollback has outlasted that rollback.

@@ -119,11 +119,12 @@ impl Controller {
     /// Finds the garbage, lets the guard decide, and executes its verdicts.
     pub(super) async fn prune(
         &self,
-        &Pass { object, application, .. }: &Pass<'_>,
+        pass: &mut Pass<'_>,
         Declared { version, revision, .. }: &Declared,
         (occasion, standing): (Occasion, Standing),
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<Option<Waiting>, Error> {
+        let Pass { object, application, .. } = *pass;
         let (guard, actor) = (self.guard(application), dispatcher.writer.actor);
         let mut garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, occasion, &guard.rules).await?;
         let renderer = Renderer { client: &self.client, catalogue: &self.catalogue, fleet: &self.fleet, actor };
@@ -133,7 +134,13 @@ impl Controller {
         Box::pin(self.note_heirs(application, &mut garbage, &guard)).await?;
         let verdicts = garbage.decide(&guard);
         if standing == Standing::Revocable && period::delays(&garbage, &verdicts) {
+            let message = period::describe(&garbage, &verdicts);
+            pass.status.condition(status::PRUNE_PENDING, true, status::PRUNE_PENDING, &message);
             return Ok(None);
+        }
+        // A later version that is still rolling out has not decided about them.
+        if occasion == Occasion::Succeeded {
+            pass.status.drop_conditions(&[status::PRUNE_PENDING]);
         }
         // The cache may lack an edit that declares the data again, or withdraws an approval.
         let loses_data = period::lost_data(&garbage, &verdicts).next().is_some();

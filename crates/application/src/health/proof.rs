@@ -52,18 +52,17 @@ pub(super) async fn doubt(writer: Writer<'_>, entry: &Entry, live: &Value, now: 
         return stopped;
     }
     let group = entry.identity.kind.group.as_str();
-    let (found, unread) = match group {
-        _ if is_core(live, "Pod") => return pods::doubt(live, now),
-        _ if super::keeps_pods_running(group, &entry.identity.kind.kind) => {
-            if super::awaits_availability(live) {
-                return Some(UNAVAILABLE);
-            }
-            (of_workload(writer, entry, live, now).await, Doubt::UNREAD)
-        }
-        _ if crd::is_third_party(group) && !crd::has_reported(live) => (of_silence(writer, entry).await, UNREAD_CRD),
-        _ => return None,
-    };
-    found.unwrap_or_else(|error| (!error.is_forbidden() && !error.is_not_found()).then_some(unread))
+    match group {
+        _ if is_core(live, "Pod") => pods::doubt(live, now),
+        _ if super::keeps_pods_running(group, &entry.identity.kind.kind) => match super::awaits_availability(live) {
+            true => Some(UNAVAILABLE),
+            false => of_workload(writer, entry, live, now).await.unwrap_or(Some(Doubt::UNREAD)),
+        },
+        _ if crd::is_third_party(group) && !crd::has_reported(live) => of_silence(writer, entry)
+            .await
+            .unwrap_or_else(|error| (!error.is_forbidden() && !error.is_not_found()).then_some(UNREAD_CRD)),
+        _ => None,
+    }
 }
 
 /// Returns the doubt about an object that does not exist, if no healing is going to bring it back.
@@ -140,7 +139,8 @@ fn scales_to_zero(autoscaler: &Value) -> bool {
 /// Returns the longest doubt about the Pods of a workload.
 async fn of_workload(writer: Writer<'_>, entry: &Entry, live: &Value, now: Timestamp) -> client::Result<Option<Doubt>> {
     let Some(params) = pods::selection(live) else { return Ok(None) };
-    let Ok(client) = writer.fleet.client_as(&entry.cluster, writer.actor) else { return Ok(None) };
+    // An Application need not have the permission to list Pods, and learns only whether its own have stayed up.
+    let client = writer.fleet.client_as(&entry.cluster, None).map_err(client::Error::Content)?;
     let listed = client.api(&PODS).list(live.namespace(), &params).await?.items;
     Ok(listed.iter().filter(|pod| pods::belongs_to(pod, live)).filter_map(|pod| pods::doubt(pod, now)).max())
 }

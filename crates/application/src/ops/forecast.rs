@@ -9,10 +9,9 @@ use object::{Value, map};
 use super::change::{Action, Change, Effect};
 use super::clusters::{Clusters, Unreadable};
 use super::{Error, charts, diff, history, namespaced};
-use crate::api::auto_rollback::AutoRollback;
 use crate::api::revision::Revision;
 use crate::api::rollouts::Cause;
-use crate::api::status::UNPROVEN;
+use crate::api::status::PRUNE_PENDING;
 use crate::api::view::StatusView;
 use crate::dispatch::located;
 use crate::dispatch::write::Writer;
@@ -78,9 +77,7 @@ impl Forecast {
         let renderer = Renderer { client, catalogue: &catalogue, fleet, actor: None };
         let reported = StatusView::of(application);
         let period = period::remainder(application, Some(&revision), Cause::Repetition, clock::now());
-        let is_unproven = reported.condition("Ready").is_some_and(|ready| ready.reason == UNPROVEN);
-        let may_wait = AutoRollback::of(application).is_ok_and(|terms| terms.is_some());
-        if reported.run.has_succeeded() && (is_unproven || may_wait) {
+        if period::is_pending(&reported) {
             let (owner, policies) = (&client::cache::key(application), &diff::recorded_policies(application, current)?);
             let writer = Writer { fleet, owner, policies, orphans: false, actor: None };
             let mut deployed = application.clone();
@@ -123,6 +120,9 @@ impl Forecast {
         Successor { application: next, revision, entries, period }: Successor<'_>,
     ) -> Result<(), Error> {
         let is_inferred = namespaced::are_inferred(&trackers);
+        // Inferred trackers lack the objects of earlier charts.
+        let pending = StatusView::of(next).message(PRUNE_PENDING).filter(|_| is_inferred);
+        self.outlook.extend(pending.map(str::to_owned));
         let guard = guard(&trackers, next);
         if let Some(entries) = entries {
             let successor = Tracker { entries, metadata: map! { "name" => "next" }.into(), ..Tracker::default() };

@@ -17,6 +17,7 @@ use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::text;
+use crate::api::status::PRUNE_PENDING;
 use crate::api::view::StatusView;
 use crate::definition::catalog::{Catalogue, SYSTEM_NAMESPACE};
 use crate::definition::kind::DefinitionKind;
@@ -25,6 +26,7 @@ use crate::merge::normalize::is_core;
 use crate::merge::three_way;
 use crate::policy::Policies;
 use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
+use crate::version::period;
 
 /// Infers trackers from `status.appliedResources`, the live objects and the revisions. They are never stored.
 pub(super) async fn trackers(client: &Client, application: &Value) -> Result<Trackers, Error> {
@@ -48,9 +50,10 @@ pub(super) async fn trackers(client: &Client, application: &Value) -> Result<Tra
         }
         current.entries.push(entry);
     }
-    let has_succeeded = StatusView::of(application).run.has_succeeded();
+    let reported = StatusView::of(application);
+    let has_pruned = reported.run.has_succeeded() && !period::is_pending(&reported);
     let history =
-        if has_succeeded || revision.is_none() { Vec::new() } else { earlier(client, application, &current).await? };
+        if has_pruned || revision.is_none() { Vec::new() } else { earlier(client, application, &current).await? };
     Ok(Trackers { current: Some(current), history, ..Trackers::default() })
 }
 
@@ -63,7 +66,8 @@ async fn earlier(client: &Client, application: &Value, current: &Tracker) -> Res
     revisions.retain(|revision| revision.name != history::current(application));
     let complete = revisions.iter().filter(|it| it.succeeded).max_by_key(|it| (it.completed_at(), it.number));
     let complete = complete.map_or(0, |revision| revision.number);
-    revisions.retain(|it| it.number == complete || it.number > complete && !it.succeeded);
+    let is_delayed = StatusView::of(application).condition(PRUNE_PENDING).is_some();
+    revisions.retain(|it| is_delayed || it.number == complete || it.number > complete && !it.succeeded);
     let (owner, mut trackers) = (client::cache::key(application), Vec::new());
     let mut known: HashSet<ResourceKey> = current.entries.iter().map(Entry::key).collect();
     while let Some(revision) = revisions.pop() {

@@ -7,8 +7,14 @@ use object::Value;
 use crate::api::auto_rollback::AutoRollback;
 use crate::api::revision::Revision;
 use crate::api::rollouts::{self, Entry, Outcome, Record};
+use crate::api::status::{PRUNE_PENDING, UNPROVEN};
+use crate::api::view::StatusView;
+use crate::dispatch::located;
 use crate::gc::garbage::{Garbage, Item};
 use crate::helm;
+
+/// The most objects that a message names.
+const LISTED: usize = 10;
 
 /// Returns the objects with data that the `verdicts` delete.
 pub(crate) fn lost_data<'a>(garbage: &'a Garbage, verdicts: &'a [Verdict]) -> impl Iterator<Item = &'a Item> {
@@ -25,6 +31,19 @@ fn deleted<'a>(garbage: &'a Garbage, verdicts: &'a [Verdict]) -> impl Iterator<I
 pub(crate) fn delays(garbage: &Garbage, verdicts: &[Verdict]) -> bool {
     let is_needed = |item: &Item| item.is_data() || helm::is_revision(&item.entry);
     deleted(garbage, verdicts).any(|item| is_needed(item) && !matches!(item.cause, Cause::Held(_)))
+}
+
+/// Returns the message about a prune that waits.
+pub(crate) fn describe(garbage: &Garbage, verdicts: &[Verdict]) -> String {
+    let data = Vec::from_iter(lost_data(garbage, verdicts).take(LISTED).map(|item| located(&item.entry)));
+    let parts = if data.is_empty() { "a Helm release".to_owned() } else { data.join(", ") };
+    format!("the objects of earlier versions, including {parts}, are pruned once a version has stayed healthy")
+}
+
+/// Returns whether an Application reports that its workflow has succeeded, but its prune waits.
+pub(crate) fn is_pending(reported: &StatusView<'_>) -> bool {
+    let is_unproven = reported.condition("Ready").is_some_and(|ready| ready.reason == UNPROVEN);
+    reported.run.has_succeeded() && (is_unproven || reported.condition(PRUNE_PENDING).is_some())
 }
 
 /// Returns the part of the period that remains if a rollout with this `cause` succeeds `now`. A new version has no `revision`.

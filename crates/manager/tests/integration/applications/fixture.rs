@@ -122,6 +122,16 @@ impl Fixture {
         logging(&self.server, &self.sent)
     }
 
+    /// Returns a client that lacks the permission for some requests.
+    pub fn forbidding(&self, is_forbidden: fn(&http::Request<bytes::Bytes>) -> bool) -> Client {
+        test_kit::intercept(&self.client, move |inner, request| async move {
+            match is_forbidden(&request) {
+                true => Err(object::Status::new(403, "Forbidden", "forbidden").into()),
+                false => inner.send(request).await,
+            }
+        })
+    }
+
     /// Returns another connection with a log of its own.
     pub fn connect_apart(&self) -> (Arc<dyn Transport>, Arc<Mutex<Vec<String>>>) {
         let sent = Arc::default();

@@ -1,7 +1,7 @@
 //! Previews of rollouts whose effect depends on earlier ones. Each is compared with what then happens.
 
 use application::api::kinds;
-use application::internal::operations::{RollbackRequest, pause};
+use application::internal::operations::{Applications, RollbackRequest, pause};
 use client::resources::{JOBS, PERSISTENT_VOLUME_CLAIMS};
 use keeper::internal::prune::Rules;
 use object::{Value, json};
@@ -68,6 +68,12 @@ async fn previews_show_the_deletion_that_waits_for_the_rollback_period() {
         assert_eq!(actions(&preview), ["delete data"]);
         assert!(sentences(&preview, "outlook").contains("wait for 7m 4"), "{preview:?}");
     }
+    let member = Applications::new(
+        hub.f.forbidding(|it| it.uri().path().contains("/resourcetrackers")),
+        hub.connector(),
+        "vela-system",
+    );
+    assert_eq!(actions(&member.drift("default", "app").await.unwrap()), ["delete data"]);
     assert_eq!(hub.claims().await.len(), 1);
     pass(480).await;
     assert_eq!(hub.claims().await.len(), 0);

@@ -419,3 +419,13 @@ async fn a_workload_that_outlasts_its_version_does_not_fail_its_component() {
     }
     expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit superseded", "app-v3 edit succeeded"]).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn pods_that_cannot_be_listed_prove_nothing() {
+    let mut hub = first_version(Semantics::V0_4, AUTOMATIC).await;
+    hub.f.running.abort();
+    hub.f.running = Fixture::start(&hub.f.forbidding(|request| request.uri().path().ends_with("/pods")));
+    start_container(&hub, AUTOMATIC, CRASHED).await;
+    pass(20).await;
+    expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit "]).await;
+}
