@@ -198,7 +198,7 @@ function rollback(target, to) {
 }
 
 /** @param {RollbackPreview} plan */
-function rollbackPreview({ from, to, spec, changes, uncertain, warnings }) {
+function rollbackPreview({ from, to, spec, changes, uncertain, warnings, rival }) {
   const totals = Object.entries(ACTIONS).map(([action, [tone, label]]) => {
     const count = changes.filter((change) => change.action === action).length;
     return count > 0 && badge(tone, `${label}: ${count}`);
@@ -211,6 +211,7 @@ function rollbackPreview({ from, to, spec, changes, uncertain, warnings }) {
       changes.length ? totals : h("span.muted", null, "No object changes."),
     ),
     uncertain && notice("warn", "The preview is incomplete: the rollback can change objects that are not listed."),
+    rival !== "" && notice("warn", rival),
     warnings.map((warning) => notice("warn", warning)),
     changeList(changes, "Now", "After the rollback"),
     spec.length > 0 && fold("spec", h("strong", null, "Application spec"), splitDiff(spec, "Now", to), false),

@@ -117,5 +117,6 @@ declare! {
         changes: Vec<Change>,
         uncertain: bool,
         warnings: Vec<String>,
+        rival: String,
     }
 }
