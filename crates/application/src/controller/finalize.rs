@@ -18,7 +18,6 @@ use crate::api::kinds::{REVISIONS, TRACKERS};
 use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::Revision;
-use crate::api::spec::depends;
 use crate::api::status::{AppPhase, DELETION_ON_HOLD};
 use crate::dispatch::Dispatcher;
 use crate::dispatch::write::Writer;
@@ -148,17 +147,20 @@ impl Controller {
         let guard = self.guard(application);
         let mut garbage = Box::pin(self.find_remains(application, dispatcher, &guard)).await?;
         let verdicts = garbage.decide(&guard);
+        Box::pin(garbage.read_order(&verdicts, application, dispatcher)).await?;
         let has_run = run_delete_hooks(object, application, (&garbage, &verdicts), dispatcher).await;
         self.report_releases(application, dispatcher);
         match has_run? {
             ControlFlow::Break(waiting) => return Ok(Some(waiting)),
-            // The hooks have added objects.
+            // The hooks have added objects. The postponed releases have not run theirs yet.
             ControlFlow::Continue(true) => {
-                garbage = Box::pin(self.find_remains(application, dispatcher, &guard)).await?
+                let postponed = garbage.postponed;
+                garbage = Box::pin(self.find_remains(application, dispatcher, &guard)).await?;
+                garbage.postponed = postponed;
             }
             ControlFlow::Continue(false) => {}
         }
-        dispatcher.sweep(&garbage, &garbage.decide(&guard), &depends(application)).await
+        dispatcher.sweep(&garbage, &garbage.decide(&guard)).await
     }
 
     /// Returns the objects of a deleted Application, with the facts about them.

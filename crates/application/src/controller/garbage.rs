@@ -20,7 +20,6 @@ use super::verdict::Standing;
 use super::{Controller, is_edited};
 use crate::api::error::Error;
 use crate::api::hold::Hold;
-use crate::api::spec::depends;
 use crate::api::status::{self, HELD_DELETIONS, Status};
 use crate::dispatch::record::Slot;
 use crate::dispatch::{Dispatcher, located};
@@ -147,12 +146,13 @@ impl Controller {
         if loses_data && is_edited(application, &*object.confirm().await?) {
             return Ok(Some(Waiting { message: AWAITS_EDIT.to_owned(), is_away: false }));
         }
+        Box::pin(garbage.read_order(&verdicts, &version.application, dispatcher)).await?;
         if let ControlFlow::Break(waiting) =
             run_delete_hooks(object, application, (&garbage, &verdicts), dispatcher).await?
         {
             return Ok(Some(waiting));
         }
-        let swept = dispatcher.sweep(&garbage, &verdicts, &depends(&version.application)).await;
+        let swept = dispatcher.sweep(&garbage, &verdicts).await;
 
         let still_held: HashSet<String> = dispatcher.trackers.held().into_iter().map(|(_, hold)| hold.uid).collect();
         let decided = garbage.items.iter().zip(&verdicts).filter(|(item, verdict)| {

@@ -37,6 +37,8 @@ pub(crate) struct Garbage {
     pub wanted: Vec<ResourceKey>,
     /// Whether other trackers have to wait until the root tracker is deleted.
     pub is_partial: bool,
+    /// The components whose deletion waits for that of others.
+    pub postponed: HashSet<CompactString>,
     /// The number of objects before the prune.
     pub(super) inventory: usize,
     pub(super) remainder: Remainder,

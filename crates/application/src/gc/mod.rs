@@ -3,6 +3,7 @@
 pub(crate) mod garbage;
 mod links;
 mod needs;
+mod order;
 pub mod sweep;
 
 use std::collections::{HashMap, HashSet};
@@ -100,16 +101,8 @@ pub fn own<'a>(tracker: &'a Tracker, executors: &HashMap<ResourceKey, &str>) -> 
 pub fn due<'a>(entries: &[&'a Entry], depends: Option<&HashMap<String, Vec<String>>>) -> Vec<&'a Entry> {
     let Some(depends) = depends else { return entries.to_vec() };
     let present: HashSet<&str> = entries.iter().map(|entry| entry.component.as_str()).collect();
-    let needed: HashSet<&str> = depends
-        .iter()
-        .filter(|(component, _)| present.contains(component.as_str()))
-        .flat_map(|(component, needs)| needs.iter().filter(move |need| *need != component))
-        .map(String::as_str)
-        .collect();
-    let free: Vec<&Entry> =
-        entries.iter().filter(|entry| !needed.contains(entry.component.as_str())).copied().collect();
-    // Components that need each other would wait for ever.
-    if free.is_empty() { entries.to_vec() } else { free }
+    let needed = order::needed(&present, depends);
+    entries.iter().filter(|entry| !needed.contains(entry.component.as_str())).copied().collect()
 }
 
 /// How many of `revisions` (oldest first; names) are too many, and which. `in_use` are never: the current one and those

@@ -1,6 +1,6 @@
 //! Removes garbage. An unreachable cluster delays only the trackers that have objects in it.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 
 use client::Api;
@@ -9,15 +9,14 @@ use futures_util::FutureExt;
 use keeper::internal::prune::Guard;
 use keeper::internal::removal::{Cause, Obstacle, Verdict};
 use object::{Value, map};
-use runtime::internal::Semantics;
 use runtime::status::is_deleted;
 
 use super::garbage::{Found, Garbage, Item};
+use super::order::Dependencies;
 use super::{GcDecision, Occasion};
 use crate::api::names;
 use crate::dispatch::record::{Slot, update};
 use crate::dispatch::{Dispatcher, Error, joined, located, side_by_side};
-use crate::gc;
 use crate::tracker::held::Hold;
 use crate::tracker::{Entry, Owner, ResourceKey, Tracker};
 
@@ -33,9 +32,6 @@ pub struct Waiting {
     pub is_away: bool,
 }
 
-/// The components that each component depends on.
-type Dependencies = HashMap<String, Vec<String>>;
-
 impl Dispatcher<'_> {
     /// Deletes the objects that only obsolete trackers list, and then those trackers. Returns `None` when all are gone.
     /// Unless the Application is being deleted, data-bearing objects are held: only the controller can tell whether an
@@ -46,17 +42,14 @@ impl Dispatcher<'_> {
     /// If an object in a reachable cluster cannot be read or deleted. The other objects are still collected.
     pub async fn collect(&mut self, occasion: Occasion, depends: &Dependencies) -> Result<Option<Waiting>, String> {
         let guard = Guard::default();
-        let garbage = Garbage::find(self.writer, &self.trackers, occasion, &guard.rules).await?;
-        Ok(self.sweep(&garbage, &garbage.decide(&guard), depends).await?)
+        let mut garbage = Garbage::find(self.writer, &self.trackers, occasion, &guard.rules).await?;
+        let verdicts = garbage.decide(&guard);
+        garbage.order_by(&verdicts, self.writer.policies, depends);
+        Ok(self.sweep(&garbage, &verdicts).await?)
     }
 
     /// Executes the verdicts about the items of `garbage`. Nothing is deleted until the held objects and the links are recorded.
-    pub(crate) async fn sweep(
-        &mut self,
-        garbage: &Garbage,
-        verdicts: &[Verdict],
-        depends: &Dependencies,
-    ) -> Result<Option<Waiting>, Error> {
+    pub(crate) async fn sweep(&mut self, garbage: &Garbage, verdicts: &[Verdict]) -> Result<Option<Waiting>, Error> {
         let mut decided: Vec<(&Item, Verdict)> = garbage.items.iter().zip(verdicts.iter().copied()).collect();
         self.record_holds(garbage, &decided).await?;
         let mut rest = Rest::default();
@@ -79,15 +72,13 @@ impl Dispatcher<'_> {
                 && item.is_candidate()
                 && matches!(item.found, Found::Present(_))
         });
-        if self.remove_all(&spared, None, &mut rest).await.len() < spared.len() {
+        if self.remove_all(&spared, garbage, &mut rest).await.len() < spared.len() {
             return rest.into_result();
         }
         decided.retain(|(_, verdict)| !matches!(verdict, Verdict::Hold(_)));
-        let is_ordered = self.writer.policies.collect.by_dependency || garbage.semantics >= Semantics::V0_5;
-        let depends = is_ordered.then_some(depends);
         for (index, (tracker, fate)) in garbage.trackers.iter().enumerate() {
             let own: Vec<_> = decided.iter().filter(|(item, _)| item.tracker == Some(index)).copied().collect();
-            if self.remove_all(&own, depends, &mut rest).await.len() < own.len() {
+            if self.remove_all(&own, garbage, &mut rest).await.len() < own.len() {
                 continue;
             }
             let unreleased = self.release_runs(tracker).await;
@@ -100,7 +91,7 @@ impl Dispatcher<'_> {
             }
         }
         decided.retain(|(item, _)| item.tracker.is_none() && !is_deleted(item.object()));
-        let gone = self.remove_all(&decided, None, &mut rest).await;
+        let gone = self.remove_all(&decided, garbage, &mut rest).await;
         self.forget(Slot::Root, &gone).await?;
         // A held object that is no longer garbage may be one that the current version has again.
         let deletions = decided.iter().filter(|(item, _)| item.entry.deleted).map(|(item, _)| item.entry.key());
@@ -142,12 +133,7 @@ impl Dispatcher<'_> {
     }
 
     /// Deletes or releases the objects whose dependents are gone. Returns the objects that are no longer the Application's.
-    async fn remove_all(
-        &self,
-        items: &[(&Item, Verdict)],
-        depends: Option<&Dependencies>,
-        rest: &mut Rest,
-    ) -> HashSet<ResourceKey> {
+    async fn remove_all(&self, items: &[(&Item, Verdict)], garbage: &Garbage, rest: &mut Rest) -> HashSet<ResourceKey> {
         let (mut gone, mut left) = (HashSet::new(), Vec::new());
         for (item, verdict) in items {
             if let Some(heir) = &item.heir {
@@ -164,7 +150,11 @@ impl Dispatcher<'_> {
                 Found::Failed(why) => rest.errors.push(why.clone()),
             }
         }
-        let due: HashSet<ResourceKey> = gc::due(&left, depends).into_iter().map(Entry::key).collect();
+        let due: HashSet<ResourceKey> = items
+            .iter()
+            .filter(|(item, verdict)| garbage.is_due(item, *verdict))
+            .map(|(item, _)| item.entry.key())
+            .collect();
         let removals =
             items.iter().filter(|(item, _)| due.contains(&item.entry.key())).filter_map(|(item, verdict)| {
                 let (Found::Present(live), entry) = (&item.found, &item.entry) else { return None };

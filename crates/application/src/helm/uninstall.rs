@@ -2,7 +2,7 @@
 //!
 //! A release without such hooks needs no Helm: its objects and Secrets are deleted like any others.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use client::resources::SECRETS;
@@ -23,11 +23,11 @@ use super::progress::{Outcome, Progress};
 use super::record::Record;
 use super::tracked::{Release, Target, is_of_helmchart};
 use super::{preview, settings};
-use crate::api::spec::{depends, list};
+use crate::api::spec::list;
 use crate::dispatch::Dispatcher;
 use crate::gc;
 use crate::gc::garbage::{Found, Garbage, Item};
-use crate::tracker::{Entry, ResourceKey};
+use crate::tracker::ResourceKey;
 
 /// Annotation of an Application: `true` deletes its releases without running their hooks.
 const SKIP_HOOKS: &str = "app.stanchion.dev/skip-delete-hooks";
@@ -56,11 +56,10 @@ pub(crate) async fn run_delete_hooks(
     if application.annotation(SKIP_HOOKS) == Some("true") {
         return Ok(false);
     }
-    let order = dispatcher.writer.policies.collect.by_dependency.then(|| depends(application));
     let decided: Vec<(&Item, Verdict)> = garbage.items.iter().zip(verdicts.iter().copied()).collect();
     let is_announced = dispatcher.writer.fleet.releases.set_announced(dispatcher.writer.owner, false);
     let mut has_run = false;
-    for target in doomed(&decided, &garbage.wanted, order.as_ref()) {
+    for target in doomed(&decided, garbage) {
         if skips_hooks(garbage, &target) {
             continue;
         }
@@ -90,7 +89,7 @@ pub(crate) fn describe_uninstallations(application: &Value, garbage: &Garbage, v
             && inherited_object(garbage, &target).is_none();
         preview::describe(&target, "uninstalled", "delete", latest.as_ref().filter(|_| runs_hooks))
     };
-    doomed(&decided, &garbage.wanted, None).into_iter().map(describe).collect()
+    doomed(&decided, garbage).into_iter().map(describe).collect()
 }
 
 fn latest_record(garbage: &Garbage, target: &Target) -> Option<Record> {
@@ -118,22 +117,15 @@ fn skips_hooks(garbage: &Garbage, target: &Target) -> bool {
 }
 
 /// Returns the releases that lose all their Secrets now.
-fn doomed(
-    decided: &[(&Item, Verdict)],
-    wanted: &[ResourceKey],
-    order: Option<&HashMap<String, Vec<String>>>,
-) -> Vec<Target> {
-    let present = || decided.iter().filter(|(item, _)| matches!(item.found, Found::Present(_)));
-    let deleted = present().filter(|(_, verdict)| verdict.is_deletion());
-    let deleted: Vec<&Entry> = deleted.map(|(item, _)| &item.entry).collect();
-    let due: HashSet<ResourceKey> = gc::due(&deleted, order).into_iter().map(Entry::key).collect();
+fn doomed(decided: &[(&Item, Verdict)], garbage: &Garbage) -> Vec<Target> {
+    let present = decided.iter().filter(|(item, _)| matches!(item.found, Found::Present(_)));
     let mut releases = BTreeMap::new();
-    for (item, _) in present().filter(|(item, _)| is_of_helmchart(&item.entry)) {
+    for (item, verdict) in present.filter(|(item, _)| is_of_helmchart(&item.entry)) {
         if let Some(target) = Target::of_record(&item.entry) {
-            *releases.entry(target).or_insert(true) &= due.contains(&item.entry.key());
+            *releases.entry(target).or_insert(true) &= verdict.is_deletion() && garbage.is_due(item, *verdict);
         }
     }
-    let stays = |target: &Target| wanted.iter().any(|key| target.has_record(key));
+    let stays = |target: &Target| garbage.wanted.iter().any(|key| target.has_record(key));
     releases.into_iter().filter(|(target, is_due)| *is_due && !stays(target)).map(|(target, _)| target).collect()
 }
 

@@ -1,7 +1,5 @@
 //! Deleting Applications.
 
-use std::collections::HashMap;
-
 use client::{Client, DeleteParams, Patch, PatchParams};
 use object::{Value, map};
 use runtime::status::is_deleted;
@@ -86,7 +84,7 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
     }
     let mut dispatcher = Dispatcher { writer, client, trackers, is_complete: true };
     let swept = match garbage {
-        Ok(garbage) => dispatcher.sweep(&garbage, &garbage.decide(&guard), &HashMap::new()).await,
+        Ok(garbage) => dispatcher.sweep(&garbage, &garbage.decide(&guard)).await,
         Err(why) => Err(why),
     };
     let mut left = Vec::from_iter(swept.err().map(String::from));

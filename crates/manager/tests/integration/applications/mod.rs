@@ -14,6 +14,7 @@ mod library;
 mod life;
 mod migration;
 mod model;
+mod order;
 mod passwords;
 mod placement;
 mod policy_definitions;
