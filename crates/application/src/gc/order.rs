@@ -1,6 +1,6 @@
 //! Decides which components wait for the deletion of those that depend on them. Sweeps and Helm's delete hooks both follow this.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use keeper::internal::removal::Verdict;
 use keeper::internal::removal::links::mounted;
@@ -19,9 +19,22 @@ use crate::policy::Policies;
 /// The components that each component depends on.
 pub(super) type Dependencies = HashMap<String, Vec<String>>;
 
-/// Returns the components that the `present` ones need, also through one that is gone. If that leaves none to delete, they need
-/// each other, and none waits.
+/// Returns the components that have to wait for the `present` ones.
 pub(super) fn needed<'a>(present: &HashSet<&str>, depends: &'a Dependencies) -> HashSet<&'a str> {
+    unless_circular(present, reachable(present, depends))
+}
+
+/// Returns the `needed` components. If that leaves none of the `present` ones to delete, they need each other, and none waits.
+fn unless_circular<'a>(present: &HashSet<&str>, needed: HashSet<&'a str>) -> HashSet<&'a str> {
+    if present.iter().all(|component| needed.contains(component)) { HashSet::new() } else { needed }
+}
+
+fn components<'a>(items: impl IntoIterator<Item = &'a Item>) -> HashSet<&'a str> {
+    items.into_iter().map(|item| item.component.as_str()).collect()
+}
+
+/// Returns the components that the `present` ones depend on, also through one that is gone.
+fn reachable<'a>(present: &HashSet<&str>, depends: &'a Dependencies) -> HashSet<&'a str> {
     let direct = |component: &str| {
         let needs = depends.get(component).into_iter().flatten().map(String::as_str);
         Vec::from_iter(needs.filter(|need| *need != component))
@@ -32,7 +45,7 @@ pub(super) fn needed<'a>(present: &HashSet<&str>, depends: &'a Dependencies) -> 
             open.extend(direct(component));
         }
     }
-    if present.iter().all(|component| needed.contains(component)) { HashSet::new() } else { needed }
+    needed
 }
 
 impl Garbage {
@@ -48,29 +61,37 @@ impl Garbage {
         application: &Value,
         dispatcher: &Dispatcher<'_>,
     ) -> Result<(), client::Error> {
-        let policies = dispatcher.writer.policies;
-        if !self.is_ordered(policies) || self.leaving_components(verdicts).len() < 2 {
+        let leaving = self.leaving(verdicts);
+        let present = components(leaving.iter().copied());
+        if present.len() < 2 || !self.is_ordered(dispatcher.writer.policies) {
             return Ok(());
         }
-        let mut trackers = Vec::from_iter(self.trackers.iter().map(|(tracker, _)| tracker));
-        trackers.sort_by_key(|tracker| tracker.position());
-        let mut all = depends(application);
-        for tracker in trackers {
-            match Revision::fetch(dispatcher.client, application.namespace(), tracker.label(names::APP_REVISION)).await
-            {
-                Ok(Some(revision)) => all.extend(depends(revision.application())),
-                Err(error) if keeper::internal::is_transient(&error) => return Err(error),
-                Ok(None) | Err(_) => {}
-            }
+        let mut versions = BTreeMap::<&str, Vec<&Item>>::new();
+        for item in leaving {
+            // The root tracker belongs to no version.
+            let own = Some(self.revision(item)).filter(|name| !name.is_empty());
+            versions
+                .entry(own.or(item.object().label(names::APP_REVISION)).unwrap_or_default())
+                .or_default()
+                .push(item);
         }
-        self.order_by(verdicts, policies, &all);
+        let mut needs = Vec::new();
+        for (name, items) in versions {
+            let revision = match Revision::fetch(dispatcher.client, application.namespace(), name).await {
+                Err(error) if keeper::internal::is_transient(&error) => return Err(error),
+                fetched => fetched.ok().flatten(),
+            };
+            needs.push((components(items), depends(revision.as_ref().map_or(application, Revision::application))));
+        }
+        let needed = needs.iter().flat_map(|(leaving, depends)| reachable(leaving, depends)).collect();
+        self.postponed = unless_circular(&present, needed).into_iter().map(Into::into).collect();
         Ok(())
     }
 
     /// Orders the deletions by some dependencies, if the semantics or a policy ask for that.
     pub(super) fn order_by(&mut self, verdicts: &[Verdict], policies: &Policies, depends: &Dependencies) {
         if self.is_ordered(policies) {
-            self.postponed = needed(&self.leaving_components(verdicts), depends).into_iter().map(Into::into).collect();
+            self.postponed = needed(&components(self.leaving(verdicts)), depends).into_iter().map(Into::into).collect();
         }
     }
 
@@ -83,9 +104,9 @@ impl Garbage {
         policies.collect.by_dependency || self.semantics >= Semantics::V0_5
     }
 
-    /// Returns the components that still have objects to delete. A terminating claim waits for the workload that mounts it, so it
+    /// Returns the objects that are still to be deleted. A terminating claim waits for the workload that mounts it, so it
     /// must not delay that.
-    fn leaving_components(&self, verdicts: &[Verdict]) -> HashSet<&str> {
+    fn leaving(&self, verdicts: &[Verdict]) -> Vec<&Item> {
         let is_leaving = |(item, verdict): &(&Item, &Verdict)| {
             matches!(verdict, Verdict::Delete(_) | Verdict::Wait(_)) && !matches!(item.found, Found::Gone)
         };
@@ -93,6 +114,6 @@ impl Garbage {
         let in_use: HashSet<_> =
             leaving.iter().flat_map(|item| mounted(item.object()).map(|claim| key_of(&claim, &item.entry))).collect();
         leaving.retain(|item| !(is_deleted(item.object()) && in_use.contains(&item.entry.key())));
-        leaving.into_iter().map(|item| item.component.as_str()).collect()
+        leaving
     }
 }

@@ -30,6 +30,11 @@ async fn an_operator_outlasts_its_instance_in_an_edit_and_in_an_unfinished_upgra
     for (next, is_deleted) in [(spec(&[settings(2)]), false), (with(&components, steps), true)] {
         let hub = first_version(Semantics::V0_5, "{}").await;
         hub.deploy("{}", &spec(&components)).await;
+        // This attempt reuses the name of a component without its dependencies, and does not finish.
+        let attempt =
+            with(&[objects("instance", ""), settings(3)], &steps.replace("component: operator", "component: a"));
+        hub.f.apply("app", "{}", &attempt).await;
+        pass(10).await;
         hub.f.apply("app", "{}", &next).await;
         pass(10).await;
         if is_deleted {
