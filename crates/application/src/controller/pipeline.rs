@@ -340,6 +340,7 @@ impl Controller {
         }
         let mut tracker = Tracker::versioned(owner, generation, &revision.name, &revision.publish_version, compression);
         tracker.set_json_annotation(names::POLICIES, &dispatcher.writer.policies.to_list());
+        crate::gc::order::record(&mut tracker, revision.application());
         // An adopted tracker may have any name.
         let is_taken = |name: &str| trackers.history.iter().any(|old| old.name() == name && !old.is_deleting());
         let mut number = revision.number;

@@ -3,7 +3,7 @@
 pub(crate) mod garbage;
 mod links;
 mod needs;
-mod order;
+pub(crate) mod order;
 pub mod sweep;
 
 use std::collections::{HashMap, HashSet};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use keeper::internal::removal::Verdict;
 use keeper::internal::removal::links::mounted;
-use object::Value;
+use object::{Map, Value};
 use runtime::internal::Semantics;
 use runtime::status::is_deleted;
 
@@ -12,12 +12,31 @@ use super::garbage::{Found, Garbage, Item};
 use super::links::key_of;
 use crate::api::names;
 use crate::api::revision::Revision;
-use crate::api::spec::depends;
+use crate::api::spec::{depends, list};
 use crate::dispatch::Dispatcher;
 use crate::policy::Policies;
+use crate::tracker::{Entry, Tracker};
 
 /// The components that each component depends on.
 pub(super) type Dependencies = HashMap<String, Vec<String>>;
+
+/// Annotation of a tracker: the dependencies of its version as JSON. A foreground deletion removes the revision before the objects.
+const DEPENDENCIES: &str = "tracker.stanchion.dev/dependencies";
+
+/// Records the dependencies of an Application in the new tracker of its version, if it has any.
+pub(crate) fn record(tracker: &mut Tracker, application: &Value) {
+    let sorted = BTreeMap::from_iter(depends(application).into_iter().filter(|(_, needs)| !needs.is_empty()));
+    let all: Map = sorted.iter().map(|(component, needs)| (component.as_str(), Value::from(needs.clone()))).collect();
+    if !all.is_empty() {
+        tracker.set_json_annotation(DEPENDENCIES, &all.into());
+    }
+}
+
+fn recorded(tracker: &Tracker) -> Option<Dependencies> {
+    let names = |needs: &Value| list(needs, &[]).iter().filter_map(Value::as_str).map(str::to_owned).collect();
+    let all = tracker.json_annotation(DEPENDENCIES)?;
+    Some(all.as_object()?.iter().map(|(component, needs)| (component.to_owned(), names(needs))).collect())
+}
 
 /// Returns the components that have to wait for the `present` ones.
 pub(super) fn needed<'a>(present: &HashSet<&str>, depends: &'a Dependencies) -> HashSet<&'a str> {
@@ -49,8 +68,7 @@ fn reachable<'a>(present: &HashSet<&str>, depends: &'a Dependencies) -> HashSet<
 }
 
 impl Garbage {
-    /// Orders the deletions by the versions that have deployed the objects. The `application` may no longer declare them, and
-    /// only stands in for a revision that is gone or invalid.
+    /// Orders the deletions by the versions that have deployed the objects. The `application` may no longer declare them.
     ///
     /// # Errors
     ///
@@ -75,16 +93,31 @@ impl Garbage {
                 .or_default()
                 .push(item);
         }
-        let mut needs = Vec::new();
+        let mut needed = HashSet::new();
         for (name, items) in versions {
-            let revision = match Revision::fetch(dispatcher.client, application.namespace(), name).await {
-                Err(error) if keeper::internal::is_transient(&error) => return Err(error),
-                fetched => fetched.ok().flatten(),
+            let mut trackers = self.trackers.iter().map(|(tracker, _)| tracker);
+            let tracker = trackers.rfind(|tracker| tracker.label(names::APP_REVISION) == name);
+            let dependencies = match tracker.and_then(recorded) {
+                Some(recorded) => recorded,
+                None => match Revision::fetch(dispatcher.client, application.namespace(), name).await {
+                    Err(error) if keeper::internal::is_transient(&error) => return Err(error),
+                    fetched => fetched.ok().flatten().map(|it| depends(it.application())).unwrap_or_default(),
+                },
             };
-            needs.push((components(items), depends(revision.as_ref().map_or(application, Revision::application))));
+            let reached = reachable(&components(items), &dependencies);
+            // A later version may have the same objects under another name.
+            let entries = tracker.iter().flat_map(|tracker| &tracker.entries);
+            let keys: HashSet<_> =
+                entries.filter(|it| reached.contains(it.component.as_str())).map(Entry::key).collect();
+            let is_needed =
+                |item: &&Item| reached.contains(item.component.as_str()) || keys.contains(&item.entry.key());
+            needed.extend(components(self.items.iter().filter(is_needed)));
         }
-        let needed = needs.iter().flat_map(|(leaving, depends)| reachable(leaving, depends)).collect();
-        self.postponed = unless_circular(&present, needed).into_iter().map(Into::into).collect();
+        // The declared dependencies count too, unless they contradict those.
+        let declared = depends(application);
+        let both = unless_circular(&present, &needed | &reachable(&present, &declared));
+        let needed = if both.is_empty() { unless_circular(&present, needed) } else { both };
+        self.postponed = needed.into_iter().map(Into::into).collect();
         Ok(())
     }
 
@@ -115,5 +148,17 @@ impl Garbage {
             leaving.iter().flat_map(|item| mounted(item.object()).map(|claim| key_of(&claim, &item.entry))).collect();
         leaving.retain(|item| !(is_deleted(item.object()) && in_use.contains(&item.entry.key())));
         leaving
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_dependencies_are_read() {
+        let metadata = object::json::parse(include_bytes!("order.fixture.json")).unwrap();
+        let expected = Dependencies::from([("web".to_owned(), vec!["db".to_owned()])]);
+        assert_eq!(recorded(&Tracker { metadata, ..Tracker::default() }), Some(expected));
     }
 }

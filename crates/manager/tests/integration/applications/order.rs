@@ -1,6 +1,6 @@
 //! Deletions follow the dependencies of the version that has deployed the objects.
 
-use application::api::kinds::APPLICATIONS;
+use application::api::kinds::{APPLICATIONS, REVISIONS};
 use client::resources::{CONFIG_MAPS, DEPLOYMENTS};
 use runtime::internal::Semantics;
 
@@ -27,7 +27,9 @@ async fn an_operator_outlasts_its_instance_in_an_edit_and_in_an_unfinished_upgra
         after("empty", &part("instance", "db.example/drop")),
     ];
     let steps = "workflow: {steps: [{name: a, type: apply-component, properties: {component: operator}}, {name: b, type: suspend}]}";
-    for (next, is_deleted) in [(spec(&[settings(2)]), false), (with(&components, steps), true)] {
+    let renamed =
+        with(&[part("operator", "").replacen("operator", "renamed", 1)], &steps.replace("operator", "renamed"));
+    for (next, is_deleted) in [(renamed, true), (spec(&[settings(2)]), false), (with(&components, steps), true)] {
         let hub = first_version(Semantics::V0_5, "{}").await;
         hub.deploy("{}", &spec(&components)).await;
         // This attempt reuses the name of a component without its dependencies, and does not finish.
@@ -38,6 +40,8 @@ async fn an_operator_outlasts_its_instance_in_an_edit_and_in_an_unfinished_upgra
         hub.f.apply("app", "{}", &next).await;
         pass(10).await;
         if is_deleted {
+            // A foreground deletion removes the revisions first.
+            hub.f.client.api(&REVISIONS).delete("default", "app-v2", &Default::default()).await.unwrap();
             hub.f.client.api(&APPLICATIONS).delete("default", "app", &Default::default()).await.unwrap();
         }
         pass(30).await;
