@@ -6,7 +6,7 @@ use runtime::internal::Semantics;
 use runtime::status::generation;
 
 use super::inputs::{RequestedValues, Standing, outdated_reference};
-use super::{Error, history, rollback, summary};
+use super::{Error, history, rollback, summary, workflow};
 use crate::api::auto_rollback::AutoRollback;
 use crate::api::hold::Hold;
 use crate::api::metadata::Object;
@@ -213,7 +213,8 @@ impl Awaited {
                 },
             },
             (_, Some(why)) => Verdict::Failed(why),
-            (Some(AppPhase::Suspending), None) => Verdict::Suspended,
+            // After a resume, the phase changes only when the manager continues.
+            (Some(AppPhase::Suspending), None) if workflow::can_resume(application) => Verdict::Suspended,
             (_, None) => Verdict::InProgress,
         };
         let standing = self.compare_values(client, application).await?;

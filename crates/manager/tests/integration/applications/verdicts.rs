@@ -1,7 +1,7 @@
 //! A version is judged by its own objects, and only by what they have done since it was deployed.
 
 use application::api::{kinds, names};
-use application::internal::operations::{RollbackRequest, summary};
+use application::internal::operations::{Awaited, RollbackRequest, Verdict, summary};
 use client::Resource;
 use client::resources::{CUSTOM_RESOURCE_DEFINITIONS, DEPLOYMENTS, PODS};
 use object::Value;
@@ -428,4 +428,16 @@ async fn pods_that_cannot_be_listed_prove_nothing() {
     start_container(&hub, AUTOMATIC, CRASHED).await;
     pass(20).await;
     expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v2 edit "]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wait_continues_before_the_manager_has_seen_a_resume() {
+    let hub = first_version(Semantics::V0_4, "{}").await;
+    hub.f.apply("app", "{}", &with(&[settings(2)], "workflow: {steps: [{name: gate, type: suspend}]}")).await;
+    pass(5).await;
+    hub.f.running.abort();
+    let mut awaited = Awaited::new(hub.app().await, Semantics::V0_4);
+    assert!(matches!(awaited.verdict(&hub.f.client, &hub.app().await).await, Ok(Verdict::Suspended)));
+    operations(&hub).resume("default", "app", None, None).await.unwrap();
+    assert!(matches!(awaited.verdict(&hub.f.client, &hub.app().await).await, Ok(Verdict::InProgress)));
 }
