@@ -269,8 +269,10 @@ impl Work<'_> {
     /// Returns a key of a Secret that a permit would replace for good, because no record has the earlier values of Secrets.
     fn unrestorable_key<'a>(&self, target: Target<'_>, desired: &Desired, live: &'a Value) -> Option<&'a str> {
         let is_temporary = self.parent.family == Family::ResourcePermit && desired.policy.deletion == Deletion::Remove;
-        let is_checked =
-            is_temporary && self.guard.rules.is_strict() && managed::applied(live, target.manager).is_none();
+        // Release 0.4 removes such a key at the end, but the built-in types require theirs.
+        let is_refused =
+            self.guard.rules.is_strict() || live.str_at(&["type"]).is_some_and(|it| it.starts_with("kubernetes.io/"));
+        let is_checked = is_temporary && is_refused && managed::applied(live, target.manager).is_none();
         is_checked.then(|| secrets::replaced_key(&target.item.identity.kind, &desired.object, live)).flatten()
     }
 

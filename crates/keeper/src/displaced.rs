@@ -8,16 +8,16 @@
 use object::{Map, Value, json, map};
 
 use crate::identity::Identity;
-use crate::managed;
 use crate::names::{DISPLACED as PREFIX, is_tracking_label, permit_uid};
 use crate::removal::scaling;
-use crate::tracking::{Operations, guarded, operation};
+use crate::tracking::{Operations, operation};
+use crate::{field_set, managed};
 
 /// One replaced value. Both values are null if the object already had the permit's, which a correction may replace later.
 /// Only `before` is null if the permit has added it.
 #[derive(Clone, Debug, PartialEq)]
 struct Displaced {
-    /// The keys and positions that lead to it.
+    /// The keys that lead to it. That of a list's element is written as in `managedFields`, because others can shift its position.
     path: Vec<String>,
     before: Value,
     after: Value,
@@ -31,7 +31,8 @@ pub(crate) fn record(object: &mut Value, live: &Value, result: &Value, manager: 
     let (fields, mut changes) = (managed::applied(result, manager).and_then(|it| it.get("fieldsV1")), Vec::new());
     compare(&mut Vec::new(), [live, result], fields, &mut changes);
     changes.extend(additions(object, live));
-    // The value of another permit is temporary too.
+    // The value of another permit is temporary too, whether that has added it or has displaced one.
+    changes.retain(|it| !is_added_by_permit(live, &it.path) || of_others(live, "").any(|other| other.path == it.path));
     for earlier in of_others(live, &key).filter(|it| find(live, &it.path) == Some(&it.after)) {
         if let Some(change) = changes.iter_mut().find(|it| it.path == earlier.path) {
             change.before = earlier.before;
@@ -55,8 +56,8 @@ pub(crate) fn record(object: &mut Value, live: &Value, result: &Value, manager: 
     }
 }
 
-/// Returns the patch that restores the values which `manager` has displaced, unless someone has changed them since, or another
-/// permit still needs them. Replicas stay if Kubernetes would delete their claims.
+/// Returns one operation for each value that `manager` has displaced, unless someone has changed it since, or another
+/// permit still needs it. Replicas stay if Kubernetes would delete their claims.
 pub(crate) fn restore(live: &Value, manager: &str) -> Operations {
     let Some(key) = annotation(manager) else { return Operations::new() };
     let others = Vec::from_iter(of_others(live, &key));
@@ -66,14 +67,45 @@ pub(crate) fn restore(live: &Value, manager: &str) -> Operations {
         Vec::from_iter(read(live.annotation(&key)).into_iter().filter(|it| !it.before.is_null() && is_due(it)));
     let mut result = live.clone();
     for Displaced { path, before, .. } in &due {
-        result.set_at(&Vec::from_iter(path.iter().map(String::as_str)), before.clone());
+        result.set_at(&steps(path), before.clone());
     }
     if Identity::of(live).is_some_and(|id| scaling::loses_claims(&id.object(), live, &result)) {
-        due.retain(|it| it.path.get(1).is_none_or(|field| !scaling::FIELDS.contains(&field.as_str())));
+        due.retain(|it| !is_scale(&it.path));
     }
-    let replace =
-        |it: Displaced| operation("replace", &Vec::from_iter(it.path.iter().map(String::as_str)), Some(it.before));
-    guarded(live, due.into_iter().map(replace).collect())
+    let replace = |Displaced { path, before, .. }| {
+        let pointer = pointer(live, &path)?;
+        Some(operation("replace", &steps(&pointer), Some(before)))
+    };
+    due.into_iter().filter_map(replace).collect()
+}
+
+/// Returns the operations that follow [`restore`], and remove what `manager` has added to the spec. The earlier values may be invalid
+/// beside that, as a limit is beside a higher request.
+pub(crate) fn remove_additions(live: &Value, manager: &str) -> Operations {
+    let records = read(annotation(manager).and_then(|key| live.annotation(&key)));
+    let spec = managed::applied(live, manager).and_then(|entry| managed::fields(entry).get("f:spec"));
+    let mut open = Vec::from_iter(spec.map(|fields| (vec!["f:spec"], fields)));
+    let mut added = Vec::new();
+    while let Some((keys, fields)) = open.pop() {
+        let path = Vec::from_iter(keys.iter().map(|key| key.strip_prefix("f:").unwrap_or(key).to_owned()));
+        let Some(value) = find(live, &path).filter(|_| !is_scale(&path)) else { continue };
+        if !records.iter().any(|it| it.path.starts_with(&path)) && !managed::has_other_owner(live, manager, &keys) {
+            added.push(path);
+            continue;
+        }
+        open.extend(field_set::children(fields).map(|(key, inner)| ([&keys[..], &[key]].concat(), inner)));
+        // The server has added the settings of the permit's `type`, such as `rollingUpdate`, and nobody owns them.
+        let union = value.as_object().filter(|_| fields.get("f:type").is_some());
+        for (name, _) in union.into_iter().flat_map(Map::iter).filter(|(_, it)| it.as_object().is_some()) {
+            if managed::owners(live, &[&keys[..], &[&format!("f:{name}")]].concat()).is_empty() {
+                added.push([&path[..], &[name.to_owned()]].concat());
+            }
+        }
+    }
+    let mut pointers = Vec::from_iter(added.iter().filter_map(|path| pointer(live, path)));
+    // A removal shifts the later elements of its list.
+    pointers.sort_by_cached_key(|pointer| Vec::from_iter(pointer.iter().map(|step| step.parse::<usize>().ok())));
+    pointers.iter().rev().map(|pointer| operation("remove", &steps(pointer), None)).collect()
 }
 
 /// Returns the merge patch that undoes the changes of all permits to a Namespace, if it has lost their field managers.
@@ -86,7 +118,7 @@ pub fn undo(namespace: &Value) -> Option<Value> {
     let mut patch = Value::from(Map::new());
     for Displaced { path, before, after } in of_others(namespace, "") {
         if is_content(&path) && find(namespace, &path) == Some(&after) {
-            patch.set_at(&Vec::from_iter(path.iter().map(String::as_str)), before);
+            patch.set_at(&steps(&path), before);
         }
     }
     for key in records {
@@ -164,7 +196,7 @@ fn read(text: Option<&str>) -> Vec<Displaced> {
 
 /// Returns whether a path leads to a value that a template sets, as opposed to the status and the bookkeeping.
 fn is_content(path: &[String]) -> bool {
-    match Vec::from_iter(path.iter().map(String::as_str))[..] {
+    match steps(path)[..] {
         ["metadata", "labels" | "annotations", key] => !key.contains("projectcapsule.dev/") && !key.starts_with(PREFIX),
         [] | ["metadata" | "status" | "apiVersion", ..] => false,
         _ => true,
@@ -172,7 +204,7 @@ fn is_content(path: &[String]) -> bool {
 }
 
 /// Collects the values that both states have, and that differ or are the permit's. `fields` are those of the permit at this path, in the format of
-/// `managedFields`. A map that it owns as a whole, such as a selector, is one value. So is a list that changes its length.
+/// `managedFields`. A map or a list that it owns as a whole, such as a selector, is one value.
 fn compare(path: &mut Vec<String>, [before, after]: [&Value; 2], fields: Option<&Value>, changes: &mut Vec<Displaced>) {
     let fields = fields.and_then(Value::as_object);
     let is_atomic = fields.is_some_and(Map::is_empty);
@@ -182,15 +214,12 @@ fn compare(path: &mut Vec<String>, [before, after]: [&Value; 2], fields: Option<
             let owned = |key: &str| fields?.get(&format!("f:{key}"));
             old.iter().filter_map(|(key, old)| Some((key.to_owned(), [old, new.get(key)?], owned(key)))).collect()
         }
-        (Value::Array(old), Value::Array(new))
-            if !is_atomic && old.len() == new.len() && old.iter().zip(new).all(has_same_name) =>
-        {
-            let owned =
-                |element: &Value| fields?.get(&format!("k:{{\"name\":{}}}", json::to_string(element.get("name")?)));
-            old.iter()
-                .zip(new)
-                .enumerate()
-                .map(|(index, (old, new))| (index.to_string(), [old, new], owned(new)))
+        (Value::Array(_), Value::Array(_)) if fields.is_some() && !is_atomic => {
+            let owned = fields.into_iter().flat_map(Map::iter);
+            owned
+                .filter_map(|(key, owned)| {
+                    Some((key.to_owned(), [child(before, key)?, child(after, key)?], Some(owned)))
+                })
                 .collect()
         }
         _ => {
@@ -206,16 +235,52 @@ fn compare(path: &mut Vec<String>, [before, after]: [&Value; 2], fields: Option<
     }
 }
 
-/// Returns whether two elements are the same one of a list that merges by name, such as a Pod's containers.
-fn has_same_name((old, new): (&Value, &Value)) -> bool {
-    old.get("name").is_some() && old.get("name") == new.get("name") && old.get("kind").is_none()
+/// Returns whether only permits that have merged into an object own the value at a path.
+fn is_added_by_permit(live: &Value, path: &[String]) -> bool {
+    let keys =
+        Vec::from_iter(path.iter().map(|step| if step.starts_with("k:") { step.clone() } else { format!("f:{step}") }));
+    let owners = managed::owners(live, &steps(&keys));
+    let has_merged = |manager: &&str| {
+        let labels = managed::applied(live, manager).map(|entry| managed::keys(entry, "labels")).unwrap_or_default();
+        permit_uid(manager).is_some()
+            && labels.iter().any(|it| is_tracking_label(it))
+            && !managed::owns_provenance(live, manager)
+    };
+    !owners.is_empty() && owners.iter().all(has_merged)
+}
+
+/// Returns whether a path leads to a field that selects the Pods of a StatefulSet.
+fn is_scale(path: &[String]) -> bool {
+    path.get(1).is_some_and(|field| scaling::FIELDS.contains(&field.as_str()))
+}
+
+fn steps(path: &[String]) -> Vec<&str> {
+    path.iter().map(String::as_str).collect()
 }
 
 fn find<'a>(object: &'a Value, path: &[String]) -> Option<&'a Value> {
-    path.iter().try_fold(object, |value, step| match value.as_array() {
-        Some(items) => items.get(step.parse::<usize>().ok()?),
+    path.iter().try_fold(object, |value, step| child(value, step))
+}
+
+fn child<'a>(value: &'a Value, step: &str) -> Option<&'a Value> {
+    match value.as_array() {
+        Some(elements) => elements.get(position(elements, step)?),
         None => value.get(step),
-    })
+    }
+}
+
+/// Returns the current position of the element that a step names.
+fn position(elements: &[Value], step: &str) -> Option<usize> {
+    step.parse().ok().or_else(|| field_set::position(elements, step))
+}
+
+/// Returns a path as a JSON patch of an object needs it, with the positions of elements in place of their keys.
+fn pointer(object: &Value, path: &[String]) -> Option<Vec<String>> {
+    let resolve = |(depth, step): (usize, &String)| match find(object, &path[..depth])?.as_array() {
+        Some(elements) => Some(position(elements, step)?.to_string()),
+        None => Some(step.clone()),
+    };
+    path.iter().enumerate().map(resolve).collect()
 }
 
 #[cfg(test)]
@@ -230,7 +295,7 @@ mod tests {
     fn restored(live: &Value, uid: &str) -> Vec<String> {
         let describe =
             |it: &Value| format!("{} {}", it.str_at(&["path"]).unwrap(), json::to_string(it.get("value").unwrap()));
-        restore(live, &manager(uid)).iter().skip(1).map(describe).collect()
+        restore(live, &manager(uid)).iter().map(describe).collect()
     }
 
     /// Returns a quota after the permit with a UID has set its number of Pods.
@@ -281,6 +346,16 @@ mod tests {
             assert_eq!(is_truthful(old, old, new), expected, "{old:?} {new:?}");
         }
         assert!(!is_truthful(&first, &Value::Null, &first));
+    }
+
+    #[test]
+    fn a_stored_value_returns_to_its_element_in_any_position() {
+        let stored = json::parse(include_bytes!("displaced-element.fixture.json")).unwrap();
+        assert_eq!(restored(&stored, "0b6e"), [r#"/spec/env/1/value "info""#]);
+        let earlier = object::yaml::parse(b"spec: {env: [{name: LOG, value: info}]}").unwrap();
+        let mut applied = Value::from(Map::new());
+        record(&mut applied, &earlier, &stored, &manager("0b6e"));
+        assert!(of_others(&applied, "").eq(of_others(&stored, "")));
     }
 
     #[test]

@@ -30,6 +30,7 @@ mod apply;
 mod cleanup;
 mod cluster;
 mod displaced;
+mod field_set;
 mod fight;
 mod freshness;
 pub mod guard;
@@ -87,6 +88,7 @@ pub mod internal {
     pub use crate::names::{DISPLACED, PERMIT_PREFIX, is_pruning_key, permit_slot, permit_uid};
     pub use crate::outage::is_transient;
     pub use crate::promise::Declarer;
+    pub use crate::secrets::departed_content;
     pub use crate::slice::{Remainder, Restoring, Slice};
     pub use crate::surroundings::{Contenders, Location, Search, Surroundings, Survey, Territory, namespace_of};
     pub use crate::{prune, removal, restore};

@@ -88,8 +88,19 @@ pub(crate) fn has_other_author(live: &Value, manager: &str) -> bool {
 
 /// Returns whether a field manager other than the keeper's owns a key of `data`.
 pub(crate) fn has_foreign_key(live: &Value, key: &str) -> bool {
-    let owners = entries(live).iter().filter(|entry| entry.at(&["fieldsV1", "f:data", &format!("f:{key}")]).is_some());
-    owners.filter_map(|entry| entry.str_at(&["manager"])).any(|manager| !names::is_keeper_manager(manager))
+    !owners(live, &["f:data", &format!("f:{key}")]).into_iter().all(names::is_keeper_manager)
+}
+
+/// Returns whether a key of a Secret has owners, and none of them is a field manager of the keeper.
+pub(crate) fn is_added_key(live: &Value, key: &str) -> bool {
+    let owners = ["f:data", "f:stringData"].map(|map| owners(live, &[map, &format!("f:{key}")])).concat();
+    !owners.is_empty() && !owners.into_iter().any(names::is_keeper_manager)
+}
+
+/// Returns the field managers that have fields at a path of `fieldsV1`, or below it.
+pub(crate) fn owners<'a>(live: &'a Value, path: &[&str]) -> Vec<&'a str> {
+    let owning = entries(live).iter().filter(|entry| fields(entry).at(path).is_some());
+    owning.filter_map(|entry| entry.str_at(&["manager"])).collect()
 }
 
 /// Returns whether a replication or a permit has applied the object.
@@ -140,8 +151,12 @@ pub(crate) fn other_replications<'a>(live: &'a Value, manager: &'a str) -> impl 
 
 /// Whether somebody other than `manager` owns the label or annotation `key`.
 pub(crate) fn is_shared(live: &Value, manager: &str, field: &str, key: &str) -> bool {
-    let others = entries(live).iter().filter(|entry| !is_applied_by(entry, manager));
-    others.into_iter().any(|entry| keys(entry, field).iter().any(|known| known == key))
+    has_other_owner(live, manager, &["f:metadata", &format!("f:{field}"), &format!("f:{key}")])
+}
+
+/// Returns whether anyone but `manager` has fields at a path of `fieldsV1`, or below it.
+pub(crate) fn has_other_owner(live: &Value, manager: &str, path: &[&str]) -> bool {
+    entries(live).iter().any(|entry| !is_applied_by(entry, manager) && fields(entry).at(path).is_some())
 }
 
 /// The keys of labels or annotations that an entry owns.

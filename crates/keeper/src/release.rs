@@ -12,7 +12,7 @@ use crate::apply::SOON;
 use crate::cluster::{Cluster, Deleted};
 use crate::guard::{WriteError, retry_on_conflict};
 use crate::hold::{Hold, Holds};
-use crate::identity::ObjectKey;
+use crate::identity::{Identity, ObjectKey};
 use crate::item::Item;
 use crate::names::Family;
 use crate::needs::Linkable;
@@ -29,7 +29,7 @@ use crate::run::{Done, Work, manager};
 use crate::surroundings::Survey;
 use crate::tracking::{self, MANAGED_BY, Operations};
 use crate::turns::in_turns;
-use crate::{displaced, managed};
+use crate::{displaced, managed, secrets};
 
 /// The terms under which the items of one run are released.
 #[derive(Clone, Copy)]
@@ -322,6 +322,14 @@ impl Work<'_> {
                 Err(error) if error.is_not_found() => Ok(None),
                 Err(error) => Err(error),
             },
+            // The item stays, so that the next decision is about the remaining keys.
+            Verdict::Withdraw if facts.content == Content::Mixed => {
+                *writes += 1;
+                self.patch_tracking(id, secrets::redaction(live)).await?;
+                let message = "keeping only the keys that other clients have added".to_owned();
+                warn("ValuesWithdrawn", format!("{}: {message}", id.object()));
+                Ok(Some(Unfinished::Waiting { message, delay: SOON, declarers }))
+            }
             Verdict::Orphan | Verdict::HandOver | Verdict::Withdraw => {
                 let target = Target { item, manager, parent: self.parent };
                 self.let_stay(verdict, target, &observed, writes).await?;
@@ -379,18 +387,12 @@ impl Work<'_> {
         writes: &mut usize,
     ) -> Result<bool, Error> {
         let (id, manager) = (&target.item.identity, target.manager);
-        // A claim cannot shrink, for example. A failed test of the version is invalid too, but has no such cause.
-        let rejects_value =
-            |error: &Error| error.has_cause("FieldValueForbidden") || error.has_cause("FieldValueInvalid");
-        let (mut restoring, mut latest) = (if fields { displaced::restore(live, manager) } else { Vec::new() }, None);
-        while latest.is_none() && !(operations.is_empty() && restoring.is_empty()) {
+        let restoring = if fields { Box::pin(self.plan_restoration(id, live, manager)).await? } else { Vec::new() };
+        let mut latest = None;
+        if !(operations.is_empty() && restoring.is_empty()) {
             *writes += 1;
-            match self.patch_tracking(id, [operations.as_slice(), &restoring].concat()).await {
+            match self.patch_tracking(id, [operations, restoring].concat()).await {
                 Err(error) if error.is_not_found() => return Ok(false),
-                Err(error) if !restoring.is_empty() && rejects_value(&error) => {
-                    tracing::warn!(object = %id, %error, "failed to restore the values that a permit has replaced");
-                    restoring.clear();
-                }
                 response => latest = Some(response?),
             }
         }
@@ -402,12 +404,7 @@ impl Work<'_> {
             managed::applied(live, manager).is_some_and(managed::has_body) && !managed::has_other_author(live, manager);
         if fields && (is_grant || !(is_data && is_sole_author)) {
             *writes += 1;
-            match self.take_fields(target, latest.as_ref().unwrap_or(live)).await {
-                Err(error) if is_data && error.is_invalid() => {
-                    tracing::warn!(object = %id, %error, "keeping the fields of a released object");
-                }
-                response => latest = Some(response?),
-            }
+            latest = Some(self.take_fields(target, latest.as_ref().unwrap_or(live)).await?);
         }
         // If the parent's fields stay, its owner reference must not: the garbage collector would delete the object with it.
         let removal = tracking::remove_owner_reference(latest.as_ref().unwrap_or(live), self.parent);
@@ -418,6 +415,44 @@ impl Work<'_> {
         }
         Ok(true)
     }
+
+    /// Returns the patch that restores as many of the values that a permit has displaced as the API server accepts. A claim
+    /// cannot shrink, for example.
+    async fn plan_restoration(&self, id: &Identity, live: &Value, manager: &str) -> Result<Operations, Error> {
+        let values = displaced::restore(live, manager);
+        if values.is_empty() {
+            return Ok(values);
+        }
+        let dry_run = Work { dry_run: true, ..*self };
+        let rejection = async |operations: Operations| match dry_run
+            .patch_tracking(id, tracking::guarded(live, operations))
+            .await
+        {
+            // A failed test of the version is invalid too, but has no cause.
+            Err(error) if error.is_invalid() && has_causes(&error) => Ok(Some(error)),
+            response => response.map(|_| None),
+        };
+        let removals = displaced::remove_additions(live, manager);
+        for whole in [[&values[..], &removals].concat(), values.clone()] {
+            if rejection(whole.clone()).await?.is_none() {
+                return Ok(tracking::guarded(live, whole));
+            }
+        }
+        let mut accepted = if rejection(removals.clone()).await?.is_none() { removals } else { Vec::new() };
+        for value in values {
+            accepted.insert(0, value);
+            if let Some(error) = rejection(accepted.clone()).await? {
+                let lost = object::json::to_string(&accepted.remove(0));
+                let message = format!("failed to restore a value of {} with {lost}: {error}", id.object());
+                self.surroundings.iter().for_each(|it| it.warn("ValueNotRestored", &message));
+            }
+        }
+        Ok(tracking::guarded(live, accepted))
+    }
+}
+
+fn has_causes(error: &Error) -> bool {
+    error.status().and_then(|status| status.details.as_ref()).is_some_and(|details| !details.causes.is_empty())
 }
 
 fn namespace_key(object: &ObjectKey) -> ObjectKey {

@@ -1,14 +1,20 @@
-//! Applies the `stringData` of a Secret as `data`.
+//! The owners of a Secret's keys.
 //!
-//! The server moves those keys to `data`, but records their owner under `stringData`. It therefore never removes one that a
+//! A parent applies `stringData` as `data`. The server moves those keys too, but records their owner under `stringData`. It therefore never removes one that a
 //! parent has stopped declaring, and a credential would outlive its permit or its tenant.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use object::Value;
+use object::{Map, Value};
 
 use crate::identity::Kind;
 use crate::managed;
+use crate::prune::TOKEN_OF;
+use crate::removal::Content;
+use crate::tracking::{Operations, guarded, operation};
+
+/// The encoding of `{}`, which every type of Secret accepts for the keys that it requires.
+const BLANK: &str = "e30=";
 
 /// Moves the keys of `stringData` to `data`. A key that a user owns stays, because `stringData` overwrites it without a
 /// conflict, and specs rely on that. Invalid values stay for the server to reject.
@@ -37,6 +43,43 @@ pub(crate) fn replaced_key<'a>(kind: &Kind, manifest: &Value, live: &'a Value) -
     let mut manifest = manifest.clone();
     encode(kind, &mut manifest, None);
     data.find(|(key, value)| manifest.at(&["data", key]).is_some_and(|new| new != *value)).map(|(key, _)| key)
+}
+
+/// Returns the content of a replication's object that has left its tenant, if that is a Secret to which other clients have added
+/// keys. Nobody has asked to delete those, but the replication's own values must not pass to the next tenant.
+pub fn departed_content(kind: &Kind, live: &Value) -> Option<Content> {
+    let is_divisible = live.annotation(TOKEN_OF).is_none() && !is_immutable(live);
+    let has_added_keys = is_secret(kind) && is_divisible && data(live).any(|(key, _)| managed::is_added_key(live, key));
+    has_added_keys.then(|| if redaction(live).is_empty() { Content::Data } else { Content::Mixed })
+}
+
+/// Returns the patch that leaves a Secret with only the values that other clients have added.
+pub(crate) fn redaction(live: &Value) -> Operations {
+    let provided = data(live).filter(|(key, value)| !managed::is_added_key(live, key) && value.as_str() != Some(BLANK));
+    let erase = |(key, _)| match live.str_at(&["type"]) {
+        None | Some("Opaque") => operation("remove", &["data", key], None),
+        Some(_) => operation("replace", &["data", key], Some(BLANK.into())),
+    };
+    guarded(live, provided.map(erase).collect())
+}
+
+/// Erases the values of the keys that a withdrawing parent has to leave in a `live` Secret. Those that others own too stay.
+pub(crate) fn blank(kind: &Kind, retained: &mut Value, live: &Value, manager: &str) {
+    for (key, _) in data(live).filter(|_| is_secret(kind) && !is_immutable(live)) {
+        if retained.at(&["data", key]).is_some()
+            && !managed::has_other_owner(live, manager, &["f:data", &format!("f:{key}")])
+        {
+            retained.set_at(&["data", key], BLANK.into());
+        }
+    }
+}
+
+fn is_immutable(secret: &Value) -> bool {
+    secret.get("immutable") == Some(&Value::Bool(true))
+}
+
+fn data(secret: &Value) -> impl Iterator<Item = (&str, &Value)> {
+    secret.get("data").and_then(Value::as_object).into_iter().flat_map(Map::iter)
 }
 
 fn is_secret(kind: &Kind) -> bool {

@@ -68,7 +68,7 @@ impl Facts {
         let content = Content::of(rules, key, object);
         let is_marked = match content {
             Content::Data | Content::Parent | Content::Owner => rules.keeps_data || is_marked(object),
-            Content::Plain | Content::Access => has_marked_values(key, object),
+            Content::Plain | Content::Access | Content::Mixed => has_marked_values(key, object),
         };
         Facts { is_marked, has_contender: has_two_families(object), ..Facts::new(content, cause) }
     }
@@ -79,7 +79,7 @@ impl Facts {
         match self.content {
             Content::Data => true,
             Content::Parent | Content::Owner => self.standing != Standing::Departed,
-            Content::Plain | Content::Access => false,
+            Content::Plain | Content::Access | Content::Mixed => false,
         }
     }
 }
@@ -104,6 +104,9 @@ pub enum Content {
     Plain,
     /// Permissions or a credential.
     Access,
+    /// The credentials of a namespace's former tenant, in one Secret with the keys of other clients. Those are data once the
+    /// parent has withdrawn its own.
+    Mixed,
     /// Data, as [`Rules::is_data`] defines it.
     Data,
     /// The data and the access that an Application or a replication may have applied.

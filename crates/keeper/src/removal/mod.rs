@@ -14,9 +14,10 @@ pub mod scaling;
 mod table;
 #[cfg(test)]
 mod tests;
+mod withdrawal;
 
 use client::{DeleteParams, Error, Patch, PatchParams, Propagation};
-use object::{Value, map};
+use object::map;
 
 pub use consumers::{Consumed, is_workload};
 pub use contents::{Inspection, contains, has_contents, inspect, is_container, read_contents};
@@ -24,19 +25,16 @@ pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Own
 pub use group::{Candidate, Part, Role, decide_all};
 pub use owners::Dependents;
 pub use table::{Row, decide};
+pub use withdrawal::withdraw;
 
 use crate::cluster::{Cluster, Deleted};
 use crate::identity::Identity;
-use crate::managed;
-use crate::names::{LIFECYCLE_MANAGER, is_replication_manager};
+use crate::names::LIFECYCLE_MANAGER;
 use crate::prune::{KEEP, Reason, is_parent};
 use crate::surroundings::namespace_of;
 
 /// The message of [`Obstacle::Heir`].
 pub(crate) const AWAITS_HEIR: &str = "waiting for another parent to adopt the object";
-
-/// The fields of a workload's spec that no update can change.
-const IMMUTABLE: [&str; 4] = ["selector", "serviceName", "podManagementPolicy", "volumeClaimTemplates"];
 
 /// The decision about one object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +45,7 @@ pub enum Verdict {
     Orphan,
     /// It stays with another parent.
     HandOver,
-    /// It stays, and loses the fields of the parent that had adopted it.
+    /// It stays, and loses the parent's fields.
     Withdraw,
     /// It is decided again later.
     Wait(Obstacle),
@@ -126,47 +124,4 @@ pub async fn delete(
         cluster.patch(id, &Patch::Merge(map! { "metadata" => metadata }.into()), &patching).await?;
     }
     cluster.delete(id, &params.with_uid(uid)).await
-}
-
-/// Applies only the identity of an object, which removes all fields that `manager` alone owns. It never creates an object.
-/// `version` is a precondition.
-///
-/// # Errors
-///
-/// A request fails.
-pub async fn withdraw(
-    cluster: &dyn Cluster,
-    id: &Identity,
-    live: &Value,
-    manager: &str,
-    version: Option<&str>,
-    params: &PatchParams,
-) -> Result<Value, Error> {
-    let mut object = id.to_object();
-    object.set_at(&["metadata", "uid"], live.meta_str("uid").into());
-    if let Some(version) = version {
-        object.set_at(&["metadata", "resourceVersion"], version.into());
-    }
-    // Without an owner, these fields would return to their defaults, and Kubernetes would delete claims.
-    if scaling::loses_claims(&id.object(), live, &object) {
-        for field in scaling::FIELDS.into_iter().filter(|field| managed::owns_in_spec(live, manager, field)) {
-            object.set_at(&["spec", field], live.at(&["spec", field]).cloned().unwrap_or_default());
-        }
-    }
-    let apply = |object| Patch::Apply { object, manager: manager.to_owned(), force: false };
-    let response = cluster.patch(id, &apply(object.clone()), params).await;
-    if !response.as_ref().is_err_and(Error::is_invalid) {
-        return response;
-    }
-    // A forced apply can make the parent the only owner of an immutable field, without which no other could be removed.
-    // The same goes for a required field of a Pod template, whose earlier value only a permit records.
-    let lacks_value =
-        is_replication_manager(manager) && response.as_ref().is_err_and(|it| it.has_cause("FieldValueRequired"));
-    let fields = IMMUTABLE.into_iter().chain(lacks_value.then_some("template"));
-    let owned = fields.filter(|field| is_workload(&id.object()) && managed::owns_in_spec(live, manager, field));
-    let mut retaining = object.clone();
-    for path in owned.map(|field| vec!["spec", field]).chain([vec!["roleRef"]]) {
-        live.at(&path).into_iter().for_each(|value| retaining.set_at(&path, value.clone()));
-    }
-    if retaining == object { response } else { cluster.patch(id, &apply(retaining), params).await }
 }

@@ -57,6 +57,12 @@ impl Dependents<'_> {
     async fn read(self, owner: &Value) -> Result<Option<Contents>, Error> {
         let mut graph = Graph { client: self.client, owner, references: HashMap::new(), listed: HashSet::new() };
         let claims = graph.list(&PERSISTENT_VOLUME_CLAIMS).await?;
+        // The marked ones come first, so that no forbidden request about the others hides them.
+        for claim in claims.iter().filter(|claim| is_marked(claim)) {
+            if graph.is_dependent(claim).await? {
+                return Ok(Some(Contents::Staying));
+            }
+        }
         let mut data = graph.select(&PERSISTENT_VOLUME_CLAIMS, &claims).await?;
         if !claims.is_empty() {
             // These claims may outlive their StatefulSet, but the owner has their password.

@@ -51,7 +51,7 @@ pub enum Row {
     Unknown,
     /// Its namespace is cordoned.
     Cordoned,
-    /// It existed before the parent adopted it.
+    /// It existed before the parent adopted it, or has the keys of other clients.
     Adopted,
     /// No other row applies.
     Other,
@@ -101,13 +101,13 @@ fn first_row(facts: &Facts, guard: &Guard) -> (Row, Verdict) {
     let is_cordoned = match facts.cordon {
         Cordon::None => false,
         Cordon::OfData => is_data || facts.content == Content::Owner && facts.bears_data(),
-        Cordon::OfAll => facts.content != Content::Access,
+        Cordon::OfAll => !matches!(facts.content, Content::Access | Content::Mixed),
     };
     let stays_by_mark = match facts.content {
         Content::Data => facts.is_marked,
         // A tenant's credentials do not stay in a namespace that has left it.
         Content::Plain | Content::Access | Content::Owner => facts.is_marked && facts.standing == Standing::Own,
-        Content::Parent => false,
+        Content::Parent | Content::Mixed => false,
     };
     match facts.standing {
         _ if facts.ownership == Ownership::None => return (Row::NotOwned, Verdict::Leave),
@@ -141,6 +141,7 @@ fn first_row(facts: &Facts, guard: &Guard) -> (Row, Verdict) {
                 Content::Parent => has_left || facts.is_marked,
                 Content::Owner => has_left || facts.contents != Contents::Nothing,
                 Content::Plain | Content::Access | Content::Data => false,
+                Content::Mixed => return (Row::Adopted, Verdict::Withdraw),
             };
             (Row::Other, Verdict::Delete(Clearance { keeps_data }))
         }

@@ -25,3 +25,4 @@ mod retention;
 mod several_parents;
 mod tables;
 mod unapplied_orphans;
+mod withdrawals;

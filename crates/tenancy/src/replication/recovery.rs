@@ -207,9 +207,9 @@ pub(super) fn naming(parent: &Value) -> Naming {
 }
 
 /// Completes an item whose policy was lost with the status. A NetworkPolicy stays if that may have been `Orphan`, because it
-/// may deny access. So does a Secret with unique values.
+/// may deny access. So does a Secret with generated values.
 fn with_policy(mut item: Item, spec: &Spec, live: &Value) -> Item {
-    let is_unique = has_values(&item.identity, live) && has_unique_values(&item.identity, live);
+    let is_unique = is_generated(&item.identity.object(), live);
     let is_removed = spec.prunes() && !is_unique && (item.identity.kind.kind != "NetworkPolicy" || !spec.has_orphans());
     let deletion = if is_removed { Deletion::Remove } else { Deletion::Orphan };
     item.state = unproven(&item.identity, Policy { deletion, ..Policy::default() });

@@ -12,7 +12,7 @@ use crate::resources::territory::is_cordoned;
 use crate::shared::Shared;
 use client::{Cache, Change, Error};
 use keeper::internal::removal::{Cause, Content, Contents, Cordon, Facts, Heir, Ownership, Standing, read_contents};
-use keeper::internal::{Search, Surroundings, Survey, namespace_of};
+use keeper::internal::{Search, Surroundings, Survey, departed_content, namespace_of};
 use keeper::{Answer, Family, Item, ObjectKey, Parent};
 use object::Value;
 use parking_lot::Mutex;
@@ -42,8 +42,12 @@ pub struct Neighbourhood<'a> {
 impl Surroundings for Neighbourhood<'_> {
     fn survey<'a>(&'a self, item: &'a Item, live: &'a Value, facts: Facts, is_overdue: bool) -> Answer<'a, Survey> {
         Box::pin(async move {
-            let is_data = matches!(facts.content, Content::Data | Content::Parent | Content::Owner);
             let is_at_stake = facts.ownership == Ownership::Created && facts.heir != Heir::Ready;
+            let is_copy = is_at_stake && self.stored.is_some() && facts.content == Content::Access;
+            let departed = departed_content(&item.identity.kind, live)
+                .filter(|_| is_copy && self.standing(item) == Standing::Departed);
+            let facts = Facts { content: departed.unwrap_or(facts.content), ..facts };
+            let is_data = matches!(facts.content, Content::Data | Content::Parent | Content::Owner);
             // No rule about the namespace spares any other object, and a permit's access must end whatever the caches show.
             let needs_namespace = is_data || facts.is_marked || self.acts_for_tenant();
             let versions = self.versions(item);

@@ -1,0 +1,102 @@
+//! Objects that stay when a parent withdraws its fields.
+
+use runtime::internal::Semantics;
+
+use crate::common::{Fixture, GTR, data};
+use crate::permits::{move_to, phase, request};
+use crate::removals::{activate, replicate, settle};
+use crate::replications::block;
+
+const DEPLOYMENT: &str = "apps/v1/Deployment";
+const FORCE: &str = "creation: Merge, force: true";
+
+fn deployment(spec: &str, pod: &str, container: &str) -> String {
+    format!(
+        "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: web, namespace: solar-b}}, spec: {{selector: {{matchLabels: {{a: b}}}}, \
+         template: {{metadata: {{labels: {{a: b}}}}, spec: {{containers: [{{name: c, {container}}}], {pod}}}}}, {spec}}}}}"
+    )
+}
+
+async fn delete_replication(f: &Fixture) {
+    f.delete(GTR, "", "g").await;
+    f.until(GTR, "", "g", |it| it.is_none()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_permit_restores_values_that_are_invalid_beside_its_additions() {
+    let f = Fixture::new().await;
+    let container = "image: a, env: [{name: LOG, value: info}], resources: {limits: {memory: 256Mi}}";
+    let before =
+        f.apply(&deployment("replicas: 3, strategy: {type: Recreate}", "volumes: [{name: a}]", container)).await;
+    let container = "image: b, env: [{name: A}, {name: LOG, value: debug}, {name: B}], volumeMounts: [{name: b, mountPath: /b}], \
+                     resources: {limits: {memory: 2Gi}, requests: {memory: 1Gi}}";
+    activate(&f, FORCE, &deployment("replicas: 4, strategy: {type: RollingUpdate}", "volumes: [{name: b}]", container))
+        .await;
+    move_to(&f, "p", "{phase: Expired}").await;
+    settle().await;
+    assert_eq!(f.find(DEPLOYMENT, "solar-b", "web").await.unwrap().get("spec"), before.get("spec"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replication_leaves_only_the_fields_that_an_object_requires() {
+    let f = Fixture::new().await;
+    f.apply(&deployment("", "", "image: a")).await;
+    let forced = deployment("", "volumes: [{name: b}]", "image: b, volumeMounts: [{name: b, mountPath: /b}]");
+    replicate(&f, "g", &format!("scope: None\n{}", block(FORCE, &forced))).await;
+    delete_replication(&f).await;
+    let expected = f.apply(&deployment("", "", "image: b").replace("solar-b", "solar-a")).await;
+    assert_eq!(f.find(DEPLOYMENT, "solar-b", "web").await.unwrap().get("spec"), expected.get("spec"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_orphan_that_was_adopted_again_keeps_working_but_not_its_credentials() {
+    let f = Fixture::new().await;
+    let objects = "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {ports: [{port: 80}], selector: {a: b}}}, \
+                   {apiVersion: v1, kind: Secret, metadata: {name: web}, type: kubernetes.io/ssh-auth, stringData: {ssh-privatekey: k}}";
+    for policy in ["deletion: Orphan", "creation: Merge"] {
+        replicate(&f, "g", &block(policy, objects)).await;
+        delete_replication(&f).await;
+    }
+    assert_eq!(f.find("Service", "solar-b", "web").await.unwrap().str_at(&["spec", "selector", "a"]), Some("b"));
+    assert_eq!(data(&f.find("Secret", "solar-b", "web").await.unwrap(), "ssh-privatekey"), Some("e30="));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_move_withdraws_the_values_of_a_stalled_replication_and_leaves_the_key_of_a_user() {
+    for (semantics, kind, withdrawn) in
+        [(Semantics::V0_4, "Opaque", None), (Semantics::V0_5, "kubernetes.io/basic-auth", Some("e30="))]
+    {
+        let f = Fixture::with_semantics(semantics).await;
+        let secret = format!(
+            "{{apiVersion: v1, kind: Secret, metadata: {{name: db}}, type: {kind}, stringData: {{username: '{{{{tenant.name}}}}'}}}}"
+        );
+        replicate(&f, "g", &block("protect: false", &secret)).await;
+        f.merge("Secret", "solar-b", "db", "data: {password: eA==}").await;
+        f.merge(GTR, "", "g", "spec: {cordoned: true}").await;
+        settle().await;
+        f.namespace("solar-b", "wind").await;
+        for expected in [withdrawn, Some("d2luZA==")] {
+            settle().await;
+            let secret = f.find("Secret", "solar-b", "db").await.unwrap();
+            assert_eq!([data(&secret, "username"), data(&secret, "password")], [expected, Some("eA==")]);
+            f.merge(GTR, "", "g", "spec: {cordoned: false}").await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_permit_does_not_restore_a_value_that_another_had_added() {
+    let f = Fixture::new().await;
+    let notes = |data: &str| {
+        format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: notes, namespace: solar-b}}, data: {{{data}}}}}")
+    };
+    let before = f.apply(&notes("text: first")).await;
+    activate(&f, &format!("{FORCE}, protect: false"), &notes("admin: '{{ .request.name }}'")).await;
+    request(&f, "q", "").await;
+    phase(&f, "q", "Active").await;
+    for name in ["p", "q"] {
+        move_to(&f, name, "{phase: Expired}").await;
+        settle().await;
+    }
+    assert_eq!(f.there("solar-b", "notes").await.get("data"), before.get("data"));
+}
