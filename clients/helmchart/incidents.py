@@ -118,14 +118,19 @@ def test_a_failed_atomic_installation_leaves_the_password_of_its_claims(e: Envir
     assert [secret["metadata"]["name"] for secret in release.items("Secret")] == ["password"]
 
 
-def test_a_failed_atomic_installation_leaves_the_password_of_a_marked_claim(e: Environment) -> None:
+def test_a_failed_atomic_installation_leaves_the_password_of_a_kept_claim(e: Environment) -> None:
+    check_password_stays(e, "marked-claim", {"prune.stanchion.dev/keep": "true"})
+    check_password_stays(e, "helm-kept-claim", {"helm.sh/resource-policy": "keep"})
+
+
+def check_password_stays(e: Environment, name: str, annotations: dict[str, str]) -> None:
     claim = new("PersistentVolumeClaim", "data", spec={"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
-    claim["metadata"]["annotations"] = {"prune.stanchion.dev/keep": "true"}
+    claim["metadata"]["annotations"] = annotations
     volumes = [{"name": "password", "secret": {"secretName": "password"}}, {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
     pods = {"metadata": {"labels": {"app": "db"}}, "spec": {"containers": [{"name": "db", "image": "db"}], "volumes": volumes}}
     workload = new("Deployment", "db", apiVersion="apps/v1", spec={"replicas": 0, "selector": {"matchLabels": {"app": "db"}}, "template": pods})
-    chart = e.allowed.publish("marked-claim", "1.0.0", claim, workload, new("Secret", "password"), new("Job", "empty", apiVersion="batch/v1"))
-    release = Release(e.cluster, "marked-claim", chart)
+    chart = e.allowed.publish(name, "1.0.0", claim, workload, new("Secret", "password"), new("Job", "empty", apiVersion="batch/v1"))
+    release = Release(e.cluster, name, chart)
     release.deploy("uninstalled", options={"atomic": True})
     assert [secret["metadata"]["name"] for secret in release.items("Secret")] == ["password"]
 

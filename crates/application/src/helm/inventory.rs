@@ -24,7 +24,7 @@ use crate::dispatch::write::Writer;
 use crate::dispatch::{self, Dispatcher, described};
 
 use crate::merge::three_way::{self, Access, Rights, owner_of};
-use crate::policy::Collect;
+use crate::policy::{Collect, is_kept_by_helm};
 use crate::tracker::{Entry, Owner, ResourceKey, Tracker, Trackers};
 
 /// Access to a release with the Application's identity.
@@ -213,12 +213,14 @@ impl Inventory<'_, '_, '_> {
 
     /// Returns whether a failed operation may delete data that it has `created`. Others may have put their own into it since.
     pub async fn may_undo_creation(&self, live: &Value, created: &HashSet<ResourceKey>, guard: &Guard) -> Result<bool> {
-        let ResourceKey { cluster, object: key } = self.entry(live)?.key();
+        let entry = self.entry(live)?;
+        let ResourceKey { cluster, object: key } = entry.key();
         let client = self.writer.fleet.client_as(&cluster, None)?;
         let is_own =
             |object: &ObjectKey| created.contains(&ResourceKey { cluster: cluster.clone(), object: object.clone() });
         let contents = removal::read_contents(&client, &key, live, &guard.rules, &is_own, false).await?;
-        let facts = Facts { contents, ..Facts::of(&guard.rules, &key, live, Cause::Requested) };
+        let known = self.writer.known_facts(&entry, live, &guard.rules);
+        let facts = Facts { contents, is_kept: known.is_kept || is_kept_by_helm(live), ..known };
         Ok(removal::decide(&facts, guard).is_deletion())
     }
 
