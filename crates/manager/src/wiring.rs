@@ -123,6 +123,10 @@ impl Manager {
 
     async fn run_families(self) {
         let mut tasks = JoinSet::new();
+        if let Some(tenancy) = &self.tenancy {
+            tenancy.set_prune_rules(self.prune_rules.clone());
+            tenancy.sweep_restored_secrets().await;
+        }
         if let Some(options) = self.applications {
             let controller = application::Controller::new(&self.client, options);
             if self.limits.boundary.is_some() {
@@ -130,7 +134,7 @@ impl Manager {
             }
             controller.limit(self.limits);
             controller.set_semantics(self.semantics);
-            controller.set_prune_rules(self.prune_rules.clone());
+            controller.set_prune_rules(self.prune_rules);
             if let Some(tenancy) = &self.tenancy {
                 tenancy.set_contenders(&(controller.clone() as _));
             }
@@ -140,7 +144,6 @@ impl Manager {
             }
         }
         if let Some(tenancy) = self.tenancy {
-            tenancy.set_prune_rules(self.prune_rules);
             tasks.spawn(in_current_term(tenancy.run()));
         }
         tasks.spawn(in_current_term(retention::run(self.client, self.retention)));

@@ -34,7 +34,7 @@ use tokio::task::JoinSet;
 const APPLICATIONS: Resource = Resource::known("core.oam.dev", "v1beta1", "applications", "Application", true);
 const REVOKED: &str =
     "the owners and bindings were removed, because the permit that created this Tenant is gone; review it";
-const APPLICATION_NAME: &str = "app.oam.dev/name";
+pub(crate) const APPLICATION_NAME: &str = "app.oam.dev/name";
 
 /// The controller for one kind.
 struct Abandoned {

@@ -189,6 +189,15 @@ impl Controllers {
         Controllers { shared, namespaces, limits: Limits::default() }
     }
 
+    /// Deletes the Secrets that were restored into another tenant while no manager ran. Any write to such a Secret erases the
+    /// evidence, so this precedes all controllers.
+    #[doc(hidden)]
+    pub async fn sweep_restored_secrets(&self) {
+        if let Err(error) = crate::misplaced::sweep(&self.shared).await {
+            tracing::warn!(%error, "failed to look for Secrets that were restored into another tenant");
+        }
+    }
+
     /// Runs the controllers until the future is dropped.
     pub async fn run(self) {
         self.run_erased().await;

@@ -20,6 +20,7 @@ mod generated;
 pub mod index;
 mod limits;
 mod metrics;
+mod misplaced;
 pub mod ops;
 pub mod permit;
 mod pool;

@@ -253,7 +253,7 @@ impl Dispatcher<'_> {
         match (&entry.raw, entry.deleted) {
             // If the object still exists, garbage collection decides about it.
             (_, true) => Ok(writer.owned(entry).await?.is_none()),
-            (Some(raw), false) if !policies.apply_once => {
+            (Some(raw), false) if !policies.apply_once || writer.is_restored_grant(entry).await? => {
                 let applied = writer.converge(entry, raw, Stage::Keep, Attempt::Real { is_new: false }).await?;
                 // The health still needs the record while the version may be rolled back.
                 let is_open = |terms: Terms| terms.is_unproven() || terms.needs_health && self.awaits_prune();

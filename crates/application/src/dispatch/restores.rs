@@ -32,6 +32,12 @@ impl Writer<'_> {
         restore::is_irreplaceable(&rules, &entry.identity.object(), desired, self.policies.allows_edits())
     }
 
+    /// Returns whether the object of an entry is a role or a binding from a backup, which may be that of an earlier version.
+    pub(super) async fn is_restored_grant(&self, entry: &Entry) -> Result<bool, Error> {
+        Ok(entry.identity.kind.group == client::resources::ROLE_BINDINGS.group
+            && self.read(entry).await?.is_some_and(|live| restore::last_saved_write(&live).is_some()))
+    }
+
     /// Checks that no backup is expected to bring an object that is about to be created.
     pub(super) async fn await_restore(&self, entry: &Entry, desired: &Value) -> Result<(), Error> {
         let Some(id) = self.namespace_of_data(entry, desired) else { return Ok(()) };

@@ -364,9 +364,11 @@ async fn admission_keeps_the_secret_of_any_parent_out_of_another_tenant() {
         settle().await;
         let api = new.client.acting_as("velero", &["system:masters"]).api(&client::resources::SECRETS);
         let dry_run = client::WriteParams { dry_run: true, ..Default::default() };
-        api.create_with("solar-a", &saved, &dry_run).await.expect("a copy is no restore");
+        saved.remove_at(&["metadata", "namespace"]);
+        api.create_with("wind-a", &saved, &dry_run).await.expect("a copy is no restore");
+        assert_eq!(api.create_with("solar-a", &saved, &dry_run).await.is_ok(), parent == "none", "{parent}");
         saved.set_at(&["metadata", "labels", "velero.io/restore-name"], "nightly".into());
-        let rejection = api.create("solar-a", &saved).await.err();
+        let rejection = api.create("wind-a", &saved).await.err();
         let names_tenant = rejection.map(|error| error.to_string().contains("was made for tenant"));
         assert_eq!(names_tenant, (parent != "none").then_some(true), "{parent}");
     }
@@ -391,4 +393,38 @@ async fn a_restored_namespace_gets_no_access_until_its_cordoned_replication_conf
     }
     new.merge(GTR, "", "g", "spec: {cordoned: false}").await;
     new.until(BINDING, "solar-c", "stays", |it| it.is_some()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_secret_that_returns_into_another_tenant_while_no_manager_runs_is_deleted_at_the_start() {
+    for (tenant, stays) in [("wind", false), ("solar", true)] {
+        let mut f = Fixture::new().await;
+        deploy(&f, "default", "app", &SECRET.replace("password", "password, namespace: solar-b")).await;
+        let saved = f.find("Secret", "solar-b", "password").await.unwrap();
+        deploy(&f, "default", "app", NOTES).await;
+        settle().await;
+        f.namespace("solar-b", tenant).await;
+        settle().await;
+        f.stop_manager().await;
+        restore_with_managers(&f, &saved).await;
+        f.start_manager().await;
+        settle().await;
+        assert_eq!(has_password(&f, "solar-b").await, stays);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_binding_of_an_earlier_version_does_not_return_under_apply_once() {
+    let f = Fixture::new().await;
+    let policy = "spec: {policies: [{name: once, type: apply-once, properties: {enable: true}}], ";
+    let mut versions = Vec::new();
+    for user in ["carol", "dave"] {
+        f.apply(&application("default", "app", &binding("access", &[user])).replacen("spec: {", policy, 1)).await;
+        settle().await;
+        versions.push(f.find(BINDING, "default", "access").await.unwrap());
+    }
+    f.delete(BINDING, "default", "access").await;
+    restore_with_managers(&f, &versions[0]).await;
+    settle().await;
+    assert_eq!(f.find(BINDING, "default", "access").await.unwrap().get("subjects"), versions[1].get("subjects"));
 }

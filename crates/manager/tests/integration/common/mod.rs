@@ -25,6 +25,7 @@ pub struct Fixture {
     pub admission: manager::Admission,
     manager: JoinHandle<()>,
     gate: Arc<Gate>,
+    store: Arc<dyn store::Store>,
 }
 
 /// Whether writes are held back, and the names of the objects for which some are.
@@ -82,13 +83,13 @@ impl Fixture {
         let gate = Arc::new(Gate { is_open: watch::Sender::new(true), held: Mutex::default() });
         let managed: Arc<dyn apiserver::admission::Admission> = Arc::new(managed(&admission).with(Slow(gate.clone())));
         let options = apiserver::Options { authorizer, admission: managed, ..apiserver::Options::default() };
-        let server = apiserver::Server::new(store, options).await.unwrap();
+        let server = apiserver::Server::new(store.clone(), options).await.unwrap();
         let client = Client::new(Arc::new(InProcess::controller_manager(server.clone())));
         manager::kinds::install(&client).await.unwrap();
         let options = manager::Options { admission: admission.clone(), ..manager::Options::default() };
         let own = connect(test_kit::superuser(&server, &options.user));
         let manager = tokio::spawn(manager::Manager::open(own, options).await.unwrap().run());
-        let fixture = Fixture { client, admission, manager, gate };
+        let fixture = Fixture { client, admission, manager, gate, store };
         for (tenant, namespaces) in [("solar", &["solar-a", "solar-b"][..]), ("wind", &["wind-a"])] {
             fixture.apply(&format!("{{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {{name: {tenant}, labels: {{energy: renewable}}}}, spec: {{owners: [{{kind: User, name: {tenant}-owner}}]}}}}")).await;
             for namespace in namespaces {
@@ -100,6 +101,19 @@ impl Fixture {
             fixture.until("capsule.clastix.io/v1beta2/Tenant", "", tenant, |t| t.is_some_and(is_counted)).await;
         }
         fixture
+    }
+
+    /// Stops the manager and its admission.
+    pub async fn stop_manager(&mut self) {
+        self.manager.abort();
+        let server = apiserver::Server::new(self.store.clone(), apiserver::Options::default()).await.unwrap();
+        self.client = Client::new(Arc::new(InProcess::controller_manager(server)));
+    }
+
+    /// Starts the controllers again.
+    pub async fn start_manager(&mut self) {
+        let manager = manager::Manager::open(self.client.clone(), manager::Options::default()).await.unwrap();
+        self.manager = tokio::spawn(manager.run());
     }
 
     /// From now on writes of objects with the annotation do not come to an end.
