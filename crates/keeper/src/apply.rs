@@ -276,8 +276,8 @@ impl Work<'_> {
         is_checked.then(|| secrets::replaced_key(&target.item.identity.kind, &desired.object, live)).flatten()
     }
 
-    /// Deletes a copy that cannot follow its source by an update, so that the next attempt creates it. `error` has rejected
-    /// the update. Objects from templates are never replaced, because they may hold the only instance of a random value.
+    /// Deletes a copy or a restored binding that no update can correct, so that the next attempt creates it. `error` has rejected
+    /// the update. Other objects from templates are never replaced, because they may hold the only instance of a random value.
     async fn replace_copy(&self, target: Target<'_>, desired: &Desired, live: Option<&Value>, error: Error) -> Attempt {
         let (item, id) = (target.item, &target.item.identity);
         let failed = |action, error: &Error| Attempt::done(self.request_failed(item.clone(), action, error));
@@ -287,7 +287,11 @@ impl Work<'_> {
         let is_copy = desired.origin == REPLICA
             && id.kind.group.is_empty()
             && matches!(id.kind.kind.as_str(), "Secret" | "ConfigMap");
-        let Some(live) = live.filter(is_frozen).filter(|live| is_copy && managed::is_sole(live, target.manager)) else {
+        let is_replaced = |live: &&Value| {
+            is_copy && is_frozen(live) && managed::is_sole(live, target.manager)
+                || crate::restore::has_former_role(live, &desired.object)
+        };
+        let Some(live) = live.filter(is_replaced) else {
             return failed("applying object failed", &error);
         };
         // Only a create that passes validation and admission gets as far as the name.

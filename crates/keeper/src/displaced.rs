@@ -14,13 +14,24 @@ use crate::tracking::{Operations, operation};
 use crate::{field_set, managed};
 
 /// One replaced value. Both values are null if the object already had the permit's, which a correction may replace later.
-/// Only `before` is null if the permit has added it.
+/// Only `before` is null if the permit has added it, and only `after` if the server omits the permit's value, such as `false`.
 #[derive(Clone, Debug, PartialEq)]
 struct Displaced {
     /// The keys that lead to it. That of a list's element is written as in `managedFields`, because others can shift its position.
     path: Vec<String>,
     before: Value,
     after: Value,
+}
+
+impl Displaced {
+    fn is_shared(&self) -> bool {
+        self.before.is_null() && self.after.is_null()
+    }
+
+    /// Returns whether an object still has the value that the permit has put in place.
+    fn is_in_effect(&self, object: &Value) -> bool {
+        !self.is_shared() && find(object, &self.path).unwrap_or(&Value::Null) == &self.after
+    }
 }
 
 /// Annotates the `object` that `manager` is about to apply with the values of `live` that the apply replaces. `result` is the
@@ -33,7 +44,7 @@ pub(crate) fn record(object: &mut Value, live: &Value, result: &Value, manager: 
     changes.extend(additions(object, live));
     // The value of another permit is temporary too, whether that has added it or has displaced one.
     changes.retain(|it| !is_added_by_permit(live, &it.path) || of_others(live, "").any(|other| other.path == it.path));
-    for earlier in of_others(live, &key).filter(|it| find(live, &it.path) == Some(&it.after)) {
+    for earlier in of_others(live, &key).filter(|it| it.is_in_effect(live)) {
         if let Some(change) = changes.iter_mut().find(|it| it.path == earlier.path) {
             change.before = earlier.before;
             change.after = find(result, &change.path).cloned().unwrap_or_default();
@@ -43,7 +54,7 @@ pub(crate) fn record(object: &mut Value, live: &Value, result: &Value, manager: 
         all = changes;
     } else {
         // Any other value that a correction replaces may have been derived from the permit's own.
-        for shared in all.iter_mut().filter(|it| it.after.is_null()) {
+        for shared in all.iter_mut().filter(|it| it.is_shared()) {
             if let Some(change) = changes.iter().find(|it| it.path == shared.path) {
                 *shared = change.clone();
             }
@@ -61,8 +72,7 @@ pub(crate) fn record(object: &mut Value, live: &Value, result: &Value, manager: 
 pub(crate) fn restore(live: &Value, manager: &str) -> Operations {
     let Some(key) = annotation(manager) else { return Operations::new() };
     let others = Vec::from_iter(of_others(live, &key));
-    let is_due =
-        |it: &Displaced| is_content(&it.path) && find(live, &it.path) == Some(&it.after) && !others.contains(it);
+    let is_due = |it: &Displaced| is_content(&it.path) && it.is_in_effect(live) && !others.contains(it);
     let mut due =
         Vec::from_iter(read(live.annotation(&key)).into_iter().filter(|it| !it.before.is_null() && is_due(it)));
     let mut result = live.clone();
@@ -72,9 +82,9 @@ pub(crate) fn restore(live: &Value, manager: &str) -> Operations {
     if Identity::of(live).is_some_and(|id| scaling::loses_claims(&id.object(), live, &result)) {
         due.retain(|it| !is_scale(&it.path));
     }
-    let replace = |Displaced { path, before, .. }| {
+    let replace = |Displaced { path, before, after }| {
         let pointer = pointer(live, &path)?;
-        Some(operation("replace", &steps(&pointer), Some(before)))
+        Some(operation(if after.is_null() { "add" } else { "replace" }, &steps(&pointer), Some(before)))
     };
     due.into_iter().filter_map(replace).collect()
 }
@@ -143,7 +153,7 @@ pub fn is_truthful(old: &Value, trusted: &Value, new: &Value) -> bool {
     let is_true = |record: &Displaced| {
         let was_there = has(old, &record.path, &record.before)
             || known.iter().any(|earlier| earlier.path == record.path && earlier.before == record.before);
-        record.before.is_null() && record.after.is_null() || was_there && has(new, &record.path, &record.after)
+        record.is_shared() || was_there && has(new, &record.path, &record.after)
     };
     of_others(new, "").all(|record| known.contains(&record) || is_true(&record))
 }
@@ -203,7 +213,7 @@ fn is_content(path: &[String]) -> bool {
     }
 }
 
-/// Collects the values that both states have, and that differ or are the permit's. `fields` are those of the permit at this path, in the format of
+/// Collects the earlier values that have changed or are the permit's. `fields` are those of the permit at this path, in the format of
 /// `managedFields`. A map or a list that it owns as a whole, such as a selector, is one value.
 fn compare(path: &mut Vec<String>, [before, after]: [&Value; 2], fields: Option<&Value>, changes: &mut Vec<Displaced>) {
     let fields = fields.and_then(Value::as_object);
@@ -212,7 +222,9 @@ fn compare(path: &mut Vec<String>, [before, after]: [&Value; 2], fields: Option<
         _ if before == after && fields.is_none() => return,
         (Value::Object(old), Value::Object(new)) if !is_atomic => {
             let owned = |key: &str| fields?.get(&format!("f:{key}"));
-            old.iter().filter_map(|(key, old)| Some((key.to_owned(), [old, new.get(key)?], owned(key)))).collect()
+            old.iter()
+                .map(|(key, old)| (key.to_owned(), [old, new.get(key).unwrap_or(&Value::Null)], owned(key)))
+                .collect()
         }
         (Value::Array(_), Value::Array(_)) if fields.is_some() && !is_atomic => {
             let owned = fields.into_iter().flat_map(Map::iter);

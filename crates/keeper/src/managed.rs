@@ -91,9 +91,10 @@ pub(crate) fn has_foreign_key(live: &Value, key: &str) -> bool {
     !owners(live, &["f:data", &format!("f:{key}")]).into_iter().all(names::is_keeper_manager)
 }
 
-/// Returns whether a key of a Secret has owners, and none of them is a field manager of the keeper.
+/// Returns whether a key of a Secret or a ConfigMap has owners, and none of them is a field manager of the keeper.
 pub(crate) fn is_added_key(live: &Value, key: &str) -> bool {
-    let owners = ["f:data", "f:stringData"].map(|map| owners(live, &[map, &format!("f:{key}")])).concat();
+    let owners =
+        ["f:data", "f:stringData", "f:binaryData"].map(|map| owners(live, &[map, &format!("f:{key}")])).concat();
     !owners.is_empty() && !owners.into_iter().any(names::is_keeper_manager)
 }
 

@@ -9,9 +9,8 @@ use crate::managed;
 use crate::names::Family;
 use crate::parent::Parent;
 use crate::policy::{Creation, Deletion, Policy};
-use crate::prune::Guard;
-use crate::prune::is_generated;
-use crate::removal::{AWAITS_HEIR, Cause, Content, Facts, Heir, Ownership, Verdict, decide};
+use crate::prune::{Guard, is_custom, is_generated};
+use crate::removal::{AWAITS_HEIR, Cause, Content, Facts, Heir, Ownership, Verdict, decide, is_container};
 use crate::tracking::{self, Operations};
 
 /// A target, and who it belongs to.
@@ -240,6 +239,21 @@ pub(crate) fn disowning(verdict: Verdict, live: &Value, target: Target<'_>, shar
         (_, Heirs::None) => (tracking::orphan(live, parent), false),
         // An heir that has recorded the object as its own would only put the provenance back.
         _ => (tracking::disown(live, manager, has_created(live, target, sharing) && !sharing.rivals.created), false),
+    }
+}
+
+/// Returns whether the fields of a parent that leaves an object stay, because data depends on them.
+pub(crate) fn leaves_fields(live: &Value, Target { item, manager, parent }: Target<'_>, facts: &Facts) -> bool {
+    let key = item.identity.object();
+    // An adopted orphan consists of the parent's fields.
+    let is_sole_author =
+        managed::applied(live, manager).is_some_and(managed::has_body) && !managed::has_other_author(live, manager);
+    match (parent.family, facts.content) {
+        // The fields that a permit has set in a Tenant or a Namespace store nothing, and may grant access.
+        (Family::ResourcePermit, content) => content == Content::Data && is_sole_author && !is_container(&key),
+        // It would take their removal for an edit.
+        (Family::Replications, Content::Parent) => facts.heir == Heir::None,
+        (Family::Replications, content) => is_sole_author && (content == Content::Data || is_custom(&key)),
     }
 }
 

@@ -23,7 +23,6 @@ use crate::prune::{Guard, NAMESPACE, is_generated};
 use crate::removal::links::mounted;
 use crate::removal::{
     Cause, Content, Contents, Dependents, Facts, Need, Ownership, Standing, Verdict, contains, decide, has_contents,
-    is_container,
 };
 use crate::run::{Done, Work, manager};
 use crate::surroundings::Survey;
@@ -396,13 +395,7 @@ impl Work<'_> {
                 response => latest = Some(response?),
             }
         }
-        // An adopted orphan may consist of the parent's fields, and its data depends on them. The fields that a permit
-        // has set in a Tenant or a Namespace store nothing, and may grant access.
-        let is_grant = self.parent.family == Family::ResourcePermit && is_container(&id.object());
-        let is_data = facts.content == Content::Data;
-        let is_sole_author =
-            managed::applied(live, manager).is_some_and(managed::has_body) && !managed::has_other_author(live, manager);
-        if fields && (is_grant || !(is_data && is_sole_author)) {
+        if fields && !plan::leaves_fields(live, target, facts) {
             *writes += 1;
             latest = Some(self.take_fields(target, latest.as_ref().unwrap_or(live)).await?);
         }

@@ -11,8 +11,8 @@ use object::{Value, map};
 
 use crate::identity::ObjectKey;
 use crate::prune::{Rules, holds_values, is_generated, is_parent};
-use crate::removal::Content;
 use crate::removal::links::Volume;
+use crate::removal::{Content, is_container};
 
 /// Annotation of a replication that has applied data, and of each namespace in which a parent outside it has: its name and UID at
 /// that time.
@@ -41,6 +41,17 @@ pub struct Restore<'a> {
     pub records: Vec<&'a str>,
 }
 
+/// The changes of other clients that a parent leaves in its object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Edits {
+    /// It corrects or rejects them.
+    None,
+    /// It leaves additional keys of a Secret or a ConfigMap.
+    Keys,
+    /// It may only have created the object.
+    Any,
+}
+
 /// Returns the value of the annotation for a parent with some records.
 pub fn mark(parent: &Value, records: &[&str]) -> String {
     [&[client::cache::key(parent).as_str(), parent.meta_str("uid")], records].concat().join(" ")
@@ -61,10 +72,16 @@ pub fn marking(object: &Value) -> Value {
     map! { "metadata" => map! { "annotations" => map! { GENERATED_AS => mark(object, &[]) } } }.into()
 }
 
-/// Returns whether a declared object is data, or would create some, so that it must not take the place of a saved one. A Namespace
-/// or a CRD is not, because it only contains data. If its parent `allows_edits`, its values may have changed since their creation.
-pub fn is_irreplaceable(rules: &Rules, key: &ObjectKey, object: &Value, allows_edits: bool) -> bool {
-    allows_edits && holds_values(key)
+/// Returns whether a declared object is data, would create some, or may have `edits`, so that it must not take the place of a saved
+/// one. A Namespace or a CRD is not, because it only contains data.
+pub fn is_irreplaceable(rules: &Rules, key: &ObjectKey, object: &Value, edits: Edits) -> bool {
+    let may_differ = match edits {
+        Edits::None => false,
+        Edits::Keys => holds_values(key),
+        // Velero does not restore those that have finished.
+        Edits::Any => !is_container(key) && !matches!(key.kind.as_str(), "Job" | "Pod"),
+    };
+    may_differ
         || is_generated(key, object)
         || is_parent(key)
         || Volume::of(key, object).is_some()
@@ -77,6 +94,12 @@ pub fn last_saved_write(object: &Value) -> Option<Timestamp> {
     let entries = object.at(&["metadata", "managedFields"])?.as_array()?;
     let times = entries.iter().filter_map(|entry| entry.str_at(&["time"])?.parse::<Timestamp>().ok());
     times.filter(|time| created.duration_since(*time) > ROUNDING).max()
+}
+
+/// Returns whether a backup has brought back a binding with another role than the `desired` one. No update can correct that.
+pub fn has_former_role(live: &Value, desired: &Value) -> bool {
+    let differs = |field: &&str| live.at(&["roleRef", field]) != desired.at(&["roleRef", field]);
+    desired.get("roleRef").is_some() && ["kind", "name"].iter().any(differs) && last_saved_write(live).is_some()
 }
 
 /// Returns whether an object is no part of the restore that has brought another one back: it is older than the backup, or than the

@@ -1,4 +1,4 @@
-//! The owners of a Secret's keys.
+//! Separates a parent's keys in a Secret or a ConfigMap from those of other clients.
 //!
 //! A parent applies `stringData` as `data`. The server moves those keys too, but records their owner under `stringData`. It therefore never removes one that a
 //! parent has stopped declaring, and a credential would outlive its permit or its tenant.
@@ -7,9 +7,9 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use object::{Map, Value};
 
-use crate::identity::Kind;
+use crate::identity::{Kind, ObjectKey};
 use crate::managed;
-use crate::prune::TOKEN_OF;
+use crate::prune::{TOKEN_OF, holds_values};
 use crate::removal::Content;
 use crate::tracking::{Operations, guarded, operation};
 
@@ -45,27 +45,28 @@ pub(crate) fn replaced_key<'a>(kind: &Kind, manifest: &Value, live: &'a Value) -
     data.find(|(key, value)| manifest.at(&["data", key]).is_some_and(|new| new != *value)).map(|(key, _)| key)
 }
 
-/// Returns the content of a replication's object that has left its tenant, if that is a Secret to which other clients have added
-/// keys. Nobody has asked to delete those, but the replication's own values must not pass to the next tenant.
-pub fn departed_content(kind: &Kind, live: &Value) -> Option<Content> {
-    let is_divisible = live.annotation(TOKEN_OF).is_none() && !is_immutable(live);
-    let has_added_keys = is_secret(kind) && is_divisible && data(live).any(|(key, _)| managed::is_added_key(live, key));
+/// Returns the content of a replication's object that has left its tenant, if that is a Secret or a ConfigMap to which other clients
+/// have added keys. Nobody has asked to delete those, but the replication's own values must not pass to the next tenant.
+pub fn departed_content(key: &ObjectKey, live: &Value) -> Option<Content> {
+    let is_divisible = holds_values(key) && live.annotation(TOKEN_OF).is_none() && !is_immutable(live);
+    let has_added_keys = is_divisible && values(live).any(|([_, key], _)| managed::is_added_key(live, key));
     has_added_keys.then(|| if redaction(live).is_empty() { Content::Data } else { Content::Mixed })
 }
 
-/// Returns the patch that leaves a Secret with only the values that other clients have added.
+/// Returns the patch that leaves an object with only the values that other clients have added.
 pub(crate) fn redaction(live: &Value) -> Operations {
-    let provided = data(live).filter(|(key, value)| !managed::is_added_key(live, key) && value.as_str() != Some(BLANK));
-    let erase = |(key, _)| match live.str_at(&["type"]) {
-        None | Some("Opaque") => operation("remove", &["data", key], None),
-        Some(_) => operation("replace", &["data", key], Some(BLANK.into())),
+    let provided =
+        values(live).filter(|([_, key], value)| !managed::is_added_key(live, key) && value.as_str() != Some(BLANK));
+    let erase = |(path, _): ([&str; 2], _)| match live.str_at(&["type"]) {
+        None | Some("Opaque") => operation("remove", &path, None),
+        Some(_) => operation("replace", &path, Some(BLANK.into())),
     };
     guarded(live, provided.map(erase).collect())
 }
 
 /// Erases the values of the keys that a withdrawing parent has to leave in a `live` Secret. Those that others own too stay.
 pub(crate) fn blank(kind: &Kind, retained: &mut Value, live: &Value, manager: &str) {
-    for (key, _) in data(live).filter(|_| is_secret(kind) && !is_immutable(live)) {
+    for ([_, key], _) in values(live).filter(|_| is_secret(kind) && !is_immutable(live)) {
         if retained.at(&["data", key]).is_some()
             && !managed::has_other_owner(live, manager, &["f:data", &format!("f:{key}")])
         {
@@ -78,8 +79,12 @@ fn is_immutable(secret: &Value) -> bool {
     secret.get("immutable") == Some(&Value::Bool(true))
 }
 
-fn data(secret: &Value) -> impl Iterator<Item = (&str, &Value)> {
-    secret.get("data").and_then(Value::as_object).into_iter().flat_map(Map::iter)
+/// Returns the values of a Secret or a ConfigMap, with their paths.
+fn values(object: &Value) -> impl Iterator<Item = ([&str; 2], &Value)> {
+    ["data", "binaryData"].into_iter().flat_map(move |field| {
+        let entries = object.get(field).and_then(Value::as_object).into_iter().flat_map(Map::iter);
+        entries.map(move |(key, value)| ([field, key], value))
+    })
 }
 
 fn is_secret(kind: &Kind) -> bool {

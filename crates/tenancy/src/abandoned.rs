@@ -31,7 +31,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-const APPLICATIONS: Resource = Resource::known("core.oam.dev", "v1beta1", "applications", "Application", true);
+pub(crate) const APPLICATIONS: Resource =
+    Resource::known("core.oam.dev", "v1beta1", "applications", "Application", true);
 const REVOKED: &str =
     "the owners and bindings were removed, because the permit that created this Tenant is gone; review it";
 pub(crate) const APPLICATION_NAME: &str = "app.oam.dev/name";

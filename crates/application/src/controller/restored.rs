@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use keeper::Cluster;
 use keeper::internal::prune::Rules;
-use keeper::internal::restore;
+use keeper::internal::restore::{self, Edits};
 use object::{Value, map};
 use runtime::internal::controller::Error;
 
@@ -156,13 +156,11 @@ fn is_needed(tracker: &Tracker, rules: &Rules) -> bool {
 /// Returns the irreplaceable entries in the Application's own cluster. `policies` are those of the tracker.
 fn data<'a>(
     tracker: &'a Tracker,
-    policies: Option<&Policies>,
+    policies: Option<&'a Policies>,
     rules: &'a Rules,
 ) -> impl Iterator<Item = &'a Entry> + use<'a> {
-    let allows_edits = policies.is_some_and(Policies::allows_edits);
-    tracker
-        .entries
-        .iter()
-        .filter(|entry| entry.cluster.is_empty() && !entry.deleted)
-        .filter(move |entry| is_awaited(rules, entry, entry.raw.as_ref().unwrap_or(&Value::Null), allows_edits))
+    tracker.entries.iter().filter(|entry| entry.cluster.is_empty() && !entry.deleted).filter(move |entry| {
+        let manifest = entry.raw.as_ref().unwrap_or(&Value::Null);
+        is_awaited(rules, entry, manifest, policies.map_or(Edits::None, |policies| policies.edits(manifest)))
+    })
 }

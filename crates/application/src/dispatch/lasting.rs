@@ -85,7 +85,10 @@ pub(crate) async fn change(
     wanted: &mut Cow<'_, Value>,
     declared: &Value,
 ) -> Result<Change, Error> {
-    let strategy = writer.policies.strategy(declared);
+    let mut strategy = writer.policies.strategy(declared);
+    if live.is_some_and(|live| keeper::internal::restore::has_former_role(live, wanted)) {
+        strategy.recreate_fields.push("roleRef".into());
+    }
     let compare = |wanted: &Value| {
         three_way::change(live, wanted, declared, &strategy)
             .map_err(|reason| Error::within(described(&entry.identity), reason))

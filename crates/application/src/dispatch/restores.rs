@@ -5,7 +5,7 @@
 
 use client::Patch;
 use keeper::internal::prune::Rules;
-use keeper::internal::restore::{self, GENERATED_AS};
+use keeper::internal::restore::{self, Edits, GENERATED_AS};
 use keeper::{Identity, Kind};
 use object::{Map, Status, Value};
 use runtime::status::is_deleted;
@@ -17,19 +17,19 @@ use crate::tracker::Entry;
 
 /// Returns whether an Application waits for the saved copy of an object. It does for any Secret, because a chart, a hook or a user
 /// may have added keys, and for a ConfigMap that it leaves to others to fill.
-pub(crate) fn is_awaited(rules: &Rules, entry: &Entry, manifest: &Value, allows_edits: bool) -> bool {
+pub(crate) fn is_awaited(rules: &Rules, entry: &Entry, manifest: &Value, edits: Edits) -> bool {
     let is_empty = ["data", "binaryData"]
         .iter()
         .all(|field| manifest.get(field).and_then(Value::as_object).is_none_or(Map::is_empty));
-    let has_foreign_keys = allows_edits || is_empty || entry.identity.kind.kind == "Secret";
-    restore::is_irreplaceable(rules, &entry.identity.object(), manifest, has_foreign_keys)
+    let edits = if is_empty || entry.identity.kind.kind == "Secret" { edits.max(Edits::Keys) } else { edits };
+    restore::is_irreplaceable(rules, &entry.identity.object(), manifest, edits)
 }
 
 impl Writer<'_> {
     /// Returns whether the object of an entry has content that its `desired` state does not bring back.
     pub(super) fn is_irreplaceable(&self, entry: &Entry, desired: &Value) -> bool {
         let rules = self.fleet.prune_rules.lock();
-        restore::is_irreplaceable(&rules, &entry.identity.object(), desired, self.policies.allows_edits())
+        restore::is_irreplaceable(&rules, &entry.identity.object(), desired, self.policies.edits(desired))
     }
 
     /// Returns whether the object of an entry is a role or a binding from a backup, which may be that of an earlier version.
@@ -81,7 +81,7 @@ impl Writer<'_> {
     fn namespace_of_data(&self, entry: &Entry, desired: &Value) -> Option<Identity> {
         let name = &entry.identity.namespace;
         let is_at_home = entry.cluster.is_empty() && name == self.home();
-        let is_data = || is_awaited(&self.fleet.prune_rules.lock(), entry, desired, self.policies.allows_edits());
+        let is_data = || is_awaited(&self.fleet.prune_rules.lock(), entry, desired, self.policies.edits(desired));
         (!name.is_empty() && !is_at_home && is_data()).then(|| Identity {
             kind: Kind::new("v1", "Namespace"),
             namespace: "".into(),

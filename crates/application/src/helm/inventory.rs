@@ -8,7 +8,7 @@ use std::collections::HashSet;
 use client::resources::{PERSISTENT_VOLUME_CLAIMS, SECRETS, STATEFUL_SETS};
 use client::{Client, DeleteParams, ListParams, Patch, PatchParams};
 use keeper::internal::prune::{Guard, Rules, has_claims};
-use keeper::internal::removal::{self, Cause, Clearance, Facts, Verdict, links};
+use keeper::internal::removal::{self, Cause, Clearance, Contents, Facts, Inspection, Verdict, links};
 use keeper::{Cluster, Identity, ObjectKey, Scope};
 use object::{Map, Value, map};
 use tokio::sync::Mutex;
@@ -218,7 +218,14 @@ impl Inventory<'_, '_, '_> {
         let client = self.writer.fleet.client_as(&cluster, None)?;
         let is_own =
             |object: &ObjectKey| created.contains(&ResourceKey { cluster: cluster.clone(), object: object.clone() });
-        let contents = removal::read_contents(&client, &key, live, &guard.rules, &is_own, false).await?;
+        let Inspection { mut contents, own, .. } =
+            removal::inspect(&client, &key, live, &guard.rules, &is_own, false).await?;
+        let is_claim = |inner: &ObjectKey| removal::is_container(&key) && inner.kind == PERSISTENT_VOLUME_CLAIMS.kind;
+        for object in own.into_iter().filter(is_claim) {
+            if !Box::pin(self.loses_volume(&ResourceKey { cluster: cluster.clone(), object }, created, guard)).await? {
+                contents = Contents::Staying;
+            }
+        }
         let known = self.writer.known_facts(&entry, live, &guard.rules);
         let facts = Facts { contents, is_kept: known.is_kept || is_kept_by_helm(live), ..known };
         Ok(removal::decide(&facts, guard).is_deletion())

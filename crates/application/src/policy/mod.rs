@@ -6,6 +6,7 @@ pub(crate) mod schema;
 
 use std::borrow::Cow;
 
+use keeper::internal::restore::Edits;
 use object::{Value, json, map};
 
 use crate::api::spec::{bare, list, text};
@@ -308,9 +309,12 @@ impl Policies {
         Policies::parse(&application)
     }
 
-    /// Returns whether some objects are expected to have values that others have written.
-    pub(crate) fn allows_edits(&self) -> bool {
-        self.apply_once || !self.apply_once_rules.is_empty() || !self.take_over.is_empty()
+    /// Returns the changes of other clients that stay in the object of a manifest.
+    pub(crate) fn edits(&self, manifest: &Value) -> Edits {
+        if self.apply_once || self.apply_once_rules.iter().any(|rule| rule.selector.matches(manifest)) {
+            return Edits::Any;
+        }
+        if self.take_over.is_empty() { Edits::None } else { Edits::Keys }
     }
 
     /// Returns only the `read-only` rules. No later version gets to delete an object that the Application last only read.

@@ -104,7 +104,7 @@ pub enum Content {
     Plain,
     /// Permissions or a credential.
     Access,
-    /// The credentials of a namespace's former tenant, in one Secret with the keys of other clients. Those are data once the
+    /// The values for a namespace's former tenant, in one object with the keys of other clients. Those are data once the
     /// parent has withdrawn its own.
     Mixed,
     /// Data, as [`Rules::is_data`] defines it.

@@ -95,7 +95,7 @@ pub fn decide(facts: &Facts, guard: &Guard) -> Verdict {
 
 fn first_row(facts: &Facts, guard: &Guard) -> (Row, Verdict) {
     let is_data = facts.content == Content::Data;
-    let follows_namespace = facts.is_redeclared && facts.heir != Heir::None;
+    let may_follow_namespace = facts.is_redeclared && facts.heir != Heir::None || facts.heir == Heir::Unknown;
     let is_unknown =
         facts.standing == Standing::Unknown || facts.contents == Contents::Unknown || facts.need == Need::WaitingData;
     let is_cordoned = match facts.cordon {
@@ -112,7 +112,7 @@ fn first_row(facts: &Facts, guard: &Guard) -> (Row, Verdict) {
     match facts.standing {
         _ if facts.ownership == Ownership::None => return (Row::NotOwned, Verdict::Leave),
         Standing::Foreign => return (Row::Foreign, Verdict::Orphan),
-        Standing::Departed if is_data && !follows_namespace => return (Row::Stranded, Verdict::Orphan),
+        Standing::Departed if is_data && !may_follow_namespace => return (Row::Stranded, Verdict::Orphan),
         _ if facts.is_kept || stays_by_mark => return (Row::Kept, Verdict::Orphan),
         _ => {}
     }

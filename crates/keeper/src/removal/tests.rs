@@ -127,6 +127,8 @@ fn each_row_of_the_manual_has_its_verdict() {
         (Facts { standing: Standing::Foreign, ..plain }, "Orphan", "Orphan"),
         (Facts { standing: Standing::Departed, ..plain }, "Delete", "Delete"),
         (moved, "Orphan", "Orphan"),
+        (Facts { heir: Heir::Unknown, ..moved }, "Wait(Unknown)", "Wait(Unknown)"),
+        (Facts { content: Content::Mixed, heir: Heir::None, ..moved }, "Withdraw", "Withdraw"),
         (Facts { is_marked: true, ..requested }, "Orphan", "Orphan"),
         (Facts { has_contender: true, ..data }, "Orphan", "Orphan"),
         (Facts { has_contender: true, ..plain }, "Delete", "Delete"),

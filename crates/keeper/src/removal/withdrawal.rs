@@ -9,7 +9,11 @@ use object::Value;
 use super::scaling;
 use crate::cluster::Cluster;
 use crate::identity::Identity;
+use crate::names::is_replication_manager;
+use crate::prune::{STATEFUL_SET, kind_of};
 use crate::{field_set, managed, secrets};
+
+const SPEC: &str = "f:spec";
 
 /// Removes the fields that `manager` alone owns, except for those without which the object would be invalid. It never creates an
 /// object. `version` is a precondition.
@@ -26,10 +30,13 @@ pub async fn withdraw(
     params: &PatchParams,
 ) -> Result<Value, Error> {
     let withdrawal = Withdrawal { cluster, id, live, manager, version };
-    match withdrawal.retain(&Value::Null, params).await {
-        Err(error) if error.is_invalid() => withdrawal.retain(&Box::pin(withdrawal.find_needed()).await?, params).await,
-        response => response,
+    if kind_of(&id.object()) != STATEFUL_SET {
+        match withdrawal.retain(&Value::Null, params).await {
+            Err(error) if withdrawal.is_about_content(&error, &[SPEC]) => {}
+            response => return response,
+        }
     }
+    withdrawal.retain(&Box::pin(withdrawal.find_needed()).await?, params).await
 }
 
 struct Withdrawal<'a> {
@@ -60,6 +67,14 @@ impl Withdrawal<'_> {
         cluster.patch(id, &Patch::Apply { object, manager: manager.to_owned(), force: false }, params).await
     }
 
+    /// Returns whether an error shows that the object needs the field at a path. A webhook's rejection may as well be temporary, so
+    /// it does not count for a permit, for the subjects or rules of RBAC, or beside another parent that may protect the object.
+    fn is_about_content(&self, error: &Error, path: &[&str]) -> bool {
+        let is_last = is_replication_manager(self.manager)
+            && managed::other_replications(self.live, self.manager).next().is_none();
+        error.is_invalid() || matches!(error.code(), 400 | 403) && is_last && path.starts_with(&[SPEC])
+    }
+
     /// Returns the set of the fields that the object needs. A needed part in which nobody else has a field stays whole, so that
     /// a container does not run without its volumes.
     async fn find_needed(&self) -> Result<Value, Error> {
@@ -74,15 +89,16 @@ impl Withdrawal<'_> {
             while let Some((path, fields)) = open.pop() {
                 let mut rest = needed.clone();
                 rest.remove_at(&path);
-                match self.retain(&rest, &dry_run).await {
-                    Ok(_) => needed = rest,
-                    Err(error) if !error.is_invalid() => return Err(error),
-                    Err(_) if path.starts_with(&["f:metadata"]) || managed::has_other_owner(live, manager, &path) => {
-                        let is_key = |key| path.last().is_some_and(|element| field_set::identifies(element, key));
-                        let parts = field_set::children(fields).filter(|(key, _)| !is_key(key));
-                        open.extend(parts.map(|(key, inner)| ([&path[..], &[key]].concat(), inner)));
-                    }
-                    Err(_) => {}
+                let is_needed = match self.retain(&rest, &dry_run).await {
+                    Err(error) if self.is_about_content(&error, &path) => true,
+                    result => !has_images(&result?) && has_images(live),
+                };
+                if !is_needed {
+                    needed = rest;
+                } else if path.starts_with(&["f:metadata"]) || managed::has_other_owner(live, manager, &path) {
+                    let is_key = |key| path.last().is_some_and(|element| field_set::identifies(element, key));
+                    let parts = field_set::children(fields).filter(|(key, _)| !is_key(key));
+                    open.extend(parts.map(|(key, inner)| ([&path[..], &[key]].concat(), inner)));
                 }
             }
             if needed == before {
@@ -90,4 +106,11 @@ impl Withdrawal<'_> {
             }
         }
     }
+}
+
+/// Returns whether a workload has containers, each with an image. The API server does not check that for a StatefulSet.
+fn has_images(workload: &Value) -> bool {
+    let [main, init] = ["containers", "initContainers"]
+        .map(|field| workload.at(&["spec", "template", "spec", field]).and_then(Value::as_array).unwrap_or_default());
+    !main.is_empty() && main.iter().chain(init).all(|container| container.get("image").is_some())
 }

@@ -269,7 +269,9 @@ async fn a_secret_that_an_application_has_dropped_does_not_return_into_another_t
     for (tenant, stays) in [("wind", false), ("solar", true)] {
         let f = Fixture::with_semantics(Semantics::V0_5).await;
         deploy(&f, "solar-a", "app", &SECRET.replace("password", "password, namespace: solar-b")).await;
-        let saved = f.find("Secret", "solar-b", "password").await.unwrap();
+        let mut saved = f.find("Secret", "solar-b", "password").await.unwrap();
+        // With this label, admission would reject it.
+        saved.remove_at(&["metadata", "labels", "capsule.clastix.io/tenant"]);
         deploy(&f, "solar-a", "app", NOTES).await;
         settle().await;
         f.namespace("solar-b", tenant).await;
@@ -350,19 +352,22 @@ async fn a_restored_secret_with_the_key_of_a_user_stays_in_any_tenant() {
 #[tokio::test(start_paused = true)]
 async fn admission_keeps_the_secret_of_any_parent_out_of_another_tenant() {
     let secret = "{apiVersion: v1, kind: Secret, metadata: {name: password, namespace: solar-a}, stringData: {a: b}}";
-    for parent in ["replication", "permit", "application", "platform", "none"] {
+    for parent in ["replication", "permit", "application", "platform", "child", "none"] {
         let (old, new) = (Fixture::new().await, Fixture::new().await);
         match parent {
             "replication" => replicate(&old, "g", &block("", secret)).await,
             "permit" => _ = activate(&old, "", secret).await,
             "application" => deploy(&old, "solar-b", "app", secret).await,
+            "child" => deploy(&old, "solar-a", "app", secret).await,
             "platform" => deploy(&old, "default", "app", secret).await,
             _ => _ = old.apply(secret).await,
         }
         let mut saved = as_restored(&old.find("Secret", "solar-a", "password").await.unwrap());
-        new.namespace("solar-a", "wind").await;
+        let administrator = new.client.acting_as("velero", &["system:masters"]);
+        let moved = "{apiVersion: v1, kind: Namespace, metadata: {name: solar-a, labels: {capsule.clastix.io/tenant: wind}}}";
+        new.apply_as(&administrator, moved).await.unwrap();
         settle().await;
-        let api = new.client.acting_as("velero", &["system:masters"]).api(&client::resources::SECRETS);
+        let api = administrator.api(&client::resources::SECRETS);
         let dry_run = client::WriteParams { dry_run: true, ..Default::default() };
         saved.remove_at(&["metadata", "namespace"]);
         api.create_with("wind-a", &saved, &dry_run).await.expect("a copy is no restore");
@@ -423,8 +428,30 @@ async fn the_binding_of_an_earlier_version_does_not_return_under_apply_once() {
         settle().await;
         versions.push(f.find(BINDING, "default", "access").await.unwrap());
     }
+    versions[0].set_at(&["roleRef", "name"], "cluster-admin".into());
     f.delete(BINDING, "default", "access").await;
     restore_with_managers(&f, &versions[0]).await;
     settle().await;
     assert_eq!(f.find(BINDING, "default", "access").await.unwrap().get("subjects"), versions[1].get("subjects"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_seeded_binding_returns_with_its_edits() {
+    for is_cordoned in [false, true] {
+        let (old, new) = (Fixture::new().await, Fixture::new().await);
+        old.namespace("solar-c", "solar").await;
+        for f in [&new, &old] {
+            replicate(f, "g", &block("condition: 'object == null', protect: false", &binding("team", &["carol"])))
+                .await;
+        }
+        old.merge(BINDING, "solar-c", "team", "subjects: [{kind: User, name: erin}]").await;
+        new.merge(GTR, "", "g", &format!("spec: {{cordoned: {is_cordoned}}}")).await;
+        outwait().await;
+        restore(&new, &old.find("Namespace", "", "solar-c").await.unwrap()).await;
+        settle().await;
+        let saved = old.find(BINDING, "solar-c", "team").await.unwrap();
+        restore_with_managers(&new, &saved).await;
+        outwait().await;
+        assert_eq!(new.find(BINDING, "solar-c", "team").await.unwrap().get("subjects"), saved.get("subjects"));
+    }
 }

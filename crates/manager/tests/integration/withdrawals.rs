@@ -2,10 +2,11 @@
 
 use runtime::internal::Semantics;
 
-use crate::common::{Fixture, GTR, data};
+use crate::common::{Fixture, GTR, TR, data};
 use crate::permits::{move_to, phase, request};
 use crate::removals::{activate, replicate, settle};
-use crate::replications::block;
+use crate::replications::{CLAIM, block};
+use crate::several_parents::{APPLICATION, SECRET, application};
 
 const DEPLOYMENT: &str = "apps/v1/Deployment";
 const FORCE: &str = "creation: Merge, force: true";
@@ -25,10 +26,11 @@ async fn delete_replication(f: &Fixture) {
 #[tokio::test(start_paused = true)]
 async fn a_permit_restores_values_that_are_invalid_beside_its_additions() {
     let f = Fixture::new().await;
-    let container = "image: a, env: [{name: LOG, value: info}], resources: {limits: {memory: 256Mi}}";
+    let container =
+        "image: a, args: [a], stdin: true, env: [{name: LOG, value: info}], resources: {limits: {memory: 256Mi}}";
     let before =
         f.apply(&deployment("replicas: 3, strategy: {type: Recreate}", "volumes: [{name: a}]", container)).await;
-    let container = "image: b, env: [{name: A}, {name: LOG, value: debug}, {name: B}], volumeMounts: [{name: b, mountPath: /b}], \
+    let container = "image: b, args: [], stdin: false, env: [{name: A}, {name: LOG, value: debug}, {name: B}], volumeMounts: [{name: b, mountPath: /b}], \
                      resources: {limits: {memory: 2Gi}, requests: {memory: 1Gi}}";
     activate(&f, FORCE, &deployment("replicas: 4, strategy: {type: RollingUpdate}", "volumes: [{name: b}]", container))
         .await;
@@ -39,13 +41,51 @@ async fn a_permit_restores_values_that_are_invalid_beside_its_additions() {
 
 #[tokio::test(start_paused = true)]
 async fn a_replication_leaves_only_the_fields_that_an_object_requires() {
+    for kind in ["Deployment", "StatefulSet"] {
+        let workload = |pod, container| deployment("", pod, container).replace("Deployment", kind);
+        let f = Fixture::new().await;
+        f.apply(&workload("", "image: a")).await;
+        let forced = workload("volumes: [{name: b}]", "image: b, volumeMounts: [{name: b, mountPath: /b}]");
+        replicate(&f, "g", &format!("scope: None\n{}", block(FORCE, &forced))).await;
+        delete_replication(&f).await;
+        let expected = f.apply(&workload("", "image: b").replace("solar-b", "solar-a")).await;
+        assert_eq!(
+            f.find(&format!("apps/v1/{kind}"), "solar-b", "web").await.unwrap().get("spec"),
+            expected.get("spec")
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_child_that_was_adopted_again_keeps_its_spec() {
+    let head =
+        "apiVersion: capsule.clastix.io/v1beta2, kind: TenantResource, metadata: {name: child, namespace: solar-b}";
+    let replication = format!("{{{head}, spec: {{resyncPeriod: 60s, resources: [{{rawItems: [{CLAIM}]}}]}}}}");
+    for (kind, child) in [(TR, replication), (APPLICATION, application("solar-b", "child", SECRET))] {
+        let f = Fixture::new().await;
+        let mut specs = Vec::new();
+        for policy in ["deletion: Orphan", "creation: Merge"] {
+            replicate(&f, "g", &format!("scope: None\n{}", block(policy, &child))).await;
+            settle().await;
+            delete_replication(&f).await;
+            specs.push(f.find(kind, "solar-b", "child").await.unwrap().get("spec").cloned());
+        }
+        assert_eq!(specs[0], specs[1]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_move_hands_over_the_objects_of_a_dependent_replication_with_the_keys_of_users() {
     let f = Fixture::new().await;
-    f.apply(&deployment("", "", "image: a")).await;
-    let forced = deployment("", "volumes: [{name: b}]", "image: b, volumeMounts: [{name: b, mountPath: /b}]");
-    replicate(&f, "g", &format!("scope: None\n{}", block(FORCE, &forced))).await;
-    delete_replication(&f).await;
-    let expected = f.apply(&deployment("", "", "image: b").replace("solar-b", "solar-a")).await;
-    assert_eq!(f.find(DEPLOYMENT, "solar-b", "web").await.unwrap().get("spec"), expected.get("spec"));
+    replicate(&f, "first", &block("", SECRET)).await;
+    let objects = format!("{CLAIM}, {{apiVersion: v1, kind: ConfigMap, metadata: {{name: notes}}, data: {{a: b}}}}");
+    replicate(&f, "g", &format!("dependsOn: [{{name: first}}]\n{}", block("protect: false", &objects))).await;
+    f.merge("ConfigMap", "solar-b", "notes", "data: {own: key}").await;
+    f.namespace("solar-b", "wind").await;
+    settle().await;
+    f.ready(GTR, "", "g", "True", "").await;
+    let notes = f.there("solar-b", "notes").await;
+    assert_eq!([data(&notes, "a"), data(&notes, "own")], [Some("b"), Some("key")]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -10,7 +10,7 @@ use super::successors::Declarations;
 use crate::api::TENANT_OWNERS;
 use crate::api::labels::{FINALIZER, PROMOTE, PROMOTE_OWNER};
 use crate::api::metadata::{label_appliers, value_writers};
-use crate::api::replication::{Spec, Stored};
+use crate::api::replication::{Block, Spec, Stored};
 use crate::api::subject::RBAC;
 use crate::index::{TENANT_LABEL, Tenancy};
 use crate::permit::strays::{identity, recheck};
@@ -152,9 +152,14 @@ fn is_applying(replication: &Value, stored: &Stored) -> bool {
 }
 
 /// Returns whether an unlisted object counts as one that a replication had given up before it was `restored`. An inventory also
-/// loses the objects of a deleted namespace. The next pass renders access again, but a child needs its records, so the spec decides.
+/// loses the objects of a deleted namespace. The next pass renders access again, but not the records of a child or the edits of a
+/// conditional object, so the spec decides about these.
 async fn has_dropped(shared: &Shared, replication: &Value, stored: &Stored, id: &Identity, restored: &Value) -> bool {
-    let may_be_wanted = is_parent(&id.object()) && !is_in_live_namespace(shared, restored);
+    let is_seed = |block: &Block| {
+        block.policy.as_ref().is_some_and(|it| it.condition.is_some()) && block.mentions(&id.kind.kind, &id.name)
+    };
+    let has_state = is_parent(&id.object()) || stored.spec.resources.iter().any(is_seed);
+    let may_be_wanted = has_state && !is_in_live_namespace(shared, restored);
     restore::predates_restore(replication, restored)
         && (!may_be_wanted || Declarations::new(shared, replication).omits(stored, id).await)
 }

@@ -11,7 +11,7 @@ use client::resources::NAMESPACES;
 use jiff::Timestamp;
 use keeper::internal::Restoring;
 use keeper::internal::prune::Rules;
-use keeper::internal::restore::{self, marking};
+use keeper::internal::restore::{self, Edits, marking};
 use keeper::{Creation, Desired, Identity, Item, ObjectKey};
 use object::Value;
 use runtime::internal::controller::{Error, Handle, Live, ignore_gone};
@@ -33,8 +33,12 @@ impl Data {
     pub async fn among(shared: &Shared, parent: &Value, rules: &Rules, targets: &[Desired]) -> Result<Self, Error> {
         let key_of_data = |Desired { object, condition, policy, .. }: &Desired| {
             let key = Identity::of(object)?.object();
-            let allows_edits = condition.is_some() || policy.creation == Creation::Merge || !policy.protect;
-            restore::is_irreplaceable(rules, &key, object, allows_edits).then_some(key)
+            let edits = match condition {
+                Some(_) => Edits::Any,
+                None if policy.creation == Creation::Merge || !policy.protect => Edits::Keys,
+                None => Edits::None,
+            };
+            restore::is_irreplaceable(rules, &key, object, edits).then_some(key)
         };
         let objects: HashSet<ObjectKey> = targets.iter().filter_map(key_of_data).collect();
         let names: BTreeSet<&str> = objects.iter().map(|key| key.namespace.as_str()).collect();

@@ -43,8 +43,8 @@ impl Surroundings for Neighbourhood<'_> {
     fn survey<'a>(&'a self, item: &'a Item, live: &'a Value, facts: Facts, is_overdue: bool) -> Answer<'a, Survey> {
         Box::pin(async move {
             let is_at_stake = facts.ownership == Ownership::Created && facts.heir != Heir::Ready;
-            let is_copy = is_at_stake && self.stored.is_some() && facts.content == Content::Access;
-            let departed = departed_content(&item.identity.kind, live)
+            let is_copy = is_at_stake && self.stored.is_some() && facts.content != Content::Data;
+            let departed = departed_content(&item.identity.object(), live)
                 .filter(|_| is_copy && self.standing(item) == Standing::Departed);
             let facts = Facts { content: departed.unwrap_or(facts.content), ..facts };
             let is_data = matches!(facts.content, Content::Data | Content::Parent | Content::Owner);
