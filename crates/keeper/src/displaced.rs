@@ -43,20 +43,22 @@ pub(crate) fn record(object: &mut Value, live: &Value, result: &Value, manager: 
     compare(&mut Vec::new(), [live, result], fields, &mut changes);
     changes.extend(additions(object, live));
     // The value of another permit is temporary too, whether that has added it or has displaced one.
-    changes.retain(|it| !is_added_by_permit(live, &it.path) || of_others(live, "").any(|other| other.path == it.path));
-    for earlier in of_others(live, &key).filter(|it| it.is_in_effect(live)) {
-        if let Some(change) = changes.iter_mut().find(|it| it.path == earlier.path) {
-            change.before = earlier.before;
-            change.after = find(result, &change.path).cloned().unwrap_or_default();
+    let others = of_others(live, manager);
+    changes.retain(|it| !is_added_by_permit(live, &it.path) || others.iter().any(|other| other.path == it.path));
+    for earlier in others.into_iter().filter(|it| it.is_in_effect(live)) {
+        let is_compared = changes.extract_if(.., |it| it.path == earlier.path).count() > 0;
+        if is_compared || owners(result, &earlier.path).contains(&manager) {
+            changes.push(Displaced { after: find(result, &earlier.path).cloned().unwrap_or_default(), ..earlier });
         }
     }
     if all.is_empty() && managed::applied(live, manager).is_none() {
         all = changes;
     } else {
-        // Any other value that a correction replaces may have been derived from the permit's own.
-        for shared in all.iter_mut().filter(|it| it.is_shared()) {
-            if let Some(change) = changes.iter().find(|it| it.path == shared.path) {
-                *shared = change.clone();
+        for known in &mut all {
+            let Some(change) = changes.iter().find(|it| it.path == known.path) else { continue };
+            // A list or a map that a correction replaces may have been derived from the permit's own.
+            if known.is_shared() || !matches!(change.before, Value::Null | Value::Array(_) | Value::Object(_)) {
+                *known = change.clone();
             }
         }
     }
@@ -71,7 +73,7 @@ pub(crate) fn record(object: &mut Value, live: &Value, result: &Value, manager: 
 /// permit still needs it. Replicas stay if Kubernetes would delete their claims.
 pub(crate) fn restore(live: &Value, manager: &str) -> Operations {
     let Some(key) = annotation(manager) else { return Operations::new() };
-    let others = Vec::from_iter(of_others(live, &key));
+    let others = of_others(live, manager);
     let is_due = |it: &Displaced| is_content(&it.path) && it.is_in_effect(live) && !others.contains(it);
     let mut due =
         Vec::from_iter(read(live.annotation(&key)).into_iter().filter(|it| !it.before.is_null() && is_due(it)));
@@ -107,9 +109,8 @@ pub(crate) fn remove_additions(live: &Value, manager: &str) -> Operations {
         // The server has added the settings of the permit's `type`, such as `rollingUpdate`, and nobody owns them.
         let union = value.as_object().filter(|_| fields.get("f:type").is_some());
         for (name, _) in union.into_iter().flat_map(Map::iter).filter(|(_, it)| it.as_object().is_some()) {
-            if managed::owners(live, &[&keys[..], &[&format!("f:{name}")]].concat()).is_empty() {
-                added.push([&path[..], &[name.to_owned()]].concat());
-            }
+            let default = [&path[..], &[name.to_owned()]].concat();
+            added.extend(owners(live, &default).is_empty().then_some(default));
         }
     }
     let mut pointers = Vec::from_iter(added.iter().filter_map(|path| pointer(live, path)));
@@ -121,17 +122,17 @@ pub(crate) fn remove_additions(live: &Value, manager: &str) -> Operations {
 /// Returns the merge patch that undoes the changes of all permits to a Namespace, if it has lost their field managers.
 pub fn undo(namespace: &Value) -> Option<Value> {
     let is_record = |key: &&str| key.starts_with(PREFIX);
-    let records = Vec::from_iter(metadata(namespace, "annotations").map(|(key, _)| key).filter(is_record));
-    if records.is_empty() || managed::other_permits(namespace, "").next().is_some() {
+    let keys = Vec::from_iter(metadata(namespace, "annotations").map(|(key, _)| key).filter(is_record));
+    if keys.is_empty() || managed::other_permits(namespace, "").next().is_some() {
         return None;
     }
     let mut patch = Value::from(Map::new());
-    for Displaced { path, before, after } in of_others(namespace, "") {
+    for Displaced { path, before, after } in records(namespace) {
         if is_content(&path) && find(namespace, &path) == Some(&after) {
             patch.set_at(&steps(&path), before);
         }
     }
-    for key in records {
+    for key in keys {
         patch.set_at(&["metadata", "annotations", key], Value::Null);
     }
     for (key, _) in metadata(namespace, "labels").filter(|(key, _)| is_tracking_label(key)) {
@@ -142,20 +143,20 @@ pub fn undo(namespace: &Value) -> Option<Value> {
 
 /// Returns whether an object has values that would be restored.
 pub fn has_records(object: &Value) -> bool {
-    of_others(object, "").next().is_some()
+    records(object).next().is_some()
 }
 
 /// Returns whether each value that a write adds to the records is one that this write replaces. The manager restores such values
 /// with its own permissions, so they must not lead to a state that the object never had. `trusted` has the earlier records.
 pub fn is_truthful(old: &Value, trusted: &Value, new: &Value) -> bool {
-    let known = Vec::from_iter(of_others(trusted, ""));
+    let known = Vec::from_iter(records(trusted));
     let has = |object, path: &[String], value: &Value| find(object, path).unwrap_or(&Value::Null) == value;
     let is_true = |record: &Displaced| {
         let was_there = has(old, &record.path, &record.before)
             || known.iter().any(|earlier| earlier.path == record.path && earlier.before == record.before);
         record.is_shared() || was_there && has(new, &record.path, &record.after)
     };
-    of_others(new, "").all(|record| known.contains(&record) || is_true(&record))
+    records(new).all(|record| known.contains(&record) || is_true(&record))
 }
 
 pub(crate) fn is_namespace(object: &Value) -> bool {
@@ -184,11 +185,15 @@ fn annotation(manager: &str) -> Option<String> {
     Some(format!("{PREFIX}{}", permit_uid(manager)?))
 }
 
-/// Returns what the permits have displaced, except for the one with the annotation `own`.
-fn of_others(live: &Value, own: &str) -> impl Iterator<Item = Displaced> {
-    metadata(live, "annotations")
-        .filter(move |(name, _)| name.starts_with(PREFIX) && *name != own)
-        .flat_map(|(_, it)| read(it.as_str()))
+/// Returns all records of an object.
+fn records(object: &Value) -> impl Iterator<Item = Displaced> {
+    metadata(object, "annotations").filter(|(name, _)| name.starts_with(PREFIX)).flat_map(|(_, it)| read(it.as_str()))
+}
+
+/// Returns the records of the other permits that still apply an object. `kubectl rollout undo` brings back those of ended ones.
+fn of_others(live: &Value, manager: &str) -> Vec<Displaced> {
+    let keys = managed::other_permits(live, manager).filter_map(annotation);
+    keys.filter(|key| Some(key) != annotation(manager).as_ref()).flat_map(|key| read(live.annotation(&key))).collect()
 }
 
 fn read(text: Option<&str>) -> Vec<Displaced> {
@@ -247,11 +252,16 @@ fn compare(path: &mut Vec<String>, [before, after]: [&Value; 2], fields: Option<
     }
 }
 
-/// Returns whether only permits that have merged into an object own the value at a path.
-fn is_added_by_permit(live: &Value, path: &[String]) -> bool {
+/// Returns the field managers of the value at a path.
+fn owners<'a>(object: &'a Value, path: &[String]) -> Vec<&'a str> {
     let keys =
         Vec::from_iter(path.iter().map(|step| if step.starts_with("k:") { step.clone() } else { format!("f:{step}") }));
-    let owners = managed::owners(live, &steps(&keys));
+    managed::owners(object, &steps(&keys))
+}
+
+/// Returns whether only permits that have merged into an object own the value at a path.
+fn is_added_by_permit(live: &Value, path: &[String]) -> bool {
+    let owners = owners(live, path);
     let has_merged = |manager: &&str| {
         let labels = managed::applied(live, manager).map(|entry| managed::keys(entry, "labels")).unwrap_or_default();
         permit_uid(manager).is_some()
@@ -316,7 +326,8 @@ mod tests {
         result.set_at(&["spec", "hard", "pods"], pods.into());
         let fields = json::parse(br#"{"f:spec": {"f:hard": {"f:pods": {}}}}"#).unwrap();
         let entry = map! { "manager" => manager(uid), "operation" => "Apply", "fieldsV1" => fields };
-        result.set_at(&["metadata", "managedFields"], vec![entry].into());
+        let earlier = live.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default();
+        result.set_at(&["metadata", "managedFields"], [earlier, &[entry.into()]].concat().into());
         let mut applied = result.clone();
         record(&mut applied, live, &result, &manager(uid));
         applied
@@ -329,6 +340,7 @@ mod tests {
         assert_eq!(restored(&raised(&stored, "0b6e", "20"), "0b6e"), [r#"/spec/hard/pods "2""#]);
         stored.set_at(&["spec", "hard", "pods"], "5".into());
         assert_eq!(restored(&stored, "0b6e"), [""; 0]);
+        assert_eq!(restored(&raised(&stored, "0b6e", "20"), "0b6e"), [r#"/spec/hard/pods "5""#]);
     }
 
     #[test]
@@ -367,7 +379,7 @@ mod tests {
         let earlier = object::yaml::parse(b"spec: {env: [{name: LOG, value: info}]}").unwrap();
         let mut applied = Value::from(Map::new());
         record(&mut applied, &earlier, &stored, &manager("0b6e"));
-        assert!(of_others(&applied, "").eq(of_others(&stored, "")));
+        assert!(records(&applied).eq(records(&stored)));
     }
 
     #[test]
@@ -387,7 +399,11 @@ mod tests {
         let quota = object::yaml::parse(b"{kind: ResourceQuota, spec: {hard: {pods: '1'}}}").unwrap();
         let mut both = raised(&raised(&quota, "a", "5"), "b", "5");
         assert_eq!(restored(&both, "a"), [""; 0]);
-        both.remove_at(&["metadata", "annotations", &format!("{PREFIX}a")]);
+        // The record of an ended permit does not count.
+        both.set_at(
+            &["metadata", "managedFields"],
+            vec![managed::applied(&both, &manager("b")).cloned().unwrap()].into(),
+        );
         assert_eq!(restored(&both, "b"), [r#"/spec/hard/pods "1""#]);
     }
 

@@ -10,7 +10,7 @@ use crate::names::Family;
 use crate::parent::Parent;
 use crate::policy::{Creation, Deletion, Policy};
 use crate::prune::{Guard, is_custom, is_generated};
-use crate::removal::{AWAITS_HEIR, Cause, Content, Facts, Heir, Ownership, Verdict, decide, is_container};
+use crate::removal::{AWAITS_HEIR, Cause, Content, Facts, Heir, Ownership, Verdict, decide, is_container, is_workload};
 use crate::tracking::{self, Operations};
 
 /// A target, and who it belongs to.
@@ -248,11 +248,15 @@ pub(crate) fn leaves_fields(live: &Value, Target { item, manager, parent }: Targ
     // An adopted orphan consists of the parent's fields.
     let is_sole_author =
         managed::applied(live, manager).is_some_and(managed::has_body) && !managed::has_other_author(live, manager);
+    // Another creator would own these fields too, whatever users have edited since.
+    let owns_alone = |field| managed::owners(live, &["f:spec", field]) == [manager];
+    let is_creator = owns_alone("f:selector") && (is_workload(&key) || owns_alone("f:ports"));
     match (parent.family, facts.content) {
         // The fields that a permit has set in a Tenant or a Namespace store nothing, and may grant access.
         (Family::ResourcePermit, content) => content == Content::Data && is_sole_author && !is_container(&key),
         // It would take their removal for an edit.
         (Family::Replications, Content::Parent) => facts.heir == Heir::None,
+        (Family::Replications, _) if is_creator => true,
         (Family::Replications, content) => is_sole_author && (content == Content::Data || is_custom(&key)),
     }
 }

@@ -241,7 +241,7 @@ pub struct Guard {
     /// Whether an annotation of the parent is invalid.
     pub(crate) is_invalid: bool,
     /// Whether another parent writes the parent's spec, so that a change of it need not be a user's edit.
-    pub(crate) is_managed: bool,
+    pub is_managed: bool,
     approved: BTreeSet<String>,
     released: BTreeSet<String>,
 }

@@ -272,11 +272,13 @@ impl Gatekeeper<'_, '_, '_> {
         Err(format!("the release would replace key {key} of Secret {name}, which {origin}; pass the current value to the chart, or {remedy}").into())
     }
 
-    /// Returns whether an object is a Secret that has stayed for the data of an earlier release, with `--semantics 0.5`.
+    /// Returns whether an object is a Secret that has stayed for the data of an earlier release. Without `--semantics 0.5`, that counts only
+    /// in a child Application, which the move of its namespace can reinstall.
     async fn is_kept_password(&self, live: &Value) -> Result<bool> {
         let entry = self.inventory.entry(live)?;
         let is_candidate = entry.identity.kind.kind == "Secret" && self.inventory.role(live) != Role::Record;
-        if !is_candidate || !self.guard.rules.is_strict() || self.progress.lock().deletable.contains(&entry.key()) {
+        let is_guarded = self.guard.rules.is_strict() || self.guard.is_managed;
+        if !is_candidate || !is_guarded || self.progress.lock().deletable.contains(&entry.key()) {
             return Ok(false);
         }
         if is_held(&self.inventory.dispatcher.lock().await.trackers, &entry) {

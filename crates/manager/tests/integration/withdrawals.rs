@@ -78,12 +78,16 @@ async fn a_child_that_was_adopted_again_keeps_its_spec() {
 async fn a_move_hands_over_the_objects_of_a_dependent_replication_with_the_keys_of_users() {
     let f = Fixture::new().await;
     replicate(&f, "first", &block("", SECRET)).await;
-    let objects = format!("{CLAIM}, {{apiVersion: v1, kind: ConfigMap, metadata: {{name: notes}}, data: {{a: b}}}}");
+    let child = application("solar-b", "child", CLAIM);
+    let objects = format!("{child}, {{apiVersion: v1, kind: ConfigMap, metadata: {{name: notes}}, data: {{a: b}}}}");
     replicate(&f, "g", &format!("dependsOn: [{{name: first}}]\n{}", block("protect: false", &objects))).await;
     f.merge("ConfigMap", "solar-b", "notes", "data: {own: key}").await;
+    let uid = async || f.find(APPLICATION, "solar-b", "child").await.unwrap().meta_str("uid").to_owned();
+    let before = uid().await;
     f.namespace("solar-b", "wind").await;
     settle().await;
     f.ready(GTR, "", "g", "True", "").await;
+    assert_eq!(uid().await, before);
     let notes = f.there("solar-b", "notes").await;
     assert_eq!([data(&notes, "a"), data(&notes, "own")], [Some("b"), Some("key")]);
 }
@@ -139,4 +143,35 @@ async fn a_permit_does_not_restore_a_value_that_another_had_added() {
         settle().await;
     }
     assert_eq!(f.there("solar-b", "notes").await.get("data"), before.get("data"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_value_that_two_permits_have_emptied_returns_after_the_last() {
+    for order in [["p", "q"], ["q", "p"]] {
+        let f = Fixture::new().await;
+        let before = f.apply(&deployment("", "", "image: a, args: [a], stdin: true")).await;
+        activate(&f, FORCE, &deployment("", "", "args: [], stdin: false")).await;
+        request(&f, "q", "").await;
+        phase(&f, "q", "Active").await;
+        for (name, is_back) in order.into_iter().zip([false, true]) {
+            move_to(&f, name, "{phase: Expired}").await;
+            settle().await;
+            assert_eq!(f.find(DEPLOYMENT, "solar-b", "web").await.unwrap().get("spec") == before.get("spec"), is_back);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_edited_orphan_that_was_adopted_again_keeps_its_volumes() {
+    let f = Fixture::new().await;
+    let workload =
+        deployment("replicas: 2", "volumes: [{name: b}]", "image: b, volumeMounts: [{name: b, mountPath: /b}]");
+    let manage = async |policy| {
+        replicate(&f, "g", &format!("scope: None\n{}", block(policy, &workload))).await;
+        delete_replication(&f).await;
+    };
+    manage("deletion: Orphan").await;
+    let edited = f.apply(&deployment("", "", "env: [{name: A}]").replace("selector: {matchLabels: {a: b}},", "")).await;
+    manage("creation: Merge").await;
+    assert_eq!(f.find(DEPLOYMENT, "solar-b", "web").await.unwrap().get("spec"), edited.get("spec"));
 }

@@ -103,7 +103,8 @@ impl<'a> Gate<'a> {
     }
 
     /// Removes the targets that have to wait from those of a namespace, or of a tenant if `namespace` is empty. Existing
-    /// roles and bindings never wait, because their update may revoke access.
+    /// roles and bindings never wait, because their update may revoke access. The objects of a namespace that has moved here wait
+    /// only for a dependency that has failed, because they are then withdrawn and created again.
     pub fn admit(&mut self, tenant: &str, namespace: &str, targets: &mut Vec<Desired>) -> Option<Wait> {
         if self.dependencies.is_empty() && self.blocker.is_none() {
             return None;
@@ -117,7 +118,12 @@ impl<'a> Gate<'a> {
         if is_growing {
             self.growing.mark(tenant, namespace);
         }
-        let is_exempt = |key: &ObjectKey| key.group == RBAC && is_listed(key);
+        let is_only_behind = self.wait(tenant, namespace, false).is_none();
+        let has_moved = |item: &&Item| is_only_behind && !namespace.is_empty() && item.tenant != tenant;
+        let moved = HashSet::<_>::from_iter(
+            inventory.lock().in_namespace(namespace).filter(has_moved).map(|it| it.identity.object()),
+        );
+        let is_exempt = |key: &ObjectKey| key.group == RBAC && is_listed(key) || moved.contains(key);
         let withheld = targets.extract_if(.., |target| !object(target).is_some_and(|key| is_exempt(&key)));
         self.withheld.extend(withheld.filter_map(|target| Some((object(&target)?, tenant.to_owned()))));
         Some(wait)
