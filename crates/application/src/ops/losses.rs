@@ -5,7 +5,7 @@ use keeper::internal::restore;
 use object::{Value, map};
 
 use super::applications::Applications;
-use super::{Error, forecast, get, resources};
+use super::{Error, diff, forecast, get, resources};
 use crate::api::names;
 use crate::api::view::StatusView;
 use crate::dispatch::write::Writer;
@@ -21,6 +21,8 @@ pub enum Command<'a> {
     Delete,
     /// A rollback to a revision, or to the default one.
     Rollback(Option<&'a str>),
+    /// An edit that applies a manifest.
+    Apply(&'a Value),
 }
 
 impl Applications {
@@ -45,6 +47,9 @@ impl Applications {
             return Ok(self.forecast_rollback(&application, to).await?.unwrap_or_default().losses);
         }
         let connected = self.connect(true).await?;
+        if let Command::Apply(manifest) = command {
+            return Ok(diff::forecast(&self.client, connected.clusters(), manifest, &[]).await?.losses);
+        }
         let (owner, guard) = (client::cache::key(&application), forecast::guard(&trackers, &application));
         let policies = Policies::for_deletion(&application).map_err(|error| Error::Rejected(error.to_string()))?;
         let fleet = connected.clusters().fleet;

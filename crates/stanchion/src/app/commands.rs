@@ -126,10 +126,11 @@ impl Session {
             object.set_at(&["metadata", "namespace"], self.namespace.as_str().into());
         }
         let (namespace, name) = (object.namespace().to_owned(), object.name().to_owned());
-        if ops::is_application(&object)
-            && let Err(error) = reclaim_restored_spec(&self.client, &namespace, &name).await
-        {
-            note!("warning: application {name:?} may keep fields that a rollback has restored: {error}");
+        if ops::is_application(&object) {
+            self.print_losses(&name, Command::Apply(&object)).await;
+            if let Err(error) = reclaim_restored_spec(&self.client, &namespace, &name).await {
+                note!("warning: application {name:?} may keep fields that a rollback has restored: {error}");
+            }
         }
         let apply = Patch::Apply { object, manager: FIELD_MANAGER.to_owned(), force: true };
         let applied = self.client.api(&resource).patch(&namespace, &name, &apply, &PatchParams::default()).await;
@@ -233,9 +234,11 @@ impl Session {
     /// Names the data that a command is about to delete. The manager decides, so an error does not stop the command.
     pub(super) async fn print_losses(&self, name: &str, command: Command<'_>) {
         let applications = self.applications();
-        match tokio::time::timeout(LOSSES_TIMEOUT, Box::pin(applications.losses(&self.namespace, name, command))).await
-        {
+        let namespace = if let Command::Apply(manifest) = command { manifest.namespace() } else { &self.namespace };
+        match tokio::time::timeout(LOSSES_TIMEOUT, Box::pin(applications.losses(namespace, name, command))).await {
             Ok(Ok(losses)) => losses.iter().for_each(|loss| note!("warning: {loss}")),
+            // Validation reports an edit that cannot be rendered, and its author need not be allowed to preview it.
+            Ok(Err(_)) if matches!(command, Command::Apply(_)) => {}
             Ok(Err(error)) => note!("warning: cannot tell which data is deleted: {error}"),
             Err(_) => note!("warning: cannot tell which data is deleted: a cluster did not respond in time"),
         }
