@@ -268,6 +268,18 @@ impl Admission {
         self.admit(request, object, context).await.map_err(Rejection::into_message)
     }
 
+    /// Runs [`Admission::admit`], and checks the `options` of the request.
+    pub(super) async fn admit_with(
+        &self,
+        request: &Request<'_>,
+        options: &Value,
+        object: Option<&Value>,
+        context: &mut Context<'_>,
+    ) -> Result<(), Rejection> {
+        self.admit(request, object, context).await?;
+        self.tenancy.check_options(request, options, context)
+    }
+
     /// Runs [`Admission::validate_request`], and also reports whether the client should retry.
     #[doc(hidden)]
     pub async fn admit(

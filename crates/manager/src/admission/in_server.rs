@@ -44,7 +44,8 @@ impl Admission for Managed {
                 return Ok(());
             }
             let mut context = Context { dry_run: attributes.dry_run, warnings };
-            self.0.admit(&request(&attributes), object, &mut context).await.map_err(|why| failure(&attributes, why))
+            let admitted = self.0.admit_with(&request(&attributes), attributes.options, object, &mut context).await;
+            admitted.map_err(|why| failure(&attributes, why))
         })
     }
 

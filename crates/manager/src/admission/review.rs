@@ -27,7 +27,8 @@ pub async fn respond(admission: &Admission, step: Step, review: &Value, now: Tim
     let result = match (step, review.field("object")) {
         (Step::Validate, object) => {
             let mut context = Context { dry_run, warnings: &mut warnings };
-            admission.admit(&request, object, &mut context).await.map(|()| Vec::new())
+            let options = review.field("options").unwrap_or(&Value::Null);
+            admission.admit_with(&request, options, object, &mut context).await.map(|()| Vec::new())
         }
         (Step::Mutate, None) => Ok(Vec::new()),
         (Step::Mutate, Some(object)) => {

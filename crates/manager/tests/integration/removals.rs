@@ -700,3 +700,16 @@ async fn the_copies_of_a_marked_secret_are_withdrawn() {
     f.delete(GTR, "", "g").await;
     f.until("Secret", "solar-b", "key", |it| it.is_none()).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_orphaning_deletion_is_rejected_if_the_replication_would_not_honor_it() {
+    for (semantics, policy, is_accepted) in
+        [(Semantics::V0_4, "", true), (Semantics::V0_5, "", false), (Semantics::V0_5, "deletion: Orphan", true)]
+    {
+        let f = Fixture::with_semantics(semantics).await;
+        replicate(&f, "g", &block(policy, CLAIM)).await;
+        let params = client::DeleteParams { propagation: Some(client::Propagation::Orphan), ..Default::default() };
+        let response = f.client.api(&tenancy::api::GLOBAL_TENANT_RESOURCES).delete("", "g", &params).await;
+        assert_eq!(response.is_ok(), is_accepted, "{response:?}");
+    }
+}

@@ -15,6 +15,7 @@
 mod autoscaling;
 mod bookkeeping;
 pub(crate) mod boundary;
+mod cascade;
 mod components;
 mod confinement;
 mod executors;
@@ -277,6 +278,17 @@ impl Admission {
             Box::pin(quota::webhooks::expect(shared, kind, limit, context)).await;
         }
         Ok(())
+    }
+
+    /// Checks the `options` of a request, which the released [`Request`] lacks.
+    #[doc(hidden)]
+    pub fn check_options(
+        &self,
+        request: &Request<'_>,
+        options: &Value,
+        context: &mut Context<'_>,
+    ) -> Result<(), Rejection> {
+        self.shared.get().map_or(Ok(()), |shared| cascade::check(shared.semantics, request, options, context))
     }
 
     /// Runs the mutations that need no I/O: defaults and tenant assignment, but no tenant rules. Servers call

@@ -24,6 +24,9 @@ use std::collections::BTreeSet;
 
 const WRITES: &[&str] = &["CREATE", "UPDATE"];
 const ALL: &[&str] = &["CREATE", "UPDATE", "DELETE"];
+/// Whether a deletion has `--cascade=orphan`, or its older form.
+const ASKS_TO_ORPHAN: &str = "request.options != null && (has(request.options.orphanDependents) \
+    || has(request.options.propagationPolicy) && request.options.propagationPolicy == 'Orphan')";
 const NAMESPACE_RESOURCES: [&str; 3] = ["namespaces", "namespaces/status", "namespaces/finalize"];
 const SUPERUSER: &str = "'system:masters' in request.userInfo.groups";
 const NOT_EPHEMERAL: &str = "!(request.resource.resource == 'events' && request.resource.group in ['', 'events.k8s.io']) \
@@ -122,7 +125,7 @@ pub fn validating(user: &str) -> Vec<Value> {
         accounts("other-accounts").fail_open(),
         unlabelled("other-subresources").fail_open(),
         Hook::new("replication-deletion", GROUP, &["tenantresources", "globaltenantresources"], &["DELETE"])
-            .when("has-an-unapplied-orphan-policy", HAS_UNAPPLIED_ORPHANS.to_owned()),
+            .when("may-delete-intended-orphans", format!("({HAS_UNAPPLIED_ORPHANS}) || {ASKS_TO_ORPHAN}")),
     ];
     // Validation reserves quota and records events.
     hooks.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0).into()
