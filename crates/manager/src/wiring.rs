@@ -125,7 +125,7 @@ impl Manager {
         let mut tasks = JoinSet::new();
         if let Some(tenancy) = &self.tenancy {
             tenancy.set_prune_rules(self.prune_rules.clone());
-            tenancy.sweep_restored_secrets().await;
+            tenancy.sweep_restores().await;
         }
         if let Some(options) = self.applications {
             let controller = application::Controller::new(&self.client, options);

@@ -189,12 +189,12 @@ impl Controllers {
         Controllers { shared, namespaces, limits: Limits::default() }
     }
 
-    /// Deletes the Secrets that were restored into another tenant while no manager ran. Any write to such a Secret erases the
+    /// Deletes the credentials that were restored into another tenant while no manager ran. Any write to such an object erases the
     /// evidence, so this precedes all controllers.
     #[doc(hidden)]
-    pub async fn sweep_restored_secrets(&self) {
+    pub async fn sweep_restores(&self) {
         if let Err(error) = crate::misplaced::sweep(&self.shared).await {
-            tracing::warn!(%error, "failed to look for Secrets that were restored into another tenant");
+            tracing::warn!(%error, "failed to look for objects that were restored into another tenant");
         }
     }
 

@@ -4,21 +4,30 @@
 //! runs, and [`sweep`] before the controllers start.
 
 use crate::abandoned::{APPLICATION_NAME, APPLICATIONS, application_of};
+use crate::api::labels::RELABEL;
 use crate::api::resources::Metadata;
+use crate::api::{TENANT_RESOURCES, discovery};
 use crate::index::TENANT_LABEL;
 use crate::permit::strays::identity;
 use crate::replication::recovery::{has_unique_values, is_in_live_namespace};
 use crate::shared::Shared;
 use client::resources::{PERSISTENT_VOLUME_CLAIMS, SECRETS};
-use client::{Client, Error, ListParams};
+use client::{Client, Error, ListParams, Resource};
+use keeper::Identity;
 use keeper::guard::delete_if_unchanged;
 use keeper::internal::prune::{Guard, is_generated};
 use keeper::internal::removal::{self, Cause, Facts, Standing, Verdict};
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
 use object::Value;
-use runtime::internal::for_each_listed;
+use runtime::internal::for_each_served;
 
-/// Returns the explanation for users if a parent has provided an object to another tenant than that of a `namespace`.
+/// The kinds that have credentials, or may declare some.
+pub(crate) const KINDS: [Resource; 4] = [SECRETS, REVISIONS, APPLICATIONS, TENANT_RESOURCES];
+const REVISIONS: Resource =
+    Resource::known("core.oam.dev", "v1beta1", "applicationrevisions", "ApplicationRevision", true);
+const RELEASE_NAME: &str = "meta.helm.sh/release-name";
+
+/// Returns the explanation for users if an object belongs to another tenant than that of a `namespace`.
 pub(crate) async fn explain(shared: &Shared, object: &Value, namespace: &str) -> Result<Option<String>, Error> {
     let Some((saved, current)) = differing_tenants(shared, object, namespace) else { return Ok(None) };
     let message = format!("this object was made for tenant {saved:?}, but its namespace belongs to tenant {current:?}");
@@ -29,45 +38,46 @@ fn differing_tenants<'a>(shared: &Shared, object: &'a Value, namespace: &str) ->
     object.label(TENANT_LABEL).zip(shared.tenancy.tenant_of(namespace)).filter(|(saved, current)| saved != current)
 }
 
-/// Returns whether an object belongs to its tenant, as opposed to the data or an Application in its namespace, which move with that.
+/// Returns whether an object belongs to its tenant, as opposed to the data in its namespace. An Application goes with its revisions
+/// and Secrets, because it would replace those that it lacks, and these do not show whether a parent had provided it.
 async fn is_provided(client: &Client, object: &Value, namespace: &str) -> Result<bool, Error> {
-    if is_generated(&identity(&SECRETS, object).object(), object) {
-        return Ok(false);
-    }
-    if object.label(CREATED_BY).is_some() && object.label(MANAGED_BY).is_some() {
-        return Ok(true);
-    }
-    let Some((home, name)) = application_of(object) else { return Ok(false) };
-    // A chart may have generated its values.
-    let is_of_chart = object.annotation("meta.helm.sh/release-name").is_some() || object.label("owner") == Some("helm");
-    if home != namespace && !is_of_chart {
-        return Ok(true);
-    }
-    let first = ListParams { metadata_only: true, limit: 1, ..ListParams::default() };
-    let has_data = !client.api(&PERSISTENT_VOLUME_CLAIMS).list(namespace, &first).await?.items.is_empty();
-    Ok(!has_data && (home != namespace || client.api(&APPLICATIONS).find(home, name).await?.is_none()))
+    let is_application = Identity::of(object).is_some_and(|id| id.kind.kind == APPLICATIONS.kind);
+    let has_run = is_application && !Metadata::of(object).finalizers.is_empty();
+    Ok((has_run || is_managed(object)) && !may_protect_data(client, object, namespace).await?)
 }
 
-/// Deletes the misplaced Secrets that were restored while no manager ran, unless they have values that exist nowhere else.
+/// Returns whether a Secret was generated, or is part of a Helm release that has claims in a namespace.
+async fn may_protect_data(client: &Client, secret: &Value, namespace: &str) -> Result<bool, Error> {
+    let of_record = secret.label("name").filter(|_| secret.label("owner") == Some("helm"));
+    let Some(release) = secret.annotation(RELEASE_NAME).or(of_record) else {
+        return Ok(is_generated(&identity(&SECRETS, secret).object(), secret));
+    };
+    // The claim of a StatefulSet has only that workload's name and selector, which charts derive from the release.
+    let is_own = |claim: &Value| {
+        claim.annotation(RELEASE_NAME).or(claim.label("app.kubernetes.io/instance")) == Some(release)
+            || claim.name().contains(&format!("-{release}-"))
+    };
+    let params = ListParams { metadata_only: true, ..ListParams::default() };
+    Ok(discovery::list(client, &PERSISTENT_VOLUME_CLAIMS, namespace, params).await?.iter().any(is_own))
+}
+
+/// Deletes the misplaced objects that were restored while no manager ran. Values that exist nowhere else stay, and so does a
+/// tenant's own Application with its objects.
 pub(crate) async fn sweep(shared: &Shared) -> Result<(), Error> {
     let rules = shared.keeper.guard(&Value::Null).rules;
-    for parent in [CREATED_BY, APPLICATION_NAME] {
-        let label_selector = format!("{parent},{TENANT_LABEL}");
-        let params = ListParams { label_selector, metadata_only: true, limit: 500, ..ListParams::default() };
-        let mut found = Vec::new();
-        let note = |secret: Value| {
-            let is_suspect = differing_tenants(shared, &secret, secret.namespace()).is_some();
-            found.extend((is_suspect && is_in_live_namespace(shared, &secret)).then_some(secret));
-        };
-        for_each_listed(&shared.client.api(&SECRETS), "", params, note).await?;
-        for secret in found {
-            let Some(reason) = explain(shared, &secret, secret.namespace()).await? else { continue };
-            let id = identity(&SECRETS, &secret);
-            let known = Facts::of(&rules, &id.object(), &secret, Cause::Requested);
-            let facts = Facts { standing: Standing::Departed, is_kept: has_unique_values(&id, &secret), ..known };
+    for resource in &KINDS {
+        for object in list_restored(shared, resource).await? {
+            let Some(reason) = explain(shared, &object, object.namespace()).await? else { continue };
+            let id = identity(resource, &object);
+            let is_kept = has_unique_values(&id, &object) || is_of_own_application(&shared.client, &object).await?;
+            let facts = Facts {
+                standing: Standing::Departed,
+                is_kept,
+                ..Facts::of(&rules, &id.object(), &object, Cause::Requested)
+            };
             let outcome = match removal::decide(&facts, &Guard::default()) {
                 Verdict::Delete(clearance) => {
-                    let Metadata { uid, resource_version, .. } = Metadata::of(&secret);
+                    let Metadata { uid, resource_version, .. } = Metadata::of(&object);
                     let params = delete_if_unchanged(&uid, &resource_version);
                     match removal::delete(&shared.client, &id, &uid, clearance, params).await {
                         Ok(_) => "it was deleted".to_owned(),
@@ -76,8 +86,40 @@ pub(crate) async fn sweep(shared: &Shared) -> Result<(), Error> {
                 }
                 _ => "review it".to_owned(),
             };
-            shared.warn(&secret, "ParentMissing", &format!("{reason}; {outcome}"));
+            shared.warn(&object, "ParentMissing", &format!("{reason}; {outcome}"));
         }
     }
     Ok(())
+}
+
+/// Lists the managed objects that were restored with the label of another tenant. A move that is under way explains that label too.
+async fn list_restored(shared: &Shared, resource: &Resource) -> Result<Vec<Value>, Error> {
+    let is_settled = |name: &str| shared.tenancy.namespace(name).is_some_and(|it| it.annotation(RELABEL).is_none());
+    let mut found = Vec::new();
+    for parent in [CREATED_BY.to_owned(), format!("!{CREATED_BY},{APPLICATION_NAME}")] {
+        let label_selector = format!("{parent},{TENANT_LABEL}");
+        let params = ListParams { label_selector, metadata_only: true, limit: 500, ..ListParams::default() };
+        let note = |object: Value| {
+            let is_suspect =
+                differing_tenants(shared, &object, object.namespace()).is_some() && is_settled(object.namespace());
+            found.extend((is_suspect && is_in_live_namespace(shared, &object)).then_some(object));
+        };
+        match for_each_served(&shared.client.api(resource), "", params, note).await {
+            // A manager without the controllers of Applications need not be allowed to read them.
+            Err(error) if error.is_forbidden() && resource.group == APPLICATIONS.group => {}
+            listed => listed?,
+        }
+    }
+    Ok(found)
+}
+
+/// Returns whether an object belongs to an Application in its namespace that has no parent.
+async fn is_of_own_application(client: &Client, object: &Value) -> Result<bool, Error> {
+    let is_at_home = application_of(object).is_none_or(|(home, _)| home == object.namespace());
+    let Some(name) = object.label(APPLICATION_NAME).filter(|_| is_at_home) else { return Ok(false) };
+    Ok(client.api(&APPLICATIONS).find(object.namespace(), name).await?.is_some_and(|it| !is_managed(&it)))
+}
+
+fn is_managed(object: &Value) -> bool {
+    object.label(APPLICATION_NAME).is_some() || object.label(CREATED_BY).and(object.label(MANAGED_BY)).is_some()
 }

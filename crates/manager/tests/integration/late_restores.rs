@@ -364,7 +364,8 @@ async fn admission_keeps_the_secret_of_any_parent_out_of_another_tenant() {
         }
         let mut saved = as_restored(&old.find("Secret", "solar-a", "password").await.unwrap());
         let administrator = new.client.acting_as("velero", &["system:masters"]);
-        let moved = "{apiVersion: v1, kind: Namespace, metadata: {name: solar-a, labels: {capsule.clastix.io/tenant: wind}}}";
+        let moved =
+            "{apiVersion: v1, kind: Namespace, metadata: {name: solar-a, labels: {capsule.clastix.io/tenant: wind}}}";
         new.apply_as(&administrator, moved).await.unwrap();
         settle().await;
         let api = administrator.api(&client::resources::SECRETS);
@@ -453,5 +454,28 @@ async fn a_seeded_binding_returns_with_its_edits() {
         restore_with_managers(&new, &saved).await;
         outwait().await;
         assert_eq!(new.find(BINDING, "solar-c", "team").await.unwrap().get("subjects"), saved.get("subjects"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_application_stays_out_of_another_tenant_except_for_the_password_of_its_claims() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    let secret = SECRET.replace("password", "password, annotations: {meta.helm.sh/release-name: db}");
+    deploy(&old, "solar-a", "app", &secret).await;
+    new.namespace("solar-a", "wind").await;
+    settle().await;
+    let is_accepted = async |kind, name| {
+        let mut saved = as_restored(&old.find(kind, "solar-a", name).await.unwrap());
+        saved.set_at(&["metadata", "labels", "velero.io/restore-name"], "nightly".into());
+        let api = new.client.acting_as("velero", &["system:masters"]).api(&new.resource(&saved).await);
+        api.create("solar-a", &saved)
+            .await
+            .inspect_err(|it| assert!(it.to_string().contains("made for tenant")))
+            .is_ok()
+    };
+    for (claim, expected) in [("uploads", false), ("data-db-0", true)] {
+        new.apply(&CLAIM.replace("name: data", &format!("name: {claim}, namespace: solar-a"))).await;
+        assert!(!is_accepted(APPLICATION, "app").await && !is_accepted(REVISION, "app-v1").await);
+        assert_eq!(is_accepted("Secret", "password").await, expected);
     }
 }

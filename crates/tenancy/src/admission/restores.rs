@@ -1,9 +1,7 @@
-//! Rejects the restore of a [misplaced] Secret, or of a parent that may declare one. That loses nothing, and the new tenant never sees the values.
+//! Rejects the restore of a [misplaced] Secret, or of an object that may declare one. That loses nothing, and the new tenant never sees the values.
 
 use super::namespaces::is_exempt;
 use super::{Rejection, Request, is};
-use crate::abandoned::APPLICATIONS;
-use crate::api::TENANT_RESOURCES;
 use crate::api::labels::MOVED;
 use crate::api::metadata::field_managers;
 use crate::index::TENANT_LABEL;
@@ -11,7 +9,6 @@ use crate::misplaced;
 use crate::replication::recovery::is_parents_manager;
 use crate::shared::Shared;
 use crate::tenant::owners::is_administrator;
-use client::resources::SECRETS;
 use keeper::internal::restore::RESTORE_NAME;
 use object::Value;
 use runtime::internal::Semantics;
@@ -19,7 +16,7 @@ use runtime::internal::controller::Error;
 
 /// Checks a new object before its tenant labels are replaced.
 pub(super) async fn check(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), Rejection> {
-    let may_have_credentials = [SECRETS, APPLICATIONS, TENANT_RESOURCES].iter().any(|resource| is(request, resource));
+    let may_have_credentials = misplaced::KINDS.iter().any(|resource| is(request, resource));
     if request.operation != "CREATE" || !may_have_credentials || object.label(TENANT_LABEL).is_none() {
         return Ok(());
     }
@@ -32,7 +29,10 @@ pub(super) async fn check(shared: &Shared, request: &Request<'_>, object: &Value
     if is_restore
         && let Some(reason) = misplaced::explain(shared, object, request.namespace).await.map_err(Error::from)?
     {
-        return Err(format!("{reason}; restore it elsewhere, or create it without labels to hand it over").into());
+        return Err(format!(
+            "{reason}; move the namespace back for the restore, or create the object without labels to hand it over"
+        )
+        .into());
     }
     Ok(())
 }
