@@ -553,7 +553,7 @@ impl Work<'_> {
         // The recorded version may no longer be served.
         let id = &Identity::of(live).unwrap_or_else(|| target.item.identity.clone());
         let params = PatchParams { dry_run: self.dry_run, ..PatchParams::default() };
-        self.noting(id, removal::withdraw(self.cluster, id, live, target.manager, None, &params)).await
+        self.noting(id, removal::withdraw(self.cluster, id, live, target.manager, false, &params)).await
     }
 
     /// Deletes the object if it still is the one that was looked at.

@@ -713,3 +713,15 @@ async fn an_orphaning_deletion_is_rejected_if_the_replication_would_not_honor_it
         assert_eq!(response.is_ok(), is_accepted, "{response:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_orphaning_deletion_is_rejected_while_data_is_held() {
+    let f = Fixture::with_semantics(Semantics::V0_5).await;
+    replicate(&f, "g", &block("", CLAIM)).await;
+    f.merge(GTR, "", "g", "{metadata: {annotations: {prune.stanchion.dev/confirm: 'true'}}, spec: {resources: []}}")
+        .await;
+    settle().await;
+    let params = client::DeleteParams { propagation: Some(client::Propagation::Orphan), ..Default::default() };
+    let response = f.client.api(&tenancy::api::GLOBAL_TENANT_RESOURCES).delete("", "g", &params).await;
+    assert!(response.unwrap_err().to_string().contains("release the held objects"));
+}

@@ -32,8 +32,16 @@ async fn a_permit_restores_values_that_are_invalid_beside_its_additions() {
         f.apply(&deployment("replicas: 3, strategy: {type: Recreate}", "volumes: [{name: a}]", container)).await;
     let container = "image: b, args: [], stdin: false, env: [{name: A}, {name: LOG, value: debug}, {name: B}], volumeMounts: [{name: b, mountPath: /b}], \
                      resources: {limits: {memory: 2Gi}, requests: {memory: 1Gi}}";
-    activate(&f, FORCE, &deployment("replicas: 4, strategy: {type: RollingUpdate}", "volumes: [{name: b}]", container))
-        .await;
+    activate(
+        &f,
+        FORCE,
+        &deployment(
+            "replicas: 4, strategy: {type: RollingUpdate}",
+            "serviceAccountName: b, volumes: [{name: b}]",
+            container,
+        ),
+    )
+    .await;
     move_to(&f, "p", "{phase: Expired}").await;
     settle().await;
     assert_eq!(f.find(DEPLOYMENT, "solar-b", "web").await.unwrap().get("spec"), before.get("spec"));
@@ -45,7 +53,10 @@ async fn a_replication_leaves_only_the_fields_that_an_object_requires() {
         let workload = |pod, container| deployment("", pod, container).replace("Deployment", kind);
         let f = Fixture::new().await;
         f.apply(&workload("", "image: a")).await;
-        let forced = workload("volumes: [{name: b}]", "image: b, volumeMounts: [{name: b, mountPath: /b}]");
+        let forced = workload(
+            "serviceAccountName: b, volumes: [{name: b}]",
+            "image: b, volumeMounts: [{name: b, mountPath: /b}]",
+        );
         replicate(&f, "g", &format!("scope: None\n{}", block(FORCE, &forced))).await;
         delete_replication(&f).await;
         let expected = f.apply(&workload("", "image: b").replace("solar-b", "solar-a")).await;

@@ -4,13 +4,16 @@
 
 use super::{Context, Rejection, Request, is};
 use crate::api::replication::Stored;
+use crate::api::resources::condition;
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
+use crate::resources::inventory::{honor_orphans, status_items};
+use keeper::Deletion;
+use keeper::internal::prune::DELETION_HELD;
 use object::Value;
 use runtime::internal::{Semantics, typed};
 use serde::Deserialize;
 
-const IGNORED: &str =
-    "--cascade=orphan does not keep the objects of a replication; set policy.deletion: Orphan in each block first";
+const IGNORED: &str = "--cascade=orphan does not keep the objects of a replication; set policy.deletion: Orphan in each block and release the held objects first";
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -30,8 +33,7 @@ pub(super) fn check(
     let Some(old) = request.old.filter(|_| request.operation == "DELETE" && is_replication) else { return Ok(()) };
     let options: DeleteOptions = typed::read(options).unwrap_or_default();
     let asks_to_keep = options.propagation_policy == "Orphan" || options.orphan_dependents;
-    let keeps_all = |Stored { spec, .. }| spec.orphan_blocks().count() == spec.resources.len();
-    if !asks_to_keep || typed::read(old).is_ok_and(keeps_all) {
+    if !asks_to_keep || typed::read(old).is_ok_and(|stored| keeps_all(old, &stored)) {
         return Ok(());
     }
     if semantics >= Semantics::V0_5 {
@@ -39,4 +41,14 @@ pub(super) fn check(
     }
     context.warnings.push(IGNORED.to_owned());
     Ok(())
+}
+
+/// Returns whether the deletion of a replication orphans all of its objects, including those that have left its spec.
+fn keeps_all(replication: &Value, Stored { spec, status, .. }: &Stored) -> bool {
+    let mut items = Vec::from_iter(status_items(replication).into_iter().map(|(item, _)| item));
+    honor_orphans(spec, &mut items);
+    spec.orphan_blocks().count() == spec.resources.len()
+        && items.iter().all(|item| item.state.policy.is_none_or(|policy| policy.deletion == Deletion::Orphan))
+        // The status of a large replication lacks some items.
+        && condition(&status.conditions, DELETION_HELD).is_none()
 }
