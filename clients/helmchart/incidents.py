@@ -57,19 +57,38 @@ def test_an_adopted_claim_leaves_its_apply_set(e: Environment) -> None:
     assert "applyset.kubernetes.io/part-of" not in release.get("PersistentVolumeClaim", "data")["metadata"]["labels"]
 
 
-def test_a_restore_without_trackers_does_not_resolve_the_chart_again(e: Environment) -> None:
-    release = Release(e.cluster, "saved", e.allowed.publish("saved", "1.0.0") | {"version": "1.x"})
-    release.deploy()
-    revisions = "/apis/core.oam.dev/v1beta1/namespaces/saved/applicationrevisions"
-    backup = [*release.items("Secret"), *e.cluster.send("GET", revisions).body["items"], release.application()]
+def restore_application(e: Environment, release: Release, secrets: list[Json]) -> None:
+    """Deletes an Application, and restores it with its revisions and some Secrets."""
+    application = release.application()
+    revisions = f"/apis/core.oam.dev/v1beta1/namespaces/{application['metadata']['namespace']}/applicationrevisions"
+    backup = [*secrets, *e.cluster.send("GET", revisions).body["items"], application]
     release.delete()
     eventually(lambda: e.cluster.send("GET", revisions).body["items"], [])
-    e.allowed.publish("saved", "1.1.0")
     for saved in backup:
         saved["metadata"] = {key: saved["metadata"].get(key, {}) for key in ("namespace", "name", "labels", "annotations")}
         # This ends the wait for the trackers.
         saved["metadata"]["annotations"].pop("app.stanchion.dev/records", None)
         assert e.cluster.create({"apiVersion": "v1", "kind": "Secret"} | saved).ok
+
+
+def test_a_restore_without_the_release_generates_no_password_beside_claims(e: Environment) -> None:
+    release = Release(e.cluster, "lost", e.allowed.publish("lost", "1.0.0"))
+    release.deploy()
+    claim = new("PersistentVolumeClaim", "data", spec={"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
+    claim["metadata"]["namespace"] = "lost"
+    assert e.cluster.create(claim).ok
+    restore_application(e, release, [])
+    release.wait("was restored without its Secrets")
+    assert release.items("Secret") == []
+    run(release, "restart")
+    eventually(release.history, ["deployed"])
+
+
+def test_a_restore_without_trackers_does_not_resolve_the_chart_again(e: Environment) -> None:
+    release = Release(e.cluster, "saved", e.allowed.publish("saved", "1.0.0") | {"version": "1.x"})
+    release.deploy()
+    e.allowed.publish("saved", "1.1.0")
+    restore_application(e, release, release.items("Secret"))
     release.wait()
     assert (release.history(), release.settings()["version"]) == (["deployed"], "1.0.0")
 

@@ -4,14 +4,14 @@
 //! runs, and [`sweep`] before the controllers start.
 
 use crate::abandoned::{APPLICATION_NAME, APPLICATIONS, application_of};
+use crate::api::TENANT_RESOURCES;
 use crate::api::labels::RELABEL;
 use crate::api::resources::Metadata;
-use crate::api::{TENANT_RESOURCES, discovery};
 use crate::index::TENANT_LABEL;
 use crate::permit::strays::identity;
 use crate::replication::recovery::{has_unique_values, is_in_live_namespace};
 use crate::shared::Shared;
-use client::resources::{PERSISTENT_VOLUME_CLAIMS, SECRETS};
+use client::resources::SECRETS;
 use client::{Client, Error, ListParams, Resource};
 use keeper::Identity;
 use keeper::guard::delete_if_unchanged;
@@ -25,40 +25,17 @@ use runtime::internal::for_each_served;
 pub(crate) const KINDS: [Resource; 4] = [SECRETS, REVISIONS, APPLICATIONS, TENANT_RESOURCES];
 const REVISIONS: Resource =
     Resource::known("core.oam.dev", "v1beta1", "applicationrevisions", "ApplicationRevision", true);
-const RELEASE_NAME: &str = "meta.helm.sh/release-name";
 
-/// Returns the explanation for users if an object belongs to another tenant than that of a `namespace`.
-pub(crate) async fn explain(shared: &Shared, object: &Value, namespace: &str) -> Result<Option<String>, Error> {
-    let Some((saved, current)) = differing_tenants(shared, object, namespace) else { return Ok(None) };
-    let message = format!("this object was made for tenant {saved:?}, but its namespace belongs to tenant {current:?}");
-    Ok(Box::pin(is_provided(&shared.client, object, namespace)).await?.then_some(message))
-}
-
-fn differing_tenants<'a>(shared: &Shared, object: &'a Value, namespace: &str) -> Option<(&'a str, String)> {
-    object.label(TENANT_LABEL).zip(shared.tenancy.tenant_of(namespace)).filter(|(saved, current)| saved != current)
-}
-
-/// Returns whether an object belongs to its tenant, as opposed to the data in its namespace. An Application goes with its revisions
-/// and Secrets, because it would replace those that it lacks, and these do not show whether a parent had provided it.
-async fn is_provided(client: &Client, object: &Value, namespace: &str) -> Result<bool, Error> {
+/// Returns the explanation for users if an object belongs to another tenant than that of a `namespace`. A generated password belongs
+/// to the data there instead. An Application goes with its revisions and Secrets, because it would replace those that it lacks, and
+/// these do not show whether a parent had provided it.
+pub(crate) fn explain(shared: &Shared, object: &Value, namespace: &str) -> Option<String> {
+    let tenants = object.label(TENANT_LABEL).zip(shared.tenancy.tenant_of(namespace));
+    let (saved, current) = tenants.filter(|(saved, current)| saved != current)?;
     let is_application = Identity::of(object).is_some_and(|id| id.kind.kind == APPLICATIONS.kind);
     let has_run = is_application && !Metadata::of(object).finalizers.is_empty();
-    Ok((has_run || is_managed(object)) && !may_protect_data(client, object, namespace).await?)
-}
-
-/// Returns whether a Secret was generated, or is part of a Helm release that has claims in a namespace.
-async fn may_protect_data(client: &Client, secret: &Value, namespace: &str) -> Result<bool, Error> {
-    let of_record = secret.label("name").filter(|_| secret.label("owner") == Some("helm"));
-    let Some(release) = secret.annotation(RELEASE_NAME).or(of_record) else {
-        return Ok(is_generated(&identity(&SECRETS, secret).object(), secret));
-    };
-    // The claim of a StatefulSet has only that workload's name and selector, which charts derive from the release.
-    let is_own = |claim: &Value| {
-        claim.annotation(RELEASE_NAME).or(claim.label("app.kubernetes.io/instance")) == Some(release)
-            || claim.name().contains(&format!("-{release}-"))
-    };
-    let params = ListParams { metadata_only: true, ..ListParams::default() };
-    Ok(discovery::list(client, &PERSISTENT_VOLUME_CLAIMS, namespace, params).await?.iter().any(is_own))
+    ((has_run || is_managed(object)) && !is_generated(&identity(&SECRETS, object).object(), object))
+        .then(|| format!("this object was made for tenant {saved:?}, but its namespace belongs to tenant {current:?}"))
 }
 
 /// Deletes the misplaced objects that were restored while no manager ran. Values that exist nowhere else stay, and so does a
@@ -66,8 +43,7 @@ async fn may_protect_data(client: &Client, secret: &Value, namespace: &str) -> R
 pub(crate) async fn sweep(shared: &Shared) -> Result<(), Error> {
     let rules = shared.keeper.guard(&Value::Null).rules;
     for resource in &KINDS {
-        for object in list_restored(shared, resource).await? {
-            let Some(reason) = explain(shared, &object, object.namespace()).await? else { continue };
+        for (object, reason) in list_restored(shared, resource).await? {
             let id = identity(resource, &object);
             let is_kept = has_unique_values(&id, &object) || is_of_own_application(&shared.client, &object).await?;
             let facts = Facts {
@@ -92,17 +68,18 @@ pub(crate) async fn sweep(shared: &Shared) -> Result<(), Error> {
     Ok(())
 }
 
-/// Lists the managed objects that were restored with the label of another tenant. A move that is under way explains that label too.
-async fn list_restored(shared: &Shared, resource: &Resource) -> Result<Vec<Value>, Error> {
+/// Lists the misplaced objects with their explanations. While a move is under way, the label of another tenant proves nothing.
+async fn list_restored(shared: &Shared, resource: &Resource) -> Result<Vec<(Value, String)>, Error> {
     let is_settled = |name: &str| shared.tenancy.namespace(name).is_some_and(|it| it.annotation(RELABEL).is_none());
     let mut found = Vec::new();
     for parent in [CREATED_BY.to_owned(), format!("!{CREATED_BY},{APPLICATION_NAME}")] {
         let label_selector = format!("{parent},{TENANT_LABEL}");
         let params = ListParams { label_selector, metadata_only: true, limit: 500, ..ListParams::default() };
         let note = |object: Value| {
-            let is_suspect =
-                differing_tenants(shared, &object, object.namespace()).is_some() && is_settled(object.namespace());
-            found.extend((is_suspect && is_in_live_namespace(shared, &object)).then_some(object));
+            let is_restored = is_settled(object.namespace()) && is_in_live_namespace(shared, &object);
+            found.extend(
+                explain(shared, &object, object.namespace()).filter(|_| is_restored).map(|reason| (object, reason)),
+            );
         };
         match for_each_served(&shared.client.api(resource), "", params, note).await {
             // A manager without the controllers of Applications need not be allowed to read them.

@@ -3,6 +3,8 @@
 pub(crate) mod confinement;
 pub mod definitions;
 pub mod identity;
+#[doc(hidden)]
+pub mod revisions;
 pub(crate) mod validation;
 
 pub use validation::validate;
@@ -28,9 +30,11 @@ pub fn is_application(request: &Request<'_>) -> bool {
 
 /// Returns the mutating webhooks of a manager that authenticates as `user`.
 pub fn mutating_webhooks(user: &str, authenticates: bool) -> Vec<Value> {
-    let mut defaults =
-        webhook("definitions", definitions::writes(&[DefinitionKind::Component]), vec![not_the_manager(user)]);
-    defaults.set_at(&["failurePolicy"], "Ignore".into());
+    let defaults = failing_open(webhook(
+        "definitions",
+        definitions::writes(&[DefinitionKind::Component]),
+        vec![not_the_manager(user)],
+    ));
     let writes = rule(&APPLICATIONS.group, vec![APPLICATIONS.plural.to_string()], &["CREATE", "UPDATE"]);
     let identity = authenticates.then(|| webhook("applications", writes, vec![not_the_manager(user)]));
     identity.into_iter().chain([defaults]).collect()
@@ -41,13 +45,15 @@ pub fn validating_webhooks(user: &str) -> Vec<Value> {
     let writes = rule(&APPLICATIONS.group, vec![APPLICATIONS.plural.to_string()], &["CREATE", "UPDATE"]);
     // Finalizers can be removed from an invalid object.
     let is_live = condition("not-terminating", "!has(object.metadata.deletionTimestamp)".to_owned());
-    let mut webhooks = vec![
+    let webhooks = [
         webhook("applications", writes, vec![not_the_manager(user), is_live.clone()]),
         webhook("definitions", definitions::writes(&DefinitionKind::ALL), vec![not_the_manager(user), is_live]),
     ];
     // The controller validates again before it applies anything, so an outage need not block writes.
-    for webhook in &mut webhooks {
-        webhook.set_at(&["failurePolicy"], "Ignore".into());
-    }
-    webhooks
+    webhooks.map(failing_open).into()
+}
+
+fn failing_open(mut webhook: Value) -> Value {
+    webhook.set_at(&["failurePolicy"], "Ignore".into());
+    webhook
 }

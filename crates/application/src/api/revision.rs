@@ -222,7 +222,16 @@ pub(crate) fn snapshot(object: &Value) -> Value {
 
 /// Returns whether a revision has no owner reference.
 pub(crate) fn is_ownerless(revision: &Value) -> bool {
-    revision.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default().is_empty()
+    owners(revision).is_empty()
+}
+
+/// Returns the API version, the kind, the name and the UID of each owner of a revision.
+pub(crate) fn owners(revision: &Value) -> Vec<[&str; 4]> {
+    let references = revision.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
+    references
+        .iter()
+        .map(|owner| ["apiVersion", "kind", "name", "uid"].map(|key| owner.str_at(&[key]).unwrap_or_default()))
+        .collect()
 }
 
 /// Returns the owner reference of an Application's revisions.

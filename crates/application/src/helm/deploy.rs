@@ -256,6 +256,9 @@ impl Step<'_, '_, '_> {
             chart => chart?,
         };
         self.check_consent(history, &chart)?;
+        if history.latest.is_none() {
+            Box::pin(self.check_lost_release(inputs)).await?;
+        }
         let has_objects = match &history.latest {
             Some(latest) if !history.was_deployed() => inventory.has_objects(latest).await?,
             _ => false,
@@ -336,6 +339,31 @@ impl Step<'_, '_, '_> {
         }
         let message = format!(
             "release {} exists, but no ResourceTracker shows that the Application has written it, so it needs an upgrade, which runs its hooks and generates new random values; pass the current passwords as values, or restart the workflow to accept new ones",
+            self.request.name
+        );
+        Err(self.fail_until_restart(message, inputs).await?)
+    }
+
+    /// Fails until the user restarts the workflow, if a backup has restored a successful version without the Secrets of its release.
+    /// An installation would generate new passwords for the claims in the namespace.
+    async fn check_lost_release(&self, inputs: &str) -> Result<()> {
+        let (Writer { fleet, owner, .. }, target) = (self.inventory.writer, &self.inventory.target);
+        let was_installed = fleet.journal.restored(owner, &self.context.revision).is_some_and(|it| it.has_succeeded);
+        // Another cluster may have joined since.
+        if !was_installed || !target.cluster.is_empty() {
+            return Ok(());
+        }
+        let claims = fleet.client_as("", None)?.api(&client::resources::PERSISTENT_VOLUME_CLAIMS);
+        if claims
+            .list(&target.namespace, &client::ListParams { limit: 1, ..Default::default() })
+            .await?
+            .items
+            .is_empty()
+        {
+            return Ok(());
+        }
+        let message = format!(
+            "release {} was restored without its Secrets, and an installation generates new random values; restore the Secrets if the claims in its namespace need them, and restart the workflow",
             self.request.name
         );
         Err(self.fail_until_restart(message, inputs).await?)

@@ -4,7 +4,7 @@ use super::ExplicitRules;
 use crate::boundary::{application_inputs, values_warnings};
 use crate::families::Families;
 use crate::retention;
-use application::admission::{Checks, definitions, identity, is_application};
+use application::admission::{Checks, definitions, identity, is_application, revisions};
 use application::internal::{Restrictions, confinement};
 use client::Client;
 use client::cache::Monitor;
@@ -176,6 +176,7 @@ impl Admission {
         }
         if self.families.applications {
             mutating.extend(application::admission::mutating_webhooks(user, self.authenticates));
+            mutating.push(revisions::webhook(user));
             validating.extend(application::admission::validating_webhooks(user));
         }
         if self.confines() && self.semantics() < Semantics::V0_5 {
@@ -241,6 +242,14 @@ impl Admission {
         let mut changed = self.families.tenancy && self.tenancy.prepare(request, object, dry_run).await?;
         if self.confines() && confinement::concerns(request, object) {
             changed |= confinement::mutate(request, object, Boundary::new(&self.tenancy).deciding_author(request)?)?;
+        }
+        if self.families.applications
+            && revisions::concerns(request)
+            && self.user.get().is_some_and(|own| own != request.user)
+        {
+            let disowned = Box::pin(revisions::mutate(self.client()?, request, object)).await;
+            changed |=
+                disowned.map_err(|error| Rejection::Unavailable(format!("failed to read the owner: {error}")))?;
         }
         if is_definition {
             return Ok(Box::pin(definitions::mutate(self.client()?, request, object)).await? || changed);

@@ -458,24 +458,29 @@ async fn a_seeded_binding_returns_with_its_edits() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_application_stays_out_of_another_tenant_except_for_the_password_of_its_claims() {
+async fn an_application_stays_out_of_another_tenant_with_its_revisions_and_secrets() {
     let (old, new) = (Fixture::new().await, Fixture::new().await);
-    let secret = SECRET.replace("password", "password, annotations: {meta.helm.sh/release-name: db}");
-    deploy(&old, "solar-a", "app", &secret).await;
+    deploy(&old, "solar-a", "app", SECRET).await;
     new.namespace("solar-a", "wind").await;
     settle().await;
-    let is_accepted = async |kind, name| {
+    for (kind, name) in [("Secret", "password"), (REVISION, "app-v1"), (APPLICATION, "app")] {
         let mut saved = as_restored(&old.find(kind, "solar-a", name).await.unwrap());
         saved.set_at(&["metadata", "labels", "velero.io/restore-name"], "nightly".into());
         let api = new.client.acting_as("velero", &["system:masters"]).api(&new.resource(&saved).await);
-        api.create("solar-a", &saved)
-            .await
-            .inspect_err(|it| assert!(it.to_string().contains("made for tenant")))
-            .is_ok()
-    };
-    for (claim, expected) in [("uploads", false), ("data-db-0", true)] {
-        new.apply(&CLAIM.replace("name: data", &format!("name: {claim}, namespace: solar-a"))).await;
-        assert!(!is_accepted(APPLICATION, "app").await && !is_accepted(REVISION, "app-v1").await);
-        assert_eq!(is_accepted("Secret", "password").await, expected);
+        assert!(api.create("solar-a", &saved).await.unwrap_err().to_string().contains("made for tenant"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_revision_loses_only_a_reference_to_an_owner_that_is_gone() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    deploy(&old, "default", "app", NOTES).await;
+    let mut saved = old.find(REVISION, "default", "app-v1").await.unwrap();
+    saved.metadata_mut().retain(|key, _| key == "ownerReferences");
+    saved.set_at(&["metadata", "name"], "app-v7".into());
+    for (f, is_owned) in [(&old, true), (&new, false)] {
+        let api = f.client.acting_as("velero", &["system:masters"]).api(&f.resource(&saved).await);
+        let created = api.create("default", &saved).await.unwrap();
+        assert_eq!(created.at(&["metadata", "ownerReferences"]).is_some(), is_owned);
     }
 }

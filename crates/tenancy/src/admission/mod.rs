@@ -183,7 +183,7 @@ impl Admission {
             confirmed = Some(tenant);
         }
         rules::catch_up(shared, request, object).await?;
-        restores::check(shared, request, object).await?;
+        restores::check(shared, request, object)?;
         let mut changed = self.mutate(request, object)? | rules::mutate(shared, request, object).await?;
         if is(request, &NAMESPACES) {
             changed |= bookkeeping::mutate(shared, request, object);

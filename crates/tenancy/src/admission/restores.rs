@@ -4,7 +4,6 @@ use super::namespaces::is_exempt;
 use super::{Rejection, Request, is};
 use crate::api::labels::MOVED;
 use crate::api::metadata::field_managers;
-use crate::index::TENANT_LABEL;
 use crate::misplaced;
 use crate::replication::recovery::is_parents_manager;
 use crate::shared::Shared;
@@ -12,23 +11,21 @@ use crate::tenant::owners::is_administrator;
 use keeper::internal::restore::RESTORE_NAME;
 use object::Value;
 use runtime::internal::Semantics;
-use runtime::internal::controller::Error;
 
 /// Checks a new object before its tenant labels are replaced.
-pub(super) async fn check(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), Rejection> {
+pub(super) fn check(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), Rejection> {
     let may_have_credentials = misplaced::KINDS.iter().any(|resource| is(request, resource));
-    if request.operation != "CREATE" || !may_have_credentials || object.label(TENANT_LABEL).is_none() {
+    if request.operation != "CREATE" || !may_have_credentials {
         return Ok(());
     }
+    let Some(reason) = misplaced::explain(shared, object, request.namespace) else { return Ok(()) };
     // Release 0.4.0 lets an administrator copy a Secret with its labels. A parent's copy has those of its source too.
     let has_moved = shared.tenancy.namespace(request.namespace).is_some_and(|it| it.annotation(MOVED).is_some());
     let may_restore = has_moved || shared.semantics >= Semantics::V0_5 && is_administrator(shared, request);
     let is_restore = (may_restore || object.label(RESTORE_NAME).is_some())
         && !is_exempt(shared, request)
         && !field_managers(object).all(is_parents_manager);
-    if is_restore
-        && let Some(reason) = misplaced::explain(shared, object, request.namespace).await.map_err(Error::from)?
-    {
+    if is_restore {
         return Err(format!(
             "{reason}; move the namespace back for the restore, or create the object without labels to hand it over"
         )
