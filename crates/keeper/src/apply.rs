@@ -9,6 +9,7 @@ use runtime::internal::Semantics;
 
 use client::{DeleteParams, Error, Patch, PatchParams, WriteParams};
 
+use crate::aliases;
 use crate::cluster::{self, Deleted, FieldConflict};
 use crate::displaced;
 use crate::guard::{WriteError, delete_if_unchanged, retry_on_conflict};
@@ -23,6 +24,7 @@ use crate::plan::{self, Rivals, Target};
 use crate::policy::{Creation, Deletion};
 use crate::prune::{ENDS_WITH_PERMIT, GENERATED, KEEP, has_marked_values, is_custom, is_generated, is_parent};
 use crate::removal::{self, Clearance};
+use crate::restore;
 use crate::run::{Done, Work, digest, manager};
 use crate::secrets;
 use crate::slice::Restoring;
@@ -114,6 +116,7 @@ impl Work<'_> {
             (!self.is_referenced(desired, live)).then(|| Parent { owner_reference: None, ..self.parent.clone() });
         let (mut object, parent) = (desired.object.clone(), unreferenced.as_ref().unwrap_or(self.parent));
         tracking::mark(&mut object, live, parent, created, desired.policy.protect, others);
+        aliases::complete(&mut object);
         // The label would let a restored object pass for one that the permit's own parent has created.
         if !created && self.parent.family == Family::ResourcePermit {
             object.remove_at(&["metadata", "labels", ENDS_WITH_PERMIT]);
@@ -289,7 +292,7 @@ impl Work<'_> {
             && matches!(id.kind.kind.as_str(), "Secret" | "ConfigMap");
         let is_replaced = |live: &&Value| {
             is_copy && is_frozen(live) && managed::is_sole(live, target.manager)
-                || crate::restore::has_former_role(live, &desired.object)
+                || restore::has_former_role(live, &desired.object)
         };
         let Some(live) = live.filter(is_replaced) else {
             return failed("applying object failed", &error);
@@ -553,7 +556,7 @@ impl Work<'_> {
         // The recorded version may no longer be served.
         let id = &Identity::of(live).unwrap_or_else(|| target.item.identity.clone());
         let params = PatchParams { dry_run: self.dry_run, ..PatchParams::default() };
-        self.noting(id, removal::withdraw(self.cluster, id, live, target.manager, false, &params)).await
+        self.noting(id, removal::withdraw(self.cluster, id, live, target.manager, None, &params)).await
     }
 
     /// Deletes the object if it still is the one that was looked at.

@@ -9,7 +9,7 @@ use object::{Map, Value, json, map};
 
 use crate::identity::Identity;
 use crate::names::{DISPLACED as PREFIX, is_tracking_label, permit_uid};
-use crate::removal::{ACCOUNT_FIELDS, scaling};
+use crate::removal::scaling;
 use crate::tracking::{Operations, operation};
 use crate::{field_set, managed};
 
@@ -100,9 +100,7 @@ pub(crate) fn remove_additions(live: &Value, manager: &str) -> Operations {
     let mut added = Vec::new();
     while let Some((keys, fields)) = open.pop() {
         let path = Vec::from_iter(keys.iter().map(|key| key.strip_prefix("f:").unwrap_or(key).to_owned()));
-        let is_left_to_withdrawal =
-            is_scale(&path) || path.last().is_some_and(|it| ACCOUNT_FIELDS.contains(&it.as_str()));
-        let Some(value) = find(live, &path).filter(|_| !is_left_to_withdrawal) else { continue };
+        let Some(value) = find(live, &path).filter(|_| !is_scale(&path)) else { continue };
         if !records.iter().any(|it| it.path.starts_with(&path)) && !managed::has_other_owner(live, manager, &keys) {
             added.push(path);
             continue;

@@ -26,6 +26,7 @@
 //! The crate reads no parent objects and renders nothing.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
+mod aliases;
 mod apply;
 mod cleanup;
 mod cluster;

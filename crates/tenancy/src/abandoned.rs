@@ -160,7 +160,9 @@ impl Controller for Abandoned {
                 let manager = deleted_appliers(shared, &id, &live, term)
                     .find(|it| is_listed || !managed::owns_provenance(&live, it));
                 if let Some(manager) = manager {
-                    removal::withdraw(handle.api().client(), &id, &live, manager, true, &PatchParams::default())
+                    let Metadata { resource_version, .. } = Metadata::of(&live);
+                    let version = Some(resource_version.as_str());
+                    removal::withdraw(handle.api().client(), &id, &live, manager, version, &PatchParams::default())
                         .await?;
                     term.report_end(shared, &live);
                     return Ok(Some(Duration::ZERO));

@@ -25,7 +25,6 @@ pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Own
 pub use group::{Candidate, Part, Role, decide_all};
 pub use owners::Dependents;
 pub use table::{Row, decide};
-pub(crate) use withdrawal::ACCOUNT_FIELDS;
 pub use withdrawal::withdraw;
 
 use crate::cluster::{Cluster, Deleted};

@@ -4,9 +4,9 @@
 //! knows these fields for every kind, so dry runs find them.
 
 use client::{Error, Patch, PatchParams};
-use object::{Map, Value};
+use object::Value;
 
-use super::{is_workload, scaling};
+use super::scaling;
 use crate::cluster::Cluster;
 use crate::identity::Identity;
 use crate::names::is_replication_manager;
@@ -14,11 +14,9 @@ use crate::prune::{STATEFUL_SET, kind_of};
 use crate::{field_set, managed, secrets};
 
 const SPEC: &str = "f:spec";
-/// The fields that name the ServiceAccount of a Pod template. The API server fills each from the other.
-pub(crate) const ACCOUNT_FIELDS: [&str; 2] = ["serviceAccountName", "serviceAccount"];
 
 /// Removes the fields that `manager` alone owns, except for those without which the object would be invalid. It never creates an
-/// object. If it `is_exact`, it fails unless that is still in the `live` version.
+/// object. `version` is a precondition.
 ///
 /// # Errors
 ///
@@ -28,16 +26,9 @@ pub async fn withdraw(
     id: &Identity,
     live: &Value,
     manager: &str,
-    is_exact: bool,
+    version: Option<&str>,
     params: &PatchParams,
 ) -> Result<Value, Error> {
-    // The template of a Job is immutable.
-    let unset = match account_removal(live, manager).filter(|_| id.kind.kind != "Job" && is_workload(&id.object())) {
-        Some(patch) => Some(cluster.patch(id, &Patch::Merge(patch), params).await?),
-        None => None,
-    };
-    let live = unset.as_ref().unwrap_or(live);
-    let version = is_exact.then(|| live.meta_str("resourceVersion"));
     let withdrawal = Withdrawal { cluster, id, live, manager, version };
     if kind_of(&id.object()) != STATEFUL_SET {
         match withdrawal.retain(&Value::Null, params).await {
@@ -122,22 +113,4 @@ fn has_images(workload: &Value) -> bool {
     let [main, init] = ["containers", "initContainers"]
         .map(|field| workload.at(&["spec", "template", "spec", field]).and_then(Value::as_array).unwrap_or_default());
     !main.is_empty() && main.iter().chain(init).all(|container| container.get("image").is_some())
-}
-
-/// Returns the merge patch that removes a ServiceAccount which only `manager` has named. An apply would remove one of its fields.
-fn account_removal(live: &Value, manager: &str) -> Option<Value> {
-    let templates: [&[&str]; 2] = [&[SPEC, "f:template", SPEC], &[SPEC, "f:jobTemplate", SPEC, "f:template", SPEC]];
-    let is_own = |template: &&[&str]| {
-        let owners = ACCOUNT_FIELDS
-            .map(|field| managed::owners(live, &[template, &[format!("f:{field}").as_str()][..]].concat()))
-            .concat();
-        !owners.is_empty()
-            && owners.iter().all(|owner| *owner == manager)
-            && managed::has_other_owner(live, manager, template)
-    };
-    let path = Vec::from_iter(templates.into_iter().find(is_own)?.iter().map(|key| key.trim_start_matches("f:")));
-    let mut patch = Value::from(Map::new());
-    patch.set_at(&path, Map::from_iter(ACCOUNT_FIELDS.map(|field| (field, Value::Null))).into());
-    patch.set_at(&["metadata", "resourceVersion"], live.meta_str("resourceVersion").into());
-    Some(patch)
 }

@@ -186,3 +186,14 @@ async fn an_edited_orphan_that_was_adopted_again_keeps_its_volumes() {
     manage("creation: Merge").await;
     assert_eq!(f.find(DEPLOYMENT, "solar-b", "web").await.unwrap().get("spec"), edited.get("spec"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_edit_withdraws_a_service_account() {
+    let f = Fixture::new().await;
+    for (pod, expected) in [("serviceAccountName: a", Some("a")), ("serviceAccount: b", Some("b")), ("", None)] {
+        replicate(&f, "g", &block("", &deployment("", pod, "image: a"))).await;
+        settle().await;
+        let live = f.find(DEPLOYMENT, "solar-b", "web").await.unwrap();
+        assert_eq!(live.str_at(&["spec", "template", "spec", "serviceAccountName"]), expected);
+    }
+}
