@@ -344,8 +344,13 @@ impl Work<'_> {
             && let Some(restoring) = self.restored_by.and_then(|restored_by| restored_by(&item.identity))
         {
             let Restoring::Until(end) = restoring else { return Some(Done::dropped(0)) };
-            let message = format!("waiting until {end} for the object to be restored from a backup");
-            return Some(Done { retry_after: Some(SOON), ..self.failed(item.clone(), &message) });
+            let message = format!(
+                "waiting until {end} for the object to be restored from a backup; remove the annotation {} from the restored parent or namespace to continue without it",
+                restore::GENERATED_AS
+            );
+            let is_brief = end.duration_since(self.keeper.shared.now()) <= restore::PATIENCE;
+            let delay = if is_brief { SOON } else { self.retry_delay(item) };
+            return Some(Done { retry_after: Some(delay), ..self.failed(item.clone(), &message) });
         }
         live?.at(&["metadata", "deletionTimestamp"])?;
         if (item.identity.kind.group.as_str(), item.identity.kind.kind.as_str()) == ("", "Namespace") {

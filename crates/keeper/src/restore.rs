@@ -18,6 +18,9 @@ use crate::removal::{Content, is_container};
 /// that time.
 pub const GENERATED_AS: &str = "tenancy.stanchion.dev/generated-as";
 
+/// Annotation of a namespace that has moved from one tenant to another.
+pub const MOVED: &str = "tenancy.stanchion.dev/moved";
+
 /// Label of each object that Velero has restored.
 pub const RESTORE_NAME: &str = "velero.io/restore-name";
 
@@ -28,7 +31,11 @@ const WRITTEN_AS: &str = "tenancy.stanchion.dev/written-as";
 const ROUNDING: SignedDuration = SignedDuration::from_secs(1);
 
 /// The time after its creation at which a restored parent continues without its records, because a backup may lack them.
-const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
+pub(crate) const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
+
+/// The same for its data in a namespace that has moved. Admission may have rejected that, and an administrator then has to move
+/// the namespace back and repeat the restore.
+const PATIENCE_AFTER_MOVE: SignedDuration = SignedDuration::from_hours(24);
 
 /// A restore that may still be in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,12 +66,22 @@ pub fn mark(parent: &Value, records: &[&str]) -> String {
 
 /// Returns the restore that an annotation of a parent shows. A copy under another name has no records to wait for.
 pub fn pending<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Option<Restore<'a>> {
-    pending_under_any_name(parent, annotation, now).filter(|_| is_marked(parent, annotation))
+    pending_under_any_name(parent, annotation, now, PATIENCE).filter(|_| is_marked(parent, annotation))
+}
+
+/// Returns the restore that may still bring the data of a parent in a namespace that [`has_moved`].
+pub fn pending_after_move<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Option<Restore<'a>> {
+    pending_under_any_name(parent, annotation, now, PATIENCE_AFTER_MOVE).filter(|_| is_marked(parent, annotation))
+}
+
+/// Returns whether a namespace has been in another tenant.
+pub fn has_moved(namespace: &Value) -> bool {
+    namespace.annotation(MOVED).is_some()
 }
 
 /// Returns the end of the restore that may still bring the data of a namespace. A backup tool can restore it under another name.
 pub fn of_namespace(namespace: &Value, now: Timestamp) -> Option<Timestamp> {
-    pending_under_any_name(namespace, GENERATED_AS, now).map(|restore| restore.until)
+    pending_under_any_name(namespace, GENERATED_AS, now, PATIENCE).map(|restore| restore.until)
 }
 
 /// Returns the merge patch that gives an object the annotation [`GENERATED_AS`].
@@ -90,7 +107,7 @@ pub fn is_irreplaceable(rules: &Rules, key: &ObjectKey, object: &Value, edits: E
 
 /// Returns the latest write that an object has had before a backup tool restored it with its field managers, if one did.
 pub fn last_saved_write(object: &Value) -> Option<Timestamp> {
-    let created = object.meta_str("creationTimestamp").parse::<Timestamp>().ok()?;
+    let created = created(object)?;
     let entries = object.at(&["metadata", "managedFields"])?.as_array()?;
     let times = entries.iter().filter_map(|entry| entry.str_at(&["time"])?.parse::<Timestamp>().ok());
     times.filter(|time| created.duration_since(*time) > ROUNDING).max()
@@ -105,7 +122,6 @@ pub fn has_former_role(live: &Value, desired: &Value) -> bool {
 /// Returns whether an object is no part of the restore that has brought another one back: it is older than the backup, or than the
 /// time that a restore may take. An earlier restore has made all objects younger than the writes that their field managers show.
 pub fn predates_restore(object: &Value, restored: &Value) -> bool {
-    let created = |it: &Value| it.meta_str("creationTimestamp").parse::<Timestamp>().ok();
     let times = created(object).zip(last_saved_write(restored));
     // Velero names its restores, so these may take longer.
     let [own, other] = [object, restored].map(|it| it.label(RESTORE_NAME));
@@ -132,12 +148,21 @@ pub fn is_restored(record: &Value) -> bool {
 
 /// Returns the time until which the objects that belong to a restored one are expected.
 pub fn deadline(object: &Value) -> Option<Timestamp> {
-    object.meta_str("creationTimestamp").parse::<Timestamp>().ok()?.checked_add(PATIENCE).ok()
+    created(object)?.checked_add(PATIENCE).ok()
 }
 
-fn pending_under_any_name<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Option<Restore<'a>> {
+fn created(object: &Value) -> Option<Timestamp> {
+    object.meta_str("creationTimestamp").parse().ok()
+}
+
+fn pending_under_any_name<'a>(
+    parent: &'a Value,
+    annotation: &str,
+    now: Timestamp,
+    patience: SignedDuration,
+) -> Option<Restore<'a>> {
     let mut words = parent.annotation(annotation)?.split(' ').skip(1);
-    let until = deadline(parent)?;
+    let until = created(parent)?.checked_add(patience).ok()?;
     let is_pending = words.next()? != parent.meta_str("uid") && now < until;
     is_pending.then(|| Restore { until, left: until.duration_since(now).unsigned_abs(), records: words.collect() })
 }

@@ -1,4 +1,4 @@
-//! Finds the credentials that a backup brings into a namespace that has changed its tenant since.
+//! Finds the managed objects that a backup brings into a namespace that has changed its tenant since.
 //!
 //! The tenant label of a saved object records where it was, until the next write replaces it. Admission reads it while the manager
 //! runs, and [`sweep`] before the controllers start.
@@ -11,30 +11,30 @@ use crate::index::TENANT_LABEL;
 use crate::permit::strays::identity;
 use crate::replication::recovery::{has_unique_values, is_in_live_namespace};
 use crate::shared::Shared;
-use client::resources::SECRETS;
+use client::resources::{PERSISTENT_VOLUME_CLAIMS, SECRETS};
 use client::{Client, Error, ListParams, Resource};
-use keeper::Identity;
 use keeper::guard::delete_if_unchanged;
-use keeper::internal::prune::{Guard, is_generated};
+use keeper::internal::prune::{GENERATED, Guard};
 use keeper::internal::removal::{self, Cause, Facts, Standing, Verdict};
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
 use object::Value;
 use runtime::internal::for_each_served;
 
-/// The kinds that have credentials, or may declare some.
-pub(crate) const KINDS: [Resource; 4] = [SECRETS, REVISIONS, APPLICATIONS, TENANT_RESOURCES];
+/// The kinds that [`sweep`] reads, because they have credentials or may declare some.
+const KINDS: [Resource; 4] = [SECRETS, REVISIONS, APPLICATIONS, TENANT_RESOURCES];
 const REVISIONS: Resource =
     Resource::known("core.oam.dev", "v1beta1", "applicationrevisions", "ApplicationRevision", true);
 
-/// Returns the explanation for users if an object belongs to another tenant than that of a `namespace`. A generated password belongs
-/// to the data there instead. An Application goes with its revisions and Secrets, because it would replace those that it lacks, and
+/// Returns the explanation for users if an object belongs to another tenant than that of a `namespace`. Claims and generated passwords
+/// belong to the namespace instead. An Application goes with its revisions and objects, because it would replace those that it lacks, and
 /// these do not show whether a parent had provided it.
-pub(crate) fn explain(shared: &Shared, object: &Value, namespace: &str) -> Option<String> {
+pub(crate) fn explain(shared: &Shared, kind: &str, object: &Value, namespace: &str) -> Option<String> {
     let tenants = object.label(TENANT_LABEL).zip(shared.tenancy.tenant_of(namespace));
     let (saved, current) = tenants.filter(|(saved, current)| saved != current)?;
-    let is_application = Identity::of(object).is_some_and(|id| id.kind.kind == APPLICATIONS.kind);
-    let has_run = is_application && !Metadata::of(object).finalizers.is_empty();
-    ((has_run || is_managed(object)) && !is_generated(&identity(&SECRETS, object).object(), object))
+    let is_data = kind == PERSISTENT_VOLUME_CLAIMS.kind || object.annotation(GENERATED) == Some("true");
+    let has_run =
+        kind == APPLICATIONS.kind && Metadata::of(object).finalizers.iter().any(|it| it.starts_with("app.oam.dev/"));
+    ((has_run || is_managed(object)) && !is_data)
         .then(|| format!("this object was made for tenant {saved:?}, but its namespace belongs to tenant {current:?}"))
 }
 
@@ -78,7 +78,9 @@ async fn list_restored(shared: &Shared, resource: &Resource) -> Result<Vec<(Valu
         let note = |object: Value| {
             let is_restored = is_settled(object.namespace()) && is_in_live_namespace(shared, &object);
             found.extend(
-                explain(shared, &object, object.namespace()).filter(|_| is_restored).map(|reason| (object, reason)),
+                explain(shared, &resource.kind, &object, object.namespace())
+                    .filter(|_| is_restored)
+                    .map(|reason| (object, reason)),
             );
         };
         match for_each_served(&shared.client.api(resource), "", params, note).await {

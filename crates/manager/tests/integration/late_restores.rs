@@ -458,12 +458,12 @@ async fn a_seeded_binding_returns_with_its_edits() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_application_stays_out_of_another_tenant_with_its_revisions_and_secrets() {
+async fn an_application_stays_out_of_another_tenant_with_its_revisions_and_objects() {
     let (old, new) = (Fixture::new().await, Fixture::new().await);
-    deploy(&old, "solar-a", "app", SECRET).await;
+    deploy(&old, "solar-a", "app", &format!("{SECRET}, {NOTES}")).await;
     new.namespace("solar-a", "wind").await;
     settle().await;
-    for (kind, name) in [("Secret", "password"), (REVISION, "app-v1"), (APPLICATION, "app")] {
+    for (kind, name) in [("Secret", "password"), ("ConfigMap", "notes"), (REVISION, "app-v1"), (APPLICATION, "app")] {
         let mut saved = as_restored(&old.find(kind, "solar-a", name).await.unwrap());
         saved.set_at(&["metadata", "labels", "velero.io/restore-name"], "nightly".into());
         let api = new.client.acting_as("velero", &["system:masters"]).api(&new.resource(&saved).await);
@@ -483,4 +483,24 @@ async fn a_revision_loses_only_a_reference_to_an_owner_that_is_gone() {
         let created = api.create("default", &saved).await.unwrap();
         assert_eq!(created.at(&["metadata", "ownerReferences"]).is_some(), is_owned);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_parent_keeps_waiting_for_its_secret_in_a_namespace_that_has_moved() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    replicate(&old, "g", &block("protect: false", SECRET)).await;
+    deploy(&old, "default", "app", &SECRET.replace("password", "token, namespace: solar-b")).await;
+    new.merge("Namespace", "", "solar-b", "metadata: {annotations: {tenancy.stanchion.dev/moved: 'true'}}").await;
+    let tracker = ("core.oam.dev/v1beta1/ResourceTracker", "", "app-v1-default");
+    for (kind, namespace, name) in [(GTR, "", "g"), (APPLICATION, "default", "app"), tracker] {
+        restore(&new, &old.find(kind, namespace, name).await.unwrap()).await;
+    }
+    outwait().await;
+    assert!(has_password(&new, "solar-a").await);
+    for name in ["password", "token"] {
+        restore_with_managers(&new, &old.find("Secret", "solar-b", name).await.unwrap()).await;
+    }
+    settle().await;
+    new.ready(GTR, "", "g", "True", "").await;
+    new.until(APPLICATION, "default", "app", |it| it.is_some_and(runtime::status::is_ready)).await;
 }

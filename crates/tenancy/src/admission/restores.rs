@@ -1,27 +1,25 @@
-//! Rejects the restore of a [misplaced] Secret, or of an object that may declare one. That loses nothing, and the new tenant never sees the values.
+//! Rejects the restore of a [misplaced] object. That loses nothing, and the new tenant never sees the values.
 
 use super::namespaces::is_exempt;
-use super::{Rejection, Request, is};
-use crate::api::labels::MOVED;
+use super::{Rejection, Request};
 use crate::api::metadata::field_managers;
 use crate::misplaced;
 use crate::replication::recovery::is_parents_manager;
 use crate::shared::Shared;
 use crate::tenant::owners::is_administrator;
-use keeper::internal::restore::RESTORE_NAME;
+use keeper::internal::restore::{self, RESTORE_NAME};
 use object::Value;
 use runtime::internal::Semantics;
 
 /// Checks a new object before its tenant labels are replaced.
 pub(super) fn check(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), Rejection> {
-    let may_have_credentials = misplaced::KINDS.iter().any(|resource| is(request, resource));
-    if request.operation != "CREATE" || !may_have_credentials {
+    if request.operation != "CREATE" || !request.subresource.is_empty() {
         return Ok(());
     }
-    let Some(reason) = misplaced::explain(shared, object, request.namespace) else { return Ok(()) };
+    let Some(reason) = misplaced::explain(shared, request.kind, object, request.namespace) else { return Ok(()) };
     // Release 0.4.0 lets an administrator copy a Secret with its labels. A parent's copy has those of its source too.
-    let has_moved = shared.tenancy.namespace(request.namespace).is_some_and(|it| it.annotation(MOVED).is_some());
-    let may_restore = has_moved || shared.semantics >= Semantics::V0_5 && is_administrator(shared, request);
+    let has_moved = shared.tenancy.namespace(request.namespace).is_some_and(|it| restore::has_moved(&it));
+    let may_restore = (has_moved || shared.semantics >= Semantics::V0_5) && is_administrator(shared, request);
     let is_restore = (may_restore || object.label(RESTORE_NAME).is_some())
         && !is_exempt(shared, request)
         && !field_managers(object).all(is_parents_manager);

@@ -51,7 +51,7 @@ pub const RELABEL: &str = "tenancy.stanchion.dev/relabel";
 /// The annotation of a namespace that is in a tenant, with `--semantics 0.5`. It stays until [`FORMER_TENANT`] replaces it.
 pub const HAS_TENANT: &str = "tenancy.stanchion.dev/has-tenant";
 /// The annotation of a namespace that has come from another tenant. The Applications outside its tenant leave its data alone.
-pub const MOVED: &str = "tenancy.stanchion.dev/moved";
+pub const MOVED: &str = keeper::internal::restore::MOVED;
 /// The annotation of a permit with the tenant in which it was requested.
 pub const REQUESTED_IN: &str = "permit.stanchion.dev/tenant";
 /// The annotation of a permit with the other namespaces of that tenant in which it has targets, separated by commas.

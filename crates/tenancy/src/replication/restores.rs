@@ -42,6 +42,7 @@ impl Data {
         };
         let objects: HashSet<ObjectKey> = targets.iter().filter_map(key_of_data).collect();
         let names: BTreeSet<&str> = objects.iter().map(|key| key.namespace.as_str()).collect();
+        let after_move = restore::pending_after_move(parent, GENERATED_AS, shared.now()).map(|restore| restore.until);
         let mut namespaces = BTreeMap::new();
         // A cluster-scoped target has no namespace, and the keeper reports an invalid name for the one target that has it.
         for name in names.into_iter().filter(|name| object::names::dns1123_label(name).is_empty()) {
@@ -52,7 +53,10 @@ impl Data {
                     .any(|id| id.kind.kind == "Namespace" && id.name == name)
             };
             let restoring = match current_namespace(shared, name).await?.filter(|it| !is_terminating(it)) {
-                Some(namespace) => restore::of_namespace(&namespace, shared.now()).map(Restoring::Until),
+                Some(namespace) => {
+                    let rejected = after_move.filter(|_| restore::has_moved(&namespace));
+                    restore::of_namespace(&namespace, shared.now()).max(rejected).map(Restoring::Until)
+                }
                 None => (!is_declared()).then_some(Restoring::WithoutNamespace),
             };
             namespaces.extend(restoring.map(|restoring| (name.to_owned(), restoring)));
