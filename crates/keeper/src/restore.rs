@@ -69,9 +69,11 @@ pub fn pending<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Optio
     pending_under_any_name(parent, annotation, now, PATIENCE).filter(|_| is_marked(parent, annotation))
 }
 
-/// Returns the restore that may still bring the data of a parent in a namespace that [`has_moved`].
+/// Returns the restore that may still bring the data of a parent in a namespace that [`has_moved`]. An edit ends it, because
+/// that may declare data which no backup has.
 pub fn pending_after_move<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Option<Restore<'a>> {
-    pending_under_any_name(parent, annotation, now, PATIENCE_AFTER_MOVE).filter(|_| is_marked(parent, annotation))
+    pending_under_any_name(parent, annotation, now, PATIENCE_AFTER_MOVE)
+        .filter(|_| is_marked(parent, annotation) && runtime::status::generation(parent) == 1)
 }
 
 /// Returns whether a namespace has been in another tenant.

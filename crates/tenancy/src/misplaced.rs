@@ -1,4 +1,4 @@
-//! Finds the managed objects that a backup brings into a namespace that has changed its tenant since.
+//! Finds the objects that a backup brings into a namespace that has changed its tenant since.
 //!
 //! The tenant label of a saved object records where it was, until the next write replaces it. Admission reads it while the manager
 //! runs, and [`sweep`] before the controllers start.
@@ -16,6 +16,7 @@ use client::{Client, Error, ListParams, Resource};
 use keeper::guard::delete_if_unchanged;
 use keeper::internal::prune::{GENERATED, Guard};
 use keeper::internal::removal::{self, Cause, Facts, Standing, Verdict};
+use keeper::internal::restore;
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
 use object::Value;
 use runtime::internal::for_each_served;
@@ -34,7 +35,10 @@ pub(crate) fn explain(shared: &Shared, kind: &str, object: &Value, namespace: &s
     let is_data = kind == PERSISTENT_VOLUME_CLAIMS.kind || object.annotation(GENERATED) == Some("true");
     let has_run =
         kind == APPLICATIONS.kind && Metadata::of(object).finalizers.iter().any(|it| it.starts_with("app.oam.dev/"));
-    ((has_run || is_managed(object)) && !is_data)
+    // Nothing shows which parent a ReplicaSet or the object of an operator derives from.
+    let has_moved = shared.tenancy.namespace(namespace).is_some_and(|it| restore::has_moved(&it));
+    let may_be_derived = has_moved && object.label(restore::RESTORE_NAME).is_some();
+    ((has_run || may_be_derived || is_managed(object)) && !is_data)
         .then(|| format!("this object was made for tenant {saved:?}, but its namespace belongs to tenant {current:?}"))
 }
 

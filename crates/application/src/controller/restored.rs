@@ -4,10 +4,9 @@
 //! new ones under the same names, and the backup tool would then skip the saved ones. The same holds for an empty claim, and
 //! a release would be upgraded without its optional values.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{HashMap, HashSet, hash_map};
 use std::time::Duration;
 
-use client::resources::NAMESPACES;
 use keeper::Cluster;
 use keeper::internal::prune::Rules;
 use keeper::internal::restore::{self, Edits};
@@ -32,7 +31,7 @@ use crate::version::rollback_target;
 
 /// The interval between two checks. No watch reports a revision, the part of a tracker, data or a source of values.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The interval for an object that is still missing after the usual time of a restore.
+/// The interval for a Tenant that is still missing after the usual time of a restore.
 const LATE_INTERVAL: Duration = Duration::from_secs(15);
 
 impl Controller {
@@ -45,15 +44,10 @@ impl Controller {
             return Ok(true);
         }
         let mut read = std::mem::take(&mut pass.state.restored_trackers);
-        let recent = restore::pending(pass.application, names::RECORDS, self.now());
-        let is_recent = recent.is_some();
-        let restore = recent.or_else(|| restore::pending_after_move(pass.application, names::RECORDS, self.now()));
-        let Some(restore) = restore else { return Ok(false) };
-        let missing = match is_recent {
-            true => Box::pin(self.find_missing(pass.application, &restore.records, &mut read)).await?,
-            false => Box::pin(self.find_rejected(pass.application, &restore.records, &mut read)).await?,
+        let Some(restore) = restore::pending(pass.application, names::RECORDS, self.now()) else { return Ok(false) };
+        let Some(missing) = Box::pin(self.find_missing(pass.application, &restore.records, &mut read)).await? else {
+            return Ok(false);
         };
-        let Some(missing) = missing else { return Ok(false) };
         pass.state.restored_trackers = read;
         let message = format!(
             "waiting until {} for {missing} to be restored; remove the annotation {} to continue without it",
@@ -61,7 +55,7 @@ impl Controller {
             names::RECORDS
         );
         pass.report_restore(&message);
-        pass.next.poll(restore.left.min(if is_recent { INTERVAL } else { LATE_INTERVAL }));
+        pass.next.poll(restore.left.min(INTERVAL));
         Ok(true)
     }
 
@@ -92,9 +86,14 @@ impl Controller {
         let hub = self.fleet.client_as("", self.fleet.actor_of(application).as_ref());
         // A run would end the wait for the data, and continue as soon as the namespace has a tenant.
         let Ok(hub) = hub else { return Ok(Some("the Tenant of its namespace".to_owned())) };
-        let rules = self.guard(application).rules;
-        self.read_restored(application, records, read).await?;
-        for tracker in records.iter().filter_map(|name| read.get(*name)) {
+        let (api, rules) = (self.client.api(&TRACKERS), self.guard(application).rules);
+        for cached in trackers.iter().filter(|it| records.contains(&it.name())) {
+            let tracker = match read.entry(cached.name().to_owned()) {
+                hash_map::Entry::Occupied(known) => known.into_mut(),
+                hash_map::Entry::Vacant(new) => {
+                    new.insert(parts::read(&api, &api.get("", cached.name()).await?).await?)
+                }
+            };
             let policies = tracker.policies().ok().flatten();
             for entry in data(tracker, policies.as_ref(), &rules) {
                 // The tenant's permission to read it may still have to be restored too.
@@ -107,46 +106,6 @@ impl Controller {
             }
         }
         Ok(None)
-    }
-
-    /// Describes recorded data that is missing from a namespace which has moved to another tenant.
-    async fn find_rejected(
-        &self,
-        application: &Value,
-        records: &[&str],
-        read: &mut HashMap<String, Tracker>,
-    ) -> Result<Option<String>, Error> {
-        let Ok(hub) = self.fleet.client_as("", self.fleet.actor_of(application).as_ref()) else { return Ok(None) };
-        let (namespaces, rules) = (self.client.api(&NAMESPACES), self.guard(application).rules);
-        self.read_restored(application, records, read).await?;
-        for tracker in records.iter().filter_map(|name| read.get(*name)) {
-            let policies = tracker.policies().ok().flatten();
-            for Entry { identity, .. } in data(tracker, policies.as_ref(), &rules) {
-                if !identity.namespace.is_empty()
-                    && matches!(Cluster::get(&hub, identity).await, Ok(None))
-                    && namespaces.find("", &identity.namespace).await?.is_some_and(|it| restore::has_moved(&it))
-                {
-                    return Ok(Some(format!("{}, whose namespace has changed its tenant,", described(identity))));
-                }
-            }
-        }
-        Ok(None)
-    }
-
-    /// Adds the trackers among the `records` to those that were `read` before.
-    async fn read_restored(
-        &self,
-        application: &Value,
-        records: &[&str],
-        read: &mut HashMap<String, Tracker>,
-    ) -> Result<(), Error> {
-        let api = self.client.api(&TRACKERS);
-        for cached in self.trackers.indexed("application", &client::cache::key(application)) {
-            if records.contains(&cached.name()) && !read.contains_key(cached.name()) {
-                read.insert(cached.name().to_owned(), parts::read(&api, &api.get("", cached.name()).await?).await?);
-            }
-        }
-        Ok(())
     }
 }
 

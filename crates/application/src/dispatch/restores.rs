@@ -4,12 +4,14 @@
 //! an Application elsewhere is therefore marked. An Application in the namespace itself is restored too, and waits as a whole.
 
 use client::Patch;
+use client::resources::{NAMESPACES, ROLE_BINDINGS};
 use keeper::internal::prune::Rules;
 use keeper::internal::restore::{self, Edits, GENERATED_AS};
 use keeper::{Identity, Kind};
 use object::{Map, Status, Value};
 use runtime::status::is_deleted;
 
+use super::cause::Origin;
 use super::write::{Writer, patching};
 use super::{Error, located};
 use crate::api::metadata::Object;
@@ -34,12 +36,33 @@ impl Writer<'_> {
 
     /// Returns whether the object of an entry is a role or a binding from a backup, which may be that of an earlier version.
     pub(super) async fn is_restored_grant(&self, entry: &Entry) -> Result<bool, Error> {
-        Ok(entry.identity.kind.group == client::resources::ROLE_BINDINGS.group
+        Ok(entry.identity.kind.group == ROLE_BINDINGS.group
             && self.read(entry).await?.is_some_and(|live| restore::last_saved_write(&live).is_some()))
+    }
+
+    /// Returns whether a restored revision had succeeded before the backup, and has not since. That proves nothing about a member
+    /// cluster, which may have joined later.
+    pub(crate) fn was_deployed(&self, cluster: &str, revision: &str) -> bool {
+        cluster.is_empty() && self.fleet.journal.restored(self.owner, revision).is_some_and(|it| it.has_succeeded)
+    }
+
+    /// Returns whether a namespace has changed its tenant, so that admission may have rejected its saved objects. In the
+    /// Application's own, it would have rejected that too.
+    pub(crate) async fn has_moved(&self, namespace: &str) -> Result<bool, Error> {
+        if namespace.is_empty() || namespace == self.home() {
+            return Ok(false);
+        }
+        let namespaces = self.fleet.client_as("", None).map_err(Error::Cluster)?.api(&NAMESPACES);
+        Ok(namespaces.find("", namespace).await?.is_some_and(|it| restore::has_moved(&it)))
     }
 
     /// Checks that no backup is expected to bring an object that is about to be created.
     pub(super) async fn await_restore(&self, entry: &Entry, desired: &Value) -> Result<(), Error> {
+        if self.was_deployed(&entry.cluster, Origin::of(desired).revision)
+            && self.has_moved(&entry.identity.namespace).await?
+        {
+            return Err(Error::Unrestored(Box::new(entry.identity.clone())));
+        }
         let Some(id) = self.namespace_of_data(entry, desired) else { return Ok(()) };
         let site = self.fleet.site(&entry.cluster).map_err(Error::Cluster)?;
         let namespace = match site.cluster.get(&id).await {

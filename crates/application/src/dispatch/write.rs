@@ -204,7 +204,9 @@ impl Writer<'_> {
                     Err(WriteError::Conflict(error))
                 }
                 // The object may have been restored already.
-                Err(WriteError::Other(error @ Error::Restoring { .. })) => Err(WriteError::Conflict(error)),
+                Err(WriteError::Other(error @ (Error::Restoring { .. } | Error::Unrestored(_)))) => {
+                    Err(WriteError::Conflict(error))
+                }
                 outcome => outcome,
             }
         })

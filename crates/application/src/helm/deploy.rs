@@ -345,20 +345,16 @@ impl Step<'_, '_, '_> {
     }
 
     /// Fails until the user restarts the workflow, if a backup has restored a successful version without the Secrets of its release.
-    /// An installation would generate new passwords for the claims in the namespace.
+    /// An installation would generate new passwords for the claims in the namespace, or hand the values to its next tenant.
     async fn check_lost_release(&self, inputs: &str) -> Result<()> {
-        let (Writer { fleet, owner, .. }, target) = (self.inventory.writer, &self.inventory.target);
-        let was_installed = fleet.journal.restored(owner, &self.context.revision).is_some_and(|it| it.has_succeeded);
-        // Another cluster may have joined since.
-        if !was_installed || !target.cluster.is_empty() {
+        let Inventory { writer, target, .. } = &self.inventory;
+        if !writer.was_deployed(&target.cluster, &self.context.revision) {
             return Ok(());
         }
-        let claims = fleet.client_as("", None)?.api(&client::resources::PERSISTENT_VOLUME_CLAIMS);
-        if claims
-            .list(&target.namespace, &client::ListParams { limit: 1, ..Default::default() })
-            .await?
-            .items
-            .is_empty()
+        let claims = writer.fleet.client_as("", None)?.api(&client::resources::PERSISTENT_VOLUME_CLAIMS);
+        let first = client::ListParams { limit: 1, ..Default::default() };
+        if claims.list(&target.namespace, &first).await?.items.is_empty()
+            && !writer.has_moved(&target.namespace).await?
         {
             return Ok(());
         }

@@ -374,6 +374,7 @@ async fn admission_keeps_the_secret_of_any_parent_out_of_another_tenant() {
         api.create_with("wind-a", &saved, &dry_run).await.expect("a copy is no restore");
         assert_eq!(api.create_with("solar-a", &saved, &dry_run).await.is_ok(), parent == "none", "{parent}");
         saved.set_at(&["metadata", "labels", "velero.io/restore-name"], "nightly".into());
+        api.create_with("solar-a", &saved, &dry_run).await.expect_err("the namespace has moved");
         let rejection = api.create("wind-a", &saved).await.err();
         let names_tenant = rejection.map(|error| error.to_string().contains("was made for tenant"));
         assert_eq!(names_tenant, (parent != "none").then_some(true), "{parent}");
@@ -491,8 +492,7 @@ async fn a_restored_parent_keeps_waiting_for_its_secret_in_a_namespace_that_has_
     replicate(&old, "g", &block("protect: false", SECRET)).await;
     deploy(&old, "default", "app", &SECRET.replace("password", "token, namespace: solar-b")).await;
     new.merge("Namespace", "", "solar-b", "metadata: {annotations: {tenancy.stanchion.dev/moved: 'true'}}").await;
-    let tracker = ("core.oam.dev/v1beta1/ResourceTracker", "", "app-v1-default");
-    for (kind, namespace, name) in [(GTR, "", "g"), (APPLICATION, "default", "app"), tracker] {
+    for (kind, namespace, name) in [(GTR, "", "g"), (REVISION, "default", "app-v1"), (APPLICATION, "default", "app")] {
         restore(&new, &old.find(kind, namespace, name).await.unwrap()).await;
     }
     outwait().await;
