@@ -19,26 +19,28 @@ use keeper::internal::removal::{self, Cause, Facts, Standing, Verdict};
 use keeper::internal::restore;
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
 use object::Value;
-use runtime::internal::for_each_served;
+use runtime::internal::{Semantics, for_each_served};
 
 /// The kinds that [`sweep`] reads, because they have credentials or may declare some.
 const KINDS: [Resource; 4] = [SECRETS, REVISIONS, APPLICATIONS, TENANT_RESOURCES];
 const REVISIONS: Resource =
     Resource::known("core.oam.dev", "v1beta1", "applicationrevisions", "ApplicationRevision", true);
 
-/// Returns the explanation for users if an object belongs to another tenant than that of a `namespace`. Claims and generated passwords
-/// belong to the namespace instead. An Application goes with its revisions and objects, because it would replace those that it lacks, and
-/// these do not show whether a parent had provided it.
+/// Returns the explanation for users if an object belongs to another tenant than that of a `namespace`.
 pub(crate) fn explain(shared: &Shared, kind: &str, object: &Value, namespace: &str) -> Option<String> {
     let tenants = object.label(TENANT_LABEL).zip(shared.tenancy.tenant_of(namespace));
     let (saved, current) = tenants.filter(|(saved, current)| saved != current)?;
-    let is_data = kind == PERSISTENT_VOLUME_CLAIMS.kind || object.annotation(GENERATED) == Some("true");
-    let has_run =
-        kind == APPLICATIONS.kind && Metadata::of(object).finalizers.iter().any(|it| it.starts_with("app.oam.dev/"));
-    // Nothing shows which parent a ReplicaSet or the object of an operator derives from.
     let has_moved = shared.tenancy.namespace(namespace).is_some_and(|it| restore::has_moved(&it));
-    let may_be_derived = has_moved && object.label(restore::RESTORE_NAME).is_some();
-    ((has_run || may_be_derived || is_managed(object)) && !is_data)
+    let is_data = kind == PERSISTENT_VOLUME_CLAIMS.kind || object.annotation(GENERATED) == Some("true");
+    let is_misplaced = match has_moved {
+        // Data moves with its namespace.
+        true if is_data => false,
+        // Release 0.4.0 lets a backup tool clone a namespace for another tenant.
+        false if shared.semantics < Semantics::V0_5 => kind == SECRETS.kind && is_managed(object) && !is_data,
+        // An Application goes with its objects, because it would replace those that it lacks.
+        _ => is_managed(object) || object.label(restore::RESTORE_NAME).is_some() || has_run(kind, object),
+    };
+    is_misplaced
         .then(|| format!("this object was made for tenant {saved:?}, but its namespace belongs to tenant {current:?}"))
 }
 
@@ -105,4 +107,9 @@ async fn is_of_own_application(client: &Client, object: &Value) -> Result<bool, 
 
 fn is_managed(object: &Value) -> bool {
     object.label(APPLICATION_NAME).is_some() || object.label(CREATED_BY).and(object.label(MANAGED_BY)).is_some()
+}
+
+/// Returns whether an object is an Application that was read from a cluster.
+fn has_run(kind: &str, object: &Value) -> bool {
+    kind == APPLICATIONS.kind && Metadata::of(object).finalizers.iter().any(|it| it.starts_with("app.oam.dev/"))
 }

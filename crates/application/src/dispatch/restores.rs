@@ -15,6 +15,7 @@ use super::cause::Origin;
 use super::write::{Writer, patching};
 use super::{Error, located};
 use crate::api::metadata::Object;
+use crate::api::revision::Restored;
 use crate::tracker::Entry;
 
 /// Returns whether an Application waits for the saved copy of an object. It does for any Secret, because a chart, a hook or a user
@@ -40,10 +41,10 @@ impl Writer<'_> {
             && self.read(entry).await?.is_some_and(|live| restore::last_saved_write(&live).is_some()))
     }
 
-    /// Returns whether a restored revision had succeeded before the backup, and has not since. That proves nothing about a member
-    /// cluster, which may have joined later.
-    pub(crate) fn was_deployed(&self, cluster: &str, revision: &str) -> bool {
-        cluster.is_empty() && self.fleet.journal.restored(self.owner, revision).is_some_and(|it| it.has_succeeded)
+    /// Returns the saved state of a restored revision that has not succeeded since. It says nothing about a member cluster, which
+    /// may have joined later.
+    pub(crate) fn restored_in(&self, cluster: &str, revision: &str) -> Option<Restored> {
+        self.fleet.journal.restored(self.owner, revision).filter(|_| cluster.is_empty())
     }
 
     /// Returns whether a namespace has changed its tenant, so that admission may have rejected its saved objects. In the
@@ -58,7 +59,7 @@ impl Writer<'_> {
 
     /// Checks that no backup is expected to bring an object that is about to be created.
     pub(super) async fn await_restore(&self, entry: &Entry, desired: &Value) -> Result<(), Error> {
-        if self.was_deployed(&entry.cluster, Origin::of(desired).revision)
+        if self.restored_in(&entry.cluster, Origin::of(desired).revision).is_some()
             && self.has_moved(&entry.identity.namespace).await?
         {
             return Err(Error::Unrestored(Box::new(entry.identity.clone())));

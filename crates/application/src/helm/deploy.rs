@@ -344,18 +344,15 @@ impl Step<'_, '_, '_> {
         Err(self.fail_until_restart(message, inputs).await?)
     }
 
-    /// Fails until the user restarts the workflow, if a backup has restored a successful version without the Secrets of its release.
+    /// Fails until the user restarts the workflow, if a backup has restored a version without the Secrets of its release.
     /// An installation would generate new passwords for the claims in the namespace, or hand the values to its next tenant.
     async fn check_lost_release(&self, inputs: &str) -> Result<()> {
         let Inventory { writer, target, .. } = &self.inventory;
-        if !writer.was_deployed(&target.cluster, &self.context.revision) {
-            return Ok(());
-        }
+        let Some(saved) = writer.restored_in(&target.cluster, &self.context.revision) else { return Ok(()) };
         let claims = writer.fleet.client_as("", None)?.api(&client::resources::PERSISTENT_VOLUME_CLAIMS);
         let first = client::ListParams { limit: 1, ..Default::default() };
-        if claims.list(&target.namespace, &first).await?.items.is_empty()
-            && !writer.has_moved(&target.namespace).await?
-        {
+        let has_data = saved.has_succeeded && !claims.list(&target.namespace, &first).await?.items.is_empty();
+        if !has_data && !writer.has_moved(&target.namespace).await? {
             return Ok(());
         }
         let message = format!(

@@ -460,7 +460,7 @@ async fn a_seeded_binding_returns_with_its_edits() {
 
 #[tokio::test(start_paused = true)]
 async fn an_application_stays_out_of_another_tenant_with_its_revisions_and_objects() {
-    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    let (old, new) = (Fixture::new().await, Fixture::with_semantics(Semantics::V0_5).await);
     deploy(&old, "solar-a", "app", &format!("{SECRET}, {NOTES}")).await;
     new.namespace("solar-a", "wind").await;
     settle().await;
@@ -492,7 +492,9 @@ async fn a_restored_parent_keeps_waiting_for_its_secret_in_a_namespace_that_has_
     replicate(&old, "g", &block("protect: false", SECRET)).await;
     deploy(&old, "default", "app", &SECRET.replace("password", "token, namespace: solar-b")).await;
     new.merge("Namespace", "", "solar-b", "metadata: {annotations: {tenancy.stanchion.dev/moved: 'true'}}").await;
-    for (kind, namespace, name) in [(GTR, "", "g"), (REVISION, "default", "app-v1"), (APPLICATION, "default", "app")] {
+    settle().await;
+    restore_with_managers(&new, &old.find(GTR, "", "g").await.unwrap()).await;
+    for (kind, namespace, name) in [(REVISION, "default", "app-v1"), (APPLICATION, "default", "app")] {
         restore(&new, &old.find(kind, namespace, name).await.unwrap()).await;
     }
     outwait().await;

@@ -25,7 +25,7 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: &Value) -> R
         && !field_managers(object).all(is_parents_manager);
     if is_restore {
         return Err(format!(
-            "{reason}; move the namespace back for the restore, or create the object without labels to hand it over"
+            "{reason}; restore it while the namespace is in the former, or create the object without labels to hand it over"
         )
         .into());
     }

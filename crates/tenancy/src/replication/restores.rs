@@ -54,7 +54,9 @@ impl Data {
             };
             let restoring = match current_namespace(shared, name).await?.filter(|it| !is_terminating(it)) {
                 Some(namespace) => {
-                    let rejected = after_move.filter(|_| restore::has_moved(&namespace));
+                    // A namespace that was restored too has its saved tenant.
+                    let rejected = after_move
+                        .filter(|_| restore::has_moved(&namespace) && restore::predates_restore(&namespace, parent));
                     restore::of_namespace(&namespace, shared.now()).max(rejected).map(Restoring::Until)
                 }
                 None => (!is_declared()).then_some(Restoring::WithoutNamespace),
