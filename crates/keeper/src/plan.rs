@@ -9,7 +9,7 @@ use crate::managed;
 use crate::names::Family;
 use crate::parent::Parent;
 use crate::policy::{Creation, Deletion, Policy};
-use crate::prune::{Guard, is_custom, is_generated};
+use crate::prune::{Guard, Rules, is_generated};
 use crate::removal::{AWAITS_HEIR, Cause, Content, Facts, Heir, Ownership, Verdict, decide, is_container, is_workload};
 use crate::tracking::{self, Operations};
 
@@ -243,7 +243,12 @@ pub(crate) fn disowning(verdict: Verdict, live: &Value, target: Target<'_>, shar
 }
 
 /// Returns whether the fields of a parent that leaves an object stay, because data depends on them.
-pub(crate) fn leaves_fields(live: &Value, Target { item, manager, parent }: Target<'_>, facts: &Facts) -> bool {
+pub(crate) fn leaves_fields(
+    live: &Value,
+    Target { item, manager, parent }: Target<'_>,
+    facts: &Facts,
+    rules: &Rules,
+) -> bool {
     let key = item.identity.object();
     // An adopted orphan consists of the parent's fields.
     let is_sole_author =
@@ -257,7 +262,7 @@ pub(crate) fn leaves_fields(live: &Value, Target { item, manager, parent }: Targ
         // It would take their removal for an edit.
         (Family::Replications, Content::Parent) => facts.heir == Heir::None,
         (Family::Replications, _) if is_creator => true,
-        (Family::Replications, content) => is_sole_author && (content == Content::Data || is_custom(&key)),
+        (Family::Replications, content) => is_sole_author && (content == Content::Data || rules.may_own_data(&key)),
     }
 }
 

@@ -395,7 +395,7 @@ impl Work<'_> {
                 response => latest = Some(response?),
             }
         }
-        if fields && !plan::leaves_fields(live, target, facts) {
+        if fields && !plan::leaves_fields(live, target, facts, &self.guard.rules) {
             *writes += 1;
             latest = Some(self.take_fields(target, latest.as_ref().unwrap_or(live)).await?);
         }
