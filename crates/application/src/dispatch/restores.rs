@@ -11,7 +11,6 @@ use keeper::{Identity, Kind};
 use object::{Map, Status, Value};
 use runtime::status::is_deleted;
 
-use super::cause::Origin;
 use super::write::{Writer, patching};
 use super::{Error, located};
 use crate::api::metadata::Object;
@@ -43,8 +42,8 @@ impl Writer<'_> {
 
     /// Returns the saved state of a restored revision that has not succeeded since. It says nothing about a member cluster, which
     /// may have joined later.
-    pub(crate) fn restored_in(&self, cluster: &str, revision: &str) -> Option<Restored> {
-        self.fleet.journal.restored(self.owner, revision).filter(|_| cluster.is_empty())
+    pub(crate) fn restored_in(&self, cluster: &str) -> Option<Restored> {
+        self.fleet.journal.restored_version(self.owner).filter(|_| cluster.is_empty())
     }
 
     /// Returns whether a namespace has changed its tenant, so that admission may have rejected its saved objects. In the
@@ -59,9 +58,7 @@ impl Writer<'_> {
 
     /// Checks that no backup is expected to bring an object that is about to be created.
     pub(super) async fn await_restore(&self, entry: &Entry, desired: &Value) -> Result<(), Error> {
-        if self.restored_in(&entry.cluster, Origin::of(desired).revision).is_some()
-            && self.has_moved(&entry.identity.namespace).await?
-        {
+        if self.restored_in(&entry.cluster).is_some() && self.has_moved(&entry.identity.namespace).await? {
             return Err(Error::Unrestored(Box::new(entry.identity.clone())));
         }
         let Some(id) = self.namespace_of_data(entry, desired) else { return Ok(()) };

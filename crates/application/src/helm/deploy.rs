@@ -348,7 +348,7 @@ impl Step<'_, '_, '_> {
     /// An installation would generate new passwords for the claims in the namespace, or hand the values to its next tenant.
     async fn check_lost_release(&self, inputs: &str) -> Result<()> {
         let Inventory { writer, target, .. } = &self.inventory;
-        let Some(saved) = writer.restored_in(&target.cluster, &self.context.revision) else { return Ok(()) };
+        let Some(saved) = writer.restored_in(&target.cluster) else { return Ok(()) };
         let claims = writer.fleet.client_as("", None)?.api(&client::resources::PERSISTENT_VOLUME_CLAIMS);
         let first = client::ListParams { limit: 1, ..Default::default() };
         let has_data = saved.has_succeeded && !claims.list(&target.namespace, &first).await?.items.is_empty();

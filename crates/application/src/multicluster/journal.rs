@@ -98,6 +98,11 @@ impl Journal {
         self.0.lock().get(owner)?.restored.clone().filter(|(name, _)| name == revision).map(|(_, state)| state)
     }
 
+    /// Returns that state for the current revision, whichever that is.
+    pub fn restored_version(&self, owner: &str) -> Option<Restored> {
+        self.0.lock().get(owner)?.restored.clone().map(|(_, state)| state)
+    }
+
     /// Notes the objects for which no tracker proves that the tenant may delete them.
     pub fn note_unproven(&self, owner: &str, keys: HashSet<ResourceKey>) {
         self.0.lock().entry(owner.to_owned()).or_default().unproven = keys;
