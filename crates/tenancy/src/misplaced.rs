@@ -28,8 +28,8 @@ const REVISIONS: Resource =
 
 /// Returns the explanation for users if an object belongs to another tenant than that of a `namespace`.
 pub(crate) fn explain(shared: &Shared, kind: &str, object: &Value, namespace: &str) -> Option<String> {
-    let tenants = object.label(TENANT_LABEL).zip(shared.tenancy.tenant_of(namespace));
-    let (saved, current) = tenants.filter(|(saved, current)| saved != current)?;
+    let saved = object.label(TENANT_LABEL)?;
+    let current = shared.tenancy.tenant_of(namespace).filter(|current| current != saved)?;
     let has_moved = shared.tenancy.namespace(namespace).is_some_and(|it| restore::has_moved(&it));
     let is_data = kind == PERSISTENT_VOLUME_CLAIMS.kind || object.annotation(GENERATED) == Some("true");
     let is_misplaced = match has_moved {
