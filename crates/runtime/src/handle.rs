@@ -179,6 +179,11 @@ impl Handle {
 
     /// Stores the object in the form that a cache has.
     fn remember(&self, mut object: Value) {
+        debug_assert!(
+            ["", self.seen().meta_str("uid")].contains(&object.meta_str("uid")),
+            "{} has become another object",
+            self.describe()
+        );
         *self.managed_fields.lock() = object.remove_at(&["metadata", "managedFields"]);
         *self.latest.lock() = Arc::new(object);
     }

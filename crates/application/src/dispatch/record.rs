@@ -177,8 +177,12 @@ pub(crate) async fn update(
 ) -> Result<(), Error> {
     let mut changed = tracker.clone();
     if change(&mut changed) {
+        let repeats = |it: &Tracker| it.entries.len() - it.entries.iter().map(Entry::key).collect::<HashSet<_>>().len();
+        debug_assert!(repeats(&changed) <= repeats(tracker), "{} records an object twice", tracker.name());
         store(api, &mut changed).await?;
         *tracker = changed;
+    } else {
+        debug_assert!(changed.entries.len() == tracker.entries.len(), "a change to {} is not stored", tracker.name());
     }
     Ok(())
 }

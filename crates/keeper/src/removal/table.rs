@@ -90,6 +90,14 @@ impl Row {
 pub fn decide(facts: &Facts, guard: &Guard) -> Verdict {
     let (row, verdict) = first_row(facts, guard);
     decisions::note("deletion", row);
+    if let Verdict::Delete(_) = verdict {
+        debug_assert!(
+            facts.ownership == Ownership::Created && !facts.is_kept,
+            "{row:?} deletes what is kept or not ours"
+        );
+        debug_assert!(facts.heir == Heir::None, "{row:?} deletes what another parent may want");
+        debug_assert!(matches!(facts.standing, Standing::Own | Standing::Departed), "{row:?} deletes out of reach");
+    }
     verdict
 }
 

@@ -119,6 +119,10 @@ pub fn allocate(pool: &Pool, state: &State) -> Allocation {
         allocator.lower(entry, target);
     }
     entries.into_iter().for_each(|entry| allocator.settle(entry));
+    debug_assert!(
+        excess(&excess(&total(&allocator.result.grants), &pool.hard), &excess(&granted, &pool.hard)).is_empty(),
+        "an allocation overdraws its pool"
+    );
     allocator.result
 }
 
