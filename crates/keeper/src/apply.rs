@@ -405,7 +405,6 @@ impl Work<'_> {
                 return first;
             }
             let conflicts = FieldConflict::read(error);
-            let takes_from_parent = conflicts.iter().any(|conflict| is_leaving(conflict.manager));
             if !plan::is_drift(live, plan.created, &conflicts, is_leaving) {
                 return first;
             }
@@ -413,9 +412,7 @@ impl Work<'_> {
                 *force = true;
             }
             let forced = self.cluster.patch(&item.identity, &apply, &params).await;
-            if takes_from_parent {
-                self.displace_others(&key, manager, forced.is_ok());
-            }
+            self.displace_others(&key, manager, forced.is_ok());
             forced
         })
         .await

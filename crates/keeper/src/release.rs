@@ -366,12 +366,8 @@ impl Work<'_> {
         {
             exists = Work { cluster, ..*self }.disown(target, observed, operations, fields, writes).await;
         }
-        if exists? && plan::is_created(live, target, sharing.rivals) {
-            match verdict {
-                Verdict::HandOver => index.lock().hand_over(&key),
-                // The provenance has left with its creator, although another parent may have applied it too.
-                _ => self.displace_others(&key, target.manager, true),
-            }
+        if exists? && matches!(verdict, Verdict::HandOver) && plan::is_created(live, target, sharing.rivals) {
+            index.lock().hand_over(&key);
         }
         Ok(())
     }

@@ -211,6 +211,7 @@ impl Keeper {
         for claim in claimed.map(|item| (item.identity.object(), manager(parent, item))) {
             if !remaining.contains(&claim) {
                 self.shared.index.lock().remove_claim(&key, &claim.0, &claim.1);
+                self.shared.drifted.notify_one();
             }
         }
         self.shared.watching.notify_one();

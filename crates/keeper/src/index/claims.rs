@@ -60,6 +60,8 @@ impl Index {
             return;
         }
         self.drop_claims(parent, key);
+        // The remaining parents may now inherit the object, or have to restore the tracking that has left with this one.
+        self.displace_others(key, manager, true);
         if let Some(keys) = self.parents.get_mut(parent) {
             keys.remove(key);
             if keys.is_empty() {

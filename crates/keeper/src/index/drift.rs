@@ -18,11 +18,16 @@ impl Index {
         }
     }
 
-    /// Records the end of a write with its response, or with `None` after an error. Returns whether the object has changed since.
+    /// Records the end of a write with its response, or with `None` after an error. Returns whether the object may have changed.
     pub fn write_ends(&mut self, key: &ObjectKey, written: Option<Seen>, now: Timestamp) -> bool {
         let Some(entry) = self.objects.get_mut(key) else { return false };
         entry.writing = entry.writing.saturating_sub(1);
         let reported = entry.during_write.take();
+        // The writer tries again, but it restores only its own fields. The other parents still depend on the watch.
+        if written.is_none() && entry.claims.len() > 1 {
+            entry.gone_during_write = None;
+            return reported.map(|seen| self.saw(key, *seen, now)).is_some();
+        }
         let is_newer =
             |reported: &Seen, written: &Seen| reported.is_after(written) && !reported.differs_in_status_only(written);
         let is_gone = entry.gone_during_write.take().is_some_and(|gone| match (&gone, &written) {
