@@ -8,7 +8,7 @@ use super::{Error, described, drift, dropped, lasting, located, run_once};
 use crate::api::metadata::Object;
 use crate::api::{digest, names};
 use crate::merge::placeholders;
-use crate::merge::three_way::{self, Access, Change};
+use crate::merge::three_way::{self, Access, Change, was_incomplete};
 use crate::multicluster::actor::Actor;
 use crate::multicluster::{Fleet, Site};
 use crate::policy::{Policies, Propagation, Stage};
@@ -305,7 +305,13 @@ impl Writer<'_> {
                 run_once::hold(&mut object);
                 cluster.create(id, &object, &params).await
             }
-            Change::Patch(patch) => cluster.patch(id, &patch, &patching(dry_run)).await,
+            Change::Patch(patch) => match cluster.patch(id, &patch, &patching(dry_run)).await {
+                // The watch would take that edit for a part of this write, so nothing would correct it.
+                Ok(result) if !dry_run && was_incomplete(&patch, &result, &wanted, &declared) => {
+                    Err(object::Status::new(409, "Conflict", "the object was edited while it was patched").into())
+                }
+                result => result,
+            },
             Change::Replace(object) => cluster.replace(id, &object, &params).await,
             Change::Recreate(mut object) => {
                 let old = live.clone().unwrap_or_default();

@@ -113,6 +113,22 @@ pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy:
     }
 }
 
+/// Returns whether the result of a patch needs a change that the patch did not have. Another client has then edited the object
+/// since it was read. A field that admission overrides is in every patch, so it does not count.
+pub(crate) fn was_incomplete(sent: &Patch, result: &Value, desired: &Value, declared: &Value) -> bool {
+    fn includes(whole: &Value, part: &Value) -> bool {
+        let Some(fields) = part.as_object() else { return whole == part };
+        fields.iter().all(|(key, field)| whole.get(key).is_some_and(|it| includes(it, field)))
+    }
+    match (sent, change(Some(result), desired, declared, &Strategy::default())) {
+        (
+            Patch::Merge(sent) | Patch::Strategic(sent),
+            Ok(Change::Patch(Patch::Merge(next) | Patch::Strategic(next))),
+        ) => !includes(sent, &next),
+        _ => false,
+    }
+}
+
 /// Returns the metadata that changes if an object is adopted. It gets a mark, and loses the labels and annotations by which the
 /// tool that deployed it would prune it.
 pub(crate) fn adoption<'a>(live: &'a Value, desired: &Value) -> Vec<([&'a str; 3], Option<&'static str>)> {
