@@ -62,13 +62,15 @@ pub struct Status {
     /// The fields that have been set so far.
     pub fields: Map,
     now: Timestamp,
+    /// The conditions that were removed. A failure that returns unchanged has had no transition.
+    dropped: Vec<Value>,
 }
 
 impl Status {
     /// Starts from the stored status of an Application.
     pub fn of(application: &Value, now: Timestamp) -> Self {
         let fields = application.get("status").and_then(Value::as_object).cloned().unwrap_or_default();
-        Status { fields, now }
+        Status { fields, now, dropped: Vec::new() }
     }
 
     /// Sets a condition. An unchanged one retains its transition time.
@@ -84,20 +86,21 @@ impl Status {
         let conditions = self.fields.get_or_insert("conditions", || Value::Array(Vec::new()));
         let Some(conditions) = conditions.as_array_mut() else { return };
         let known = conditions.iter_mut().find(|known| known.str_at(&["type"]) == Some(kind));
-        let same = known.as_ref().is_some_and(|known| {
+        let is_same = |known: &&Value| {
             let Some(known) = known.as_object() else { return false };
             let mut known = known.clone();
             known.remove("lastTransitionTime");
             known == condition
+        };
+        let unchanged = known.as_deref().into_iter().chain(self.dropped.iter().filter(|_| !is_true)).find(is_same);
+        let condition = unchanged.cloned().unwrap_or_else(|| {
+            let time = Timestamp::from_second(self.now.as_second()).unwrap_or(self.now);
+            condition.insert("lastTransitionTime", time.to_string());
+            condition.into()
         });
-        if same {
-            return;
-        }
-        let time = Timestamp::from_second(self.now.as_second()).unwrap_or(self.now);
-        condition.insert("lastTransitionTime", time.to_string());
         match known {
-            Some(known) => *known = condition.into(),
-            None => conditions.push(condition.into()),
+            Some(known) => *known = condition,
+            None => conditions.push(condition),
         }
     }
 
@@ -128,7 +131,9 @@ impl Status {
     /// Removes conditions.
     pub fn drop_conditions(&mut self, kinds: &[&str]) {
         if let Some(conditions) = self.fields.get_mut("conditions").and_then(Value::as_array_mut) {
-            conditions.retain(|condition| condition.str_at(&["type"]).is_none_or(|kind| !kinds.contains(&kind)));
+            let is_named =
+                |condition: &mut Value| condition.str_at(&["type"]).is_some_and(|kind| kinds.contains(&kind));
+            self.dropped.extend(conditions.extract_if(.., is_named));
         }
     }
 

@@ -240,7 +240,6 @@ impl Controller {
         }
         if rollout.is_new() {
             pass.status.begin();
-            pass.state.rest();
             pass.state.failures.clear();
         }
         dispatcher.sync_runs().await?;
@@ -253,6 +252,10 @@ impl Controller {
             try_dispatch(dispatcher.writer, &Mutex::new(&mut *dispatcher), outputs).await?;
             self.advance(pass, declared, run, dispatcher).await?
         };
+        // A rollout that fails to begin is new in each attempt, and must keep its backoff.
+        if rollout.is_new() {
+            pass.state.rest();
+        }
         // Storing a run changes the resource version, so no two stored runs begin at the same one.
         let new_id = || digest::hex(&pass.application.resource_version().into());
         let id = rollout.is_new().then(new_id).or_else(|| pass.reported.run_id.clone());
