@@ -61,10 +61,12 @@ fn on_namespace(shared: &Shared, change: &Change) {
         for tenant in change.old.iter().chain(&change.new).filter_map(|it| it.label(TENANT_LABEL)) {
             enqueue(shared, tenant, &BTreeSet::from([name.to_owned()]), change.old.is_some());
         }
-        // A global replication that cannot run a pass still has the data of a namespace that has lost its tenant.
-        if change.new.is_none() && change.object().label(TENANT_LABEL).is_none() {
-            for global in shared.global_tenant_resources.list() {
-                shared.enqueue_namespaces(&key(&global), BTreeSet::from([name.to_owned()]), false);
+        // A replication outside tenants that cannot run a pass may still have items in any namespace.
+        let tenant = |it: &Option<Arc<Value>>| it.as_ref().map(|it| it.label(TENANT_LABEL).map(str::to_owned));
+        if change.old.is_some() && tenant(&change.old) != tenant(&change.new) {
+            let all = shared.global_tenant_resources.list().into_iter().chain(shared.tenant_resources.list());
+            for parent in all.filter(|it| shared.tenancy.tenant_of(it.namespace()).is_none()) {
+                shared.enqueue_namespaces(&key(&parent), BTreeSet::from([name.to_owned()]), false);
             }
         }
         // The other scopes can name a namespace outside all tenants.
