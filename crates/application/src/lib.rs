@@ -75,7 +75,7 @@ pub mod internal {
 
     /// The settings for `helmchart` components.
     pub mod helm {
-        pub use crate::helm::{Settings, configure, loses_last_line};
+        pub use crate::helm::{Settings, Substitute, configure, loses_last_line, substitute};
     }
 
     pub use crate::admission::confinement::Author;

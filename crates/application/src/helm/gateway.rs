@@ -2,9 +2,10 @@
 //! manager can write nothing.
 
 use std::io;
+use std::sync::Arc;
 
 use bytes::Bytes;
-use client::Response;
+use client::{Client, Response, Transport};
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt, TryStreamExt};
@@ -24,6 +25,8 @@ use super::sha256;
 /// The largest request body, in bytes. An API server accepts less.
 const MAX_BODY: usize = 8 << 20;
 const MAX_CONNECTIONS: usize = 256;
+/// The number of requests that can wait for their handler.
+const QUEUE: usize = 16;
 
 pub(super) type Exchange = (Request<Bytes>, oneshot::Sender<Response>);
 
@@ -61,20 +64,10 @@ impl Gateway {
         handle: impl Fn(Request<Bytes>) -> BoxFuture<'a, Response>,
         work: impl Future<Output = T>,
     ) -> T {
-        let (sender, mut receiver) = mpsc::channel::<Exchange>(16);
-        let (mut server, mut handlers) = (JoinSet::new(), FuturesUnordered::new());
+        let (sender, receiver) = mpsc::channel(QUEUE);
+        let mut server = JoinSet::new();
         server.spawn(self.accept(sender));
-        let mut work = std::pin::pin!(work);
-        loop {
-            tokio::select! {
-                outcome = &mut work => return outcome,
-                Some((request, reply)) = receiver.recv() => {
-                    let response = handle(request);
-                    handlers.push(async move { drop(reply.send(response.await)) }.boxed());
-                }
-                Some(()) = handlers.next() => {}
-            }
-        }
+        relay(receiver, handle, work).await
     }
 
     async fn accept(self, sender: mpsc::Sender<Exchange>) {
@@ -95,6 +88,42 @@ impl Gateway {
     }
 }
 
+/// Like [`Gateway::serve`], for work that sends its requests through a client in this process.
+pub(super) async fn serve_in_memory<'a, F: Future>(
+    handle: impl Fn(Request<Bytes>) -> BoxFuture<'a, Response>,
+    work: impl FnOnce(Client) -> F,
+) -> F::Output {
+    let (sender, receiver) = mpsc::channel(QUEUE);
+    relay(receiver, handle, work(Client::new(Arc::new(InMemory(sender))))).await
+}
+
+struct InMemory(mpsc::Sender<Exchange>);
+
+impl Transport for InMemory {
+    fn send(&self, request: Request<Bytes>) -> BoxFuture<'_, client::Result<Response>> {
+        submit(request, &self.0).map(Ok).boxed()
+    }
+}
+
+async fn relay<'a, T>(
+    mut receiver: mpsc::Receiver<Exchange>,
+    handle: impl Fn(Request<Bytes>) -> BoxFuture<'a, Response>,
+    work: impl Future<Output = T>,
+) -> T {
+    let mut handlers = FuturesUnordered::new();
+    let mut work = std::pin::pin!(work);
+    loop {
+        tokio::select! {
+            outcome = &mut work => return outcome,
+            Some((request, reply)) = receiver.recv() => {
+                let response = handle(request);
+                handlers.push(async move { drop(reply.send(response.await)) }.boxed());
+            }
+            Some(()) = handlers.next() => {}
+        }
+    }
+}
+
 async fn exchange(request: Request<Incoming>, secret: String, sender: mpsc::Sender<Exchange>) -> Response {
     let (mut head, body) = request.into_parts();
     let target = head.uri.path_and_query().and_then(|target| authenticate(target.as_str(), &secret));
@@ -107,6 +136,10 @@ async fn exchange(request: Request<Incoming>, secret: String, sender: mpsc::Send
     };
     let mut request = Request::new(body.to_bytes());
     (*request.method_mut(), *request.uri_mut(), *request.headers_mut()) = (head.method, head.uri, head.headers);
+    submit(request, &sender).await
+}
+
+async fn submit(request: Request<Bytes>, sender: &mpsc::Sender<Exchange>) -> Response {
     let (reply, response) = oneshot::channel();
     _ = sender.send((request, reply)).await;
     response.await.unwrap_or_else(|_| rejection(StatusCode::SERVICE_UNAVAILABLE, "the operation has ended"))

@@ -14,8 +14,9 @@ use parking_lot::Mutex;
 
 use super::command::{ARCHIVE, Command, Version};
 use super::error::Result;
-use super::gateway::{Address, Gateway};
+use super::gateway::{Address, Gateway, serve_in_memory};
 use super::settings::Settings;
+use super::substitute;
 use super::tracked::Target;
 use super::workspace::Workspace;
 
@@ -48,17 +49,21 @@ pub(super) async fn output<'a>(
     target: &Target,
     handle: impl Fn(http::Request<Bytes>) -> BoxFuture<'a, Response>,
 ) -> Result<String> {
-    let gateway = Gateway::bind().await?;
-    let (program, workspace, address) = (settings.locate()?, Workspace::create()?, gateway.address.clone());
-    let helm = Helm { settings, program, workspace, address };
-    fs::write(helm.workspace.path().join("kubeconfig"), kubeconfig(&helm.address.url()))?;
-    let mut input = Vec::new();
-    if let Some(deployment) = command.deployment() {
-        fs::write(helm.workspace.path().join(ARCHIVE), &deployment.chart.archive)?;
-        input.extend(&deployment.values);
-    }
-    let arguments = command.arguments(helm.version().await?, &target.namespace, &target.name)?;
-    let outcome = gateway.serve(handle, helm.execute(&arguments, input)).await;
+    let input = command.deployment().map(|deployment| deployment.values.clone()).unwrap_or_default();
+    let arguments = |version| command.arguments(version, &target.namespace, &target.name);
+    let outcome = if let Some(model) = substitute::configured() {
+        let arguments = arguments(Version::parse(model.version)?)?;
+        serve_in_memory(handle, |client| (model.run)(arguments, input, client)).await.map_err(Into::into)
+    } else {
+        let gateway = Gateway::bind().await?;
+        let (program, workspace, address) = (settings.locate()?, Workspace::create()?, gateway.address.clone());
+        let helm = Helm { settings, program, workspace, address };
+        fs::write(helm.workspace.path().join("kubeconfig"), kubeconfig(&helm.address.url()))?;
+        if let Some(deployment) = command.deployment() {
+            fs::write(helm.workspace.path().join(ARCHIVE), &deployment.chart.archive)?;
+        }
+        gateway.serve(handle, helm.execute(&arguments(helm.version().await?)?, input)).await
+    };
     Ok(outcome.map_err(|reason| format!("helm {} {}: {reason}", command.verb(), target.name))?)
 }
 

@@ -10,6 +10,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::error::Result;
+use super::substitute;
 
 /// The right to run one Helm process.
 pub(super) type Slot = [OwnedSemaphorePermit; 2];
@@ -50,6 +51,9 @@ pub(super) fn configured() -> Option<Settings> {
 impl Settings {
     /// Returns the absolute path of the program.
     pub(super) fn locate(&self) -> Result<PathBuf> {
+        if substitute::configured().is_some() {
+            return Ok(self.program.clone());
+        }
         let candidates: Vec<PathBuf> = match self.program.components().count() {
             1 => std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
                 .map(|directory| directory.join(&self.program))

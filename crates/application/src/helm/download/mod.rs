@@ -23,6 +23,7 @@ use self::error::Result;
 use super::archive::Chart;
 use super::auth::Credentials;
 use super::request::{Location, Request};
+use super::substitute;
 
 /// The largest chart archive, in bytes.
 const MAX_ARCHIVE: usize = 20 << 20;
@@ -44,6 +45,7 @@ pub(super) async fn chart(request: &Request, credentials: &Credentials, digest: 
     let _slot = slots::acquire(&request.location).await;
     let mut download = Download { scope: &scope, known: &mut source.known, digest };
     let outcome = match &request.location {
+        _ if let Some(model) = substitute::configured() => download.store(model.archive.clone()),
         Location::Archive(url) => download.archive(fetch::parse(url, "chart.source")?, credentials).await,
         Location::Repository { url, chart } => download.listed(url, chart, &request.version, credentials).await,
         Location::Registry(reference) => download.pull(reference, &request.version, credentials).await,
