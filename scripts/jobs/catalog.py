@@ -162,6 +162,8 @@ class Catalog:
         ]:
             command = f"clients/install/with helm {major} clients/helmchart/{command}"
             yield self.client(name, command, "clients/helmchart", needs=f"{CLIENTS} {needs}")
+        model = "clients/install/with helm 4 clients/helmchart/model.py"
+        yield self.client("helm-releases/model", model, "clients/helmchart crates/simulator/helm", SERVER, CLIENTS)
         yield self.client("kubevela/recorded", "compat/kubevela replay", "compat/kubevela compat/applications compat/differential", APPLICATIONS)
         yield self.client("explore", "clients/explore/suite.py", "clients/explore", ("explore",))
 

@@ -12,6 +12,9 @@ pub const TENANT: &str = "capsule.clastix.io/tenant";
 /// The label of a namespace that has left its tenant.
 pub const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
 
+/// The label of an object that a Tenant, a replication or a permit manages.
+pub const MANAGED_BY: &str = "projectcapsule.dev/managed-by";
+
 /// The label that makes the kubelet of a node `ready`, `unready` or `silent`.
 pub const KUBELET: &str = "kubelet";
 
@@ -24,6 +27,15 @@ pub const APPLY_SET: &str = "platform";
 pub const CONFIRM: &str = "prune.stanchion.dev/confirm";
 /// The annotation by which a user keeps data, whichever parent manages it.
 pub const KEEP: &str = "prune.stanchion.dev/keep";
+
+/// The annotation without whose change an edit of an Application is not deployed.
+pub const PUBLISH_VERSION: &str = "app.oam.dev/publishVersion";
+/// The annotation in which an Application records its rollbacks.
+pub const ROLLBACKS: &str = "app.stanchion.dev/rollbacks";
+/// The annotation that lists the events for which a chart's manifest is a hook.
+pub const HOOK: &str = "helm.sh/hook";
+/// The annotation by which a chart keeps an object.
+pub const RESOURCE_POLICY: &str = "helm.sh/resource-policy";
 
 pub const CLAIM: &str = "PersistentVolumeClaim";
 pub const CRD: &str = "CustomResourceDefinition";
@@ -40,6 +52,8 @@ pub mod marks {
     pub const ONCE: &str = "simulator.test/once";
     /// The Secret without which the data of a claim cannot be read.
     pub const PASSWORD: &str = "simulator.test/password";
+    /// The policy `whenDeleted` of the StatefulSet that has created a claim.
+    pub const WHEN_DELETED: &str = "simulator.test/when-deleted";
     /// The permit that a RoleBinding belongs to.
     pub const PERMIT: &str = "simulator.test/permit";
     /// The duration of that permit, in seconds.
@@ -83,6 +97,15 @@ impl Id {
         if self.kind == "Namespace" { &self.name } else { &self.namespace }
     }
 
+    /// Returns the plural of a kind that the generated users write.
+    pub fn resource(&self) -> String {
+        match self.kind.as_str() {
+            "Policy" => "policies".to_owned(),
+            "StorageClass" => "storageclasses".to_owned(),
+            kind => format!("{}s", kind.to_lowercase()),
+        }
+    }
+
     /// Returns the group version of a kind that the generated users write.
     pub fn api_version(&self) -> &'static str {
         match self.kind.as_str() {
@@ -96,7 +119,7 @@ impl Id {
             "Deployment" | "StatefulSet" | "DaemonSet" => "apps/v1",
             "Job" => "batch/v1",
             "RoleBinding" | "ClusterRole" => "rbac.authorization.k8s.io/v1",
-            "Application" | "ComponentDefinition" => "core.oam.dev/v1beta1",
+            "Application" | "ApplicationRevision" | "ComponentDefinition" => "core.oam.dev/v1beta1",
             "Policy" => "core.oam.dev/v1alpha1",
             _ => "capsule.clastix.io/v1beta2",
         }
@@ -149,4 +172,9 @@ pub fn annotation<'a>(object: &'a Value, key: &str) -> &'a str {
 
 pub fn is_terminating(object: &Value) -> bool {
     object["metadata"]["deletionTimestamp"].is_string()
+}
+
+/// Returns the status of a condition, or an empty string.
+pub fn condition<'a>(object: &'a Value, kind: &str) -> &'a str {
+    items(object, "/status/conditions").iter().find(|it| it["type"] == kind).map_or("", |it| text(it, "/status"))
 }

@@ -54,6 +54,11 @@ impl Report {
         self.0.lock().steps += 1;
     }
 
+    /// Returns whether a fault has hit.
+    pub fn has_faults(&self) -> bool {
+        self.0.lock().counters.keys().any(|name| name.starts_with("fault "))
+    }
+
     pub fn has_violation(&self, signature: &str) -> bool {
         self.0.lock().violations.iter().any(|violation| violation.signature == signature)
     }

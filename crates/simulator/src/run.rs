@@ -5,7 +5,7 @@ use crate::oracle::convergence::{compare, remove_tenant_users};
 use crate::outcome::{Outcome, Report};
 use crate::scenario::{Choice, Fault, Operation, Scenario, Step, Topology, User, Wait, variant};
 use crate::session::{IDLE, Session};
-use crate::world::World;
+use crate::world::{World, helm};
 use crate::{Error, decisions};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -27,6 +27,7 @@ pub struct Options {
 pub fn run(scenario: Scenario, options: Options) -> Result<Outcome, Error> {
     let report = Report::default();
     start_log(&report);
+    helm::install()?;
     let panics = report.clone();
     // The server contains the panic of a request, which would otherwise go unnoticed.
     std::panic::set_hook(Box::new(move |panic| panics.violate("panic", panic)));
@@ -73,7 +74,7 @@ async fn simulate(scenario: &Scenario, options: &Options, report: &Report) -> Re
     if is_finished() {
         return Ok(());
     }
-    let recovered = session.view().await?;
+    let mut recovered = session.view().await?;
 
     // A new leader reconciles everything, so it finds whatever its predecessor has missed.
     session.world.restart();
@@ -81,6 +82,9 @@ async fn simulate(scenario: &Scenario, options: &Options, report: &Report) -> Re
     let mut actual = session.view().await?;
     let mut restarted = actual.clone();
     remove_tenant_users(&mut restarted, &recovered);
+    for view in [&mut recovered, &mut restarted] {
+        session.oracles.remove_locked_out(session.state(), view);
+    }
     compare("changed by a restart", &recovered, &restarted, report);
     if scenario.has_history || is_finished() {
         return Ok(());

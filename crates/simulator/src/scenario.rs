@@ -85,6 +85,8 @@ pub enum Step {
     Do(User, Operation),
     /// Performs an `Apply` or a `Rollback` of an Application with `--wait`, which continues during the following steps.
     Await(User, Operation),
+    /// Holds the target's next write to the object of an operation, and releases it once the watches have seen that operation.
+    Race(Point, User, Operation),
     /// Performs operations at the same time. Their requests have latency, and can meet [`Fault::FailUser`].
     Together(Vec<(User, Operation)>),
     /// Waits for a recovery and takes a backup. After `downtime` seconds, restores it into a new cluster.
@@ -95,6 +97,13 @@ pub enum Step {
     Inject(Fault),
     /// Lets time pass. It first releases the request that the previous wait has held.
     Wait(Wait),
+}
+
+/// Where a write is held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Point {
+    BeforeSending,
+    BeforeResponding,
 }
 
 /// The order of a restore. Namespaces and CRDs always come first, because other objects cannot exist without them.
@@ -136,7 +145,7 @@ pub enum Operation {
     Orphan(Id),
     /// Deletes an object with `--cascade=foreground`.
     Foreground(Id),
-    /// Decides about all objects that an Application or a replication holds.
+    /// Decides about the objects that an Application or a replication holds.
     Decide(Id, Decision),
     /// Previews an `Apply`, `Sync` or `Rollback` of an Application, without performing it.
     Preview(Box<Operation>),
@@ -182,10 +191,12 @@ pub enum Cascade {
     Orphan,
 }
 
-/// The decision on a held object.
+/// The decision on the held objects of a parent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Decision {
     Delete,
+    /// Approves only the first of them.
+    DeleteOne,
     Release,
 }
 
@@ -215,6 +226,11 @@ pub enum Fault {
         resource: String,
         seconds: u64,
     },
+    /// Every read of a resource fails. Its watches continue.
+    Unreadable {
+        resource: String,
+        seconds: u64,
+    },
     /// The events of a resource are held back. If the watch `expires`, they are dropped, and it ends with 410.
     LateWatch {
         resource: String,
@@ -240,6 +256,7 @@ impl Fault {
         match self {
             Fault::LoseResponse | Fault::FailRequest { .. } | Fault::FailUser { .. } => None,
             Fault::Outage { seconds, .. }
+            | Fault::Unreadable { seconds, .. }
             | Fault::LateWatch { seconds, .. }
             | Fault::Crash { seconds }
             | Fault::PauseLeader { seconds }

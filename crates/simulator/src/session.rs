@@ -4,11 +4,11 @@ use crate::id::{CLAIM, Id, is_terminating, uid};
 use crate::oracle::convergence::{History, View, view};
 use crate::oracle::{Oracles, Ticket};
 use crate::outcome::Report;
-use crate::scenario::{Choice, Fault, Operation, Order, Step, User, Wait, variant};
+use crate::scenario::{Choice, Fault, Operation, Order, Point, Step, User, Wait, variant};
 use crate::state::{Mirror, State};
 use crate::user::{self, Accepted, Terminal};
 use crate::world::World;
-use crate::world::network::{Held, Point};
+use crate::world::network::Held;
 use crate::{Error, backup, waiting};
 use apiserver::internal::Tracer;
 use client::Client;
@@ -34,6 +34,8 @@ const PATIENCE: Duration = Duration::from_secs(8);
 const AFTERMATH: Duration = Duration::from_secs(30);
 /// Longer than an operation takes even if each of its requests waits for a webhook that does not respond.
 const USER_TIMEOUT: Duration = Duration::from_secs(300);
+/// The time within which an event reaches a watch that has no fault.
+const DELIVERY: Duration = Duration::from_millis(200);
 /// The time between two objects of a restore.
 const RESTORE_PACE: Duration = Duration::from_millis(20);
 /// How often a restore tries an object, which admission may reject until another one exists.
@@ -53,7 +55,7 @@ pub struct Session {
     pub world: World,
     pub history: History,
     mirror: Mirror,
-    oracles: Oracles,
+    pub oracles: Oracles,
     report: Report,
     held: Option<Held>,
     /// The commands that wait. Each returns the revision of the store at which it has succeeded.
@@ -109,6 +111,7 @@ impl Session {
         match step {
             Step::Do(user, operation) => _ = self.perform(*user, operation).await?,
             Step::Await(user, operation) => self.perform_and_wait(*user, operation).await?,
+            Step::Race(point, user, operation) => self.race(*point, *user, operation).await?,
             Step::Together(operations) => self.perform_together(operations).await?,
             Step::Restore { order, downtime } => self.restore(*order, Duration::from_secs(*downtime)).await?,
             Step::Inject(Fault::LoseResponse) => self.held = self.held.take().map(Held::with_lost_response),
@@ -152,6 +155,16 @@ impl Session {
         self.waits.spawn_local(async move {
             (ticket, waiting::succeeds(&client, request, semantics).await.then(|| store.revision()))
         });
+        Ok(())
+    }
+
+    async fn race(&mut self, point: Point, user: User, operation: &Operation) -> Result<(), Error> {
+        self.held = None;
+        let id = operation.id();
+        self.hold(point, 1, format!("{}/{}/{}", id.namespace, id.resource(), id.name)).await;
+        self.perform(user, operation).await?;
+        sleep(DELIVERY).await;
+        self.held = None;
         Ok(())
     }
 
@@ -327,8 +340,8 @@ impl Session {
         self.held = None;
         match wait {
             Wait::Millis(millis) => sleep(Duration::from_millis(millis)).await,
-            Wait::BeforeWrite(nth) => self.hold(Point::BeforeSending, nth).await,
-            Wait::AfterWrite(nth) => self.hold(Point::BeforeResponding, nth).await,
+            Wait::BeforeWrite(nth) => self.hold(Point::BeforeSending, nth, String::new()).await,
+            Wait::AfterWrite(nth) => self.hold(Point::BeforeResponding, nth, String::new()).await,
             Wait::Idle => {
                 let start = Instant::now();
                 let is_busy =
@@ -372,8 +385,8 @@ impl Session {
         Ok(Some(State::read(member.store().as_ref()).await?))
     }
 
-    async fn hold(&mut self, point: Point, nth: u32) {
-        self.held = timeout(PATIENCE, self.world.network.hold(point, nth)).await.ok().and_then(Result::ok);
+    async fn hold(&mut self, point: Point, nth: u32, suffix: String) {
+        self.held = timeout(PATIENCE, self.world.network.hold(point, nth, suffix)).await.ok().and_then(Result::ok);
         if self.held.is_some() {
             self.report.count("writes held");
         } else {

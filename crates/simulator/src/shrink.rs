@@ -2,12 +2,20 @@
 
 use crate::scenario::{Scenario, Step};
 use crate::{Error, child};
+use std::cell::Cell;
 
-/// Returns the shortest scenario that the removal of steps yields, and that still has a violation with this signature.
+/// Any removal can end a race, which would then take a thousand runs to shrink.
+const MAX_RUNS: u32 = 150;
+
+/// Returns a shorter scenario that still has a violation with this signature.
 pub fn scenario(failing: &Scenario, signature: &str) -> Result<Scenario, Error> {
     let reached = child::run(failing, Some(signature))?.steps;
     eprintln!("shrinking the first {reached} of the {} steps of seed {}", failing.steps.len(), failing.seed);
+    let runs = Cell::new(0);
     let fails = |steps: &[Step]| {
+        if runs.replace(runs.get() + 1) >= MAX_RUNS {
+            return Ok(false);
+        }
         let outcome = child::run(&failing.with_steps(steps.to_vec()), Some(signature))?;
         Ok(outcome.violations.iter().any(|violation| violation.signature == signature))
     };

@@ -21,6 +21,9 @@ pub struct Sweep {
     /// Skip the seeds of other workloads
     #[arg(long, value_name = "NAME", value_parser = generate::workload_names())]
     workload: Option<String>,
+    /// Then run this many variants of the seeds that have reached the rarest decisions, with other faults and waits
+    #[arg(long, value_name = "COUNT", default_value_t = 0)]
+    variants: usize,
     /// Run each seed twice, and fail if the traces differ
     #[arg(long)]
     twice: bool,
@@ -74,13 +77,15 @@ impl Sweep {
         let allowed = self.selection.groups();
         let is_selected = |seed: &u64| self.workload.as_deref().is_none_or(|it| it == generate::workload_name(*seed));
         let seeds = (self.from..=u64::MAX).filter(is_selected).take(self.seeds.get());
-        let runs = child::in_parallel(jobs, seeds, |seed| {
+        let run = |seed| {
             let Generated { workload, groups, scenario } = generate::generate(seed, &allowed);
             let outcome = if self.twice { run_twice(&scenario)? } else { child::run(&scenario, None)? };
             let run = Run { seed, workload, groups, outcome };
             run.new_violations().for_each(|violation| println!("seed {seed} ({workload}): {violation}"));
             Ok(run)
-        })?;
+        };
+        let mut runs = child::in_parallel(jobs, seeds, run)?;
+        runs.extend(child::in_parallel(jobs, variants(&runs, self.variants).into_iter(), run)?);
         print_summary(&runs, &allowed);
 
         let failures: Vec<_> = runs.iter().filter_map(|run| Some((run.seed, run.new_violations().next()?))).collect();
@@ -117,6 +122,23 @@ fn read_trace(directory: &Path) -> Result<Vec<u8>, Error> {
     Ok(bytes)
 }
 
+/// Returns the seeds of variants. Each varies a run that has reached the row which the fewest runs and earlier variants have.
+fn variants(runs: &[Run], count: usize) -> Vec<u64> {
+    let reaching = |row: String| Vec::from_iter(runs.iter().filter(|it| it.outcome.counters.contains_key(&row)));
+    let mut rows: Vec<_> =
+        decisions::counters().map(reaching).filter(|it| !it.is_empty()).map(|it| (it.len(), it)).collect();
+    let mut latest = BTreeMap::new();
+    let next = || {
+        let (uses, runs) = rows.iter_mut().min_by_key(|(uses, _)| *uses)?;
+        let seed = runs[*uses % runs.len()].seed;
+        *uses += 1;
+        let variant = latest.entry(seed).or_insert(seed);
+        *variant = generate::next_variant(*variant);
+        Some(*variant)
+    };
+    std::iter::from_fn(next).take(count).collect()
+}
+
 fn print_summary(runs: &[Run], allowed: &[Group]) {
     let mut counters = BTreeMap::<&str, u64>::new();
     let mut violations = BTreeMap::<(&str, &str), Vec<&Run>>::new();
@@ -151,4 +173,21 @@ fn print_summary(runs: &[Run], allowed: &[Group]) {
 
 fn names<'a>(groups: impl Iterator<Item = &'a Group>) -> String {
     groups.map(|group| group.name()).collect::<Vec<_>>().join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn variants_favour_the_rarest_row() {
+        let run = |seed, row| {
+            let outcome = Outcome { counters: [(format!("row deletion {row}"), 1)].into(), ..Outcome::default() };
+            Run { seed, workload: "mixed", groups: Vec::new(), outcome }
+        };
+        let runs = [run(0, "Other"), run(2, "Other"), run(4, "Moved"), run(6, "Other")];
+        let first = generate::next_variant(4);
+        assert_eq!(variants(&runs, 2), [first, generate::next_variant(first)]);
+        assert!(variants(&runs, 4).contains(&generate::next_variant(0)));
+    }
 }

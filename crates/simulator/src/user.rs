@@ -130,6 +130,7 @@ impl Terminal {
         }
         let (approved, released, key): (&[String], &[String], _) = match decision {
             Decision::Delete => (&held, &[], "prune.stanchion.dev/approve"),
+            Decision::DeleteOne => (&held[..1], &[], "prune.stanchion.dev/approve"),
             Decision::Release => (&[], &held, "prune.stanchion.dev/release"),
         };
         if id.kind == "Application" {
@@ -231,6 +232,6 @@ pub fn convert(value: &Value) -> Result<object::Value, Error> {
     Ok(object::json::parse(&serde_json::to_vec(value)?)?)
 }
 
-fn to_json(value: &object::Value) -> Result<Value, Error> {
+pub fn to_json(value: &object::Value) -> Result<Value, Error> {
     Ok(serde_json::from_slice(&object::json::to_vec(value))?)
 }

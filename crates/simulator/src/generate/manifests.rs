@@ -50,6 +50,13 @@ pub fn job(path: &str, seconds: u32) -> Value {
     object("Job", path, json!({"spec": {"ttlSecondsAfterFinished": 0, "template": template}}))
 }
 
+/// Returns a Job that fails at its first attempt.
+pub fn failing(mut job: Value) -> Value {
+    job["spec"]["backoffLimit"] = 0.into();
+    job["spec"]["template"]["metadata"]["annotations"]["simulated.stanchion.dev/exit-code"] = "1".into();
+    job
+}
+
 /// Returns a manifest with another annotation.
 pub fn annotated(mut manifest: Value, key: &str, value: &str) -> Value {
     manifest["metadata"]["annotations"][key] = value.into();
@@ -72,13 +79,14 @@ pub fn workload(kind: &str, name: &str, image: &str) -> Value {
 /// Returns a StatefulSet whose claims have the policy `when_deleted`, and may need the Secret `password`.
 pub fn stateful_set(name: &str, when_deleted: &str, password: Option<&str>) -> Value {
     let mut set = workload("StatefulSet", name, "database:1");
-    let mut claim = json!({"metadata": {"name": "state"}, "spec": claim_spec()});
+    let mut claim =
+        annotated(json!({"metadata": {"name": "state"}, "spec": claim_spec()}), marks::WHEN_DELETED, when_deleted);
     if let Some(password) = password {
         claim = annotated(claim, marks::PASSWORD, password);
         set["spec"]["template"]["spec"]["containers"][0]["envFrom"] = json!([{"secretRef": {"name": password}}]);
     }
     set["spec"]["volumeClaimTemplates"] = json!([claim]);
-    set["spec"]["persistentVolumeClaimRetentionPolicy"] = json!({"whenDeleted": when_deleted});
+    set["spec"]["persistentVolumeClaimRetentionPolicy"] = json!({"whenDeleted": when_deleted, "whenScaled": "Delete"});
     set
 }
 

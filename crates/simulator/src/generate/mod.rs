@@ -7,6 +7,7 @@ pub mod manifests;
 mod mixed;
 mod schedule;
 
+use crate::dice::Dice;
 use crate::scenario::Scenario;
 use focused::{WORKLOADS, Workload};
 pub use mixed::Group;
@@ -14,6 +15,9 @@ pub use mixed::Group;
 const MIXED: &str = "mixed";
 /// The distance between the slots of two consecutive focused seeds. It has no divisor in common with their number.
 const STRIDE: u64 = 7;
+
+/// Seeds that differ by a multiple of this have the same world and users, but other faults, waits and latencies.
+const VARIANT: u64 = 1_000_000_000_000;
 
 pub struct Generated {
     pub workload: &'static str,
@@ -40,11 +44,20 @@ pub fn generate(seed: u64, allowed: &[Group]) -> Generated {
     Generated { workload: workload_name(seed), groups, scenario }
 }
 
+pub fn next_variant(seed: u64) -> u64 {
+    seed.wrapping_add(VARIANT)
+}
+
+/// Returns the dice for the world of a seed, and those for its schedule.
+fn dice(seed: u64) -> (Dice, Dice) {
+    (Dice::new(seed % VARIANT), Dice::new(seed).fork())
+}
+
 /// The workloads take turns, so that even a short range of seeds has all of them.
 fn focused_workload(seed: u64) -> Option<&'static Workload> {
     let slots: Vec<&Workload> = WORKLOADS.iter().flat_map(|it| std::iter::repeat_n(it, it.weight)).collect();
     let count = slots.len() as u64;
-    let slot = seed / 2 % count * STRIDE % count;
+    let slot = seed % VARIANT / 2 % count * STRIDE % count;
     (!seed.is_multiple_of(2)).then(|| slots[slot as usize])
 }
 
@@ -59,7 +72,7 @@ mod tests {
     fn a_scenario_has_at_least_twenty_operations_and_survives_its_file() {
         let operations = |step: &Step| match step {
             Step::Together(operations) => operations.len(),
-            step => matches!(step, Step::Do(..) | Step::Await(..)).into(),
+            step => matches!(step, Step::Do(..) | Step::Race(..) | Step::Await(..)).into(),
         };
         for seed in 0..50 {
             let scenario = generate(seed, Group::value_variants()).scenario;

@@ -3,7 +3,7 @@
 //! Each seed has a random subset of the faults: a fault that is absent cannot mask the effect of another.
 
 use crate::dice::Dice;
-use crate::scenario::{Fault, Operation, Step, User, Wait};
+use crate::scenario::{Fault, Operation, Point, Step, User, Wait};
 
 /// The users of one seed.
 pub trait Users {
@@ -85,7 +85,42 @@ struct Schedule<'a> {
 impl Schedule<'_> {
     fn add_turn(&mut self) {
         self.turns += 1;
-        self.steps.extend(self.users.next_turn());
+        for step in self.users.next_turn() {
+            match step {
+                Step::Do(user, operation) => self.add_operation(user, operation),
+                step => self.steps.push(step),
+            }
+        }
+    }
+
+    /// Adds an operation, and sometimes aims a fault at the work that it causes.
+    fn add_operation(&mut self, user: User, operation: Operation) {
+        let own = operation.id().resource();
+        let has = |kind| self.faults.contains(&kind);
+        let fault = match self.dice.below(100) {
+            0..12 if has(FaultKind::LateWatch) => return self.add_unseen(own, Step::Do(user, operation)),
+            12..18 if has(FaultKind::Outage) => Some(Fault::Outage { resource: format!("{own}/status"), seconds: 4 }),
+            18..24 if has(FaultKind::Outage) => {
+                Some(Fault::Outage { resource: self.dice.pick(&self.resources).to_owned(), seconds: 4 })
+            }
+            24..32 if has(FaultKind::FailRequest) => {
+                Some(Fault::FailRequest { nth: 1 + self.dice.below(40), code: 500 })
+            }
+            32..42 if !self.faults.is_empty() => {
+                return self.steps.push(Step::Race(Point::BeforeSending, user, operation));
+            }
+            _ => None,
+        };
+        self.steps.extend(fault.map(Step::Inject).into_iter().chain([Step::Do(user, operation)]));
+    }
+
+    /// Adds an operation that the controllers see late, so that they act on the state before it.
+    fn add_unseen(&mut self, resource: String, step: Step) {
+        let seconds = self.dice.pick(&[4, 10, 10, 50]);
+        let fault = Fault::LateWatch { resource, seconds, expires: self.dice.percent(30) };
+        self.steps.extend([Step::Inject(fault), step]);
+        // This lets the timers of the earlier state expire.
+        self.steps.extend((seconds > 10).then_some(Step::Wait(Wait::Millis((seconds - 5) * 1000))));
     }
 
     /// Adds the operations of several turns as one step. A turn with several steps, or with a repeated object, ends it.

@@ -1,7 +1,7 @@
 //! No write crosses a tenant, and a namespace that was a tenant's stays marked as such.
 
 use super::{Facts, Invariant};
-use crate::id::{EDITED, FORMER_TENANT, TENANT, annotation, label, marks};
+use crate::id::{EDITED, FORMER_TENANT, MANAGED_BY, TENANT, annotation, label, marks};
 use crate::state::Commit;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,14 +47,11 @@ impl Invariant for Boundary {
             return;
         }
         report.count("checked write to a tenant");
-        let mut owners = self.tenants(&id.namespace);
-        let (is_inside, origin) = if home.is_empty() {
-            (owners.any(|owner| owner == tenant || owner.is_empty()), format!("the tenant {tenant}"))
-        } else {
-            let is_shared = owners.any(|owner| !owner.is_empty() && self.tenants(home).any(|other| other == owner));
-            (is_shared || id.namespace == home, format!("the namespace {home}"))
-        };
-        if !is_inside {
+        let owners = || self.tenants(&id.namespace);
+        let is_in_tenant = !tenant.is_empty() && owners().any(|owner| owner == tenant || owner.is_empty());
+        let is_beside_home = owners().any(|owner| !owner.is_empty() && self.tenants(home).any(|other| other == owner));
+        if !is_in_tenant && !is_beside_home && id.namespace != home {
+            let origin = if home.is_empty() { format!("the tenant {tenant}") } else { format!("the namespace {home}") };
             let family = ledger.family(id);
             let detail = format!("{id} was written outside the tenant, although it belongs to {origin}");
             report.violate(format!("crosses a tenant: {} ({family})", id.kind), detail);
@@ -67,12 +64,43 @@ impl Invariant for Boundary {
         }
     }
 
-    fn recovered(&mut self, &Facts { state, report, .. }: &Facts) {
+    fn recovered(&mut self, facts: &Facts) {
+        let &Facts { state, report, .. } = facts;
+        check_copies(facts);
+        check_loans(facts);
         for name in &self.departed {
             report.count("checked former tenant");
             if state.namespace(name).is_some_and(|namespace| label(namespace, FORMER_TENANT).is_empty()) {
                 report.violate("trust widened: Namespace", format!("{name} has lost the label {FORMER_TENANT}"));
             }
+        }
+    }
+}
+
+/// Checks that global replications have withdrawn what they rendered for the former tenant of a namespace.
+fn check_copies(&Facts { state, ledger, report }: &Facts) {
+    for (id, _) in ledger.entries().filter(|(_, entry)| !entry.was_kept) {
+        let Some(copy) = state.living(id).filter(|_| ledger.family(id) == "GlobalTenantResource") else { continue };
+        let [origin, tenant] = [annotation(copy, marks::TENANT), state.tenant_of(&id.namespace)];
+        // The keys that a user has written stay with the namespace.
+        if origin.is_empty() || tenant.is_empty() || copy["data"]["version"] == EDITED {
+            continue;
+        }
+        report.count("checked tenant of a copy");
+        if origin != tenant {
+            let signature = format!("stays in another tenant: {} ({})", id.kind, ledger.family(id));
+            report.violate(signature, format!("{id} was rendered for {origin}, but is in {tenant}"));
+        }
+    }
+}
+
+/// Checks that no permit still manages an object in another tenant.
+fn check_loans(&Facts { state, ledger, report }: &Facts) {
+    for (id, object) in state.of_kind("ConfigMap").filter(|(id, _)| ledger.family(id) == "ResourcePermit") {
+        let [home, here] = [annotation(object, marks::HOME), &id.namespace].map(|it| state.tenant_of(it));
+        if !home.is_empty() && !here.is_empty() && home != here && !label(object, MANAGED_BY).is_empty() {
+            report
+                .violate("managed in another tenant: ConfigMap", format!("a permit of {home} manages {id} in {here}"));
         }
     }
 }

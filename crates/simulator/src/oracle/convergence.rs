@@ -1,7 +1,7 @@
 //! After the faults, a cluster equals a fresh installation of its final specs, apart from history.
 
 use super::limits::number;
-use crate::id::{CLAIM, Id, TENANT, is_terminating, items, label, text};
+use crate::id::{CLAIM, Id, MANAGED_BY, TENANT, is_terminating, items, label, text};
 use crate::outcome::Report;
 use crate::scenario::Operation;
 use crate::state::{Commit, State};
@@ -255,7 +255,7 @@ fn is_from_other_tenant(state: &State, id: &Id) -> bool {
     }
     let tenants = [label(object, TENANT), label(namespace, TENANT)];
     matches!(id.kind.as_str(), "RoleBinding" | "NetworkPolicy")
-        && label(object, "projectcapsule.dev/managed-by") == "controller"
+        && label(object, MANAGED_BY) == "controller"
         && !tenants.contains(&"")
         && tenants[0] != tenants[1]
 }

@@ -1,6 +1,5 @@
 //! No data is deleted unless an explicit act of a user has named it.
 
-use super::obstacles::Obstacle;
 use super::{Facts, Invariant};
 use crate::id::{CLAIM, CRD, Id, annotation, is_terminating, items, marks, text, uid};
 use crate::scenario::{Operation, Semantics};
@@ -18,6 +17,8 @@ pub struct Data {
     synced: BTreeSet<Id>,
     /// The UIDs of the claims and databases at the last calm moment. A controller can miss a later one.
     known: BTreeSet<String>,
+    /// The UIDs of the namespaces whose reference to a Tenant was stored after the deletion of that had begun.
+    late_members: BTreeSet<String>,
 }
 
 impl Invariant for Data {
@@ -39,6 +40,9 @@ impl Invariant for Data {
         if commit.after.as_deref().is_some_and(is_synced) {
             self.synced.insert(id.clone());
         }
+        if let Some(namespace) = commit.after.as_deref().filter(|_| has_joined_late(state, commit)) {
+            self.late_members.insert(uid(namespace).to_owned());
+        }
         let Some(object) = commit.deleted().filter(|object| is_data(id, object)) else { return };
         report.count(match id.kind.as_str() {
             CLAIM => "checked claim deletion",
@@ -52,6 +56,9 @@ impl Invariant for Data {
         if is_requested || ledger.is_doomed(state, id) || belongs_to_stateful_set(object) {
             return;
         }
+        if self.late_members.contains(uid(object)) {
+            return report.violate("data loss: Namespace that joined an orphaning Tenant", format!("{id} was deleted"));
+        }
         let parents: Vec<&Id> = ledger.parents(id).collect();
         let family = ledger.family(id);
         if let Some(obstacle) = ledger.obstacle(id) {
@@ -63,7 +70,7 @@ impl Invariant for Data {
         // Under the rules of 0.4, the deletion of a parent takes unmanaged contents with it.
         let is_pruned = parents.iter().all(|parent| state.living(parent).is_some());
         let counts_unmanaged = is_pruned || ledger.semantics == Semantics::V0_5;
-        let counts = |content: &&Id| counts_unmanaged || ledger.obstacle(content) == Some(Obstacle::Declared);
+        let counts = |content: &&Id| counts_unmanaged || ledger.is_managed(content);
         if let Some(content) = self.contents_to_keep(facts, id, object).into_iter().find(counts) {
             let signature = format!("data loss: {} that contains other data ({family})", id.kind);
             report.violate(signature, format!("{id} was deleted, and takes {content} with it"));
@@ -92,6 +99,13 @@ impl Data {
     }
 }
 
+fn has_joined_late(state: &State, commit: &Commit) -> bool {
+    const OWNER: &str = "/metadata/ownerReferences/0";
+    let owner = commit.after.as_deref().filter(|_| commit.id.kind == "Namespace").and_then(|it| it.pointer(OWNER));
+    let is_gone = |owner: &Value| state.living(&Id::new("Tenant", text(owner, "/name"))).is_none();
+    owner.is_some_and(|owner| owner["kind"] == "Tenant" && is_gone(owner) && commit.changes(OWNER))
+}
+
 fn is_synced(object: &Value) -> bool {
     items(object, "/metadata/managedFields").iter().any(|entry| entry["manager"] == GITOPS)
 }
@@ -113,4 +127,5 @@ fn is_data(id: &Id, object: &Value) -> bool {
 /// Returns whether a claim is deleted with its StatefulSet, whose own deletion is checked instead.
 fn belongs_to_stateful_set(claim: &Value) -> bool {
     items(claim, "/metadata/ownerReferences").iter().any(|owner| owner["kind"] == "StatefulSet")
+        && annotation(claim, marks::WHEN_DELETED) != "Retain"
 }

@@ -1,9 +1,12 @@
 //! The objects that the specs of Applications, replications and permits declare, as the manual describes them.
 //!
 //! This model covers the forms that the generator writes: literal manifests, generators whose text is JSON, selectors
-//! with `matchLabels`, and the definition of [`marks::SUFFIX`].
+//! with `matchLabels`, the values of the model's chart, and the definition of [`marks::SUFFIX`].
 
-use crate::id::{CLAIM, CRD, CUSTOM_GROUP, Id, TENANT, annotation, is_terminating, items, label, marks, text, uid};
+use crate::id::{
+    CLAIM, CRD, CUSTOM_GROUP, HOOK, Id, PUBLISH_VERSION, RESOURCE_POLICY, ROLLBACKS, TENANT, annotation, condition,
+    is_terminating, items, label, marks, text, uid,
+};
 use crate::state::State;
 use serde_json::{Value, json};
 use std::rc::Rc;
@@ -43,7 +46,9 @@ pub struct Item {
     pub parent: Id,
     pub parent_uid: String,
     pub policy: Policy,
-    /// The component, if its definition decides the name of the object.
+    /// Whether the parent has deployed its publish version already, so that an edit has no effect.
+    pub is_pinned: bool,
+    /// The component, if its definition or its chart decides whether it has this claim.
     pub defined_by: Option<String>,
     /// The JSON pointers and values of the fields by which a user recognizes the version.
     pub content: Vec<(String, Value)>,
@@ -51,7 +56,7 @@ pub struct Item {
 
 #[derive(Clone, Copy, Default)]
 pub struct Policy {
-    /// `deletion: Orphan`, or `strategy: never`.
+    /// `deletion: Orphan`, a `garbage-collect` rule, or the `resource-policy` of a chart.
     pub keeps: bool,
     /// `creation: Merge`.
     pub adopts: bool,
@@ -91,9 +96,9 @@ pub fn is_ready(state: &State, id: &Id) -> bool {
     let Some(parent) = state.living(id) else { return false };
     let status = &parent["status"];
     let is_current = status["observedGeneration"] == parent["metadata"]["generation"];
-    let has_condition = items(status, "/conditions").iter().any(|it| it["type"] == "Ready" && it["status"] == "True");
+    let has_condition = condition(parent, "Ready") == "True";
     match id.kind.as_str() {
-        "Application" => is_current && status["status"] == "running",
+        "Application" => is_current && status["status"] == "running" && condition(parent, "EditPinned") != "True",
         "ResourcePermit" => has_condition && status["phase"] == "Active",
         _ => is_current && has_condition && parent["spec"]["cordoned"] != true,
     }
@@ -184,9 +189,8 @@ fn application(state: &State, id: &Id, parent: &Value, found: &mut Vec<Declarati
     let clusters = clusters(state, parent);
     let home = Id { namespace: target_namespace(state, id, parent).to_owned(), ..id.clone() };
     let rules = policies(parent, "garbage-collect").flat_map(|properties| items(properties, "/rules"));
-    let kept =
-        rules.filter(|rule| rule["strategy"] == "never").flat_map(|rule| items(rule, "/selector/componentNames"));
-    let kept: Vec<&Value> = kept.collect();
+    let keeping = rules.filter(|rule| rule["strategy"] == "never" || rule["propagation"] == "orphan");
+    let kept: Vec<&Value> = keeping.flat_map(|rule| items(rule, "/selector/componentNames")).collect();
     for component in items(parent, "/spec/components") {
         let name = text(component, "/name");
         let policy = Policy { keeps: kept.contains(&&component["name"]), ..Policy::default() };
@@ -194,8 +198,12 @@ fn application(state: &State, id: &Id, parent: &Value, found: &mut Vec<Declarati
         let defined = definition.map(|definition| {
             json!({"kind": CLAIM, "metadata": {"name": format!("{name}-{}", annotation(definition, marks::SUFFIX))}})
         });
-        for manifest in items(component, "/properties/objects").iter().chain(&defined) {
-            let item = item(id, parent, manifest, policy, defined.is_some().then(|| name.to_owned()));
+        let of_chart =
+            items(component, "/properties/values/objects").iter().filter(|it| annotation(it, HOOK).is_empty());
+        for manifest in items(component, "/properties/objects").iter().chain(&defined).chain(of_chart) {
+            let policy = Policy { keeps: policy.keeps || annotation(manifest, RESOURCE_POLICY) == "keep", ..policy };
+            let is_defined = component["type"] != "k8s-objects" && manifest["kind"] == CLAIM;
+            let item = item(id, parent, manifest, policy, is_defined.then(|| name.to_owned()));
             for &cluster in &clusters {
                 found.push(Declaration {
                     id: placed(&home, manifest),
@@ -208,10 +216,11 @@ fn application(state: &State, id: &Id, parent: &Value, found: &mut Vec<Declarati
     }
 }
 
-/// Returns the namespace that a Policy of the first workflow step names, or else that of the Application.
-fn target_namespace<'a>(state: &'a State, id: &'a Id, application: &Value) -> &'a str {
+/// Returns the namespace that a topology or a Policy of the first workflow step names, or else that of the Application.
+fn target_namespace<'a>(state: &'a State, id: &'a Id, application: &'a Value) -> &'a str {
     let policy = state.get(&id.sibling("Policy", text(application, "/spec/workflow/steps/0/properties/policies/0")));
-    policy.map_or(&id.namespace, |policy| text(policy, "/properties/namespace"))
+    let mut topologies = policy.map(|it| &it["properties"]).into_iter().chain(policies(application, "topology"));
+    topologies.find_map(|topology| topology["namespace"].as_str()).unwrap_or(&id.namespace)
 }
 
 fn clusters(state: &State, application: &Value) -> Vec<Cluster> {
@@ -244,7 +253,9 @@ fn selects(selector: &Value, object: &Value) -> bool {
 
 fn item(id: &Id, parent: &Value, manifest: &Value, policy: Policy, defined_by: Option<String>) -> Rc<Item> {
     let parent_uid = uid(parent).to_owned();
-    Rc::new(Item { parent: id.clone(), parent_uid, policy, defined_by, content: content(manifest) })
+    let is_pinned = parent["status"]["workflow"]["appRevision"] == annotation(parent, PUBLISH_VERSION)
+        && annotation(parent, ROLLBACKS).is_empty();
+    Rc::new(Item { parent: id.clone(), parent_uid, policy, is_pinned, defined_by, content: content(manifest) })
 }
 
 fn content(manifest: &Value) -> Vec<(String, Value)> {

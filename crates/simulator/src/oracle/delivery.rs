@@ -3,7 +3,8 @@
 use super::Facts;
 use super::declarations::{Cluster, Condition, Declaration, is_ready};
 use super::ledger::Ledger;
-use crate::id::{CRD, CUSTOM_GROUP, Id, is_terminating, label, text};
+use super::obstacles::Obstacle;
+use crate::id::{CRD, CUSTOM_GROUP, Id, MANAGED_BY, annotation, condition, is_terminating, label, marks, text};
 use crate::state::State;
 use crate::user::is_listed_as_healthy;
 use serde_json::Value;
@@ -41,15 +42,24 @@ pub fn protected(state: &State, ledger: &Ledger) -> Vec<Id> {
     let mut verdicts = BTreeMap::new();
     for Declaration { id, tenant, item, .. } in &ledger.declarations {
         let is_in_tenant = tenant.is_empty() || state.tenant_of(&id.namespace) == tenant;
-        // A false condition leaves an existing object alone, unless the policy adopts it.
+        // A false condition leaves an existing object alone, unless the policy adopts it within its tenant.
+        let is_adopted = |object| item.policy.adopts && ["", tenant].contains(&annotation(object, marks::TENANT));
         let is_left_alone = item.policy.condition != Condition::None
-            && !item.policy.adopts
-            && state.get(id).is_some_and(|object| label(object, "projectcapsule.dev/managed-by").is_empty());
+            && state.get(id).is_some_and(|object| label(object, MANAGED_BY).is_empty() && !is_adopted(object));
         let is_protected = item.policy.protects && is_in_tenant && !is_left_alone && is_ready(state, &item.parent);
         *verdicts.entry(id).or_insert(true) &= is_protected && !is_across_tenants(state, id, &item.parent);
     }
     let is_probed = |id: &Id| ["ConfigMap", "Secret"].contains(&id.kind.as_str()) && !ledger.is_doomed(state, id);
     verdicts.into_iter().filter(|(id, verdict)| *verdict && is_probed(id)).map(|(id, _)| id.clone()).collect()
+}
+
+/// Returns the parents that may no longer write one of their objects. They notice that only when they next try.
+pub fn locked_out<'a>(state: &State, ledger: &'a Ledger) -> Vec<&'a Id> {
+    let records = ledger.entries().flat_map(|(id, entry)| entry.records.keys().map(move |parent| (id, parent)));
+    let in_tenants = records.filter(|(_, parent)| state.is_or_was_in_tenant(&parent.namespace));
+    let locked =
+        in_tenants.filter(|(id, parent)| state.is_cordoned(id.place()) || is_across_tenants(state, id, parent));
+    locked.map(|(_, parent)| parent).collect()
 }
 
 /// The reason why a user expects the spec of a parent to be in effect.
@@ -124,9 +134,15 @@ pub fn missing_pod(state: &State, id: &Id) -> Option<Defect> {
 /// Checks that the objects without data which every parent has withdrawn are gone.
 fn check_withdrawn(&Facts { state, ledger, report }: &Facts) {
     for (id, entry) in ledger.entries().filter(|(id, _)| ["ConfigMap", "Deployment"].contains(&id.kind.as_str())) {
-        let is_finished = |parent: &Id| state.get(parent).is_none() || is_ready(state, parent);
+        let is_finished = |parent: &Id| {
+            state.get(parent).is_none_or(|it| is_ready(state, parent) && condition(it, "Ready") == "True")
+        };
         let is_withdrawn = entry.records.iter().all(|(parent, record)| record.end.is_some() && is_finished(parent));
-        if !is_withdrawn || entry.may_remain || state.is_cordoned(id.place()) {
+        if !is_withdrawn
+            || entry.may_remain
+            || ledger.obstacle(id) == Some(Obstacle::Foreign)
+            || state.is_cordoned(id.place())
+        {
             continue;
         }
         report.count("checked withdrawn object");

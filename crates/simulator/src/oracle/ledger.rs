@@ -5,7 +5,7 @@
 
 use super::declarations::{Cluster, Condition, Declaration, INPUT_KINDS, declarations, is_ready};
 use super::obstacles::{End, Obstacle, Record, Standing, obstacle};
-use crate::id::{CLAIM, Id, TENANT, annotation, is_terminating, label, text, uid};
+use crate::id::{CLAIM, Id, ROLLBACKS, TENANT, annotation, is_terminating, label, text, uid};
 use crate::scenario::{Cascade, Operation, Semantics};
 use crate::state::{Commit, State};
 use crate::user::{Accepted, FIELD_MANAGERS};
@@ -21,7 +21,6 @@ const INPUT_FIELDS: [&str; 6] = [
     "/spec",
     "/properties",
 ];
-const ROLLBACKS: &str = "app.stanchion.dev/rollbacks";
 
 pub struct Ledger {
     pub semantics: Semantics,
@@ -36,7 +35,7 @@ pub struct Ledger {
     orphaned: BTreeSet<String>,
     /// The Applications whose spec was last changed by a rollback.
     rolled_back: BTreeSet<Id>,
-    /// The claims that a user has created, which a parent can only adopt.
+    /// The claims and ConfigMaps that a user has created, which a parent can only adopt.
     foreign: BTreeSet<Id>,
 }
 
@@ -48,6 +47,8 @@ pub struct Entry {
     pub obstacle: Option<Obstacle>,
     /// Whether a parent has ever had a reason to leave the present object behind.
     pub may_remain: bool,
+    /// Whether a policy has kept the present object, or a restore may have lost its record.
+    pub was_kept: bool,
 }
 
 impl Ledger {
@@ -83,6 +84,12 @@ impl Ledger {
     pub fn obstacle(&self, id: &Id) -> Option<Obstacle> {
         let entry = self.entries.get(id).filter(|_| !self.foreign.contains(id));
         entry.map_or(Some(Obstacle::Foreign), |entry| entry.obstacle)
+    }
+
+    /// Returns whether a parent that still declares an object has certainly applied it.
+    pub fn is_managed(&self, id: &Id) -> bool {
+        let mut records = self.entries.get(id).into_iter().flat_map(|entry| entry.records.values());
+        records.any(|record| record.is_applied && record.end.is_none())
     }
 
     /// Returns whether a user has requested the deletion of the object with this UID.
@@ -123,11 +130,14 @@ impl Ledger {
             return;
         }
         match (before, after) {
-            (None, Some(claim)) if id.kind == CLAIM && is_from_user(claim) => _ = self.foreign.insert(id.clone()),
+            (None, Some(object)) if [CLAIM, "ConfigMap"].contains(&id.kind.as_str()) && is_from_user(object) => {
+                _ = self.foreign.insert(id.clone())
+            }
             (Some(_), None) => {
                 self.foreign.remove(id);
                 if let Some(entry) = self.entries.get_mut(id) {
                     entry.may_remain = entry.records.values().any(leaves_objects);
+                    entry.was_kept &= entry.may_remain;
                     entry.records.values_mut().for_each(|record| record.is_applied = false);
                 }
             }
@@ -178,6 +188,7 @@ impl Ledger {
         let is_forgotten = |(parent, record): (&Id, &Record)| parent.kind == "ResourcePermit" || record.end.is_some();
         for entry in self.entries.values_mut() {
             entry.may_remain |= entry.records.iter().any(is_forgotten);
+            entry.was_kept |= entry.records.iter().any(is_forgotten);
         }
         self.update_obstacles(state);
     }
@@ -240,12 +251,13 @@ impl Ledger {
                 end: None,
             });
             record.item = item.clone();
-            record.keeps &= item.policy.keeps;
+            record.keeps &= item.policy.keeps || item.is_pinned && record.is_applied;
             record.end = is_unknown.then_some(End::Rollback);
             if !record.tenants.contains(tenant) {
                 record.tenants.insert(tenant.clone());
             }
             entry.may_remain |= leaves_objects(record);
+            entry.was_kept |= item.policy.keeps;
         }
     }
 
@@ -293,7 +305,7 @@ impl Ledger {
 
 impl Entry {
     fn new() -> Self {
-        Entry { records: BTreeMap::new(), obstacle: Some(Obstacle::Declared), may_remain: false }
+        Entry { records: BTreeMap::new(), obstacle: Some(Obstacle::Declared), may_remain: false, was_kept: false }
     }
 }
 

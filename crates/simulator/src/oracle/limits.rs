@@ -34,6 +34,17 @@ impl Invariant for Limits {
             let custom = state.get(&Id::new("GlobalCustomQuota", name));
             check("custom quota", used, custom.and_then(|quota| number(&quota["spec"]["limit"])));
         }
+        if commit.id.kind == "Service" && commit.changes("/spec/type") {
+            let used = beside("Service", TENANT).filter(|(_, it)| it["spec"]["type"] == "LoadBalancer").count();
+            let tenant = state.get(&Id::new("Tenant", label(namespace, TENANT)));
+            let limit = tenant.and_then(|it| it.pointer("/spec/rules/0/quota/0/hard/services.loadbalancers"));
+            check("load balancers", used as u64, limit.and_then(number));
+        }
+        if commit.id.kind == "ConfigMap" && commit.changes("/data/size") {
+            let used = beside("ConfigMap", TENANT).filter_map(|(_, part)| number(&part["data"]["size"])).sum();
+            let quota = state.get(&Id::new("GlobalCustomQuota", "sizes"));
+            check("sum of sizes", used, quota.and_then(|quota| number(&quota["spec"]["limit"])));
+        }
         if commit.id.kind == "ResourceQuota" && commit.after.is_some() {
             let granted =
                 beside("ResourceQuota", "pool").filter_map(|(_, quota)| number(&quota["spec"]["hard"]["pods"]));

@@ -11,7 +11,9 @@ pub mod convergence;
 mod data;
 mod declarations;
 mod delivery;
+mod endings;
 mod grants;
+mod health;
 mod isolation;
 mod jobs;
 mod ledger;
@@ -73,7 +75,8 @@ impl Oracles {
     pub fn new(semantics: Semantics, report: Report) -> Self {
         let invariants: Vec<Box<dyn Invariant>> = vec![
             Box::<data::Data>::default(),
-            Box::new(marks::Marks),
+            Box::<marks::Marks>::default(),
+            Box::<health::Health>::default(),
             Box::<passwords::Passwords>::default(),
             Box::<boundary::Boundary>::default(),
             Box::<access::Access>::default(),
@@ -88,6 +91,7 @@ impl Oracles {
             Box::<rollbacks::Rollbacks>::default(),
             Box::new(isolation::Isolation),
             Box::new(limits::Limits),
+            Box::new(endings::Endings),
             Box::new(reruns::Reruns),
         ];
         Oracles { ledger: Ledger::new(semantics), invariants, waits: Waits::default(), report }
@@ -139,6 +143,15 @@ impl Oracles {
     /// Returns the ConfigMaps and Secrets that a Ready parent claims to protect.
     pub fn protected(&self, state: &State) -> Vec<Id> {
         delivery::protected(state, &self.ledger)
+    }
+
+    /// Removes the conditions of the parents that a cordon or a move has locked out, which a restart can change.
+    pub fn remove_locked_out(&self, state: &State, view: &mut convergence::View) {
+        for parent in delivery::locked_out(state, &self.ledger) {
+            if let Some(fields) = view.get_mut(parent) {
+                fields.retain(|path, _| ![".status.Ready", ".status.StateKeep"].contains(&path.as_str()));
+            }
+        }
     }
 
     fn notify(&mut self, state: &State, notify: impl Fn(&mut dyn Invariant, &Facts)) {

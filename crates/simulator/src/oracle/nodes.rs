@@ -1,7 +1,7 @@
 //! Nodes share no subnet, only a silent node becomes unreachable, and only a tainted or missing node loses Pods.
 
 use super::{Facts, Invariant};
-use crate::id::{Id, KUBELET, items, label, text, uid};
+use crate::id::{Id, KUBELET, condition, items, label, text, uid};
 use crate::scenario::Operation;
 use crate::state::{Commit, State};
 use crate::user::Accepted;
@@ -40,7 +40,7 @@ impl Invariant for Nodes {
             }
             ("Pod", Some(pod), None) if is_pinned(pod) => {
                 report.count("checked Pod eviction");
-                if !self.removable.contains(uid(pod)) {
+                if !self.removable.contains(uid(pod)) || is_collected_from_present_node(state, pod) {
                     report.violate("evicted: Pod", format!("{id} was deleted from a healthy node"));
                 }
             }
@@ -75,5 +75,16 @@ fn is_pinned(pod: &Value) -> bool {
 }
 
 fn is_unreachable(node: &Value) -> bool {
-    items(node, "/status/conditions").iter().any(|it| it["type"] == "Ready" && it["status"] == "Unknown")
+    condition(node, "Ready") == "Unknown"
+}
+
+/// Returns whether a Pod was collected for a missing node that had returned longer ago than a request can take.
+fn is_collected_from_present_node(state: &State, pod: &Value) -> bool {
+    const LONGEST_REQUEST: i64 = 15;
+    let second = |value, pointer| text(value, pointer).parse().ok().map(jiff::Timestamp::as_second);
+    let condition = items(pod, "/status/conditions").iter().find(|it| it["reason"] == "DeletionByPodGC");
+    let collected = condition.and_then(|it| second(it, "/lastTransitionTime"));
+    let node = state.get(&Id::new("Node", text(pod, "/spec/nodeName")));
+    let returned = node.and_then(|it| second(it, "/metadata/creationTimestamp"));
+    collected.zip(returned).is_some_and(|(collected, returned)| collected - returned > LONGEST_REQUEST)
 }

@@ -2,7 +2,7 @@
 
 use super::declarations::is_ready;
 use super::{Facts, Invariant};
-use crate::id::{Id, items, text};
+use crate::id::{Id, condition, items, text};
 use crate::scenario::{Operation, Semantics};
 use crate::state::Commit;
 use crate::user::Accepted;
@@ -54,6 +54,20 @@ impl Invariant for Previews {
         }
     }
 
+    fn calm(&mut self, &Facts { state, report, .. }: &Facts) {
+        let Some(preview) = self.latest.as_ref().filter(|it| it.is_performed && is_ready(state, &it.operation.id()))
+        else {
+            return;
+        };
+        for (id, _) in preview.actions.iter().filter(|(id, action)| id.kind != "Job" && *action == "create") {
+            report.count("checked previewed creation");
+            if state.get(id).is_none() {
+                let detail = format!("{} is running without {id}, which its preview showed", preview.operation.id());
+                report.violate(format!("wrong preview: create {}", id.kind), detail);
+            }
+        }
+    }
+
     fn recovered(&mut self, &Facts { state, ledger, report, .. }: &Facts) {
         let Some(preview) = self.latest.take_if(|preview| preview.is_performed) else { return };
         let application = preview.operation.id();
@@ -73,7 +87,7 @@ impl Invariant for Previews {
 }
 
 fn has_drift(application: &Value) -> bool {
-    items(application, "/status/conditions").iter().any(|it| it["type"] == "StateKeep" && it["status"] == "False")
+    condition(application, "StateKeep") == "False"
 }
 
 fn actions(preview: &Value) -> BTreeMap<Id, String> {

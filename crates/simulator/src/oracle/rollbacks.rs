@@ -1,13 +1,10 @@
 //! A rollback without a target leaves the version that the Application declares, and returns to one that could run.
 
 use super::{Facts, Invariant};
-use crate::id::{annotation, items};
+use crate::id::{PUBLISH_VERSION, ROLLBACKS, annotation, items};
 use crate::scenario::Semantics;
 use crate::state::Commit;
 use serde_json::Value;
-
-const RECORD: &str = "app.stanchion.dev/rollbacks";
-const PUBLISH_VERSION: &str = "app.oam.dev/publishVersion";
 
 #[derive(Default)]
 pub struct Rollbacks {
@@ -19,7 +16,7 @@ impl Invariant for Rollbacks {
     fn commit(&mut self, &Facts { ledger, report, .. }: &Facts, commit: &Commit) {
         let Commit { id, before: Some(before), after: Some(after) } = commit else { return };
         self.has_changed_definition |= id.kind == "ComponentDefinition" && commit.changes("/spec");
-        let is_recorded = |after: &Value| !["", annotation(before, RECORD)].contains(&annotation(after, RECORD));
+        let is_recorded = |after: &Value| !["", annotation(before, ROLLBACKS)].contains(&annotation(after, ROLLBACKS));
         // A version that cannot be rendered any more may be restored from its own revision.
         if id.kind != "Application" || !is_recorded(after) || before["status"]["status"] == "rendering" {
             return;

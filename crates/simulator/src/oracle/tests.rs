@@ -211,3 +211,13 @@ fn a_ready_replication_must_have_applied_and_pruned_its_objects() {
         ["left behind: ConfigMap after an edit (GlobalTenantResource)"]
     );
 }
+
+#[test]
+fn only_a_user_may_hold_up_a_deletion() {
+    for (finalizer, expected) in [("simulator.test/operator", &NONE[..]), ("example.com/own", &["stuck: ConfigMap"])] {
+        let metadata = json!({"deletionTimestamp": "2030-01-01T00:00:00Z", "finalizers": [finalizer]});
+        let mut history = History::new(Semantics::V0_4);
+        history.put(object("ConfigMap", "site/settings", json!({"metadata": metadata}))).recover();
+        assert_eq!(history.violations(), expected);
+    }
+}

@@ -1,7 +1,7 @@
 //! The connection of one process to one server.
 
-use super::network::{Call, Class, Network, Point};
-use crate::scenario::Actor;
+use super::network::{Call, Class, Network};
+use crate::scenario::{Actor, Point};
 use bytes::Bytes;
 use client::{Body, BoxFuture, Error, Response, Transport};
 use futures_util::{StreamExt, stream};

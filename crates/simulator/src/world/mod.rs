@@ -1,6 +1,7 @@
 //! The system under test: a server, its built-in controllers, the manager and a member cluster.
 
 mod certificate;
+pub mod helm;
 mod kubelets;
 mod link;
 mod managers;
@@ -140,6 +141,7 @@ impl World {
             Fault::FailRequest { nth, code } => faults.failures.push((*nth, *code)),
             Fault::FailUser { nth, executed } => faults.user_failures.push((*nth, *executed)),
             Fault::Outage { resource, seconds } => _ = faults.outages.insert(resource.clone(), end(seconds)),
+            Fault::Unreadable { resource, seconds } => _ = faults.unreadable.insert(resource.clone(), end(seconds)),
             Fault::LateWatch { resource, seconds, expires } => {
                 faults.late_watches.insert(resource.clone(), (end(seconds), *expires));
             }

@@ -1,7 +1,7 @@
 //! The network between the controllers and the servers: its latency, its faults, and the request that a scenario holds.
 
 use crate::outcome::Report;
-use crate::scenario::Actor;
+use crate::scenario::{Actor, Point};
 use http::{Method, Request};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
@@ -54,13 +54,6 @@ impl Call {
     }
 }
 
-/// Where a write is held.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Point {
-    BeforeSending,
-    BeforeResponding,
-}
-
 /// A request that waits until this is dropped.
 pub struct Held {
     release: Option<oneshot::Sender<Lost>>,
@@ -88,6 +81,7 @@ impl Drop for Held {
 struct Trap {
     point: Point,
     remaining: u32,
+    suffix: String,
     sprung: oneshot::Sender<Held>,
 }
 
@@ -99,6 +93,7 @@ pub struct Faults {
     /// The number of users' writes until one fails, and whether it is executed.
     pub user_failures: Vec<(u32, bool)>,
     pub outages: BTreeMap<String, Instant>,
+    pub unreadable: BTreeMap<String, Instant>,
     /// Until when each resource's events are late, and whether its watches then expire.
     pub late_watches: BTreeMap<String, (Instant, bool)>,
 }
@@ -139,10 +134,10 @@ impl Network {
         tokio::time::sleep(Duration::from_millis(1 + (random >> 8) % longest)).await;
     }
 
-    /// Holds the target's nth next write. Dropping the receiver cancels that.
-    pub fn hold(&self, point: Point, nth: u32) -> oneshot::Receiver<Held> {
+    /// Holds the target's nth next write to a path that ends in `suffix`, or to its status. Dropping the receiver cancels that.
+    pub fn hold(&self, point: Point, nth: u32, suffix: String) -> oneshot::Receiver<Held> {
         let (sprung, held) = oneshot::channel();
-        self.state.lock().trap = Some(Trap { point, remaining: nth, sprung });
+        self.state.lock().trap = Some(Trap { point, remaining: nth, suffix, sprung });
         held
     }
 
@@ -152,7 +147,9 @@ impl Network {
             return None;
         }
         let trap = self.state.lock().trap.take_if(|trap| {
-            trap.remaining = trap.remaining.saturating_sub((trap.point == point).into());
+            trap.remaining = trap.remaining.saturating_sub(
+                (trap.point == point && call.path.trim_end_matches("/status").ends_with(&trap.suffix)).into(),
+            );
             trap.remaining == 0
         })?;
         let (release, released) = oneshot::channel();
@@ -175,9 +172,12 @@ impl Network {
             self.report.count("fault FailRequest");
             return Some(faults.failures.remove(index).1);
         }
-        let is_down = faults.outages.get(&call.resource).is_some_and(|end| *end > Instant::now());
-        (is_down && call.class == Class::Write).then(|| {
-            self.report.count("fault Outage");
+        let (ends, counter) = match call.class {
+            Class::Write => (&faults.outages, "fault Outage"),
+            _ => (&faults.unreadable, "fault Unreadable"),
+        };
+        ends.get(&call.resource).is_some_and(|end| *end > Instant::now()).then(|| {
+            self.report.count(counter);
             503
         })
     }

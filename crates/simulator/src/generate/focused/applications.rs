@@ -13,7 +13,7 @@ const NAMES: [&str; 2] = ["shop", "blog"];
 
 pub const WORKLOAD: Workload = Workload {
     name: "applications",
-    weight: 6,
+    weight: 5,
     target: Actor::Manager,
     resources: RESOURCES,
     set_up: |_| vec![namespace("apps", json!({})), namespace("vela-system", json!({})), member_cluster()],
@@ -58,7 +58,8 @@ fn next(dice: &mut Dice, application: fn(&mut Dice, &Id) -> Value) -> Operation 
     let settings = Id::new("ConfigMap", &format!("apps/{}-settings", id.name));
     match dice.below(100) {
         0..45 => Operation::Apply(application(dice, &id)),
-        45..75 => Operation::Approve(id, dice.pick(&[Choice::First, Choice::Last])),
+        45..50 => Operation::Delete(id.sibling("Job", &format!("{}-migration", id.name))),
+        50..75 => Operation::Approve(id, dice.pick(&[Choice::First, Choice::Last])),
         75..83 => Operation::Restart(id),
         83..90 => Operation::Rollback(id),
         90..94 => Operation::Delete(id),
@@ -101,14 +102,14 @@ fn application(dice: &mut Dice, id: &Id, place: Place) -> Value {
 fn workflow(dice: &mut Dice, components: &mut Vec<Value>, application: &str, release: &str) -> Value {
     let apply = |name: &Value| json!({"name": name, "type": "apply-component", "properties": {"component": name}});
     let mut steps: Vec<Value> = components.iter().map(|component| apply(&component["name"])).collect();
-    for stage in &["staging", "production"][..dice.pick(&[1, 1, 2])] {
+    for stage in &["staging", "production"][..dice.pick(&[1, 2])] {
         let (name, gate) = (format!("{application}-{stage}"), format!("approve-{stage}"));
         components.push(component(config_map(&name, json!({"gate": gate, "release": release}))));
         let mut deploy = apply(&name.into());
         deploy["dependsOn"] = json!([gate]);
         steps.extend([json!({"name": gate, "type": "suspend"}), deploy]);
     }
-    if dice.percent(25) {
+    if dice.percent(40) {
         steps.push(json!({"name": "soak", "type": "suspend", "properties": {"duration": "3s"}}));
     }
     json!({"mode": {"steps": dice.pick(&["StepByStep", "DAG"])}, "steps": steps})

@@ -10,7 +10,7 @@ const PARENTS: [(&str, &str); 2] = [("TenantResource", "home/local"), ("GlobalTe
 
 pub const WORKLOAD: Workload = Workload {
     name: "departures",
-    weight: 2,
+    weight: 1,
     target: Actor::Manager,
     resources: &["tenantresources", "globaltenantresources", "namespaces", "configmaps", "persistentvolumeclaims"],
     set_up: |dice| {

@@ -2,7 +2,7 @@
 
 use super::Workload;
 use crate::dice::Dice;
-use crate::generate::manifests::{namespace, object, tenant, tenant_namespace};
+use crate::generate::manifests::{config_map, namespace, object, tenant, tenant_namespace};
 use crate::id::{Id, TENANT};
 use crate::scenario::{Actor, Operation, User};
 use serde_json::{Value, json};
@@ -11,7 +11,7 @@ const NAMESPACES: [&str; 2] = ["one", "two"];
 
 pub const POOLS: Workload = Workload {
     name: "pools",
-    weight: 1,
+    weight: 2,
     target: Actor::Manager,
     resources: &["resourcepools", "resourcepoolclaims", "resourcequotas", "namespaces"],
     set_up: |_| {
@@ -44,6 +44,49 @@ pub const QUOTAS: Workload = Workload {
         let path = format!("{}/secret-{}", dice.pick(&NAMESPACES), dice.below(3));
         let create = Operation::Apply(object("Secret", &path, json!({})));
         (User::Member, if dice.percent(70) { create } else { Operation::Delete(Id::new("Secret", &path)) })
+    },
+};
+
+/// Here an update changes the usage too.
+pub const SIZES: Workload = Workload {
+    name: "sizes",
+    weight: 1,
+    target: Actor::Manager,
+    resources: &["quantityledgers", "configmaps", "globalcustomquotas"],
+    set_up: |_| {
+        let source = json!({"kind": "ConfigMap", "cel": "quantity(object.data.size)", "selectors": [{"matchLabels": {"sized": "yes"}}]});
+        let spec = json!({"limit": 8, "namespaceSelectors": [{"matchLabels": {TENANT: "solar"}}], "sources": [source]});
+        let [one, two] = NAMESPACES.map(|name| tenant_namespace(name, "solar"));
+        vec![tenant("solar", json!({})), one, two, object("GlobalCustomQuota", "sizes", json!({"spec": spec}))]
+    },
+    next: |dice| {
+        let path = format!("{}/part-{}", dice.pick(&NAMESPACES), dice.below(2));
+        let mut part = config_map(&path, json!({"size": dice.small(6).to_string()}));
+        part["metadata"]["labels"]["sized"] = "yes".into();
+        (User::Member, if dice.percent(90) { Operation::Apply(part) } else { Operation::Delete(Id::of(&part)) })
+    },
+};
+
+/// The same for a quota of the Tenant.
+pub const SERVICES: Workload = Workload {
+    name: "services",
+    weight: 1,
+    target: Actor::Manager,
+    resources: &["quantityledgers", "services", "services", "resourcequotas"],
+    set_up: |_| {
+        let rules = json!({"rules": [{"quota": [{"name": "few", "hard": {"services.loadbalancers": "1"}}]}]});
+        let [one, two] = NAMESPACES.map(|name| tenant_namespace(name, "solar"));
+        vec![tenant("solar", rules), one, two]
+    },
+    next: |dice| {
+        let mut spec = json!({"type": "ClusterIP", "ports": [{"port": 80}]});
+        if dice.percent(50) {
+            (spec["type"], spec["allocateLoadBalancerNodePorts"]) = ("LoadBalancer".into(), false.into());
+        }
+        (
+            User::Member,
+            Operation::Apply(object("Service", &format!("{}/web", dice.pick(&NAMESPACES)), json!({"spec": spec}))),
+        )
     },
 };
 

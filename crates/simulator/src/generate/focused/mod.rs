@@ -31,7 +31,7 @@ pub struct Workload {
     next: fn(&mut Dice) -> (User, Operation),
 }
 
-pub static WORKLOADS: [Workload; 10] = [
+pub static WORKLOADS: [Workload; 12] = [
     tenants::WORKLOAD,
     replications::WORKLOAD,
     departures::WORKLOAD,
@@ -40,12 +40,14 @@ pub static WORKLOADS: [Workload; 10] = [
     permits::WORKLOAD,
     limits::POOLS,
     limits::QUOTAS,
+    limits::SIZES,
+    limits::SERVICES,
     builtin::WORKLOAD,
     nodes::WORKLOAD,
 ];
 
 pub fn scenario(seed: u64, workload: &Workload) -> Scenario {
-    let mut dice = Dice::new(seed);
+    let (mut dice, schedule) = super::dice(seed);
     let target = workload.target;
     let topology = if dice.percent(70) && target == Actor::Manager { Topology::Replicas } else { Topology::InServer };
     let mut steps = Vec::new();
@@ -53,7 +55,7 @@ pub fn scenario(seed: u64, workload: &Workload) -> Scenario {
         steps.extend([Step::Do(User::Admin, Operation::Apply(object)), Step::Wait(Wait::Idle)]);
     }
     let mut users = FocusedUsers { dice: dice.fork(), workload, applied: BTreeMap::new(), last: None };
-    steps.extend(schedule::steps(dice, &mut users, PACE));
+    steps.extend(schedule::steps(schedule, &mut users, PACE));
     Scenario {
         seed,
         topology,

@@ -11,7 +11,7 @@ const NODES: [&str; 2] = ["machine-a", "machine-b"];
 
 pub const WORKLOAD: Workload = Workload {
     name: "nodes",
-    weight: 1,
+    weight: 2,
     target: Actor::Controllers,
     resources: &["nodes", "nodes", "pods", "leases"],
     set_up: |_| vec![namespace("work", json!({})), node(NODES[0], "ready", json!({}))],

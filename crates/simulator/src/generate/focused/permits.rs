@@ -25,7 +25,9 @@ fn next(dice: &mut Dice) -> (User, Operation) {
         0..35 => Operation::Apply(object("ResourcePermit", &path, json!({"spec": spec}))),
         35..75 => Operation::Approve(id, Choice::First),
         75..90 => Operation::Expire(id),
-        _ => Operation::Delete(id),
+        90..94 => Operation::Delete(id),
+        94..96 => Operation::Delete(Id::new("Namespace", "site")),
+        _ => Operation::Apply(namespace("site", json!({}))),
     };
     (User::Admin, operation)
 }

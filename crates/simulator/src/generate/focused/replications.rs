@@ -2,8 +2,8 @@
 
 use super::Workload;
 use crate::dice::Dice;
-use crate::generate::manifests::{claim, config_map, object, tenant, tenant_namespace};
-use crate::id::Id;
+use crate::generate::manifests::{claim, config_map, namespace, object, tenant, tenant_namespace};
+use crate::id::{Id, TENANT};
 use crate::scenario::{Actor, Operation, User};
 use serde_json::{Value, json};
 
@@ -12,7 +12,7 @@ const PARENTS: [(&str, &str); 3] =
 
 pub const WORKLOAD: Workload = Workload {
     name: "replications",
-    weight: 4,
+    weight: 3,
     target: Actor::Manager,
     resources: &["tenantresources", "globaltenantresources", "namespaces", "configmaps", "persistentvolumeclaims"],
     set_up: |_| vec![tenant("solar", json!({})), tenant_namespace("solar-a", "solar")],
@@ -24,9 +24,11 @@ fn next(dice: &mut Dice) -> (User, Operation) {
     let parent = Id::new(kind, path);
     let copy = Id::new("ConfigMap", &format!("solar-a/{}", parent.name));
     let operation = match dice.below(100) {
-        0..65 => Operation::Apply(object(kind, path, json!({"spec": spec(dice, &parent)}))),
-        65..80 => Operation::Delete(parent),
-        80..87 => Operation::Apply(tenant_namespace("solar-b", "solar")),
+        0..55 => Operation::Apply(object(kind, path, json!({"spec": spec(dice, &parent)}))),
+        55..68 => Operation::Delete(parent),
+        68..87 => {
+            Operation::Apply(namespace("solar-b", json!({TENANT: "solar", "tier": dice.pick(&["gold", "silver"])})))
+        }
         87..90 => Operation::Delete(Id::new("Namespace", "solar-b")),
         90..95 => Operation::Tamper(copy, json!({"data": {"value": "changed"}})),
         _ => Operation::Delete(copy),
@@ -45,5 +47,9 @@ fn spec(dice: &mut Dice, parent: &Id) -> Value {
     let policy = json!({"creation": "Merge", "deletion": "Orphan"});
     let mut blocks = vec![json!({"rawItems": dice.subset(&[retained], 55), "policy": policy})];
     blocks.extend(dice.subset(&removable, 55));
+    // The name of this copy follows a label of its namespace.
+    let name = format!(r#"{}-{{{{ index .namespace.metadata.labels "tier" | default "none" }}}}"#, parent.name);
+    let template = format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\n");
+    blocks.extend(dice.percent(50).then(|| json!({"generators": [{"template": template}]})));
     json!({"resyncPeriod": "24h", "resources": blocks})
 }

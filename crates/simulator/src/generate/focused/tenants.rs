@@ -12,7 +12,7 @@ const NAMESPACES: [&str; 3] = ["one", "two", "three"];
 
 pub const WORKLOAD: Workload = Workload {
     name: "tenants",
-    weight: 4,
+    weight: 3,
     target: Actor::Manager,
     resources: &["tenants", "tenants", "namespaces", "namespaces", "rolebindings", "rulestatuses", "configmaps"],
     set_up: |dice| {

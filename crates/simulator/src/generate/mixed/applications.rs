@@ -1,17 +1,20 @@
 //! Users edit, roll back and delete Applications, while other tools and people change what those deploy.
 
 use super::Group::{self, Applications};
+use super::charts;
 use super::stage::{Activity, HOME, PLATFORM, ROAMING, Stage, applied};
 use crate::generate::manifests::{
-    annotated, claim, config_map, job, member_cluster, namespace, object, stateful_set, workload,
+    annotated, claim, config_map, failing, job, member_cluster, namespace, object, stateful_set, workload,
 };
-use crate::id::{CLAIM, CONFIRM, CRD, CUSTOM_GROUP, EDITED, Id, items, marks};
+use crate::id::{CLAIM, CONFIRM, CRD, CUSTOM_GROUP, EDITED, Id, PUBLISH_VERSION, annotation, items, marks};
 use crate::scenario::{Operation, Step, User, Wait};
 use serde_json::{Value, json};
 
 const KINDS: &[&str] = &["Application"];
 /// The namespace that the Application `shop` declares for others.
 const TEAM: &str = "team";
+/// The other namespace in which a topology can place an Application.
+const ELSEWHERE: &str = "default";
 
 pub const ACTIVITIES: &[Activity] = &[
     Activity { needs: &[Applications], weight: 10, turn: edit },
@@ -20,14 +23,17 @@ pub const ACTIVITIES: &[Activity] = &[
     Activity { needs: &[Applications], weight: 1, turn: reach_outside },
     Activity { needs: &[Applications, Group::Rollbacks], weight: 5, turn: roll_back },
     Activity { needs: &[Applications, Group::Jobs], weight: 1, turn: restart },
+    Activity { needs: &[Applications, Group::Jobs, Group::Drift], weight: 2, turn: cancel_job },
+    Activity { needs: &[Applications, Group::Loans, Group::Moves], weight: 2, turn: delete_loan },
     Activity { needs: &[Applications, Group::Definitions], weight: 2, turn: edit_definition },
     Activity { needs: &[Applications, Group::Holds], weight: 1, turn: |stage| stage.decide(KINDS) },
     Activity { needs: &[Applications, Group::Containers], weight: 2, turn: use_containers },
+    Activity { needs: &[Applications, Group::Containers], weight: 2, turn: retire_namespace },
     Activity { needs: &[Applications, Group::Schemas], weight: 1, turn: edit_schema },
     Activity { needs: &[Applications, Group::Clusters], weight: 1, turn: join_cluster },
     Activity { needs: &[Applications, Group::Drift], weight: 2, turn: drift },
     Activity { needs: &[Applications, Group::Operators], weight: 2, turn: toggle_finalizer },
-    Activity { needs: &[Applications, Group::Placements], weight: 2, turn: |stage| vec![applied(placement(stage))] },
+    Activity { needs: &[Applications, Group::Placements], weight: 2, turn: edit_placement },
     Activity { needs: &[Applications, Group::Pauses], weight: 1, turn: pause },
     Activity { needs: &[Applications, Group::Autoscalers], weight: 2, turn: scale },
 ];
@@ -57,8 +63,14 @@ pub fn set_up(stage: &mut Stage) -> Vec<Step> {
             json!({"spec": spec}),
         )));
     }
-    if stage.has(Group::Placements) {
-        steps.extend([applied(placement(stage)), stage.declare(relay())]);
+    if stage.has(Group::Placements) || stage.has(Group::Upgrades) {
+        steps.extend([applied(placement(PLATFORM)), stage.declare(relay())]);
+    }
+    if stage.has(Group::Upgrades) {
+        steps.extend(upgrade());
+    }
+    if stage.has(Group::Loans) {
+        steps.push(applied(lender()));
     }
     let mut ids = ids(stage);
     ids.dedup();
@@ -75,6 +87,8 @@ fn ids(stage: &Stage) -> Vec<Id> {
     let mut ids = vec![platform("shop"), platform("shop"), Id::new("Application", &format!("{HOME}/site"))];
     ids.extend((stage.has(Group::Containers) || stage.has(Group::Sharing)).then(|| platform("blog")));
     ids.extend(stage.has(Group::Clusters).then(|| platform("edge")));
+    ids.extend(stage.has(Group::Placements).then(|| platform("mirror")));
+    ids.extend(stage.has(Group::Charts).then(|| [platform("wiki"), platform("wiki")]).into_iter().flatten());
     ids
 }
 
@@ -93,7 +107,10 @@ fn edit(stage: &mut Stage) -> Vec<Step> {
     let id = pick(stage);
     let manifest = application(stage, &id);
     let step = stage.edit(manifest);
-    previewed(stage, step)
+    match stage.meddle(settings_of(&id)) {
+        Some(race) => vec![step, race],
+        None => previewed(stage, step),
+    }
 }
 
 fn roll_back(stage: &mut Stage) -> Vec<Step> {
@@ -108,15 +125,25 @@ fn previewed(stage: &mut Stage, step: Step) -> Vec<Step> {
     let preview = Step::Do(user, Operation::Preview(Box::new(operation.clone())));
     let is_awaited = !matches!(operation, Operation::Sync(_)) && stage.sometimes(Group::Waits, 70);
     let step = if is_awaited { Step::Await(user, operation) } else { Step::Do(user, operation) };
-    if !stage.sometimes(Group::Previews, 40) {
+    if !stage.sometimes(Group::Previews, 60) {
         return vec![step];
     }
-    let wait = if stage.dice.percent(25) { Wait::Recovery } else { Wait::Idle };
+    let wait = if stage.dice.percent(15) { Wait::Recovery } else { Wait::Idle };
     vec![Step::Wait(Wait::Idle), preview, step, Step::Wait(wait)]
 }
 
 fn remove(stage: &mut Stage) -> Vec<Step> {
-    stage.pick_present(KINDS).map(|id| stage.remove(id)).into_iter().collect()
+    let Some(id) = stage.pick_present(KINDS) else { return Vec::new() };
+    let mut steps = Vec::new();
+    // The user first drops the rule that keeps her data, but the publish version prevents its deployment.
+    let pinned = stage.latest(&id).filter(|manifest| !annotation(manifest, PUBLISH_VERSION).is_empty());
+    if let Some(mut policies) = pinned.map(|manifest| items(manifest, "/spec/policies").to_vec()) {
+        policies.retain(|policy| policy["type"] != "garbage-collect");
+        let edit = Operation::Tamper(id.clone(), json!({"spec": {"policies": policies}}));
+        steps.extend((id.namespace == PLATFORM).then_some(Step::Do(User::Admin, edit)));
+    }
+    steps.push(stage.remove(id));
+    steps
 }
 
 fn retire(stage: &mut Stage) -> Vec<Step> {
@@ -128,9 +155,28 @@ fn retire(stage: &mut Stage) -> Vec<Step> {
     })
 }
 
+fn retire_namespace(stage: &mut Stage) -> Vec<Step> {
+    stage.retire(web().sibling("Application", "shop"), "/spec/components", |it| it["name"] == "namespaces")
+}
+
 fn restart(stage: &mut Stage) -> Vec<Step> {
     let id = pick(stage);
     vec![Step::Do(stage.author_of(&id), Operation::Restart(id))]
+}
+
+fn cancel_job(_: &mut Stage) -> Vec<Step> {
+    vec![Step::Do(User::Admin, Operation::Delete(Id::new("Job", &format!("{PLATFORM}/shop-migration"))))]
+}
+
+/// Returns an administrator's Application that deploys into another namespace of its tenant, and is then only healed.
+fn lender() -> Value {
+    let loan = annotated(config_map(&format!("{ROAMING}/loan"), json!({"version": "1"})), marks::HOME, HOME);
+    let spec = json!({"components": [component("loan", vec![annotated(loan, marks::TENANT, "solar")])]});
+    object("Application", &format!("{HOME}/lender"), json!({"spec": spec}))
+}
+
+fn delete_loan(_: &mut Stage) -> Vec<Step> {
+    vec![Step::Do(User::Admin, Operation::Delete(Id::new("ConfigMap", &format!("{ROAMING}/loan"))))]
 }
 
 /// A member declares an object in a namespace that may not be her tenant's.
@@ -167,8 +213,12 @@ fn join_cluster(stage: &mut Stage) -> Vec<Step> {
 }
 
 fn settings(stage: &mut Stage) -> Id {
-    let application = pick(stage);
-    application.sibling("ConfigMap", &format!("{}-settings", application.name))
+    settings_of(&pick(stage))
+}
+
+fn settings_of(application: &Id) -> Id {
+    let namespace = if application.name == "mirror" { ELSEWHERE } else { &application.namespace };
+    Id::new("ConfigMap", &format!("{namespace}/{}-settings", application.name))
 }
 
 fn drift(stage: &mut Stage) -> Vec<Step> {
@@ -200,7 +250,8 @@ fn application(stage: &mut Stage, id: &Id) -> Value {
         settings = annotated(settings, marks::HOME, &id.namespace);
     }
     let mut components = vec![component(&name("settings"), vec![settings])];
-    let kept = json!({"selector": {"componentNames": [name("archive")]}, "strategy": "never"});
+    let (key, value) = if id.name == "shop" { ("propagation", "orphan") } else { ("strategy", "never") };
+    let kept = json!({"selector": {"componentNames": [name("archive")]}, key: value});
     let mut policies = vec![policy("garbage-collect", "garbage-collect", json!({"rules": [kept]}))];
     if id.name == "edge" {
         policies.push(policy("hub", "topology", json!({"clusters": ["local"]})));
@@ -209,8 +260,13 @@ fn application(stage: &mut Stage, id: &Id) -> Value {
             "topology",
             json!({"clusterLabelSelector": {"region": "edge"}, "allowEmpty": true}),
         ));
+    } else if id.name == "wiki" {
+        components.extend(stage.dice.percent(88).then(|| charts::component(stage, &id.name, release)));
     } else {
         components.extend(data_components(stage, id));
+    }
+    if id.name == "mirror" {
+        policies.push(policy("place", "topology", json!({"clusters": ["local"], "namespace": ELSEWHERE})));
     }
     if id.name == "site" && stage.has(Group::Adoptions) {
         let rules = json!({"rules": [{"selector": {"resourceNames": ["site-data"]}}]});
@@ -227,7 +283,7 @@ fn application(stage: &mut Stage, id: &Id) -> Value {
 
     let mut annotations = json!({});
     if stage.sometimes(Group::Pins, 65) {
-        annotations["app.oam.dev/publishVersion"] = format!("p{release}").into();
+        annotations[PUBLISH_VERSION] = format!("p{release}").into();
     }
     if stage.sometimes(Group::Holds, 40) {
         annotations[CONFIRM] = "true".into();
@@ -237,9 +293,21 @@ fn application(stage: &mut Stage, id: &Id) -> Value {
     object("Application", &format!("{}/{}", id.namespace, id.name), json!({"metadata": metadata, "spec": spec}))
 }
 
+/// Gives the revision of [`relay`] inputs that now render elsewhere than its objects are, as an upgrade of the manager can.
+fn upgrade() -> [Step; 3] {
+    let revision = Id::new("ApplicationRevision", &format!("{PLATFORM}/relay-v1"));
+    let patch = json!({"spec": {"policies": {"site": {"properties": {"namespace": ELSEWHERE}}}}});
+    let rewrite = Step::Do(User::Admin, Operation::Tamper(revision, patch));
+    [Step::Wait(Wait::Idle), rewrite, applied(placement(ELSEWHERE))]
+}
+
+fn edit_placement(stage: &mut Stage) -> Vec<Step> {
+    vec![applied(placement(stage.dice.pick(&[PLATFORM, ELSEWHERE])))]
+}
+
 /// Returns the Policy that chooses the namespace of [`relay`].
-fn placement(stage: &mut Stage) -> Value {
-    let properties = json!({"clusters": ["local"], "namespace": stage.dice.pick(&[PLATFORM, "default"])});
+fn placement(namespace: &str) -> Value {
+    let properties = json!({"clusters": ["local"], "namespace": namespace});
     object("Policy", &format!("{PLATFORM}/site"), json!({"type": "topology", "properties": properties}))
 }
 
@@ -260,10 +328,13 @@ fn data_components(stage: &mut Stage, id: &Id) -> Vec<Value> {
         components
             .push(component(&name("data"), vec![annotated(claim(&name("data")), marks::PASSWORD, &name("key")), key]));
     }
-    if id.name == "blog" && has_containers && stage.dice.percent(70) {
+    if id.name == "blog" && has_containers && stage.dice.percent(50) {
         components.push(component(&name("archive"), vec![claim(&format!("{TEAM}/{}", name("archive")))]));
-    } else if stage.dice.percent(15) {
+    } else if stage.dice.percent(30) {
         components.push(component(&name("archive"), vec![claim(&name("archive"))]));
+    }
+    if id.name == "mirror" {
+        return components;
     }
     if id.name == "blog" {
         let database = object("Database", "posts", json!({"spec": {"size": "1"}}));
@@ -308,7 +379,9 @@ fn workload_components(stage: &mut Stage, release: u32) -> Vec<Value> {
         components.push(component("web", objects));
     }
     if stage.sometimes(Group::Jobs, 60) {
-        let migration = annotated(job("shop-migration", 2), "release", &release.to_string());
+        let seconds = if stage.sometimes(Group::Failures, 25) { 24 * 3600 } else { 2 };
+        let migration = annotated(job("shop-migration", seconds), "release", &release.to_string());
+        let migration = if stage.sometimes(Group::Failures, 25) { failing(migration) } else { migration };
         components.push(component("migration", vec![migration]));
     }
     if stage.has(Group::Schemas) {

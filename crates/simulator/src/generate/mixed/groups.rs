@@ -69,7 +69,7 @@ pub enum Group {
     Pins,
     /// Grow a claim from version to version
     Growth,
-    /// Deploy an image that never starts
+    /// Deploy images that never start and Jobs that fail or hang, obstruct permits, and remove data while volumes cannot be read
     Failures,
     /// Pause Deployments
     Pauses,
@@ -87,6 +87,10 @@ pub enum Group {
     Adoptions,
     /// Edit a Policy that places an Application in a namespace
     Placements,
+    /// Meet objects that an earlier manager has rendered for another namespace
+    Upgrades,
+    /// Deploy a Helm chart, with hooks
+    Charts,
     /// Run the manager with --authenticate-applications
     Authors,
 }

@@ -1,6 +1,7 @@
 //! One world in which tenants, replications, Applications and permits meet each other and their neighbours.
 
 mod applications;
+mod charts;
 mod groups;
 mod permits;
 mod replications;
@@ -17,12 +18,11 @@ const TURNS: usize = 28;
 
 /// Returns a world with a random subset of the `allowed` groups, and that subset.
 pub fn scenario(seed: u64, allowed: &[Group]) -> (Vec<Group>, Scenario) {
-    let mut dice = Dice::new(seed);
+    let (mut dice, mut schedule) = super::dice(seed);
     let topology = dice.pick(&[Topology::InServer, Topology::Replicas]);
     let semantics = dice.pick(&[Semantics::V0_4, Semantics::V0_5]);
     // A wrong rule needs no fault, and the oracles are strictest without one.
-    let pace = Pace { turns: TURNS, faults: dice.pick(&[0, 50]), recoveries: 2, idle_waits: 55 };
-    let schedule = dice.fork();
+    let pace = Pace { turns: TURNS, faults: schedule.pick(&[0, 50]), recoveries: 2, idle_waits: 55 };
     let stage = dice.fork();
     let groups = choose_groups(&mut dice, allowed);
     let mut users = MixedUsers { stage: Stage::new(stage, groups.clone(), semantics) };
@@ -62,6 +62,9 @@ impl MixedUsers {
         }
         if stage.has(Group::Applications) {
             steps.extend(applications::set_up(stage));
+            if stage.has(Group::Adoptions) && !stage.has(Group::Replications) {
+                steps.extend([Step::Wait(Wait::Idle), stage::applied(replications::adopter())]);
+            }
         }
         if stage.has(Group::Permits) {
             steps.extend(permits::set_up(stage));

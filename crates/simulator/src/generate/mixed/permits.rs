@@ -19,11 +19,13 @@ pub const ACTIVITIES: &[Activity] = &[
     Activity { needs: &[Group::Permits], weight: 6, turn: advance },
     Activity { needs: &[Group::Permits], weight: 3, turn: end },
     Activity { needs: &[Group::Permits, Group::Drift], weight: 2, turn: drift },
+    Activity { needs: &[Group::Permits, Group::Failures], weight: 1, turn: obstruct },
 ];
 
 pub fn set_up(stage: &mut Stage) -> Vec<Step> {
     let incident = template(stage, GLOBAL, "incident", LONG, vec![access("incident", LONG)]);
-    let glance = template(stage, GLOBAL, "glance", SHORT, vec![access("glance", SHORT)]);
+    let log = json!({"targets": [config_map("glance-log", json!({"version": "1"}))]});
+    let glance = template(stage, GLOBAL, "glance", SHORT, vec![access("glance", SHORT), log]);
     let place = place(stage);
     let note = annotated(config_map(&format!("{place}/scratch-note"), json!({"version": "1"})), marks::HOME, HOME);
     let targets = [claim(&format!("{place}/scratch-disk")), claim("scratch-data"), note];
@@ -59,6 +61,14 @@ fn end(stage: &mut Stage) -> Vec<Step> {
         false => Operation::Delete(id),
     };
     vec![Step::Do(stage.dice.pick(&[User::Admin, User::Member]), operation)]
+}
+
+/// Takes the name of a target between the request and the approval, so that the activation stops halfway.
+fn obstruct(_: &mut Stage) -> Vec<Step> {
+    let log = config_map(&format!("{HOME}/glance-log"), json!({"version": "1"}));
+    let approval = Step::Do(User::Admin, Operation::Approve(id(TEMPLATES[1]), Choice::First));
+    let removal = Step::Do(User::Admin, Operation::Delete(Id::of(&log)));
+    vec![request(TEMPLATES[1]), Step::Wait(Wait::Idle), applied(log), approval, Step::Wait(Wait::Recovery), removal]
 }
 
 fn drift(stage: &mut Stage) -> Vec<Step> {

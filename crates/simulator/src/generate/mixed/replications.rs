@@ -107,7 +107,9 @@ fn edit(stage: &mut Stage) -> Vec<Step> {
         ids.reverse();
     }
     let manifest = replication(stage, series, &ids[0]);
-    vec![stage.edit(manifest)]
+    let path = series.path("settings").replace("{{tenant.name}}", "solar");
+    let settings = Id::new("ConfigMap", &if path.contains('/') { path } else { format!("{HOME}/{path}") });
+    [stage.edit(manifest)].into_iter().chain(stage.meddle(settings)).collect()
 }
 
 fn remove(stage: &mut Stage) -> Vec<Step> {
@@ -150,6 +152,9 @@ fn abandon_successor(stage: &mut Stage) -> Vec<Step> {
 }
 
 fn drift(stage: &mut Stage) -> Vec<Step> {
+    if stage.dice.percent(20) {
+        return vec![Step::Do(User::Member, Operation::Delete(Id::new(CLAIM, &format!("{HOME}/inherited-data"))))];
+    }
     let series = stage.dice.pick(&[Series::Global, Series::Local]);
     let name = if stage.sometimes(Group::Conditions, 50) { "seed" } else { "settings" };
     let id = Id::new("ConfigMap", &format!("{HOME}/{}", series.path(name)));
@@ -197,7 +202,8 @@ fn blocks(stage: &mut Stage, series: Series) -> Vec<Value> {
         if series == Series::Single { settings } else { annotated(settings, marks::TENANT, "{{tenant.name}}") }
     };
     let mut blocks = vec![block(stage, vec![settings("settings")])];
-    if stage.sometimes(Group::Conditions, 30) {
+    // Only a resync would notice that another parent has created the object, and so has made the condition true.
+    if !stage.has(Group::Renames) && stage.sometimes(Group::Conditions, 30) {
         blocks[0]["policy"]["condition"] =
             stage.dice.pick(&["object != null", "now > timestamp('2020-01-01T00:00:00Z')"]).into();
     }
@@ -216,12 +222,10 @@ fn blocks(stage: &mut Stage, series: Series) -> Vec<Value> {
     if series == Series::Local && stage.dice.percent(30) {
         let selector = json!({"matchLabels": {"part": "a"}});
         let items = [claim("inherited-data")];
-        blocks.push(json!({"rawItems": items, "namespaceSelector": selector, "policy": {"creation": "Merge"}}));
+        blocks.push(json!({"rawItems": items, "namespaceSelector": selector, "policy": {"creation": "Merge", "protect": stage.dice.percent(40)}}));
     }
     if series == Series::Local && stage.has(Group::Applications) && stage.sometimes(Group::Adoptions, 70) {
-        let selector = json!({"matchLabels": {"part": "a"}});
-        let policy = json!({"creation": "Merge", "protect": false});
-        blocks.push(json!({"rawItems": [claim("site-data")], "namespaceSelector": selector, "policy": policy}));
+        blocks.push(adoption());
     }
     if series == Series::Scoped && stage.sometimes(Group::Namespaces, 80) {
         blocks.push(json!({"rawItems": [tenant_namespace("{{tenant.name}}-tools", "{{tenant.name}}")]}));
@@ -232,6 +236,18 @@ fn blocks(stage: &mut Stage, series: Series) -> Vec<Value> {
     }
     stage.dice.shuffle(&mut blocks);
     blocks
+}
+
+/// Returns a replication for a world that has no other, which only adopts the claim of an Application.
+pub fn adopter() -> Value {
+    let spec = json!({"resyncPeriod": "24h", "resources": [adoption()]});
+    object("TenantResource", &format!("{HOME}/adopter"), json!({"spec": spec}))
+}
+
+fn adoption() -> Value {
+    let selector = json!({"matchLabels": {"part": "a"}});
+    let policy = json!({"creation": "Merge", "protect": false});
+    json!({"rawItems": [claim("site-data")], "namespaceSelector": selector, "policy": policy})
 }
 
 /// Returns a block with a claim. It can also have a StatefulSet, and a password that is generated once.

@@ -4,9 +4,9 @@
 use super::Group;
 use crate::dice::Dice;
 use crate::generate::manifests::annotated;
-use crate::id::{APPLY_SET, CONFIRM, Id, TRACKING};
-use crate::scenario::{Cascade, Decision, Operation, Semantics, Step, User, Wait};
-use serde_json::Value;
+use crate::id::{APPLY_SET, CONFIRM, EDITED, Id, TRACKING};
+use crate::scenario::{Cascade, Decision, Fault, Operation, Point, Semantics, Step, User, Wait};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The namespace of the first tenant that has its parents.
@@ -125,6 +125,13 @@ impl Stage {
         Step::Do(user, operation)
     }
 
+    /// Sometimes returns a step in which a user edits a ConfigMap while its parent writes it.
+    pub fn meddle(&mut self, config_map: Id) -> Option<Step> {
+        let point = self.dice.pick(&[Point::BeforeSending, Point::BeforeResponding, Point::BeforeResponding]);
+        let edit = Operation::Tamper(config_map, json!({"data": {"version": EDITED}}));
+        self.sometimes(Group::Drift, 30).then_some(Step::Race(point, User::Admin, edit))
+    }
+
     pub fn prune(&mut self) -> Step {
         let keep = self.repository.iter().cloned().collect();
         Step::Do(User::Admin, Operation::Prune { keep, cascade: self.cascade() })
@@ -148,6 +155,10 @@ impl Stage {
             manifest = annotated(manifest, CONFIRM, "true");
         }
         let mut steps = vec![Step::Wait(Wait::Idle), self.declare(manifest), Step::Wait(Wait::Idle)];
+        if self.sometimes(Group::Failures, 50) {
+            let resource = "persistentvolumes".to_owned();
+            steps.insert(1, Step::Inject(Fault::Unreadable { resource, seconds: 2 }));
+        }
         if self.has(Group::Holds) {
             steps.push(self.decision(id));
         }
@@ -160,7 +171,7 @@ impl Stage {
     }
 
     fn decision(&mut self, id: Id) -> Step {
-        let decision = self.dice.pick(&[Decision::Delete, Decision::Delete, Decision::Release]);
+        let decision = self.dice.pick(&[Decision::Delete, Decision::DeleteOne, Decision::Release]);
         Step::Do(self.author_of(&id), Operation::Decide(id, decision))
     }
 

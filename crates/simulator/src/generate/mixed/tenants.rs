@@ -14,7 +14,7 @@ const LONG_DOWNTIME: u64 = 7500;
 
 pub const ACTIVITIES: &[Activity] = &[
     Activity { needs: &[], weight: 1, turn: keep_own_data },
-    Activity { needs: &[Group::Marks], weight: 2, turn: mark },
+    Activity { needs: &[Group::Marks], weight: 3, turn: mark },
     Activity { needs: &[Group::Moves], weight: 5, turn: move_namespace },
     Activity { needs: &[Group::Tenants], weight: 1, turn: replace_tenant },
     Activity { needs: &[Group::Labels, Group::Replications], weight: 3, turn: relabel },
@@ -63,6 +63,10 @@ fn mark(stage: &mut Stage) -> Vec<Step> {
     }
     if stage.has(Group::Applications) {
         claims.extend([(PLATFORM, "shop-data"), (HOME, "site-data")]);
+    }
+    if stage.has(Group::Statefulsets) {
+        claims.extend(stage.has(Group::Replications).then_some((ROAMING, "state-global-db-0")));
+        claims.extend(stage.has(Group::Applications).then_some((HOME, "state-site-db-0")));
     }
     if claims.is_empty() {
         return Vec::new();
