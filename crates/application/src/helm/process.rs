@@ -53,7 +53,9 @@ pub(super) async fn output<'a>(
     let arguments = |version| command.arguments(version, &target.namespace, &target.name);
     let outcome = if let Some(model) = substitute::configured() {
         let arguments = arguments(Version::parse(model.version)?)?;
-        serve_in_memory(handle, |client| (model.run)(arguments, input, client)).await.map_err(Into::into)
+        serve_in_memory(handle, |client| (model.run)(arguments, input, client))
+            .await
+            .map_err(|error| error.to_string().into())
     } else {
         let gateway = Gateway::bind().await?;
         let (program, workspace, address) = (settings.locate()?, Workspace::create()?, gateway.address.clone());

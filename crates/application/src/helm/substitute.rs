@@ -6,8 +6,8 @@ use client::{BoxFuture, Client};
 
 static SUBSTITUTE: OnceLock<Substitute> = OnceLock::new();
 
-/// The standard output of a command, or its error message.
-pub type Output = BoxFuture<'static, Result<String, String>>;
+/// The standard output of a command, or its error.
+pub type Output = BoxFuture<'static, Result<String, Box<dyn std::error::Error + Send + Sync>>>;
 
 /// A model of Helm with one chart.
 pub struct Substitute {

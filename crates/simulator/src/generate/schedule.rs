@@ -120,7 +120,7 @@ impl Schedule<'_> {
         let fault = Fault::LateWatch { resource, seconds, expires: self.dice.percent(30) };
         self.steps.extend([Step::Inject(fault), step]);
         // This lets the timers of the earlier state expire.
-        self.steps.extend((seconds > 10).then_some(Step::Wait(Wait::Millis((seconds - 5) * 1000))));
+        self.steps.extend((seconds > 10).then(|| Step::Wait(Wait::Millis((seconds - 5) * 1000))));
     }
 
     /// Adds the operations of several turns as one step. A turn with several steps, or with a repeated object, ends it.

@@ -36,9 +36,7 @@ pub fn install() -> Result<(), Error> {
     substitute(Substitute {
         version: "v4.2.0",
         archive: archive.into_inner()?.finish()?,
-        run: |arguments, input, client| {
-            Box::pin(async move { run(&arguments, &input, client).await.map_err(|error| error.to_string()) })
-        },
+        run: |arguments, input, client| Box::pin(async move { run(&arguments, &input, client).await }),
     });
     Ok(())
 }
