@@ -202,7 +202,7 @@ impl<'a> Run<'a> {
                 // The method decides which fields an update removes.
                 let request = Request { update: Update::Patch, ..request };
                 let verdict = self.store(ports.assign(object).as_ref().unwrap_or(object), None, request);
-                upgrade::bind_claim(sandbox, object, new);
+                upgrade::bind_claim(sandbox, object, new, request.method);
                 self.previous.insert(identity, verdict.error().map_or(Ok(object), |error| Err(error.message.clone())));
             }
             // Previous objects can depend on a CRD or a class that only the current files contain.
@@ -315,7 +315,12 @@ impl<'a> Run<'a> {
 
     /// Sends an update. If that is rejected, a deployer with `force` deletes the object and creates it again.
     fn update(&self, resource: &Resource, object: &Value, old: &Value, request: Request, mode: Mode) -> Verdict {
-        let mut verdict = self.send(resource, object, Some(old), request.method, mode);
+        let method = match request {
+            // A forced replacement deletes the object first, so it cannot conflict with the cluster's fields.
+            Request { method: Method::Replace, update: Update::Force } => Method::Create,
+            _ => request.method,
+        };
+        let mut verdict = self.send(resource, object, Some(old), method, mode);
         verdict.diagnostics.iter_mut().for_each(|diagnostic| upgrade::name_changes(diagnostic, old, object));
         let recreates = request.update == Update::Accepted || request.update == Update::Force && verdict.is_invalid;
         let Some(rejection) = verdict.error().cloned() else {
@@ -338,7 +343,12 @@ impl<'a> Run<'a> {
                 let is_own_fault = created.iter().any(|own| own.severity == Severity::Error && own.field == it.field);
                 verdict.is_invalid && it.severity == Severity::Error && it.cause == Cause::Other && !is_own_fault
             };
-            verdict.diagnostics.iter_mut().filter(is_of_update).for_each(|it| it.cause = Cause::RejectedUpdate);
+            for error in verdict.diagnostics.iter_mut().filter(is_of_update) {
+                error.cause = Cause::RejectedUpdate;
+                if request.method == Method::Replace {
+                    error.message += "; Replace=true also removes the fields that the cluster has set";
+                }
+            }
             return verdict;
         }
         verdict.diagnostics.retain(|it| it.severity != Severity::Error || it.message.starts_with(apply::TYPE_FAULT));
@@ -364,6 +374,13 @@ impl<'a> Run<'a> {
             Method::ClientSide if !object.name().is_empty() => apply::client_side(object, create_or_patch),
             Method::ServerSide if !object.name().is_empty() => {
                 apply::server_side(self.sandbox, resource, object, old.is_some(), mode)
+            }
+            Method::Replace if old.is_some_and(|old| old != object) => {
+                let patched = create_or_patch(object);
+                if patched.error().is_some() {
+                    return patched;
+                }
+                Some(self.sandbox.replace_spec(resource, object)).filter(|it| it.is_invalid).unwrap_or(patched)
             }
             _ => create_or_patch(object),
         }

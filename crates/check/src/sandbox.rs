@@ -12,7 +12,7 @@ use apiserver::conversion::Converter;
 use apiserver::request::VerdictOnly;
 use http::{Method, header};
 use http_body_util::BodyExt;
-use object::{Value, json};
+use object::{Value, json, map};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -43,6 +43,7 @@ pub(crate) enum Mode {
 enum Verb {
     Create,
     MergePatch,
+    JsonPatch,
     Apply,
 }
 
@@ -138,6 +139,13 @@ impl Sandbox {
         self.send(Verb::MergePatch, &(self.location(resource, patch) + "/status"), patch, Mode::Store)
     }
 
+    /// Replaces the whole spec of a stored object in a dry run. Unlike an update, this needs no resource version.
+    pub fn replace_spec(&self, resource: &Resource, object: &Value) -> Verdict {
+        let operation =
+            object.get("spec").map(|spec| map! { "op" => "add", "path" => "/spec", "value" => spec.clone() });
+        self.send(Verb::JsonPatch, &self.location(resource, object), &Vec::from_iter(operation).into(), Mode::DryRun)
+    }
+
     /// Sends a server-side apply that overrides conflicts, as Flux and Argo CD do.
     pub fn apply(&self, resource: &Resource, object: &Value, mode: Mode) -> Verdict {
         self.send(Verb::Apply, &self.location(resource, object), object, mode)
@@ -167,6 +175,7 @@ impl Sandbox {
         let (method, media_type) = match verb {
             Verb::Create => (Method::POST, "application/json"),
             Verb::MergePatch => (Method::PATCH, "application/merge-patch+json"),
+            Verb::JsonPatch => (Method::PATCH, "application/json-patch+json"),
             Verb::Apply => (Method::PATCH, "application/apply-patch+yaml"),
         };
         let query = match (verb, mode) {

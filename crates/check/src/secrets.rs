@@ -7,6 +7,7 @@ use crate::input::origin::{Origin, scalar_text};
 use crate::repository::data;
 use crate::repository::fields::entries;
 use crate::review::Change;
+use crate::unknown::{is_encrypted, is_placeholder};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use object::{Value, yaml};
@@ -14,7 +15,7 @@ use std::collections::HashSet;
 use std::sync::OnceLock;
 
 pub(crate) const MASK: &str = "(masked)";
-/// A shorter value of a Secret, such as a port or `true`, would mask unrelated fields.
+/// A shorter value of a Secret is masked only as a whole word, because it is a part of many unrelated ones.
 const MIN_VALUE_LENGTH: usize = 6;
 /// The longest key that a Secret can have.
 const MAX_KEY_LENGTH: usize = 253;
@@ -26,6 +27,8 @@ const SECTIONS: [&str; 4] = ["data", "stringData", "literals", "value"];
 /// The plain values of a repository's Secrets. Variables and Helm values can copy them to other objects.
 pub(crate) struct Secrets {
     values: HashSet<String>,
+    /// The values that are shorter than a run.
+    words: HashSet<String>,
     /// The keys that may be misplaced values.
     keys: HashSet<String>,
     /// The names of the variables within values. Such a name can be a part of a password.
@@ -62,7 +65,7 @@ impl Secrets {
                 // A parser quotes the value `*name` as an unknown anchor.
                 own.extend(text.lines().map(|line| line.trim().trim_start_matches('*').to_owned()));
             }
-            own.retain(|value| !crate::unknown::is_placeholder(value));
+            own.retain(|value| !is_placeholder(value) && !is_encrypted(value) && !is_variable(value));
             // A report has the text that a placeholder stands for, and an excerpt has the text before any substitution.
             values.extend(manifest.iter().flat_map(|it| own.iter().map(|value| it.unknowns.restore(value))));
             if let Some(Origin::Kustomize { base, .. }) = origin {
@@ -72,14 +75,17 @@ impl Secrets {
         }
         keys.remove("");
         values.extend(keys.iter().cloned());
-        values.retain(|value| value.len() >= MIN_VALUE_LENGTH && !crate::unknown::is_placeholder(value));
+        values
+            .retain(|value| value.len() >= MIN_WORD_LENGTH && !is_placeholder(value) && value.parse::<bool>().is_err());
+        let short = values.extract_if(|value| value.len() < MIN_VALUE_LENGTH);
+        let words = short.flat_map(|word| [STANDARD.encode(&word), escape(&word), word]).collect();
         let expressions = values.iter().flat_map(|value| value.split("${").skip(1));
         let names = expressions.filter_map(|rest| rest.split(|c| is_separator(c) && c != '_').next());
         let variables = names.filter(|name| name.len() >= MIN_WORD_LENGTH).map(str::to_owned).collect();
         let encoded = Vec::from_iter(values.iter().flat_map(|value| encodings(value)));
         let escaped = Vec::from_iter(values.iter().map(|value| escape(value)));
         values.extend(encoded.into_iter().chain(escaped));
-        Secrets { values, keys, variables, runs: OnceLock::new() }
+        Secrets { values, words, keys, variables, runs: OnceLock::new() }
     }
 
     /// Masks the values in a report, as the last step before it is written.
@@ -119,7 +125,15 @@ impl Secrets {
 
     /// Returns whether a text contains a Secret, or overlaps one of the values.
     pub fn are_revealed_by(&self, text: &str) -> bool {
-        declares_secret(text) || runs(text).any(|run| self.has_run(run))
+        declares_secret(text) || runs(text).any(|run| self.has_run(run)) || self.words_in(text).next().is_some()
+    }
+
+    /// Returns the short values that are whole words of a text, with their positions.
+    fn words_in<'t>(&'t self, text: &'t str) -> impl Iterator<Item = (usize, &'t str)> {
+        self.words.iter().flat_map(|word| text.match_indices(word.as_str())).filter(|(start, word)| {
+            !text[..*start].ends_with(char::is_alphanumeric)
+                && !text[start + word.len()..].starts_with(char::is_alphanumeric)
+        })
     }
 
     /// Masks the values that are keys or names in the path of a field. In the key of a ConfigMap, an overlap is enough.
@@ -139,8 +153,10 @@ impl Secrets {
     }
 
     fn has_run(&self, run: &[u8]) -> bool {
-        let all = || self.values.iter().flat_map(|value| runs(value)).filter_map(|run| Run::try_from(run).ok());
-        self.runs.get_or_init(|| all().collect()).contains(run)
+        // Variables and templates can change the case of a value.
+        let fold = |run: &[u8]| Some(Run::try_from(run).ok()?.map(|byte| byte.to_ascii_lowercase()));
+        let all = self.runs.get_or_init(|| self.values.iter().flat_map(|value| runs(value)).filter_map(fold).collect());
+        fold(run).is_some_and(|run| all.contains(&run))
     }
 
     /// Masks whole values anywhere in a text, and their runs in the bytes that are quoted.
@@ -148,6 +164,12 @@ impl Secrets {
         let mut is_secret = vec![false; text.len()];
         for (start, value) in self.values.iter().flat_map(|value| text.match_indices(value.as_str())) {
             is_secret[start..start + value.len()].fill(true);
+        }
+        for (start, word) in self.words_in(text) {
+            // The server does not quote a number.
+            if is_quoted[start] || word.contains(|character: char| character.is_ascii_digit()) {
+                is_secret[start..start + word.len()].fill(true);
+            }
         }
         for (start, run) in text.as_bytes().windows(MIN_VALUE_LENGTH).enumerate() {
             if !is_quoted[start..start + run.len()].contains(&false) && self.has_run(run) {
@@ -297,6 +319,11 @@ mod tests {
             (r#"env: "PW=p@s:w!\nX=1""#, "pg://a:p@s:w!@db", true),
             (r#"file: "a:\n        b: c""#, "d:\n        b: e", false),
             ("url: 'pg://a:hunter2xyz@db'", "a hunt", false),
+            ("pin: '4711'", "pg://a:4711@db", true),
+            ("pin: '4711'", &STANDARD.encode("4711"), true),
+            ("pin: '4711'", "47110", false),
+            ("tls: 'true'", "true", false),
+            ("pw: swordfish", "SWORDFISH", true),
             ("pw: s3cr3t", &STANDARD.encode("a:s3cr3t@db"), true),
             ("pw: s3cr3t", &STANDARD.encode("ab:s3cr3t@db"), true),
             ("pw: s3cr3t", &STANDARD.encode("abc:s3cr3t@db"), true),

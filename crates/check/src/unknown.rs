@@ -169,7 +169,11 @@ fn faults(verdict: &Verdict, object: &Value, fields: &[Field]) -> Vec<Vec<String
 /// an unknown value to a field that the object lacks, it is the path of the closest field with that value.
 fn subject(diagnostic: &Diagnostic, object: &Value, fields: &[Field]) -> Vec<String> {
     let quoted = diagnostic.message.split_once("\" must validate ").and_then(|(before, _)| before.rsplit('"').next());
-    let path = path::parse(quoted.unwrap_or(&diagnostic.field), is_crd(object));
+    let mut path = path::parse(quoted.unwrap_or(&diagnostic.field), is_crd(object));
+    // The rejection of an update also quotes the values that are unchanged, so it concerns the closest parent.
+    if matches!(diagnostic.cause, Cause::RejectedUpdate | Cause::Recreated) {
+        while follow(object, &path).is_none() && path.pop().is_some() {}
+    }
     if follow(object, &path).is_some() {
         return path;
     }
@@ -178,10 +182,17 @@ fn subject(diagnostic: &Diagnostic, object: &Value, fields: &[Field]) -> Vec<Str
     copied.max_by_key(closeness).map_or_else(|| path.clone(), |field| field.path.clone())
 }
 
-/// Returns the fields that are unknown in one of two versions, and that the other does not have in the same form.
+/// Returns the fields that have other unknown values in two versions. An edit of the text around them is a known change.
 fn changed_fields(old: &Value, new: &Value) -> Vec<Field> {
     let all = fields(old).into_iter().chain(fields(new));
-    all.filter(|field| follow(old, &field.path) != follow(new, &field.path)).collect()
+    let differs = |field: &Field| {
+        let [before, after] = [old, new].map(|object| follow(object, &field.path));
+        match before.and_then(Value::as_str).zip(after.and_then(Value::as_str)) {
+            Some((before, after)) => !placeholders(before).eq(placeholders(after)),
+            None => before != after,
+        }
+    };
+    all.filter(differs).collect()
 }
 
 fn fields(object: &Value) -> Vec<Field> {
@@ -298,8 +309,11 @@ fn contains_placeholder(value: &Value) -> bool {
 
 /// Returns a text with another one in place of each placeholder.
 pub(crate) fn replace_placeholders(text: &str, replacement: &str) -> String {
-    let candidates = text.match_indices(OPENING).filter_map(|(at, _)| text.get(at..at + LENGTH));
-    candidates.filter(|it| is_placeholder(it)).fold(text.to_owned(), |text, it| text.replace(it, replacement))
+    placeholders(text).fold(text.to_owned(), |text, placeholder| text.replace(placeholder, replacement))
+}
+
+fn placeholders(text: &str) -> impl Iterator<Item = &str> {
+    text.match_indices(OPENING).filter_map(|(at, _)| text.get(at..at + LENGTH)).filter(|part| is_placeholder(part))
 }
 
 pub(crate) fn is_placeholder(text: &str) -> bool {

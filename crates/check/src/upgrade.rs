@@ -2,7 +2,7 @@
 
 use crate::finding::{Diagnostic, Severity};
 use crate::input::{origin, path, type_of};
-use crate::inventory::Identity;
+use crate::inventory::{Identity, Method};
 use crate::review::diff;
 use crate::sandbox::{Mode, Sandbox};
 use object::{Value, map};
@@ -10,11 +10,10 @@ use object::{Value, map};
 /// The number of changed fields that a message names.
 const NAMED_CHANGES: usize = 5;
 
-/// Returns the identity of an object across releases, unless each release creates it again.
+/// Returns the identity of an object across releases, unless its name is generated.
 pub(crate) fn identity<'a>(sandbox: &'a Sandbox, object: &'a Value) -> Option<Identity<'a>> {
     let (group, _, kind) = type_of(object);
-    let is_hook = ["helm.sh/hook", "argocd.argoproj.io/hook"].iter().any(|key| object.annotation(key).is_some());
-    if object.name().is_empty() || is_hook && !crate::input::is_crd(object) {
+    if object.name().is_empty() {
         return None;
     }
     let catalogue = sandbox.catalogue();
@@ -24,7 +23,7 @@ pub(crate) fn identity<'a>(sandbox: &'a Sandbox, object: &'a Value) -> Option<Id
 
 /// Marks a stored claim as bound, as a deployed one is, so that it can grow. One without a class has got the cluster's
 /// default, which is assumed to allow that.
-pub(crate) fn bind_claim(sandbox: &Sandbox, old: &Value, new: &Value) {
+pub(crate) fn bind_claim(sandbox: &Sandbox, old: &Value, new: &Value, method: Method) {
     let Some(resource) = sandbox.resource(old).filter(|_| matches!(type_of(old), ("", _, "PersistentVolumeClaim")))
     else {
         return;
@@ -39,6 +38,11 @@ pub(crate) fn bind_claim(sandbox: &Sandbox, old: &Value, new: &Value) {
             &map! { "metadata" => metadata.clone(), "spec" => map! { "storageClassName" => class } }.into(),
             Mode::Store,
         );
+    }
+    // Only a replacement can remove the name of the volume. The patch is rejected if the claim already has one.
+    if method == Method::Replace {
+        let spec = map! { "volumeName" => new.str_at(&["spec", "volumeName"]).unwrap_or("assumed") };
+        sandbox.patch(&resource, &map! { "metadata" => metadata.clone(), "spec" => spec }.into(), Mode::Store);
     }
     let status = map! { "phase" => "Bound", "capacity" => old.at(&["spec", "resources", "requests"]).cloned() };
     sandbox.patch_status(&resource, &map! { "metadata" => metadata, "status" => status }.into());

@@ -212,9 +212,12 @@ impl<'a> Check<'a> {
         let settings = self.settings;
         let namespace = &settings.options.namespace;
         let requests: Vec<Request> = entries.iter().map(|entry| self.request(entry)).collect();
-        let previous =
-            pairs.iter().zip(&requests).map(|(pair, request)| pair.filter(|_| request.update != Update::Skip));
-        let previous: Vec<Option<&Value>> = previous.map(|pair| Some(&old[pair?].manifest.value)).collect();
+        let updated = |position: usize| {
+            let before = &old[pairs[position]?];
+            let is_hook = [before, &entries[position]].iter().any(|it| it.deployer.runs_as_hook(&it.manifest.value));
+            (!is_hook && requests[position].update != Update::Skip).then_some(&before.manifest.value)
+        };
+        let previous: Vec<Option<&Value>> = (0..entries.len()).map(updated).collect();
         let value = |position: &usize| &entries[*position].manifest.value;
         let supplied: Vec<&Value> = self.sources.manifests.iter().map(|manifest| &manifest.value).collect();
         let affects_others =

@@ -30,7 +30,7 @@ const CAUSES: [Cause; 12] = [
     Cause::Recreated,
     Cause::RejectedUpdate,
 ];
-const METHODS: [Method; 3] = [Method::Create, Method::ClientSide, Method::ServerSide];
+const METHODS: [Method; 4] = [Method::Create, Method::ClientSide, Method::ServerSide, Method::Replace];
 const UPDATES: [Update; 4] = [Update::Patch, Update::Force, Update::Accepted, Update::Skip];
 
 /// Why a worker process returned no result.

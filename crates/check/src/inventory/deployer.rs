@@ -8,7 +8,7 @@ use crate::repository::fields::{given, is_true, list, text};
 use object::Value;
 use object::selector::Labels;
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The program that applies objects.
@@ -71,6 +71,8 @@ pub(crate) enum Method {
     /// The same, with a copy of the object in an annotation.
     ClientSide,
     ServerSide,
+    /// A create, or an update that also drops the fields that the cluster has set.
+    Replace,
 }
 
 /// The way in which an existing object is updated.
@@ -109,13 +111,19 @@ pub(crate) struct Deployer {
     pub parent: Option<Arc<Deployer>>,
     pub doubt: Option<Doubt>,
     pub extent: Extent,
-    /// Why some of its objects are unknown. Like the next two fields, it is recorded only for a review.
+    /// Why some of its objects are unknown. Like the next five fields, it is recorded only for a review.
     pub opaque: BTreeSet<Opaque>,
     /// The files and directories that those objects are known to depend on, as a snapshot names them.
     pub inputs: BTreeSet<PathBuf>,
+    /// All files that its builds have read, as a snapshot names them.
+    pub files: BTreeSet<PathBuf>,
+    /// The manifest, the kustomization file or the `Chart.yaml` of a root, named in the same way.
+    pub root_file: Option<PathBuf>,
+    /// The paths that it needs in its sources.
+    pub paths: Vec<PathBuf>,
     /// The URL, the revision and the settings of each source that the checkout stands for.
     pub revisions: BTreeSet<String>,
-    /// The `Chart.yaml` of a HelmRelease's chart, if that is available.
+    /// The `Chart.yaml` of a HelmRelease or a root, if that is available in a review.
     pub chart: Option<Value>,
     /// An ApplicationSet generates it for the clusters that match any of these.
     pub cluster_selectors: Vec<Labels>,
@@ -141,11 +149,33 @@ impl Deployer {
         Deployer { name: name.to_owned(), site, ..Deployer::default() }
     }
 
-    /// Returns whether Flux upgrades this release to `new` even if all of its objects stay the same.
+    /// Returns whether Helm applies its objects.
+    pub fn is_release(&self) -> bool {
+        self.tool == Tool::Helm || self.chart.is_some()
+    }
+
+    /// Returns whether it has read a file, or the chart that contains it.
+    pub fn has_read(&self, file: &Path) -> bool {
+        file.ancestors().any(|path| self.files.contains(path))
+    }
+
+    /// Returns whether it creates an object as a hook, and never updates it. Either tool may apply a root.
+    pub fn runs_as_hook(&self, object: &Value) -> bool {
+        let is_of_argo = object.annotation("argocd.argoproj.io/hook").is_some_and(|hook| hook != "Skip");
+        let is_of_helm = object.annotation("helm.sh/hook").is_some();
+        match self.tool {
+            _ if is_crd(object) => false,
+            Tool::User | Tool::Argo => is_of_argo || is_of_helm,
+            Tool::Helm => is_of_helm,
+            Tool::Flux | Tool::ArgoSet => false,
+        }
+    }
+
+    /// Returns whether Helm upgrades this release to `new` even if all of its objects stay the same.
     pub fn is_upgraded_to(&self, new: &Deployer) -> bool {
         let is_edited = |key: &&str| self.object.at(&["spec", key]) != new.object.at(&["spec", key]);
         let [before, after] = [self, new].map(|release| release.chart.as_ref().and_then(|chart| chart.get("version")));
-        new.tool == Tool::Helm && (before != after || ["values", "valuesFrom", "postRenderers"].iter().any(is_edited))
+        new.is_release() && (before != after || ["values", "valuesFrom", "postRenderers"].iter().any(is_edited))
     }
 
     /// Returns the deployer of the plain files in the directory of `file`.
@@ -208,7 +238,7 @@ impl Deployer {
         }
         let request = self.request_for(&manifest.value);
         // An upgrade replaces it with an object of another name, but `helm template` always renders revision 1.
-        let is_replaced = self.tool == Tool::Helm && manifest.is_named_after_revision;
+        let is_replaced = self.is_release() && manifest.is_named_after_revision;
         if is_replaced { Request { update: Update::Force, ..request } } else { request }
     }
 
@@ -216,7 +246,7 @@ impl Deployer {
         let has_option = |option| self.has_sync_option(option) || has_argo_option(object, option);
         let method = match self.tool {
             Tool::Flux => Method::ServerSide,
-            Tool::Argo if has_option("Replace=true") => Method::Create,
+            Tool::Argo if has_option("Replace=true") => Method::Replace,
             Tool::Argo if has_argo_option(object, "ServerSideApply=false") => Method::ClientSide,
             Tool::Argo if has_option("ServerSideApply=true") => Method::ServerSide,
             Tool::Argo => Method::ClientSide,
@@ -229,11 +259,13 @@ impl Deployer {
                 Update::Force
             }
             // Argo CD replaces a CRD or a Namespace with an ordinary update, because of the objects in it.
-            Tool::Argo if method == Method::Create && (is_crd(object) || type_of(object).2 == "Namespace") => {
+            Tool::Argo if method == Method::Replace && (is_crd(object) || type_of(object).2 == "Namespace") => {
                 Update::Patch
             }
             // It first runs `kubectl auth reconcile`, which recreates a binding whose role has changed.
-            Tool::Argo if method != Method::Create && type_of(object).0 == "rbac.authorization.k8s.io" => Update::Force,
+            Tool::Argo if method != Method::Replace && type_of(object).0 == "rbac.authorization.k8s.io" => {
+                Update::Force
+            }
             Tool::Argo if has_option("Force=true") && method != Method::ServerSide => Update::Force,
             _ => Update::Patch,
         };
@@ -242,19 +274,14 @@ impl Deployer {
 
     /// Returns why a sync deletes an object and creates it again, even if the update from `old` to `new` is valid or empty.
     pub fn recreation(&self, old: &Value, new: &Value) -> Option<&'static str> {
-        let is_hook = |object: &Value| {
-            let is_of_argo = object.annotation("argocd.argoproj.io/hook").is_some_and(|hook| hook != "Skip");
-            let is_of_helm = object.annotation("helm.sh/hook").is_some();
-            !is_crd(object)
-                && (self.tool == Tool::Argo && is_of_argo || matches!(self.tool, Tool::Argo | Tool::Helm) && is_of_helm)
-        };
+        let is_hook = |object| self.runs_as_hook(object);
         if is_hook(new) && !is_hook(old) {
             return Some("it becomes a hook, so it is deleted and created again");
         }
         if is_hook(new) && self.repeats_hook(new) {
             return Some("it is a hook that each update deletes and creates again");
         }
-        let is_replaced = self.request_for(new) == Request { method: Method::Create, update: Update::Force };
+        let is_replaced = self.request_for(new) == Request { method: Method::Replace, update: Update::Force };
         let is_synced = old != new || !self.has_sync_option("ApplyOutOfSyncOnly=true");
         (is_replaced && is_synced)
             .then_some("Replace=true with Force=true deletes it and creates it again in each sync")
@@ -383,6 +410,7 @@ impl Deployer {
             parent: self.parent.as_ref().map(|parent| parent.name.as_str()),
             method: match request.method {
                 Method::Create => "create",
+                Method::Replace => "replace",
                 Method::ClientSide => "client-side apply",
                 Method::ServerSide => "server-side apply",
             },

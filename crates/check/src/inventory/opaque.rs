@@ -14,6 +14,8 @@ pub(crate) enum Opaque {
     OtherTool,
     Source,
     Generator,
+    /// The build has other components, patches or transformers than the deployer's own.
+    Transformer,
     /// The deployer or its source sets a field that is not modelled.
     Field,
     /// The objects are known, but these values can change them.
@@ -29,6 +31,11 @@ pub(crate) enum Opaque {
 }
 
 impl Opaque {
+    /// Returns whether the unknown part can change or remove the objects that were built.
+    pub fn alters_known_objects(self) -> bool {
+        self >= Opaque::Transformer
+    }
+
     pub fn description(self) -> &'static str {
         match self {
             Opaque::Ignored => "a build that reads a file which Git ignores",
@@ -40,6 +47,7 @@ impl Opaque {
             Opaque::OtherTool => "the input of a plugin or another tool",
             Opaque::Source => "a source that could not be followed",
             Opaque::Generator => "a generator that cannot be evaluated offline",
+            Opaque::Transformer => "a build whose patches and transformers are unknown",
             Opaque::Field => "a deployer with a field whose effect is unknown",
             Opaque::Lookup => "a chart that reads the cluster with `lookup`",
             Opaque::Values => "objects with values that are secret, encrypted or not in the repository",

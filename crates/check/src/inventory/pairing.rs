@@ -1,10 +1,13 @@
 //! Pairs the entries of two revisions of a repository.
 
 use super::{Deployer, Entry, Site, Tool, identity};
+use crate::input::is_namespaced;
+use crate::input::origin::Origin;
 use crate::repository::fields::given;
 use object::json;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
+use std::path::Path;
 use std::sync::Arc;
 
 /// The entries and the deployers of one revision.
@@ -30,6 +33,8 @@ pub(crate) struct Pairing<'a> {
     renamed: HashMap<&'a Site, &'a Site>,
     /// The current site of each previous Application, by its site and name, whose destination has another spelling.
     respelled: HashMap<(&'a Site, &'a str), &'a Site>,
+    /// The files of the current roots that are roots only because the change no longer includes them.
+    dropped: HashSet<&'a Path>,
 }
 
 impl<'a> Pairing<'a> {
@@ -50,8 +55,10 @@ impl<'a> Pairing<'a> {
         for (position, entry) in old.entries.iter().enumerate() {
             by_identity.entry(key(entry)).or_default().push(position);
         }
+        pairing.dropped = dropped_roots(old, new);
+        let of_entry = |entry| by_identity.get(&key(entry)).filter(|_| !pairing.is_dropped(entry.deployer));
         let namesakes: Vec<&[usize]> =
-            new.entries.iter().map(|entry| by_identity.get(&key(entry)).map_or(&[][..], Vec::as_slice)).collect();
+            new.entries.iter().map(|entry| of_entry(entry).map_or(&[][..], Vec::as_slice)).collect();
         pairing.renamed = renamed_sites(old, new, &namesakes);
         pairing.follow_destinations(old, new);
 
@@ -70,13 +77,41 @@ impl<'a> Pairing<'a> {
             pairing.previous[position] = in_site.max_by_key(likeness);
         }
         let paired: HashSet<usize> = pairing.previous.iter().flatten().copied().collect();
-        let may_have_moved = |it: &&usize| !paired.contains(it) && !old.entries[**it].deployer.site.is_cluster;
-        for (previous, candidates) in pairing.previous.iter_mut().zip(namesakes).filter(|(it, _)| it.is_none()) {
-            if let [only] = candidates.iter().filter(may_have_moved).collect::<Vec<_>>()[..] {
+        // Two roots that both keep a namespaced object of one name are meant for different clusters.
+        let mut rivals: HashSet<(&Site, &Site)> = HashSet::new();
+        for ((entry, candidates), previous) in new.entries.iter().zip(&namesakes).zip(&pairing.previous) {
+            let Some(previous) = previous.filter(|_| candidates.len() > 1 && !entry.deployer.site.is_cluster) else {
+                continue;
+            };
+            if is_namespaced(&entry.manifest.value) == Some(true) {
+                let others = candidates.iter().filter(|other| **other != previous && paired.contains(other));
+                rivals.extend(others.map(|other| (&old.entries[*other].deployer.site, &entry.deployer.site)));
+            }
+        }
+        let roots: HashSet<_> = new.deployers.iter().filter_map(|deployer| deployer.root_file.as_ref()).collect();
+        for ((entry, candidates), previous) in new.entries.iter().zip(namesakes).zip(&mut pairing.previous) {
+            let may_have_moved = |position: &&usize| {
+                let Entry { manifest, deployer, .. } = old.entries[**position];
+                // A kustomization or a chart that still exists prunes the object, wherever its file is now.
+                let is_pruned = !matches!(manifest.origin, Origin::File)
+                    && !deployer.is_unreached()
+                    && deployer.top().root_file.as_ref().is_some_and(|file| roots.contains(file));
+                let is_other_cluster =
+                    deployer.site.is_cluster || rivals.contains(&(&deployer.site, &entry.deployer.site));
+                !paired.contains(position) && !is_pruned && !is_other_cluster
+            };
+            if previous.is_none()
+                && let [only] = candidates.iter().filter(may_have_moved).collect::<Vec<_>>()[..]
+            {
                 *previous = Some(*only);
             }
         }
         pairing
+    }
+
+    /// Returns whether a current deployer belongs to files that the change stops deploying. It succeeds nothing.
+    pub fn is_dropped(&self, new: &Deployer) -> bool {
+        new.top().root_file.as_deref().is_some_and(|file| self.dropped.contains(file))
     }
 
     /// Returns the current site of a previous deployer.
@@ -108,6 +143,19 @@ impl<'a> Pairing<'a> {
             }
         }
     }
+}
+
+/// Returns the files of the new roots that the previous revision deployed as a part of something else. A bootstrap
+/// applies its own root, so that is still deployed.
+fn dropped_roots<'a>(old: Revision<'a>, new: Revision<'a>) -> HashSet<&'a Path> {
+    let known: HashSet<&Path> = old.deployers.iter().filter_map(|deployer| deployer.root_file.as_deref()).collect();
+    let dropped = |root: &'a Arc<Deployer>| {
+        let file = root.root_file.as_deref().filter(|file| !known.contains(file) && !root.is_unreached())?;
+        let included = |other: &Arc<Deployer>| other.has_read(file) && other.name != root.name && !other.is_unreached();
+        let applies = |other: &Arc<Deployer>| other.parent.is_some() && other.has_read(file);
+        (old.deployers.iter().any(included) && !new.deployers.iter().any(applies)).then_some(file)
+    };
+    new.deployers.iter().filter_map(dropped).collect()
 }
 
 /// Returns whether a deployer is an Application whose destination is another cluster than its own.

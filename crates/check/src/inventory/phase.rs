@@ -1,4 +1,4 @@
-//! Decides whether a change installs or upgrades each HelmRelease. A chart can render other objects in each case.
+//! Decides whether a change installs or upgrades each Helm release. A chart can render other objects in each case.
 
 use super::pairing::{Pairing, Revision};
 use super::{Deployer, Entry, Site, Tool, identity};
@@ -45,7 +45,9 @@ fn excluded<'a>(old: Revision<'a>, new: Revision<'a>, namespace: &str) -> [HashS
     let is_unchanged = |before: &Release, after: &Release| {
         let is_same =
             |key: &&str| before.deployer.object.at(&["spec", key]) == after.deployer.object.at(&["spec", key]);
-        INPUTS.iter().all(is_same) && before.content(old) == after.content(new)
+        INPUTS.iter().all(is_same)
+            && !before.deployer.is_upgraded_to(after.deployer)
+            && before.content(old) == after.content(new)
     };
     let mut of_previous = HashSet::new();
     for (key, before) in &previous {
@@ -80,9 +82,13 @@ fn releases<'a>(
     revision: Revision<'a>,
     site: impl Fn(&'a Deployer) -> &'a Site,
 ) -> HashMap<(&'a Site, &'a str), Release<'a>> {
-    let key = |deployer: &'a Deployer| (site(deployer), deployer.name.as_str());
+    let key = |deployer: &'a Deployer| {
+        // Outside a cluster, the site identifies a root. Its name is a path, which differs between two copies.
+        let is_own_site = deployer.tool == Tool::User && !deployer.site.is_cluster;
+        (site(deployer), if is_own_site { "" } else { deployer.name.as_str() })
+    };
     let mut releases = HashMap::new();
-    for deployer in revision.deployers.iter().map(Arc::as_ref).filter(|deployer| deployer.tool == Tool::Helm) {
+    for deployer in revision.deployers.iter().map(Arc::as_ref).filter(|deployer| deployer.is_release()) {
         releases.insert(key(deployer), Release { deployer, positions: Vec::new() });
     }
     for (position, entry) in revision.entries.iter().enumerate() {

@@ -83,9 +83,13 @@ pub(super) fn assemble(
         };
         deployer.site = site;
         deployer.doubt = deployer.doubt.max(doubt);
+        let needed = node.build.source_paths.iter().map(|source| super::paths::within(&source.path)).collect();
         let revisions = source_paths::report(&mut node.build, &paths, &context.names);
         if context.sources.reviews {
             deployer.revisions.extend(revisions);
+            deployer.paths = needed;
+            deployer.root_file = node.parent.is_none().then(|| snapshot::key(context, &node.file));
+            deployer.files = node.build.read().map(|path| snapshot::key(context, path)).collect();
             describe_unknown_parts(context, &mut deployer, &mut node.build);
             if !deployer.is_unused() {
                 read.extend(node.build.read().cloned());
@@ -118,6 +122,7 @@ pub(super) fn assemble(
         });
     }
     all.deduplicate();
+    all.secrets.extend(declared.secrets().cloned());
     let written: Vec<&Manifest> = files.iter().flat_map(Written::manifests).collect();
     all.findings.extend(flux::check_references(&all.manifests, &written, &listed, &installation));
     Built { build: all, deployers: listed, read }

@@ -37,6 +37,9 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
         return Build { findings: plan.errors.clone(), ..build };
     }
     plan.omissions.iter().for_each(|(gap, finding)| build.gap(*gap, finding.clone()));
+    if plan.lacks_transformer {
+        build.opaque(Opaque::Transformer, Vec::new());
+    }
     let (mut is_partial, mut rendered) = (!plan.omissions.is_empty(), Rendered::default());
     for chart in &plan.charts {
         match chart.render(context, &mut build) {

@@ -332,8 +332,7 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
         return Built { build, ..Built::default() };
     }
     context.custom_types = helm::custom_types(&written);
-    let files =
-        selection.files.iter().zip(parsed).map(|(file, content)| Written { file, path: file.canonical(), content });
+    let files = selection.files.iter().zip(parsed).map(|(file, content)| Written::new(file, content));
     roots::follow(context, selection, &files.collect::<Vec<_>>(), build)
 }
 

@@ -124,7 +124,10 @@ impl<'a> Planner<'a> {
         let origins = map! { "buildMetadata" => vec!["originAnnotations"] };
         for (key, value) in additions.into_iter().chain([origins]).flatten() {
             match (root.get_mut(&key), value) {
-                (Some(Value::Array(own)), Value::Array(added)) => own.extend(added),
+                (Some(Value::Array(own)), Value::Array(added)) => {
+                    own.retain(|entry| key != "images" || added.iter().all(|new| new.get("name") != entry.get("name")));
+                    own.extend(added);
+                }
                 (Some(own @ Value::Object(_)), added) => merge(own, &added),
                 (_, value) => root.set_at(&[&key], value),
             }

@@ -48,6 +48,11 @@ impl References {
         }
     }
 
+    /// Returns all Secrets. A build can take values from one that no build has in its output.
+    pub fn secrets(&self) -> impl Iterator<Item = &Value> {
+        self.0.values().flatten().filter(|(copy, _)| copy.kind() == "Secret").map(|(copy, _)| &copy.value)
+    }
+
     fn get(&self, kind: &str, name: &str) -> impl Iterator<Item = &(Manifest, PathBuf)> {
         self.0.get(&(kind.to_owned(), name.to_owned())).into_iter().flatten()
     }

@@ -150,15 +150,16 @@ impl<'a> Search<'a> {
         Candidate { root, deployer, source: Source::Files(vec![file], String::new()) }
     }
 
-    fn chart_candidate(&self, release: Release, is_named: bool) -> Candidate<'a> {
+    fn chart_candidate(&self, mut release: Release, is_named: bool) -> Candidate<'a> {
         let chart = release.directory().cloned().unwrap_or_default();
         let tool = standalone::is_generator(&chart).then_some(Tool::Argo);
         let root = Root { node: 0, file: chart.join("Chart.yaml"), tool, is_named, is_parent: false };
-        Candidate {
-            root,
-            deployer: Deployer::root(&release.title(self.context)),
-            source: Source::Release(Box::new(release)),
+        let mut deployer = Deployer::root(&release.title(self.context));
+        if self.context.sources.reviews {
+            deployer.chart = release.metadata_of_chart(self.context);
+            release.upgrade_flags = Some(vec!["--is-upgrade".to_owned()]);
         }
+        Candidate { root, deployer, source: Source::Release(Box::new(release)) }
     }
 
     /// Follows the candidates that no other one includes or deploys, and then those that still have not been read.

@@ -37,7 +37,7 @@ pub(super) struct GitSource {
 #[derive(Clone)]
 pub(super) struct SourcePath {
     source: GitSource,
-    path: String,
+    pub path: String,
     /// If it was not found: a finding without a message, with the highest severity that it can have.
     pub missing: Option<Finding>,
 }

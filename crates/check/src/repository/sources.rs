@@ -24,10 +24,18 @@ pub(super) struct Written<'a> {
     pub file: &'a File,
     /// The canonical path, or the given one of a pipe.
     pub path: PathBuf,
+    /// The location of the symbolic link through which it was found.
+    pub link: Option<PathBuf>,
     pub content: &'a Result<Vec<Manifest>, Finding>,
 }
 
 impl<'a> Written<'a> {
+    pub fn new(file: &'a File, content: &'a Result<Vec<Manifest>, Finding>) -> Self {
+        let directory = file.path.parent().filter(|_| file.path.is_symlink());
+        let link = directory.zip(file.path.file_name()).map(|(directory, name)| paths::canonical(directory).join(name));
+        Written { file, path: file.canonical(), link, content }
+    }
+
     pub fn manifests(&self) -> &'a [Manifest] {
         self.content.as_deref().unwrap_or_default()
     }
@@ -297,7 +305,8 @@ impl<'a> Declared<'a> {
                     if context.sources.reviews {
                         source.programs().into_iter().for_each(|file| self.build.opaque(Opaque::OtherTool, vec![file]));
                     }
-                    let applied = files.iter().filter(|file| source.applies(&file.path)).collect();
+                    let applied =
+                        files.iter().filter(|file| source.applies(file.link.as_ref().unwrap_or(&file.path))).collect();
                     self.sources.push(Source::Files(applied, namespace.to_owned()));
                 }
                 Target::Directory(source) if context.excludes(&source.path) => {}
@@ -375,6 +384,10 @@ impl<'a> Declared<'a> {
             self.build.skip(&context.names, file, "Flux leaves this file out of its source");
         }
         let mut overlay = Overlay::new(context, directory, additions);
+        let kustomizations = overlay.plan.kustomizations.keys().filter_map(|directory| kustomization_file(directory));
+        for file in kustomizations.filter(|file| ignore.excludes(file)) {
+            self.build.opaque(Opaque::Transformer, vec![file]);
+        }
         let label = format!("built for Kustomization {} in {}", flux.manifest.name(), flux.manifest.file());
         let undecodable =
             "failed to decode Kubernetes YAML: Flux reads every YAML file in its path; list this one in .sourceignore";

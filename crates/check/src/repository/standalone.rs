@@ -6,6 +6,7 @@ use crate::coverage::Gap;
 use crate::field;
 use crate::finding::{Finding, Severity};
 use crate::input::files;
+use crate::inventory::Opaque;
 use std::path::{Path, PathBuf};
 
 /// Returns whether a chart's templates declare Applications or other releases.
@@ -58,6 +59,7 @@ pub(super) fn report_unused_values(context: &Context<'_>, chart: &Path, build: &
         if !context.excludes(&file) && build.covered.insert(paths::canonical(&file)) {
             let message = "not checked: no release in the repository uses this values file";
             build.gap(Gap::UnusedValues, Finding::in_file(Severity::Note, &context.names.of(&file), 0, message));
+            build.opaque(Opaque::Build, vec![context.names.of(&file).into()]);
         }
     }
     // A chart's own settings are not manifests, even if it fails to render.

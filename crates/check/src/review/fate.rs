@@ -1,7 +1,7 @@
 //! Decides whether a change deletes an object.
 
 use super::edits::Edits;
-use super::uncompared;
+use super::{Action, Change, uncompared};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::{Deployer, Extent, Removal, Site, Tool};
 use object::Value;
@@ -42,6 +42,8 @@ pub(super) struct Successors<'a> {
     predecessors: HashSet<Group<'a>>,
     /// The addresses of the deployers of both revisions whose unknown objects the change affects.
     affected: HashSet<usize>,
+    /// The addresses of the previous deployers that are deleted although their parents do not prune them.
+    deleted: HashSet<usize>,
 }
 
 /// Returns the name by which a deployer is recognized in another revision. The roots of a site count as one, because
@@ -57,7 +59,8 @@ pub(super) fn is_same(old: &Deployer, new: &Deployer) -> bool {
 impl<'a> Successors<'a> {
     pub fn new(pairing: &'a Pairing<'a>, old: Revision<'a>, new: Revision<'a>, edits: &Edits) -> Self {
         let previous: Vec<_> = old.deployers.iter().map(|deployer| (&**deployer, pairing.site(deployer))).collect();
-        let current: Vec<_> = new.deployers.iter().map(|deployer| (&**deployer, &deployer.site)).collect();
+        let current = new.deployers.iter().filter(|deployer| !pairing.is_dropped(deployer));
+        let current: Vec<_> = current.map(|deployer| (&**deployer, &deployer.site)).collect();
         let sites = [&previous, &current].map(|all| all.iter().map(|(_, site)| *site).collect::<HashSet<_>>());
         let groups = [&previous, &current].map(|all| {
             let mut groups: HashMap<Group, Vec<&Deployer>> = HashMap::new();
@@ -79,7 +82,29 @@ impl<'a> Successors<'a> {
         for (deployer, site) in current.iter().copied() {
             by_name.entry((site, name(deployer))).or_default().push(deployer);
         }
-        Successors { pairing, by_name, predecessors: groups[0].keys().copied().collect(), affected }
+        Successors {
+            pairing,
+            by_name,
+            predecessors: groups[0].keys().copied().collect(),
+            affected,
+            deleted: HashSet::new(),
+        }
+    }
+
+    /// Records the deployers whose own objects are deleted or recreated in `changes`. Returns whether that is new for any.
+    pub fn add_deletions(&mut self, old: Revision<'a>, changes: &[Change]) -> bool {
+        let deletions = changes.iter().filter(|change| change.action <= Action::Recreate);
+        let deletions: HashSet<_> = deletions.map(|change| (&change.cluster, &change.object)).collect();
+        let known = self.deleted.len();
+        for deployer in old.deployers.iter().map(|deployer| &**deployer) {
+            let Some(parent) = deployer.parent.as_deref() else { continue };
+            if deletions.contains(&(&self.pairing.site(parent).name, &deployer.name))
+                && !matches!(self.fate_of_deployer(deployer), Fate::Deleted(_))
+            {
+                self.deleted.insert(std::ptr::from_ref(deployer).addr());
+            }
+        }
+        self.deleted.len() > known
     }
 
     /// Returns the current version of a deployer. Two parents can each apply one of the same name.
@@ -111,9 +136,7 @@ impl<'a> Successors<'a> {
             (Fate::Unknown, None) => Fate::Unknown,
             (_, Some(new)) if may_hide(new) => Fate::Unknown,
             // A deployer can see the new source before its own new settings.
-            (Fate::Kept | Fate::Orphaned | Fate::Deleted(Trigger::Selector), Some(new))
-                if old.deletes(object, Removal::Prune) || new.deletes(object, Removal::Prune) =>
-            {
+            (_, Some(new)) if old.deletes(object, Removal::Prune) || new.deletes(object, Removal::Prune) => {
                 Fate::Deleted(Trigger::Removal)
             }
             (Fate::Kept, None) if old.tool == Tool::User => Fate::Deleted(Trigger::Removal),
@@ -122,9 +145,10 @@ impl<'a> Successors<'a> {
     }
 
     /// Returns the fate of the deploying object itself. If it moves to another parent, the previous one may prune it.
-    fn fate_of_deployer(&self, old: &'a Deployer) -> Fate {
+    pub fn fate_of_deployer(&self, old: &'a Deployer) -> Fate {
         let Some(parent) = old.parent.as_deref() else { return Fate::Kept };
         match self.of(old) {
+            _ if self.deleted.contains(&std::ptr::from_ref(old).addr()) => Fate::Deleted(Trigger::Removal),
             None => self.fate(parent, &old.object, false),
             Some(new) if old.is_uninstalled_by(new) => Fate::Deleted(Trigger::Reinstallation),
             Some(new) => {

@@ -48,14 +48,8 @@ pub(super) fn of_update(before: &Entry, after: &Entry, renderings: &Renderings) 
         let names = lost_objects(&previous, &current);
         return (!names.is_empty()).then(|| Loss::Data(format!("the update deletes {}", names.join(", "))));
     }
-    if old.get("spec") == new.get("spec") {
-        return None;
-    }
-    if may_create_data(old) || changes_root(old, new) {
-        return Some(Loss::Unknown);
-    }
-    let sentence = "it is scaled down, which deletes Pods, together with their claims";
-    scales_claims_away(old, new).then(|| Loss::Data(sentence.to_owned()))
+    let is_edited = old.get("spec") != new.get("spec");
+    (is_edited && may_create_data(old) || redirects_deployers(old, new)).then_some(Loss::Unknown)
 }
 
 /// Returns the data that the objects of an Application have before an update but not after it.
@@ -63,7 +57,10 @@ fn lost_objects(before: &[Value], after: &[Value]) -> Vec<String> {
     let lost = |object: &Value| {
         let name = qualified_name(object);
         match after.iter().find(|other| qualified_name(other) == name) {
-            Some(successor) => scales_claims_away(object, successor).then(|| format!("claims of {name}")),
+            Some(successor) => {
+                let autoscalers = || [autoscaler_of(object, before.iter()), autoscaler_of(successor, after.iter())];
+                of_scaling(object, successor, autoscalers).map(|_| format!("claims of {name}"))
+            }
             None => data_in(object).map(|_| name),
         }
     };
@@ -94,13 +91,16 @@ pub(super) fn may_create_data(object: &Value) -> bool {
         (tenancy::api::GROUP, _, "TenantResource" | "GlobalTenantResource") => {
             list(object, &["spec", "resources"]).iter().any(replicates_data)
         }
-        // These are followed, or they deploy nothing.
-        (group, ..) if group.ends_with(".toolkit.fluxcd.io") || ["argoproj.io", "core.oam.dev"].contains(&group) => {
-            false
-        }
-        _ if is_namespaced(object).is_some() => false,
+        _ if !has_unknown_controller(object) => false,
         _ => is_generator(object) || object.get("spec").is_some_and(|spec| describes_objects(spec, object)),
     }
+}
+
+/// Returns whether an object is a custom resource, other than one of the deployment tools that are followed.
+fn has_unknown_controller(object: &Value) -> bool {
+    let group = type_of(object).0;
+    let is_followed = group.ends_with(".toolkit.fluxcd.io") || ["argoproj.io", "core.oam.dev"].contains(&group);
+    !is_followed && is_namespaced(object).is_none()
 }
 
 /// Returns whether the spec of a custom resource names a chart or a repository, or contains the manifest of some data.
@@ -123,10 +123,15 @@ fn placement(application: &Value) -> Vec<&Value> {
     parts.filter(|part| ["topology", "env-binding", "deploy", "step-group"].contains(&text(part, &["type"]))).collect()
 }
 
-/// Returns whether an update gives Flux's operator another source or path for the whole cluster.
-fn changes_root(old: &Value, new: &Value) -> bool {
-    let differs = |key: &&str| old.at(&["spec", "sync", key]) != new.at(&["spec", "sync", key]);
-    type_of(old).2 == "FluxInstance" && ["name", "url", "ref", "path"].iter().any(differs)
+/// Returns whether an update gives Flux's operator another source or path for the whole cluster, or edits a policy or a
+/// workflow that KubeVela Applications share.
+fn redirects_deployers(old: &Value, new: &Value) -> bool {
+    let differs = |path: &[&str]| old.at(path) != new.at(path);
+    match type_of(old) {
+        (_, _, "FluxInstance") => ["name", "url", "ref", "path"].iter().any(|key| differs(&["spec", "sync", key])),
+        ("core.oam.dev", _, "Policy" | "Workflow") => ["type", "properties", "steps"].iter().any(|key| differs(&[key])),
+        _ => false,
+    }
 }
 
 /// Returns whether an object is data for the manager's deletion guard.
@@ -148,9 +153,8 @@ fn key(object: &Value) -> ObjectKey {
 fn data_in(object: &Value) -> Option<&'static str> {
     if !is_data(object) {
         // The claims that an operator creates for a custom resource usually have it as their owner.
-        let requests_storage =
-            ["storage", "volumeClaimTemplate", "persistence"].iter().any(|key| object.at(&["spec", key]).is_some());
-        return requests_storage.then_some("the storage that its operator may delete");
+        let has_storage = has_unknown_controller(object) && object.get("spec").is_some_and(requests_storage);
+        return has_storage.then_some("the storage that its operator may delete");
     }
     Some(match type_of(object).2 {
         "PersistentVolumeClaim" => "the content of its volume",
@@ -161,16 +165,76 @@ fn data_in(object: &Value) -> Option<&'static str> {
     })
 }
 
-/// Returns whether an update of a StatefulSet deletes claims.
-fn scales_claims_away(old: &Value, new: &Value) -> bool {
+/// Returns whether a part of a custom resource configures volumes. An embedded manifest is an object of its own.
+fn requests_storage(value: &Value) -> bool {
+    const KEYS: [&str; 7] = [
+        "persistence",
+        "storage",
+        "storageClass",
+        "storageClassName",
+        "volume",
+        "volumeClaimTemplate",
+        "volumeClaimTemplates",
+    ];
+    let mut children = entries(value, &[]).map(|(_, field)| field).chain(list(value, &[]));
+    KEYS.iter().any(|key| value.get(key).is_some())
+        || children.any(|child| child.get("apiVersion").is_none() && requests_storage(child))
+}
+
+/// Returns the loss from scaling a StatefulSet down. `autoscalers` returns its previous and its current autoscaler.
+pub(super) fn of_scaling<'a>(
+    old: &Value,
+    new: &Value,
+    autoscalers: impl FnOnce() -> [Option<&'a Value>; 2],
+) -> Option<Loss> {
+    if !may_delete_when_scaled(new) || !has_claims(&key(old), old) {
+        return None;
+    }
     let [before, after] = [old, new].map(|object| {
         let start = object.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
-        start..start.saturating_add(object.at(&["spec", "replicas"]).and_then(Value::as_int).unwrap_or(1))
+        start..start.saturating_add(count(object, "replicas").unwrap_or(1))
     });
-    may_delete_when_scaled(new)
-        && has_claims(&key(old), old)
-        && !before.is_empty()
-        && (after.start > before.start || after.end < before.end)
+    let [old_range, new_range] = autoscalers().map(|autoscaler| autoscaler.map(replica_range));
+    let (old_min, old_max) = old_range.unwrap_or_else(|| {
+        let replicas = count(old, "replicas").unwrap_or(1);
+        (replicas, replicas)
+    });
+    let takes_over = new_range.is_none() || count(old, "replicas") != count(new, "replicas");
+    let is_reset = takes_over && count(new, "replicas").is_some_and(|replicas| replicas < old_max);
+    let is_shrunk = !before.is_empty() && (after.start > before.start || after.end < before.end);
+    let cause = match new_range {
+        _ if is_shrunk || is_reset => "it is scaled down",
+        Some((min, max)) if min < old_min || max < old_max || min < old_max && !may_delete_when_scaled(old) => {
+            "its autoscaler can scale it down"
+        }
+        _ => return None,
+    };
+    Some(Loss::Data(format!("{cause}, which deletes Pods, together with their claims")))
+}
+
+/// Returns the object that sets the replicas of a workload, such as a HorizontalPodAutoscaler or KEDA's ScaledObject.
+pub(super) fn autoscaler_of<'a>(workload: &Value, mut others: impl Iterator<Item = &'a Value>) -> Option<&'a Value> {
+    others.find(|other| {
+        let target = ["kind", "name"].map(|key| text(other, &["spec", "scaleTargetRef", key]));
+        let namespaces = [other.namespace(), workload.namespace()];
+        target == [type_of(workload).2, workload.name()] && (namespaces[0] == namespaces[1] || namespaces.contains(&""))
+    })
+}
+
+/// Returns the lowest and the highest number of replicas that an autoscaler sets.
+fn replica_range(autoscaler: &Value) -> (i64, i64) {
+    let field = |key| count(autoscaler, key);
+    if type_of(autoscaler).2 != "ScaledObject" {
+        return (field("minReplicas").unwrap_or(1), field("maxReplicas").unwrap_or(1));
+    }
+    let paused = autoscaler.annotation("autoscaling.keda.sh/paused-replicas").and_then(|text| text.parse().ok());
+    let min = paused.or(field("idleReplicaCount")).or(field("minReplicaCount"));
+    // These are KEDA's defaults.
+    (min.unwrap_or(0), paused.or(field("maxReplicaCount")).unwrap_or(100))
+}
+
+fn count(object: &Value, key: &str) -> Option<i64> {
+    object.at(&["spec", key]).and_then(Value::as_int)
 }
 
 fn may_delete_when_scaled(object: &Value) -> bool {

@@ -23,7 +23,7 @@ use crate::settings::Settings;
 use edits::Edits;
 use fate::{Fate, Successors, Trigger};
 use loss::Loss;
-use object::{Map, map};
+use object::{Map, Value, map};
 use std::collections::HashSet;
 use uncompared::Uncompared;
 
@@ -135,24 +135,46 @@ type DeployerKey<'a> = (&'a Site, &'a str);
 impl<'a> Review<'a> {
     pub fn effects(&self) -> Effects<'a> {
         let edits = Edits::new(self);
+        let mut successors = Successors::new(self.pairing, self.old, self.new, &edits);
+        // A deployer is an object too. Whatever deletes it can delete its objects, and so further deployers.
+        let mut effects = loop {
+            let effects = self.compare(&successors, &edits);
+            if !successors.add_deletions(self.old, &effects.changes) {
+                break effects;
+            }
+        };
+        effects.changes.sort_by(|a, b| (&a.cluster, a.action, &a.object).cmp(&(&b.cluster, b.action, &b.object)));
+        effects.changes.dedup();
+        effects
+    }
+
+    fn compare(&self, successors: &Successors<'a>, edits: &Edits<'a>) -> Effects<'a> {
         let mut comparison = Comparison {
             review: self,
-            successors: Successors::new(self.pairing, self.old, self.new, &edits),
+            successors,
             paired: self.pairing.previous.iter().flatten().copied().collect(),
             uncompared: HashSet::new(),
             containers: Vec::new(),
             effects: Effects::default(),
         };
-        for uncompared in uncompared::find(self, &comparison.successors, &edits) {
+        for uncompared in uncompared::find(self, successors, edits) {
             comparison.report_uncompared(uncompared);
         }
         comparison.compare_current_objects();
         comparison.compare_removed_objects();
         comparison.delete_contents();
-        let mut effects = comparison.effects;
-        effects.changes.sort_by(|a, b| (&a.cluster, a.action, &a.object).cmp(&(&b.cluster, b.action, &b.object)));
-        effects.changes.dedup();
-        effects
+        comparison.effects
+    }
+
+    /// Returns the previous and the current autoscaler of a workload.
+    fn autoscalers(&self, workload: &Value, site: &Site) -> [Option<&'a Value>; 2] {
+        let shares_cluster = |other: &Site| other == site || !other.is_cluster && !site.is_cluster;
+        let find = |entries: &'a [Entry<'a>], site_of: &dyn Fn(&'a Deployer) -> &'a Site| {
+            let own = entries.iter().filter(|entry| site_of(entry.deployer) == site);
+            let others = entries.iter().filter(|entry| shares_cluster(site_of(entry.deployer)));
+            loss::autoscaler_of(workload, own.chain(others).map(|entry| &entry.manifest.value))
+        };
+        [find(self.old.entries, &|old| self.pairing.site(old)), find(self.new.entries, &|new| &new.site)]
     }
 
     fn previous(&self, position: usize) -> Option<&'a Entry<'a>> {
@@ -196,7 +218,7 @@ fn key(deployer: &Deployer) -> DeployerKey<'_> {
 /// A review in progress.
 struct Comparison<'a, 'r> {
     review: &'r Review<'a>,
-    successors: Successors<'a>,
+    successors: &'r Successors<'a>,
     /// The positions of the previous entries that have a current version.
     paired: HashSet<usize>,
     /// The sites and the names of the changes with [`Action::Unknown`].
@@ -221,7 +243,7 @@ impl<'a> Comparison<'a, '_> {
         for (position, entry) in review.new.entries.iter().enumerate() {
             let site = &entry.deployer.site;
             let Some(before) = review.previous(position) else {
-                if !repaired.contains(&key(entry.deployer)) {
+                if !repaired.contains(&key(entry.deployer)) && !review.pairing.is_dropped(entry.deployer) {
                     self.record(entry, site, Action::Add, Vec::new(), None);
                 }
                 continue;
@@ -273,16 +295,22 @@ impl<'a> Comparison<'a, '_> {
                     None => self.report_uncompared(uncompared::of_controller(entry, site)),
                 }
             }
+            let scaling = loss::of_scaling(old, if is_sent { new } else { old }, || review.autoscalers(new, site));
             if let Some(cause) = recreation {
-                self.record(entry, site, Action::Recreate, fields, review.loss_of_deletion(before, cause));
-            } else if (is_sent || is_redefined) && !fields.is_empty() {
+                self.record(entry, site, Action::Recreate, fields, review.loss_of_deletion(before, cause).or(scaling));
+            } else if scaling.is_some() || (is_sent || is_redefined) && !fields.is_empty() {
                 let is_forced = entry.deployer.request(entry.manifest).update == Update::Force;
                 let doubt =
                     review.doubt_about_update(position).filter(|_| is_forced && old.get("spec") != new.get("spec"));
                 let cause = doubt.map(|doubt| format!("{doubt}, and a rejected update recreates it"));
                 let loss = cause.and_then(|cause| review.loss_of_deletion(before, &cause));
-                let loss = loss.or_else(|| loss::of_update(before, entry, review.renderings));
+                let loss = loss.or(scaling).or_else(|| loss::of_update(before, entry, review.renderings));
                 self.record(entry, site, Action::Change, fields, loss);
+            } else if review.pairing.site(before.deployer) != site
+                && before.deployer.root_file.as_deref().is_some_and(|file| entry.deployer.has_read(file))
+            {
+                // It was a root only because nothing included it.
+                self.record(entry, site, Action::Add, Vec::new(), None);
             }
         }
     }
@@ -314,10 +342,9 @@ impl<'a> Comparison<'a, '_> {
         let direct = of_secrets.map(|entry| entry.deployer).chain(unknown.map(AsRef::as_ref));
         let mut names = HashSet::new();
         for deployer in direct.flat_map(Deployer::lineage) {
-            if names.insert(deployer.name.clone()) {
-                let sources = list(&deployer.object, &["spec", "valuesFrom"]).iter().map(|it| text(it, &["name"]));
-                names.extend(sources.map(|name| format!("ConfigMap/{}/{name}", deployer.object.namespace())));
-            }
+            names.insert(deployer.name.clone());
+            let sources = list(&deployer.object, &["spec", "valuesFrom"]).iter().map(|it| text(it, &["name"]));
+            names.extend(sources.map(|name| format!("ConfigMap/{}/{name}", deployer.object.namespace())));
         }
         names
     }

@@ -12,7 +12,7 @@ use crate::inventory::{Deployer, Entry, Extent, Opaque, Site, Tool, Update};
 use crate::references;
 use object::Value;
 use std::collections::HashSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 const DOCUMENTS: [&str; 10] = ["adoc", "drawio", "gif", "jpeg", "jpg", "md", "pdf", "png", "rst", "svg"];
 /// The starts of the names of the files and directories that describe the repository itself.
@@ -57,7 +57,9 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
     let mut found = Vec::new();
     for old in review.old.deployers.iter().filter(|deployer| !deployer.is_unused()) {
         let current = successors.of(old).filter(|new| new.name == old.name).unwrap_or(old);
-        found.extend(of_previous(successors, old).map(|reason| about(current, review.pairing.site(old), reason)));
+        found.extend(
+            of_previous(review, successors, edits, old).map(|reason| about(current, review.pairing.site(old), reason)),
+        );
     }
     for new in review.new.deployers.iter().filter(|deployer| !deployer.is_unused()) {
         found.extend(of_current(successors, edits, new).map(|reason| about(new, &new.site, reason)));
@@ -107,12 +109,19 @@ pub(super) fn of_controller<'a>(entry: &Entry, site: &'a Site) -> Uncompared<'a>
 }
 
 /// Returns why a previous deployer may delete objects that are not listed. The first rule that applies decides.
-fn of_previous<'a>(successors: &Successors<'a>, old: &'a Deployer) -> Option<Reason> {
+fn of_previous<'a>(review: &Review, successors: &Successors<'a>, edits: &Edits, old: &'a Deployer) -> Option<Reason> {
     let new = successors.of(old);
     if old.tool != Tool::User && matches!(successors.fate(old, &Value::Null, new.is_some()), Fate::Deleted(_)) {
         let cause = old.opaque.first().filter(|kind| **kind != Opaque::Clusters)?.description();
         let reason = format!("the change deletes its objects, which may hold data; some depend on {cause}");
         return Some((Severity::Warning, reason));
+    }
+    if new.is_none() && old.prunes() && successors.fate_of_deployer(old) == Fate::Orphaned {
+        // A deployer fails, and so prunes nothing, if its path no longer exists.
+        let exists = |path: &PathBuf| review.files[1].keys().any(|file| file.starts_with(path));
+        let is_edited = edits.files.iter().any(|(file, _)| old.has_read(file));
+        let description = "the files of a deployer that is no longer applied but keeps running";
+        return (is_edited && old.paths.iter().all(exists)).then(|| affecting(description, true));
     }
     // A deployer that is gone and leaves its objects deletes nothing.
     let new = new.or((old.tool == Tool::User).then_some(old))?;
@@ -142,13 +151,10 @@ fn of_current<'a>(successors: &Successors<'a>, edits: &Edits, new: &'a Deployer)
         return (is_hidden && has_predecessor).then(|| affecting(Opaque::Values.description(), true));
     }
     let kind = *new.opaque.first()?;
-    let has_known_objects = matches!(
-        kind,
-        Opaque::Field | Opaque::Values | Opaque::Upgrade | Opaque::Variables | Opaque::Lookup | Opaque::Clusters
-    );
     // Any other unknown part can only add objects.
-    let may_remove = has_predecessor && (new.extent == Extent::Failed || has_known_objects || kind == Opaque::Ignored);
-    (may_remove || !has_known_objects).then(|| affecting(kind.description(), may_remove && new.may_delete()))
+    let is_altered = new.opaque.iter().any(|kind| kind.alters_known_objects() || *kind == Opaque::Ignored);
+    let may_remove = has_predecessor && (new.extent == Extent::Failed || is_altered);
+    (may_remove || !kind.alters_known_objects()).then(|| affecting(kind.description(), may_remove && new.may_delete()))
 }
 
 /// Returns the objects in which an unknown value changes, if data depends on that value.
@@ -231,6 +237,7 @@ fn may_read(kind: Opaque, is_manifest: bool) -> bool {
         | Opaque::Release
         | Opaque::Build
         | Opaque::Omission
+        | Opaque::Transformer
         | Opaque::Upgrade
         | Opaque::Variables
         | Opaque::Lookup

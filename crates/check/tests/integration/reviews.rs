@@ -884,3 +884,223 @@ fn a_value_of_a_secret_in_braces_is_masked() {
     expect(&report, "stringData.password", true);
     expect(&report, "swordfish", false);
 }
+
+#[test]
+fn an_autoscaler_can_scale_claims_away() {
+    let autoscaler = |kind: &str, range: &str| {
+        let target = "scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: db}";
+        format!("apiVersion: {kind}\nmetadata: {{name: db}}\nspec: {{{target}, {range}}}")
+    };
+    let range = |min: u8, max: u8| {
+        autoscaler("autoscaling/v2\nkind: HorizontalPodAutoscaler", &format!("minReplicas: {min}, maxReplicas: {max}"))
+    };
+    let deleting = STATEFUL_SET.replace("${V}", "3");
+    let retaining = deleting.replace("Delete", "Retain");
+    for (sets, old, new, is_lost) in [
+        ([&deleting; 2], String::new(), range(1, 5), true),
+        ([&deleting; 2], String::new(), range(3, 5), false),
+        ([&deleting; 2], String::new(), autoscaler("keda.sh/v1alpha1\nkind: ScaledObject", "triggers: []"), true),
+        ([&deleting; 2], range(3, 5), range(3, 4), true),
+        ([&deleting; 2], range(3, 5), range(4, 6), false),
+        ([&deleting; 2], range(1, 5), range(1, 5), false),
+        ([&deleting; 2], range(3, 5), String::new(), true),
+        ([&retaining, &deleting], range(3, 5), range(3, 5), true),
+        ([&retaining; 2], range(3, 5), range(1, 2), false),
+    ] {
+        let report = review(&[("a.yaml", sets[0]), ("b.yaml", &old)], &[("a.yaml", sets[1]), ("b.yaml", &new)]);
+        assert_eq!(report.contains("data loss"), is_lost, "{old} {new}: {report}");
+    }
+}
+
+/// Returns an Application that deploys the directory `children`.
+fn parent() -> String {
+    APPLICATION
+        .replace("name: shop", "name: root")
+        .replace("path: apps", "path: children")
+        .replace("prod", "in-cluster")
+}
+
+fn with_finalizer(application: &str) -> String {
+    application.replace("argocd}", "argocd, finalizers: [resources-finalizer.argocd.argoproj.io]}")
+}
+
+#[test]
+fn a_recreated_deployer_deletes_its_objects() {
+    let parent = parent().replace("syncPolicy: {", "syncPolicy: {syncOptions: [Replace=true, Force=true], ");
+    for (child, is_lost) in [(&*with_finalizer(APPLICATION), true), (APPLICATION, false)] {
+        let files = [("root.yaml", &*parent), ("children/shop.yaml", child), ("apps/a.yaml", CLAIM)];
+        expect(&review(&files, &[("children/a.yaml", CONFIG_MAP)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn a_deployer_still_prunes_when_its_parent_is_renamed() {
+    let parent = with_finalizer(&parent());
+    let files = [("root.yaml", &*parent), ("children/shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM)];
+    for (object, is_lost) in [(CONFIG_MAP, true), (CLAIM, false)] {
+        let report = review(&files, &[("root.yaml", &parent.replace("root", "top")), ("apps/a.yaml", object)]);
+        expect(&report, "data loss", is_lost);
+    }
+}
+
+#[test]
+fn an_orphaned_deployer_keeps_pruning() {
+    let parent = parent().replace("prune: true", "prune: false");
+    let old = repository(&[("root.yaml", &parent), ("children/a.yaml", APPLICATION), ("apps/a.yaml", CLAIM)]);
+    for (file, is_reported) in
+        [(("apps/a.yaml", CONFIG_MAP), true), (("apps/a.yaml", CLAIM), false), (("README", ""), false)]
+    {
+        let new = repository(&[("root.yaml", &parent), ("children/a.yaml", CONFIG_MAP), file]);
+        expect(&compare(old.path(), new.path()), "keeps running", is_reported);
+    }
+}
+
+#[test]
+fn a_claim_does_not_move_between_two_environments() {
+    for (other, is_lost) in [(CONFIG_MAP, true), (&CONFIG_MAP.replace("settings", "other"), false)] {
+        let files = [("prod/a.yaml", CONFIG_MAP), ("test/a.yaml", other), ("prod/b.yaml", CLAIM)];
+        expect(&review(&files, &[("prod/b.yaml", ""), ("test/b.yaml", CLAIM)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn a_custom_resource_can_request_storage_at_any_depth() {
+    for (spec, is_lost) in
+        [("kafka: {storage: {size: 1Gi}}", true), ("nodeSets: [{volumeClaimTemplates: []}]", true), ("size: 1", false)]
+    {
+        let object = format!("apiVersion: x.example/v1\nkind: Thing\nmetadata: {{name: a}}\nspec: {{{spec}}}");
+        expect(&review(&[("a.yaml", &object)], &[("a.yaml", CONFIG_MAP)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn an_edit_of_a_shared_policy_is_not_compared() {
+    let policy = "{apiVersion: core.oam.dev/v1alpha1, kind: Policy, metadata: {name: a}, type: topology, properties: {clusters: [eu, us]}}";
+    expect(&review(&[("a.yaml", policy)], &[("a.yaml", &policy.replace("eu, ", ""))]), "not compared: Policy/a", true);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_unknown_transformer_can_delete_known_objects() {
+    let file = "apps/kustomization.yaml";
+    let files = [&with_variables(CLAIM)[..], &[(file, "resources: [a.yaml, vars.yaml]")]].concat();
+    for (edit, severity) in [
+        ((file, "resources: [a.yaml, vars.yaml]\ncomponents: [https://git.example/a]"), "warning"),
+        ((file, "resources: [a.yaml, vars.yaml, https://git.example/a]"), "note"),
+        ((".sourceignore", "kustomization.yaml"), "warning"),
+    ] {
+        assert_eq!(severities(&review(&files, &[edit]), "not compared: Kustomization"), [severity], "{edit:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_variable_is_masked_even_if_it_is_short_or_its_secret_fails_to_build() {
+    let copy = format!("{CONFIG_MAP}data: {{a: '${{V}}'}}");
+    for (value, resources) in [("swordfish", "resources: [s.yaml, absent.yaml]"), ("47119", "resources: [s.yaml]")] {
+        let secret = format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: vars}}\nstringData: {{V: '{value}'}}");
+        let files = [
+            ("flux.yaml", FLUX),
+            ("apps/a.yaml", CONFIG_MAP),
+            ("s/s.yaml", &secret),
+            ("s/kustomization.yaml", resources),
+        ];
+        let report = review(&files, &[("apps/a.yaml", &copy)]);
+        expect(&report, "(masked)", true);
+        expect(&report, value, false);
+    }
+}
+
+#[test]
+fn argo_cd_applies_a_linked_file() {
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP), ("shared/claim.yaml", CLAIM)];
+    let old = repository(&files);
+    std::os::unix::fs::symlink("../shared/claim.yaml", old.path().join("apps/claim.yaml")).unwrap();
+    expect(&compare(old.path(), repository(&files).path()), "data loss in the cluster prod", true);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_base_that_is_no_longer_included_is_deleted() {
+    let file = "prod/kustomization.yaml";
+    for object in [CLAIM, &with_finalizer(APPLICATION)] {
+        let files = [
+            ("base/a.yaml", object),
+            ("base/kustomization.yaml", "resources: [a.yaml]"),
+            ("apps/a.yaml", &CLAIM.replace("data}", "other}")),
+            ("prod/a.yaml", CONFIG_MAP),
+            (file, "resources: [a.yaml, ../base]"),
+        ];
+        let report = review(&files, &[(file, "resources: [a.yaml]")]);
+        expect(&report, "data loss", true);
+        expect(&review(&files, &[]), r#""changes":[]"#, true);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_claim_that_moves_out_of_a_kustomization_is_deleted() {
+    let file = "prod/kustomization.yaml";
+    let files = [(file, "resources: [a.yaml, b.yaml]"), ("prod/a.yaml", CONFIG_MAP), ("prod/b.yaml", CLAIM)];
+    let edits = [(file, "resources: [a.yaml]"), ("prod/b.yaml", ""), ("archive/b.yaml", CLAIM)];
+    expect(&review(&files, &edits), "data loss", true);
+}
+
+const JOB: &str = "apiVersion: batch/v1
+kind: Job
+metadata: {name: migrate}
+spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: 'web:1'}]}}}
+";
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_images_of_an_application_replace_those_of_its_kustomization() {
+    let kustomization = "resources: [a.yaml]\nimages: [{name: web, newName: other}]";
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", JOB), ("apps/kustomization.yaml", kustomization)];
+    for (image, expected) in
+        [("web:2", "web:2"), ("web=host:5000/new", "host:5000/new:1"), ("web@sha256:ab", "web@sha256:ab")]
+    {
+        let report = review(&files, &[("shop.yaml", &with_options(&format!("kustomize: {{images: ['{image}']}}")))]);
+        expect(&report, &format!(r#""new":"\"{expected}\"","old":"\"other:1\"""#), true);
+        assert_eq!(severities(&report, "field is immutable"), ["error"]);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn neither_an_unchanged_variable_nor_a_hook_excuses_an_update_by_flux() {
+    let volume = "{apiVersion: v1, kind: PersistentVolume, metadata: {name: a},
+        spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteMany], nfs: {server: '${V}', path: /web}}}";
+    let hook = JOB.replace("migrate", "migrate, annotations: {helm.sh/hook: pre-install}");
+    for object in [volume, &JOB.replace("web", "${V}/web"), &hook] {
+        let report = review(&with_variables(object), &[("apps/a.yaml", &object.replace("web", "new"))]);
+        assert_eq!(severities(&report, "immutable"), ["error"], "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_chart_without_a_deployer_is_reviewed_as_an_upgrade() {
+    let hook = CLAIM.replace("name: data", "name: data, annotations: {helm.sh/hook: pre-upgrade}");
+    let installed = format!("{{{{ if .Release.IsInstall }}}}\n{CLAIM}{{{{ end }}}}");
+    let values = "chart/values-prod.yaml";
+    let files = |template| [CHART, (TEMPLATE, template), ("chart/templates/b.yaml", CONFIG_MAP), (values, "a: 1")];
+    for template in [&hook, &installed] {
+        expect(&review(&files(CLAIM), &[(TEMPLATE, template)]), "data loss", true);
+        expect(&review(&files(template), &[]), r#""changes":[]"#, true);
+    }
+    expect(&review(&files(CLAIM), &[(values, "a: 2")]), "not compared", true);
+}
+
+#[test]
+fn a_bound_claim_is_replaced_only_with_the_name_of_its_volume() {
+    let application = APPLICATION.replace("syncPolicy: {", "syncPolicy: {syncOptions: [Replace=true], ");
+    let claim = claim_of_class("fast");
+    for (claim, is_rejected) in [(&claim, true), (&claim.replace("spec: {", "spec: {volumeName: a, "), false)] {
+        let report = review(
+            &[("shop.yaml", &application), ("apps/a.yaml", claim)],
+            &[("apps/a.yaml", &claim.replace("1Gi", "2Gi"))],
+        );
+        expect(&report, r#""severity":"error""#, is_rejected);
+    }
+}

@@ -190,6 +190,7 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     let mut settings = args.settings(&file);
     let switches = [&file.feature_gates[..], &args.feature_gates].concat();
     let worker_flags = args.worker_flags(&switches);
+    let configuration = args.sources.configuration_file();
     let mut sources = args.sources.merge(file, &settings);
     if sources.paths.is_empty() {
         return Ok(unusable(
@@ -210,12 +211,14 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     if args.inventory {
         return Ok(print_inventory(&internal::read_repository(&sources), args.output));
     }
-    let (previous, unread) = match read_previous(&mut sources, &args.previous, args.base.as_deref(), &mut settings) {
+    let previous =
+        read_previous(&mut sources, &args.previous, args.base.as_deref(), configuration.as_deref(), &mut settings);
+    let (previous, uncompared) = match previous {
         Ok(previous) => previous,
         Err(error) => return Ok(unusable(&error.to_string())),
     };
     let mut current = internal::read_repository(&sources);
-    current.input.findings.extend(unread.iter().map(|path| unread_submodule(path, &mut settings.accepted)));
+    current.input.findings.extend(uncompared);
     let report = validate(&current, previous.as_ref(), &settings, &worker_flags)?;
     let exit_code = print_report(&current, report, args.output, args.summary.as_deref());
     // The process is about to exit; freeing every object would only delay it.
@@ -224,13 +227,14 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
 }
 
 /// Reads the files of `--previous` or the revision of `--base`, and records how their names differ from the current ones.
-/// Also returns [`Revision::unread`].
+/// Also returns the findings about [`Revision::uncompared`].
 fn read_previous(
     current: &mut Sources,
     paths: &[PathBuf],
     base: Option<&str>,
+    configuration: Option<&Path>,
     settings: &mut Settings,
-) -> Result<(Option<Inventory>, Vec<String>), revision::Error> {
+) -> Result<(Option<Inventory>, Vec<Finding>), revision::Error> {
     let sources = Sources { require_coverage: current.require_coverage && settings.reviews, ..current.clone() };
     let Some(base) = base else {
         let prefixes = paths.iter().chain(&sources.paths).map(|path| path.join("").display().to_string());
@@ -245,14 +249,15 @@ fn read_previous(
     // A change must be able to repair a file that cannot be read.
     previous.input.findings.retain(|finding| finding.severity != Severity::Unreadable);
     note!("comparing with {}", revision.commit);
-    Ok((Some(previous), revision.unread))
+    let uncompared = revision.uncompared(configuration)?;
+    let findings = uncompared.iter().map(|(path, reason)| not_compared(path, reason, &mut settings.accepted));
+    Ok((Some(previous), findings.collect()))
 }
 
-/// Returns the finding about a submodule that could not be compared, and takes its path from the `accepted` names.
-fn unread_submodule(path: &str, accepted: &mut Vec<String>) -> Finding {
+/// Returns the finding about a path that could not be compared, and takes it from the `accepted` names.
+fn not_compared(path: &str, reason: &str, accepted: &mut Vec<String>) -> Finding {
     let is_accepted = accepted.extract_if(.., |name| name == path).count() > 0;
-    let message = "not compared: the submodule has changed, which can delete data, and its previous commit is not available; \
-                   fetch that commit, or pass this path to --accept";
+    let message = format!("not compared: {reason}, or pass this path to --accept");
     Finding::in_file(if is_accepted { Severity::Note } else { Severity::Warning }, path, 0, message)
 }
 

@@ -51,7 +51,7 @@ pub fn markdown(outcome: &Outcome, changes: Option<&[Change]>, summary: &[String
     for cluster in clusters() {
         blocks.push(format!("\n### {}: {}\n\n", code(&cluster[0].cluster), counts(cluster)));
         let item = |it: &Change| format!("- **{}** {}{}\n", it.action.name(), code(&it.object), remarks(it));
-        blocks.extend(cluster.iter().filter(|change| change.action != Action::Change).map(item));
+        blocks.extend(cluster.iter().filter(|change| change.action != Action::Change || change.loses_data).map(item));
     }
     for cluster in clusters().filter(|cluster| cluster.iter().any(|change| !change.fields.is_empty())) {
         blocks.push(format!("\n### Changed fields in {}\n", code(&cluster[0].cluster)));

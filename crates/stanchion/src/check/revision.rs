@@ -5,6 +5,9 @@ use object::{Value, yaml};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+/// The keys of the configuration file that decide which objects a revision has.
+const INPUT_KEYS: [&str; 7] = ["charts", "exclude", "namespace", "paths", "schemas", "values", "variables"];
+
 /// Why a revision cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -27,7 +30,7 @@ pub struct Revision {
     /// The commit, abbreviated.
     pub commit: String,
     /// The paths of the submodules that have changed since, and whose earlier commits are not available.
-    pub unread: Vec<String>,
+    unread: Vec<String>,
     /// The canonical top of the user's work tree.
     pub top: PathBuf,
     /// The top of the copy.
@@ -63,6 +66,26 @@ impl Revision {
         Ok(Revision { commit: commit.chars().take(12).collect(), unread, top, copy, _directory: directory })
     }
 
+    /// Returns the paths whose changes a comparison with the copy does not show, each with the reason and the remedy.
+    pub fn uncompared(&self, configuration: Option<&Path>) -> Result<Vec<(String, String)>, Error> {
+        let reason = "the submodule has changed, which can delete data, and its previous commit is not available; fetch that commit";
+        let mut found = Vec::from_iter(self.unread.iter().map(|path| (path.clone(), reason.to_owned())));
+        let file = configuration.and_then(|file| file.canonicalize().ok()).unwrap_or_default();
+        let Ok(file) = file.strip_prefix(&self.top) else { return Ok(found) };
+        let [before, after] = [&self.copy, &self.top]
+            .map(|top| yaml::parse(&std::fs::read(top.join(file)).unwrap_or_default()).unwrap_or_default());
+        let Some(key) = INPUT_KEYS.iter().find(|key| before.get(key) != after.get(key)) else { return Ok(found) };
+        let arguments = ["diff", "-z", "--name-only", "--no-renames", "--diff-filter=DMT", &self.commit, "--"];
+        let edited = git(&self.top, &arguments, None)?.map_err(Error::Git)?;
+        if edited.split_terminator('\0').any(|other| Path::new(other) != file) {
+            let reason = format!(
+                "both revisions are built with the new value of `{key}`, which can hide a deletion of data; edit it in a change of its own"
+            );
+            found.push((file.display().to_string(), reason));
+        }
+        Ok(found)
+    }
+
     /// Returns the starts of absolute file names in the copy and in the work tree.
     pub fn prefixes(&self) -> Vec<String> {
         [&self.copy, &self.top].map(|top| format!("{}/", top.display())).into()
@@ -78,8 +101,9 @@ impl Revision {
         let moved = |path: &PathBuf| {
             let canonical = path.canonicalize().ok()?;
             let Some(copy) = counterpart(&canonical) else { return Some(canonical) };
-            let is_same =
-                inner.as_ref().is_some_and(|inner| inner.join(path).canonicalize().is_ok_and(|it| it == copy));
+            // A link can have another target in the revision.
+            let own = inner.as_ref().and_then(|inner| inner.join(path).canonicalize().ok());
+            let is_same = own.is_some_and(|own| own.starts_with(&self.copy));
             if is_same { Some(path.clone()) } else { Some(copy).filter(|copy| copy.exists()) }
         };
         inner.iter().try_for_each(std::fs::create_dir_all)?;

@@ -83,12 +83,16 @@ impl SourceArgs {
 
     /// Reads the configuration file, if there is one.
     pub fn configuration(&self) -> Result<Configuration, ConfigurationError> {
+        self.configuration_file().map_or_else(|| Ok(Configuration::default()), |file| Configuration::read(&file))
+    }
+
+    /// Returns the path of the configuration file.
+    pub fn configuration_file(&self) -> Option<PathBuf> {
         let in_directory = || match &self.paths()[..] {
             [only] => Configuration::find(only),
             _ => None,
         };
-        let file = self.configuration.clone().or_else(|| Configuration::find(Path::new(""))).or_else(in_directory);
-        file.map_or_else(|| Ok(Configuration::default()), |file| Configuration::read(&file))
+        self.configuration.clone().or_else(|| Configuration::find(Path::new(""))).or_else(in_directory)
     }
 
     /// Combines the flags with the file. A flag replaces a single value, and extends a list.

@@ -293,6 +293,16 @@ fn has_directory_type(source: &Value) -> bool {
     has_options("directory") && !has_options("helm") && !has_options("kustomize")
 }
 
+/// Returns the entry of a kustomization for an image of the form `[OLD=]NAME[:TAG][@DIGEST]`.
+fn image(text: &str) -> Map {
+    let (old, new) = text.split_once('=').map_or((None, text), |(old, new)| (Some(old), new));
+    let (tagged, digest) = new.split_once('@').unwrap_or((new, ""));
+    // A colon before the last slash starts the port of a registry.
+    let (name, tag) = tagged.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unwrap_or((tagged, ""));
+    let fields = [("name", old.unwrap_or(name)), ("newName", name), ("newTag", tag), ("digest", digest)];
+    fields.into_iter().filter(|(_, value)| !["", "*"].contains(value)).collect()
+}
+
 impl Directory {
     /// Returns whether Argo CD applies its files as they are written.
     pub fn is_plain(&self) -> bool {
@@ -308,6 +318,11 @@ impl Directory {
             if let Some(count) = entry.str_at(&["count"]).and_then(|text| text.parse().ok()) {
                 entry.set_at(&["count"], Value::Int(count));
             }
+        }
+        let images =
+            Vec::from_iter(list(&self.source, &["kustomize", "images"]).iter().filter_map(Value::as_str).map(image));
+        if !images.is_empty() {
+            value.set_at(&["images"], images.into());
         }
         let is_enabled = |option| is_true(&self.source, &["kustomize", option]);
         if is_enabled("ignoreMissingComponents")

@@ -672,3 +672,28 @@ fn a_linked_work_tree_has_the_remotes_of_its_repository() {
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert!(text.contains("no Git remote of this checkout has the name") && text.contains("no changes"), "{text}");
 }
+
+#[test]
+#[ignore = "needs git"]
+fn a_change_cannot_exclude_the_file_that_it_deletes() {
+    let repository = Repository::new(&[("apps/a.yaml", &config_map("a")), ("apps/claim.yaml", &claim("1Gi"))]);
+    repository.commit();
+    repository.write(".stanchion-check.yaml", "exclude: [claim.yaml]");
+    repository.review("--strict", 0, &[]);
+    std::fs::remove_file(repository.root.path().join("apps/claim.yaml")).unwrap();
+    assert!(repository.failed_review("--strict").contains("the new value of `exclude`"));
+    repository.review("--strict --accept .stanchion-check.yaml", 0, &[]);
+}
+
+#[test]
+#[ignore = "needs git"]
+fn a_named_link_has_its_own_target_in_each_revision() {
+    let map = config_map("a");
+    let repository = Repository::new(&[("v1/a.yaml", &map), ("v1/b.yaml", &claim("1Gi")), ("v2/a.yaml", &map)]);
+    let link = repository.root.path().join("live");
+    std::os::unix::fs::symlink("v1", &link).unwrap();
+    repository.commit();
+    std::fs::remove_file(&link).unwrap();
+    std::os::unix::fs::symlink("v2", &link).unwrap();
+    repository.expect("--strict --base HEAD live", 1, &["data loss", "1 to delete", "PersistentVolumeClaim/a/data"]);
+}
