@@ -230,7 +230,9 @@ impl Graph {
         let find = |list: &[Reference], uid: &Uid| list.iter().rev().find(|r| r.uid == *uid).cloned();
         for reference in old {
             let now = find(new, &reference.uid);
-            if reference.blocks && now.is_none_or(|r| !r.blocks) && self.nodes.contains_key(&reference.uid) {
+            let Some(owner) = self.nodes.get(&reference.uid) else { continue };
+            let is_awaited = reference.blocks || owner.deleting_dependents;
+            if is_awaited && now.is_none_or(|r| !r.blocks) {
                 // The owner may wait for this dependent no more.
                 effects.look.push(reference.uid.clone());
             }

@@ -171,3 +171,14 @@ fn orphaning_begins_once() {
     assert_eq!(graph.seen(orphaning()).orphan, uids(&["a"]));
     assert_eq!(graph.seen(orphaning()), Effects::default());
 }
+
+#[test]
+fn a_foreground_deletion_continues_when_its_last_dependent_drops_the_reference() {
+    let mut graph = Graph::default();
+    graph.seen(seen("n/a", &[]));
+    graph.seen(seen("n/b", &["a"]));
+    graph.seen(foreground(seen("n/a", &[])));
+    assert_eq!(graph.waits(&uid("u-a")), Waiting::For(Vec::new()));
+    assert_eq!(graph.seen(seen("n/b", &[])).look, uids(&["a"]));
+    assert_eq!(graph.waits(&uid("u-a")), Waiting::Done);
+}
