@@ -161,8 +161,13 @@ impl Permits {
             return step.end().await;
         }
         let deadline = deadline(&permit);
+        let is_due = deadline.is_some_and(|deadline| deadline <= now);
+        let withdrawal = if is_due || is_restored || has_moved { None } else { Box::pin(step.withdraw()).await? };
+        if withdrawal == Some(Duration::ZERO) {
+            return Ok(withdrawal);
+        }
         let again = match permit.status.phase {
-            _ if deadline.is_some_and(|deadline| deadline <= now) => step.expire("").await.map(|()| None),
+            _ if is_due => step.expire("").await.map(|()| None),
             Phase::New => step.created().await.map(|()| None),
             _ if is_restored => step.expire(RESTORED).await.map(|()| None),
             _ if has_moved => step.expire(MOVED).await.map(|()| None),
@@ -174,7 +179,7 @@ impl Permits {
             return Ok(Some(Duration::ZERO));
         }
         let remaining = deadline.map(|deadline| until(self.shared.now(), deadline).unwrap_or_default());
-        Ok(again.into_iter().chain(remaining).min())
+        Ok(again.into_iter().chain(withdrawal).chain(remaining).min())
     }
 }
 

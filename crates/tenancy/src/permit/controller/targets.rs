@@ -1,6 +1,6 @@
 //! Applies and releases the objects of a permit.
 
-use super::{Step, Trouble, parent};
+use super::{LATER, Step, Trouble, parent};
 use crate::api::labels::{ENDS_WITH_PERMIT, REQUESTED_IN, TENANT_NAMESPACES};
 use crate::api::permit::{Permit, RenderedBlock};
 use crate::replication::surroundings::Neighbourhood;
@@ -18,13 +18,14 @@ use object::{Value, map};
 use runtime::internal::controller::Error;
 use runtime::status::rfc3339;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// The annotation of a target with the end of its permit.
 const ACTIVE_UNTIL: &str = "projectcapsule.dev/active-until";
 
 impl Step<'_> {
     /// Applies the recorded snapshot, and stores the inventory. With `Extent::Part`, it only heals the objects that were
-    /// applied before, and releases those whose namespace has left the tenant.
+    /// applied before.
     pub(super) async fn apply(&self, end: Option<Timestamp>, extent: Extent) -> Result<Outcome, Trouble> {
         let (shared, parent, principal) = (self.shared, parent(self.object), self.principal());
         if !self.is_authentic().await? {
@@ -41,24 +42,38 @@ impl Step<'_> {
         if boundary::is_restricted(self.object) && !principal.is_account() {
             desired.iter_mut().for_each(|desired| spare(&shared.keeper, desired, is_global));
         }
-        let departed = self.out_of_tenant(&principal, &desired).await?;
+        let places = desired.iter().map(|target| place_of(&target.object).to_owned()).collect();
+        let departed = self.out_of_tenant(&principal, places).await?;
         if let Some(namespace) = departed.first().filter(|_| extent == Extent::Whole) {
             return Err(Trouble::unapplied(format!("namespace {namespace} is no longer in the permit's tenant")));
         }
         desired.retain(|target| !departed.contains(place_of(&target.object)));
         let inventory = self.begin(&principal).await?;
         let run = Run { parent: &parent, inventory, desired, extent, verify: extent == Extent::Whole };
-        let mut outcome = shared.keeper.reconcile(&client_of(&principal, &shared.client), run, self).await?;
-        let has_left = |item: &mut Item| departed.contains(namespace_of(&item.identity));
-        let withdrawn = Vec::from_iter(outcome.items.extract_if(.., has_left));
-        if !withdrawn.is_empty() {
-            let rest = self.release_items(&principal, withdrawn).await?;
-            outcome.items.extend(rest.items);
-            outcome.retry_after = outcome.retry_after.into_iter().chain(rest.retry_after).min();
-            Item::sort(&mut outcome.items);
-        }
+        let outcome = shared.keeper.reconcile(&client_of(&principal, &shared.client), run, self).await?;
         self.set_inventory(&outcome.items).await?;
         Ok(outcome)
+    }
+
+    /// Releases the targets whose namespace has left the tenant. A failed activation may have applied some too. Returns when to
+    /// continue, which is at once if the inventory has changed.
+    pub(super) async fn withdraw(&self) -> Result<Option<Duration>, Error> {
+        let (principal, stored) = (self.principal(), stored_items(self.permit));
+        let places = stored.iter().map(|item| namespace_of(&item.identity).to_owned()).collect();
+        let departed = self.out_of_tenant(&principal, places).await?;
+        if departed.is_empty() {
+            return Ok(None);
+        }
+        let mut items = self.begin(&principal).await?;
+        let withdrawn = Vec::from_iter(items.extract_if(.., |item| departed.contains(namespace_of(&item.identity))));
+        let rest = self.release_items(&principal, withdrawn).await?;
+        items.extend(rest.items);
+        Item::sort(&mut items);
+        let states = |items: &[Item]| Vec::from_iter(items.iter().map(|item| item.state.ready));
+        if states(&items) == states(&stored) {
+            return Ok(rest.retry_after.or(Some(LATER)));
+        }
+        self.set_inventory(&items).await.map(|()| Some(Duration::ZERO))
     }
 
     /// Deletes or orphans all targets.
@@ -92,9 +107,12 @@ impl Step<'_> {
 
     /// Returns the namespaces of the targets that a permit may no longer write, because they are not in its tenant. The
     /// rendering has checked that too, but a namespace can move at any time.
-    async fn out_of_tenant(&self, principal: &Principal, desired: &[Desired]) -> Result<BTreeSet<String>, Error> {
+    async fn out_of_tenant(
+        &self,
+        principal: &Principal,
+        mut others: BTreeSet<String>,
+    ) -> Result<BTreeSet<String>, Error> {
         let (tenancy, home) = (&self.shared.tenancy, self.object.namespace());
-        let mut others = BTreeSet::from_iter(desired.iter().map(|target| place_of(&target.object).to_owned()));
         others.retain(|name| !["", home].contains(&name.as_str()));
         if !boundary::is_restricted(self.object) || principal.is_account() {
             return self.in_other_tenants(others).await;
