@@ -90,9 +90,8 @@ fn on_configuration(shared: &Shared, change: &Change) {
 
 /// Requests work in some namespaces from the replications that may cover a tenant.
 fn enqueue(shared: &Shared, tenant: &str, namespaces: &BTreeSet<String>, is_change: bool) {
-    let request = |parent: &Value| shared.enqueue_namespaces(&key(parent), namespaces.clone(), is_change);
-    shared.global_tenant_resources.list().iter().for_each(|global| request(global));
-    for namespace in shared.tenancy.all_namespaces(tenant) {
-        shared.tenant_resources.in_namespace(namespace.name()).iter().for_each(|own| request(own));
+    for global in shared.global_tenant_resources.list() {
+        shared.enqueue_namespaces(&key(&global), namespaces.clone(), is_change);
     }
+    shared.enqueue_in_tenant(tenant, namespaces, is_change);
 }

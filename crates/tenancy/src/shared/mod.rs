@@ -105,7 +105,7 @@ pub(crate) struct Shared {
     pub impersonated: Mutex<HashMap<String, String>>,
     /// The RoleBindings that the Tenant controller generates, if it runs.
     pub bindings: OnceLock<Arc<Cache>>,
-    /// The ClusterRoles whose bindings to the tenant's user have been awaited, by the UID of the namespace.
+    /// The ClusterRoles whose bindings to the tenant's user have been awaited, by the UIDs of the Tenant and the namespace.
     pub granted: Mutex<HashMap<String, BTreeSet<String>>>,
     /// Set once the managed objects have been listed after the start.
     pub is_listed: AtomicBool,
@@ -197,6 +197,15 @@ impl Shared {
     pub fn enqueue_namespaces(&self, key: &str, namespaces: BTreeSet<String>, is_change: bool) {
         self.pending.add(key, pending::Request { is_whole: false, namespaces, is_change });
         self.replications.add(key.to_owned());
+    }
+
+    /// Requests work in some namespaces from the TenantResources of a tenant.
+    pub fn enqueue_in_tenant(&self, tenant: &str, namespaces: &BTreeSet<String>, is_change: bool) {
+        for home in self.tenancy.all_namespaces(tenant) {
+            for parent in self.tenant_resources.in_namespace(home.name()) {
+                self.enqueue_namespaces(&client::cache::key(&parent), namespaces.clone(), is_change);
+            }
+        }
     }
 
     /// Returns the caches of the kinds that manage objects.

@@ -1,9 +1,9 @@
 //! The Tenant controller.
 
 use super::execute::Execution;
-use super::limits;
 use super::owners::{self, Access};
 use super::plan::{Kinds, Observed, Plan, items, plan};
+use super::{identity, limits};
 use crate::api::tenant::{Grant, Space, Status, Tenant};
 use crate::api::{labels, unenforced};
 use crate::generated::Generated;
@@ -108,6 +108,7 @@ impl Tenants {
         subscribe(&shared, queue);
         limits::subscribe(&shared, queue);
         let kinds = Kinds::new(|resource, marker| Generated::open(&shared.client, resource, marker, queue));
+        identity::follow_bindings(&shared, &kinds.bindings.cache);
         shared.bindings.get_or_init(|| kinds.bindings.cache.clone());
         Tenants { shared, kinds, lowering: Pauses::default() }
     }

@@ -14,7 +14,7 @@ use crate::index::resource_version;
 use crate::resources::principal::Principal;
 use crate::shared::Shared;
 use client::resources::ROLE_BINDINGS;
-use client::{Error, ListParams};
+use client::{Cache, Error, ListParams};
 use object::{Value, map};
 use runtime::admission::wait_until;
 use runtime::internal::Semantics;
@@ -72,8 +72,9 @@ pub async fn prepare(shared: &Shared, principal: &Principal) -> Result<bool, Err
 /// Ensures that a tenant's user has its RoleBindings in one namespace. Returns whether they had to be awaited.
 pub async fn grant(shared: &Shared, tenant: &Arc<Value>, namespace: &Value) -> Result<bool, Error> {
     let tenant = &*shared.tenancy.parse(tenant).map_err(|error| Error::Content(error.to_string()))?;
-    let (uid, roles) = (namespace.uid(), roles(tenant, &donors(shared, tenant), namespace));
-    if is_requested(tenant) && shared.granted.lock().get(uid) == Some(&roles) {
+    let (key, roles) =
+        (format!("{}/{}", tenant.uid(), namespace.uid()), roles(tenant, &donors(shared, tenant), namespace));
+    if is_requested(tenant) && shared.granted.lock().get(&key) == Some(&roles) {
         return Ok(false);
     }
     Box::pin(request(shared, tenant, namespace, &roles)).await?;
@@ -81,8 +82,21 @@ pub async fn grant(shared: &Shared, tenant: &Arc<Value>, namespace: &Value) -> R
     if granted.len() > 2 * shared.tenancy.namespaces.len() {
         granted.clear();
     }
-    granted.insert(uid.to_owned(), roles);
+    granted.insert(key, roles);
     Ok(true)
+}
+
+/// Queues a tenant's TenantResources when its user gets a RoleBinding, because they may have failed without it. A Tenant that is
+/// replaced loses the request, so the bindings can be missing for a moment even after [`grant`] has seen them.
+pub fn follow_bindings(shared: &Arc<Shared>, bindings: &Cache) {
+    let shared = Arc::downgrade(shared);
+    bindings.subscribe(move |change| {
+        let is_running = |shared: &Arc<Shared>| shared.bindings.get().is_some_and(|cache| cache.is_synced());
+        let Some(shared) = shared.upgrade().filter(|it| change.old.is_none() && is_running(it)) else { return };
+        let subjects = RoleBinding::read(change.object()).subjects;
+        let Some(tenant) = subjects.iter().find_map(|subject| subject.name.strip_prefix(PREFIX)) else { return };
+        shared.enqueue_in_tenant(tenant, &BTreeSet::from([change.object().namespace().to_owned()]), true);
+    });
 }
 
 /// Requests the RoleBindings of a tenant's user, and waits for those in one namespace.
