@@ -286,7 +286,7 @@ impl Admission {
         context: &mut Context<'_>,
     ) -> Result<(), Rejection> {
         self.admit(request, object, context).await?;
-        self.tenancy.check_options(request, options, context)
+        self.tenancy.check_options(request, options, context).await
     }
 
     /// Runs [`Admission::validate_request`], and also reports whether the client should retry.

@@ -24,7 +24,7 @@ const HISTORICAL_KINDS: [&str; 8] = [
 const CLUSTER_KINDS: [&str; 6] =
     ["Namespace", "Tenant", "GlobalTenantResource", "GlobalResourceQuota", "GlobalCustomQuota", "ResourcePool"];
 /// Parts of the paths of fields that record history, or that the server allocates.
-const HISTORICAL_FIELDS: [&str; 21] = [
+const HISTORICAL_FIELDS: [&str; 23] = [
     "evision",
     "rollback",
     "publishVersion",
@@ -40,7 +40,9 @@ const HISTORICAL_FIELDS: [&str; 21] = [
     "stanchion.dev/confined",
     "pv.kubernetes.io",
     "former-tenant",
+    "stanchion.dev/joins",
     "stanchion.dev/moved",
+    "stanchion.dev/target-tenants",
     "stanchion.dev/records",
     "stanchion.dev/generated-as",
     "annotations.note",

@@ -17,7 +17,7 @@ pub struct Data {
     synced: BTreeSet<Id>,
     /// The UIDs of the claims and databases at the last calm moment. A controller can miss a later one.
     known: BTreeSet<String>,
-    /// The UIDs of the namespaces whose reference to a Tenant was stored after the deletion of that had begun.
+    /// The UIDs of the namespaces that were created with a reference to a Tenant whose deletion had just begun.
     late_members: BTreeSet<String>,
 }
 
@@ -56,8 +56,8 @@ impl Invariant for Data {
         if is_requested || ledger.is_doomed(state, id) || belongs_to_stateful_set(object) {
             return;
         }
-        if self.late_members.contains(uid(object)) {
-            return report.violate("data loss: Namespace that joined an orphaning Tenant", format!("{id} was deleted"));
+        if self.late_members.contains(uid(object)) && contents(state).all(|(inner, _)| inner.namespace != id.name) {
+            return;
         }
         let parents: Vec<&Id> = ledger.parents(id).collect();
         let family = ledger.family(id);
@@ -103,7 +103,7 @@ fn has_joined_late(state: &State, commit: &Commit) -> bool {
     const OWNER: &str = "/metadata/ownerReferences/0";
     let owner = commit.after.as_deref().filter(|_| commit.id.kind == "Namespace").and_then(|it| it.pointer(OWNER));
     let is_gone = |owner: &Value| state.living(&Id::new("Tenant", text(owner, "/name"))).is_none();
-    owner.is_some_and(|owner| owner["kind"] == "Tenant" && is_gone(owner) && commit.changes(OWNER))
+    owner.is_some_and(|owner| owner["kind"] == "Tenant" && is_gone(owner) && commit.before.is_none())
 }
 
 fn is_synced(object: &Value) -> bool {

@@ -1,12 +1,13 @@
-//! Checks `kubectl delete --cascade=orphan` for a replication.
+//! Checks `kubectl delete --cascade=orphan` for a replication or a Tenant.
 //!
-//! Kubernetes keeps no lasting trace of that option, so the controller cannot honor it, and would delete the objects.
+//! Kubernetes keeps no lasting trace of that option, so the controller of replications cannot honor it, and would delete the objects.
 
-use super::{Context, Rejection, Request, is};
+use super::{Context, Rejection, Request, is, joins};
 use crate::api::replication::Stored;
 use crate::api::resources::condition;
-use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
+use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES, TENANTS};
 use crate::resources::inventory::{honor_orphans, status_items};
+use crate::shared::Shared;
 use keeper::Deletion;
 use keeper::internal::prune::DELETION_HELD;
 use object::Value;
@@ -23,20 +24,26 @@ struct DeleteOptions {
 }
 
 /// Rejects a deletion whose `options` ask to keep objects that the spec deletes. Release 0.4 accepts it, and gets a warning.
-pub(super) fn check(
-    semantics: Semantics,
+pub(super) async fn check(
+    shared: &Shared,
     request: &Request<'_>,
     options: &Value,
     context: &mut Context<'_>,
 ) -> Result<(), Rejection> {
     let is_replication = is(request, &TENANT_RESOURCES) || is(request, &GLOBAL_TENANT_RESOURCES);
-    let Some(old) = request.old.filter(|_| request.operation == "DELETE" && is_replication) else { return Ok(()) };
+    let Some(old) = request.old.filter(|_| request.operation == "DELETE" && (is_replication || is(request, &TENANTS)))
+    else {
+        return Ok(());
+    };
     let options: DeleteOptions = typed::read(options).unwrap_or_default();
     let asks_to_keep = options.propagation_policy == "Orphan" || options.orphan_dependents;
+    if asks_to_keep && !is_replication {
+        return Box::pin(joins::check_none(shared, old)).await;
+    }
     if !asks_to_keep || typed::read(old).is_ok_and(|stored| keeps_all(old, &stored)) {
         return Ok(());
     }
-    if semantics >= Semantics::V0_5 {
+    if shared.semantics >= Semantics::V0_5 {
         return Err(IGNORED.into());
     }
     context.warnings.push(IGNORED.to_owned());

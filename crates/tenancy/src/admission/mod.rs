@@ -21,6 +21,7 @@ mod confinement;
 mod executors;
 mod generated;
 pub(crate) mod inquiry;
+mod joins;
 pub(crate) mod namespaces;
 mod nodes;
 mod permit_records;
@@ -179,6 +180,9 @@ impl Admission {
             && let Some(tenant) = namespaces::intended_tenant(shared, request, object)
             && confirmed.as_ref() != Some(&tenant)
         {
+            if !dry_run {
+                Box::pin(joins::announce(shared, request, &tenant)).await?;
+            }
             Box::pin(shared.tenancy.catch_up(&shared.tenancy.tenants, &tenant)).await?;
             confirmed = Some(tenant);
         }
@@ -281,13 +285,14 @@ impl Admission {
 
     /// Checks the `options` of a request, which the released [`Request`] lacks.
     #[doc(hidden)]
-    pub fn check_options(
+    pub async fn check_options(
         &self,
         request: &Request<'_>,
         options: &Value,
         context: &mut Context<'_>,
     ) -> Result<(), Rejection> {
-        self.shared.get().map_or(Ok(()), |shared| cascade::check(shared.semantics, request, options, context))
+        let Some(shared) = self.shared.get() else { return Ok(()) };
+        cascade::check(shared, request, options, context).await
     }
 
     /// Runs the mutations that need no I/O: defaults and tenant assignment, but no tenant rules. Servers call

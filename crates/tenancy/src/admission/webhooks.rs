@@ -51,7 +51,8 @@ pub fn mutating(user: &str) -> Vec<Value> {
         Hook::new("defaults", GROUP, &["tenantresources", "globaltenantresources", "tenants"], WRITES).unless_cluster(),
         Hook::new("permits", GROUP, &["resourcepermits", "resourcepermits/status"], WRITES).with(not_the_manager(user)),
         Hook::new("pools", GROUP, &["resourcepools", "resourcepoolclaims"], WRITES).unless_cluster(),
-        namespaces("namespaces").for_tenant_users_or(&in_a_tenant()),
+        // A move is recorded in its Tenant.
+        namespaces("namespaces").for_tenant_users_or(&in_a_tenant()).set("sideEffects", "NoneOnDryRun".into()),
         tenant_objects("metadata", &["*"], user).when("not-a-controllers-pod", format!("!({is_controllers_pod})")),
         // Each of these calls occupies a worker that all namespaces share, and the controller retries. This webhook is the
         // first that they reach, so a manager that hangs delays the Pods outside tenants only briefly.
@@ -126,6 +127,9 @@ pub fn validating(user: &str) -> Vec<Value> {
         unlabelled("other-subresources").fail_open(),
         Hook::new("replication-deletion", GROUP, &["tenantresources", "globaltenantresources"], &["DELETE"])
             .when("may-delete-intended-orphans", format!("({HAS_UNAPPLIED_ORPHANS}) || {ASKS_TO_ORPHAN}")),
+        Hook::new("tenant-orphaning", GROUP, &["tenants"], &["DELETE"])
+            .when("orphans", ASKS_TO_ORPHAN.to_owned())
+            .fail_open(),
     ];
     // Validation reserves quota and records events.
     hooks.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0).into()
