@@ -346,7 +346,8 @@ impl<'a> Run<'a> {
             for error in verdict.diagnostics.iter_mut().filter(is_of_update) {
                 error.cause = Cause::RejectedUpdate;
                 if request.method == Method::Replace {
-                    error.message += "; Replace=true also removes the fields that the cluster has set";
+                    error.message +=
+                        "; a replacement, as with Replace=true, also removes the fields that the cluster has set";
                 }
             }
             return verdict;
@@ -375,7 +376,7 @@ impl<'a> Run<'a> {
             Method::ServerSide if !object.name().is_empty() => {
                 apply::server_side(self.sandbox, resource, object, old.is_some(), mode)
             }
-            Method::Replace if old.is_some_and(|old| old != object) => {
+            Method::Replace if old.is_some() => {
                 let patched = create_or_patch(object);
                 if patched.error().is_some() {
                     return patched;

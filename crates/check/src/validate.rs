@@ -4,7 +4,7 @@ use crate::finding::{Cause, Diagnostic, Finding, Outcome, Severity};
 use crate::input::{Input, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::servers::{Planner, Server, defined_type};
-use crate::inventory::{self, Deployer, Entry, Extent, Inventory, Request, Site, Snapshot, Tool, Update};
+use crate::inventory::{self, Deployer, Entry, Extent, Inventory, Method, Request, Site, Snapshot, Tool, Update};
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
 use crate::proof::{self, Facts, Judgement};
@@ -188,7 +188,7 @@ impl<'a> Check<'a> {
         });
         let old_keys: HashSet<usize> =
             entries.iter().zip(old_keys).filter(|(_, is_old)| *is_old).map(|(entry, _)| entry.index).collect();
-        findings.extend(locate(entries, judged, &old_keys));
+        findings.extend(locate(entries, judged, settings.reviews.then_some(&old_keys)));
         secrets.redact(&mut findings, &mut effects.changes);
         let definitions = input.manifests.iter().filter(|manifest| is_crd(&manifest.value)).count();
         let outcome = Outcome {
@@ -201,6 +201,17 @@ impl<'a> Check<'a> {
         Ok(Report::new(outcome, settings.reviews.then_some(effects.changes)))
     }
 
+    /// Returns the request that updates an entry. The replacement of an unchanged object counts only if a review introduces it.
+    fn update(&self, before: &Entry, entry: &Entry) -> Request {
+        let (request, reviews) = (self.request(entry), self.settings.reviews);
+        let [old, new] =
+            [before, entry].map(|it| if reviews { it.deployer.update_method(it.manifest) } else { request.method });
+        let is_known = new == Method::Replace
+            && (old == new || entry.deployer.skips_unchanged())
+            && before.manifest.value == entry.manifest.value;
+        Request { method: if is_known { Method::Create } else { new }, ..request }
+    }
+
     /// Sends each entry to its server. `pairs` has the position in `old` of each entry's previous version.
     fn send<E: Send>(
         &self,
@@ -211,7 +222,11 @@ impl<'a> Check<'a> {
     ) -> Result<Responses, E> {
         let settings = self.settings;
         let namespace = &settings.options.namespace;
-        let requests: Vec<Request> = entries.iter().map(|entry| self.request(entry)).collect();
+        let requests: Vec<Request> = entries
+            .iter()
+            .zip(pairs)
+            .map(|(entry, pair)| pair.map_or_else(|| self.request(entry), |before| self.update(&old[before], entry)))
+            .collect();
         let updated = |position: usize| {
             let before = &old[pairs[position]?];
             let is_hook = [before, &entries[position]].iter().any(|it| it.deployer.runs_as_hook(&it.manifest.value));
@@ -383,8 +398,8 @@ fn missing_namespace(
         .then(|| Diagnostic::new(Severity::Error, "metadata", message))
 }
 
-/// Returns the findings of all objects. `old_keys` are the manifests whose duplicate keys precede the change.
-fn locate(entries: &[Entry], judged: Vec<Judged>, old_keys: &HashSet<usize>) -> Vec<Finding> {
+/// Returns the findings of all objects. In a review, `old_keys` are the manifests whose duplicate keys precede the change.
+fn locate(entries: &[Entry], judged: Vec<Judged>, old_keys: Option<&HashSet<usize>>) -> Vec<Finding> {
     let clusters: HashSet<&Site> =
         entries.iter().map(|entry| &entry.deployer.site).filter(|site| site.is_cluster).collect();
     let judged: Vec<(&Entry, Judged)> = entries.iter().zip(judged).collect();
@@ -394,7 +409,7 @@ fn locate(entries: &[Entry], judged: Vec<Judged>, old_keys: &HashSet<usize>) -> 
     let flagged: Vec<_> = by_manifest.filter(is_flagged).collect();
     let located = parallel::map(&flagged, |all| {
         let Entry { index, manifest, .. } = *all[0].0;
-        let is_minor = manifest.is_of_release || old_keys.contains(&index);
+        let is_minor = old_keys.map_or(manifest.is_of_release, |known| known.contains(&index));
         manifest.locate(
             index,
             if is_minor { Severity::Note } else { Severity::Warning },

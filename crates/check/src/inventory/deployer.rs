@@ -242,6 +242,23 @@ impl Deployer {
         if is_replaced { Request { update: Update::Force, ..request } } else { request }
     }
 
+    /// Returns the method with which it updates one of its objects. A HelmRelease has separate settings for upgrades.
+    pub fn update_method(&self, manifest: &Manifest) -> Method {
+        let installed = self.request(manifest).method;
+        match text(&self.object, &["spec", "upgrade", "serverSideApply"]) {
+            _ if self.tool != Tool::Helm || manifest.is_chart_crd => installed,
+            "enabled" => Method::ServerSide,
+            "" | "auto" if installed == Method::ServerSide => installed,
+            _ if self.is_set(&["spec", "upgrade", "force"]) => Method::Replace,
+            _ => Method::Create,
+        }
+    }
+
+    /// Returns whether a sync leaves out the objects that have not changed.
+    pub fn skips_unchanged(&self) -> bool {
+        self.has_sync_option("ApplyOutOfSyncOnly=true")
+    }
+
     fn request_for(&self, object: &Value) -> Request {
         let has_option = |option| self.has_sync_option(option) || has_argo_option(object, option);
         let method = match self.tool {
@@ -282,7 +299,7 @@ impl Deployer {
             return Some("it is a hook that each update deletes and creates again");
         }
         let is_replaced = self.request_for(new) == Request { method: Method::Replace, update: Update::Force };
-        let is_synced = old != new || !self.has_sync_option("ApplyOutOfSyncOnly=true");
+        let is_synced = old != new || !self.skips_unchanged();
         (is_replaced && is_synced)
             .then_some("Replace=true with Force=true deletes it and creates it again in each sync")
     }

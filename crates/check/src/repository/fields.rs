@@ -37,3 +37,12 @@ pub(crate) fn merge(base: &mut Value, overlay: &Value) {
         _ => base.clone_from(overlay),
     }
 }
+
+/// Adds the labels and the annotations of Flux's `commonMetadata` to an object.
+pub(super) fn add_metadata(common: Option<&Value>, object: &mut Value) {
+    for key in ["labels", "annotations"] {
+        for (name, value) in entries(common.unwrap_or(&Value::Null), &[key]) {
+            object.set_at(&["metadata", key, name], value.clone());
+        }
+    }
+}

@@ -88,6 +88,8 @@ pub struct Sources {
     pub require_coverage: bool,
     /// Whether the result is compared with another revision in a review.
     pub reviews: bool,
+    /// The value of `--semantics`.
+    pub semantics: runtime::internal::Semantics,
     /// The canonical top of the work tree, if a review compares all of its files and not only those in `paths`.
     pub work_tree: Option<PathBuf>,
 }

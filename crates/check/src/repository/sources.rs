@@ -311,7 +311,8 @@ impl<'a> Declared<'a> {
                 }
                 Target::Directory(source) if context.excludes(&source.path) => {}
                 Target::Directory(source) => {
-                    let mut overlay = Overlay::new(context, source.path.clone(), Vec::from_iter(source.additions()));
+                    let mut overlay =
+                        Overlay::new(context, source.path.clone(), Vec::from_iter(source.additions(context)));
                     overlay.plan.layers.label =
                         Some(format!("built for {} in {}", source.owner.title, manifest.file()));
                     overlay.namespace = namespace.to_owned();

@@ -63,6 +63,7 @@ fn compare_without(kinds: &[&str], old: &Path, new: &Path) -> String {
             caches_builds: false,
             require_coverage: false,
             reviews: true,
+            semantics: Default::default(),
             work_tree: None,
         })
     });
@@ -1103,4 +1104,26 @@ fn a_bound_claim_is_replaced_only_with_the_name_of_its_volume() {
         );
         expect(&report, r#""severity":"error""#, is_rejected);
     }
+}
+
+#[test]
+fn a_deployer_that_starts_to_replace_is_rejected_by_an_unchanged_claim() {
+    let forced = RELEASE.replace("spec:\n", "spec:\n  upgrade: {force: true}\n");
+    let report = review(&[("shop.yaml", RELEASE), CHART, (TEMPLATE, CLAIM)], &[("shop.yaml", &forced)]);
+    assert_eq!(severities(&report, "also removes the fields"), ["error"], "{report}");
+}
+
+#[test]
+fn a_release_that_gains_a_duplicate_gets_a_warning() {
+    for edited in [format!("{CONFIG_MAP}data: {{a: b, a: c}}"), format!("{CONFIG_MAP}---\n{CONFIG_MAP}")] {
+        let report = review(&[("shop.yaml", RELEASE), CHART, (TEMPLATE, CONFIG_MAP)], &[(TEMPLATE, &edited)]);
+        assert!(severities(&report, "").contains(&"warning".to_owned()), "{report}");
+    }
+}
+
+#[test]
+fn the_common_metadata_of_a_release_is_validated() {
+    let labelled = format!("{RELEASE}  commonMetadata: {{labels: {{team: 'a b'}}}}");
+    let report = review(&[("shop.yaml", RELEASE), CHART, (TEMPLATE, CONFIG_MAP)], &[("shop.yaml", &labelled)]);
+    assert_eq!(severities(&report, "a b"), ["error"], "{report}");
 }

@@ -115,6 +115,7 @@ impl SourceArgs {
             caches_builds: !self.no_build_cache,
             require_coverage: settings.require_coverage,
             reviews: settings.reviews,
+            semantics: settings.semantics,
             work_tree: None,
             timeout: Duration::from_secs(seconds.into()),
         }

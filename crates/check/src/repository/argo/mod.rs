@@ -19,6 +19,7 @@ use crate::inventory::Opaque;
 use crate::proof::Doubt;
 use object::selector::Labels;
 use object::{Map, Value, json, map, yaml};
+use runtime::internal::Semantics;
 use std::path::{Path, PathBuf};
 
 /// The options in `kustomize` that have the same name and form in a kustomization.
@@ -310,7 +311,7 @@ impl Directory {
     }
 
     /// Returns the fields that Argo CD adds to the directory's kustomization, if there are any.
-    pub fn additions(&self) -> Option<Fragment> {
+    pub fn additions(&self, context: &Context<'_>) -> Option<Fragment> {
         let options = entries(&self.source, &["kustomize"]).filter(|(key, _)| OPTIONS.contains(key));
         let mut value = Value::Object(options.map(|(key, option)| (key, option.clone())).collect::<Map>());
         // Argo CD also accepts a count as a string.
@@ -321,7 +322,8 @@ impl Directory {
         }
         let images =
             Vec::from_iter(list(&self.source, &["kustomize", "images"]).iter().filter_map(Value::as_str).map(image));
-        if !images.is_empty() {
+        // Release 0.4.0 documents that it ignores them.
+        if !images.is_empty() && (context.sources.reviews || context.sources.semantics >= Semantics::V0_5) {
             value.set_at(&["images"], images.into());
         }
         let is_enabled = |option| is_true(&self.source, &["kustomize", option]);

@@ -192,11 +192,6 @@ impl Kustomization {
 
     /// Adds the labels and annotations of `spec.commonMetadata` to a built object.
     pub fn add_metadata(&self, object: &mut Value) {
-        for key in ["labels", "annotations"] {
-            let entries = self.manifest.value.at(&["spec", "commonMetadata", key]).and_then(Value::as_object);
-            for (name, value) in entries.into_iter().flat_map(Map::iter) {
-                object.set_at(&["metadata", key, name], value.clone());
-            }
-        }
+        super::fields::add_metadata(self.manifest.value.at(&["spec", "commonMetadata"]), object);
     }
 }

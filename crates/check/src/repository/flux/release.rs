@@ -40,6 +40,7 @@ pub(in crate::repository) fn release(
         let mut flags = [&release.flags[..], &["--is-upgrade".to_owned()]].concat();
         flags.extend(is_true(spec, &["upgrade", "disableHooks"]).then(|| "--no-hooks".to_owned()));
         release.upgrade_flags = Some(flags);
+        release.common_metadata = spec.get("commonMetadata").cloned();
     }
     release.add_flag_if(is_true(spec, &["install", "disableHooks"]), "--no-hooks");
     release.post_renderers =

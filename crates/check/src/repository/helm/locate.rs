@@ -58,7 +58,9 @@ pub(super) fn add(
     });
     manifests.retain(|manifest| !is_excluded(Path::new(manifest.file()), &context.sources.exclude));
     let repeated = duplicates::in_release(&manifests).into_iter();
-    build.findings.extend(repeated.map(|finding| Finding { severity: release.gap_severity(), ..finding }));
+    // A review excuses those that the previous revision has too.
+    let severity = |finding: &Finding| if context.sources.reviews { finding.severity } else { release.gap_severity() };
+    build.findings.extend(repeated.map(|finding| Finding { severity: severity(&finding), ..finding }));
     build.manifests = manifests;
 }
 

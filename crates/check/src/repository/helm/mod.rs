@@ -73,6 +73,8 @@ pub(super) struct Release {
     pub flags: Vec<String>,
     /// The flags that replace `flags` in an upgrade, if a review needs that too.
     pub upgrade_flags: Option<Vec<String>>,
+    /// The labels and annotations that Flux adds to each object, in a review.
+    pub common_metadata: Option<Value>,
     /// Kustomizations that are applied to the output in turn.
     pub post_renderers: Vec<Value>,
     /// `None` if no object deploys the chart.
@@ -148,6 +150,7 @@ impl Release {
             replaces_defaults: false,
             flags: Vec::new(),
             upgrade_flags: None,
+            common_metadata: None,
             post_renderers: Vec::new(),
             owner: None,
             is_inferred: false,

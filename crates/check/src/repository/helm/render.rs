@@ -253,6 +253,9 @@ impl<'a> Rendering<'a> {
             };
             manifests = kustomize::transform(context, &program, manifests, kustomization).map_err(report).ok()?;
         }
+        for manifest in &mut manifests {
+            crate::repository::fields::add_metadata(release.common_metadata.as_ref(), &mut manifest.value);
+        }
         Some(manifests)
     }
 
