@@ -248,7 +248,7 @@ impl Work<'_> {
             Err(error) if error.is_conflict() && FieldConflict::read(&error).is_empty() && !conditional => {
                 return Attempt::Again(error);
             }
-            Err(error) if live.is_none() && !FieldConflict::read(&error).is_empty() && !conditional => {
+            Err(error) if live.is_none() && !FieldConflict::read(&error).is_empty() => {
                 return Attempt::Again(error);
             }
             Err(error) if error.is_invalid() && created && !conditional && !self.dry_run => {
@@ -340,10 +340,19 @@ impl Work<'_> {
                 self.failed(item.clone(), "the adopted object was deleted; waiting for its owner to create it again"),
             );
         }
-        if live.is_none()
-            && let Some(restoring) = self.restored_by.and_then(|restored_by| restored_by(&item.identity))
+        // An object without the parent's fields may belong to the next tenant of its namespace.
+        let is_foreign = |live| managed::applied(live, &manager(self.parent, item)).is_none();
+        if let Some(restoring) = self.restored_by.and_then(|restored_by| restored_by(&item.identity))
+            && live.is_none_or(|live| matches!(restoring, Restoring::Reassigned(_)) && is_foreign(live))
         {
-            let Restoring::Until(end) = restoring else { return Some(Done::dropped(0)) };
+            let end = match restoring {
+                Restoring::Until(end) => end,
+                Restoring::WithoutNamespace => return Some(Done::dropped(0)),
+                Restoring::Reassigned(why) => {
+                    let waiting = self.failed(item.clone(), &format!("waiting for the object, because {why}"));
+                    return Some(Done { retry_after: Some(self.retry_delay(item)), ..waiting });
+                }
+            };
             let message = format!(
                 "waiting until {end} for the object to be restored from a backup; remove the annotation {} from the restored parent or namespace to continue without it",
                 restore::GENERATED_AS

@@ -46,6 +46,8 @@ mod listed;
 pub mod managed;
 pub mod matching;
 mod migration;
+#[doc(hidden)]
+pub mod moves;
 mod names;
 mod needs;
 mod outage;
@@ -88,9 +90,10 @@ pub mod internal {
     pub use crate::hold::{Hold, Holds};
     pub use crate::names::{DISPLACED, PERMIT_PREFIX, is_pruning_key, permit_slot, permit_uid};
     pub use crate::outage::is_transient;
+    pub use crate::plan::is_taken;
     pub use crate::promise::Declarer;
     pub use crate::secrets::departed_content;
     pub use crate::slice::{Remainder, Restoring, Slice};
     pub use crate::surroundings::{Contenders, Location, Search, Surroundings, Survey, Territory, namespace_of};
-    pub use crate::{prune, removal, restore};
+    pub use crate::{moves, prune, removal, restore};
 }

@@ -67,10 +67,7 @@ pub fn adopt(live: Option<&Value>, target: Target<'_>, creation: Creation, rival
         return Ok(true);
     }
     if live.label(tracking::MANAGED_BY) == Some(tracking::OF_ANOTHER) {
-        return Err(format!(
-            "object {} is managed by another controller and cannot be adopted",
-            Described(target.item)
-        ));
+        return Err(format!("object {} is managed by another controller and {TAKEN}", Described(target.item)));
     }
     let was_adopted = target.item.state.last_apply.is_some() && managed::applied(live, target.manager).is_some();
     let is_own_orphan = live.label(tracking::MANAGED_BY).is_none() && managed::applied(live, target.manager).is_some();
@@ -78,11 +75,19 @@ pub fn adopt(live: Option<&Value>, target: Target<'_>, creation: Creation, rival
         Creation::Merge => Ok(false),
         Creation::Owner if was_adopted => Ok(false),
         Creation::Owner if is_own_orphan => Err(format!(
-            "object {} exists and cannot be adopted; it was orphaned, and `creation: Merge` manages it again",
+            "object {} exists and {TAKEN}; it was orphaned, and `creation: Merge` manages it again",
             Described(target.item)
         )),
-        Creation::Owner => Err(format!("object {} exists and cannot be adopted", Described(target.item))),
+        Creation::Owner => Err(format!("object {} exists and {TAKEN}", Described(target.item))),
     }
+}
+
+const TAKEN: &str = "cannot be adopted";
+
+/// Returns whether an item has failed because someone else's object has its name. The stored status has only the message for that.
+#[doc(hidden)]
+pub fn is_taken(item: &Item) -> bool {
+    item.state.message.contains(TAKEN)
 }
 
 /// Returns whether a replication has applied a managed object without recording that, for example before a crash. An apply

@@ -18,9 +18,6 @@ use crate::removal::{Content, is_container};
 /// that time.
 pub const GENERATED_AS: &str = "tenancy.stanchion.dev/generated-as";
 
-/// Annotation of a namespace that has moved from one tenant to another.
-pub const MOVED: &str = "tenancy.stanchion.dev/moved";
-
 /// Label of each object that Velero has restored.
 pub const RESTORE_NAME: &str = "velero.io/restore-name";
 
@@ -69,16 +66,11 @@ pub fn pending<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Optio
     pending_under_any_name(parent, annotation, now, PATIENCE).filter(|_| is_marked(parent, annotation))
 }
 
-/// Returns the restore that may still bring the data of a parent in a namespace that [`has_moved`]. An edit ends it, because
+/// Returns the restore that may still bring the data of a parent in a namespace that has moved. An edit ends it, because
 /// that may declare data which no backup has.
 pub fn pending_after_move<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Option<Restore<'a>> {
     pending_under_any_name(parent, annotation, now, PATIENCE_AFTER_MOVE)
         .filter(|_| is_marked(parent, annotation) && runtime::status::generation(parent) == 1)
-}
-
-/// Returns whether a namespace has been in another tenant.
-pub fn has_moved(namespace: &Value) -> bool {
-    namespace.annotation(MOVED).is_some()
 }
 
 /// Returns the end of the restore that may still bring the data of a namespace. A backup tool can restore it under another name.
@@ -131,6 +123,13 @@ pub fn predates_restore(object: &Value, restored: &Value) -> bool {
     times.is_some_and(|(time, written)| time <= written || !is_same_restore && deadline(object) < created(restored))
 }
 
+/// Returns whether a namespace was already there when a backup brought back a `parent` with data. A saved one has the mark of
+/// that data.
+pub fn was_live(namespace: &Value, parent: &Value) -> bool {
+    predates_restore(namespace, parent)
+        || created(namespace) <= created(parent) && !has_other_uid(namespace, GENERATED_AS)
+}
+
 /// Returns the merge patch that lets [`is_restored`] recognize a copy of a stored record, unless the record has had it.
 pub fn stamping(record: &Value) -> Option<Value> {
     let metadata = || {
@@ -163,10 +162,26 @@ fn pending_under_any_name<'a>(
     now: Timestamp,
     patience: SignedDuration,
 ) -> Option<Restore<'a>> {
-    let mut words = parent.annotation(annotation)?.split(' ').skip(1);
     let until = created(parent)?.checked_add(patience).ok()?;
-    let is_pending = words.next()? != parent.meta_str("uid") && now < until;
-    is_pending.then(|| Restore { until, left: until.duration_since(now).unsigned_abs(), records: words.collect() })
+    let is_pending = has_other_uid(parent, annotation) && now < until;
+    is_pending.then(|| Restore {
+        until,
+        left: until.duration_since(now).unsigned_abs(),
+        records: records(parent, annotation).collect(),
+    })
+}
+
+/// Returns the records that an annotation of a parent names.
+pub fn records<'a>(parent: &'a Value, annotation: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    parent.annotation(annotation).unwrap_or_default().split(' ').skip(2)
+}
+
+/// Returns whether a parent had another UID when it got an annotation.
+pub(crate) fn has_other_uid(parent: &Value, annotation: &str) -> bool {
+    parent
+        .annotation(annotation)
+        .and_then(|mark| mark.split(' ').nth(1))
+        .is_some_and(|uid| uid != parent.meta_str("uid"))
 }
 
 /// Returns whether a parent has the annotation with its own name.

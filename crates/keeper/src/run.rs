@@ -21,7 +21,7 @@ use crate::policy::{Deletion, Policy};
 use crate::prune::{Guard, holds_values};
 use crate::release::Prune;
 use crate::removal::{Cause, is_container};
-use crate::slice::{Remainder, RestoredBy, Slice, reject_new};
+use crate::slice::{Remainder, RestoredBy, Restoring, Slice, reject_new};
 use crate::surroundings::Surroundings;
 use crate::turns::in_turns;
 use crate::{plan, tracking};
@@ -36,10 +36,12 @@ impl Keeper {
         slice: Option<&Slice<'_>>,
     ) -> Result<(Outcome, Remainder), Error> {
         let before = run.inventory.clone();
-        let Prepared { mut matched, mut desired } = prepare(cluster, run.inventory, run.desired).await;
+        let restored_by = slice.and_then(|slice| slice.restored_by);
+        let Prepared { mut matched, mut desired, homeless } =
+            prepare(cluster, run.inventory, run.desired, restored_by).await;
         let rejected = reject_new(&mut matched, &mut desired, &before, slice.map_or(usize::MAX, |slice| slice.room));
         let holds = slice.map(|slice| slice.holds.clone()).unwrap_or_default();
-        let mut remainder = Remainder { rejected: rejected.len(), holds, ..Remainder::default() };
+        let mut remainder = Remainder { rejected: rejected.len(), holds, homeless, ..Remainder::default() };
         for (item, desired) in matched.wanted.iter_mut().zip(&desired) {
             // As in Capsule, a target whose condition has never been true has no policy in its status.
             if desired.condition.is_none() || item.state.policy.is_some() || item.state.last_apply.is_some() {
@@ -73,7 +75,6 @@ impl Keeper {
 
         let mut outcome = Outcome::default();
         let (parent, verify, privileged) = (run.parent, run.verify, slice.map(|slice| slice.manager));
-        let restored_by = slice.and_then(|slice| slice.restored_by);
         let default = self.guard(&Value::Null);
         let guard = slice.map_or(&default, |slice| slice.guard);
         let surroundings = slice.map(|slice| slice.surroundings);
@@ -336,14 +337,21 @@ struct Prepared {
     matched: Matched,
     /// The target of each item in `matched.wanted`.
     desired: Vec<Desired>,
+    /// The new targets whose namespace is missing. Each run would record them, only to drop them again.
+    homeless: Vec<Identity>,
 }
 
 /// Resolves the scope of the targets, removes the fields that they may not set, and matches them with the inventory.
-async fn prepare(cluster: &dyn Cluster, inventory: Vec<Item>, desired: Vec<Desired>) -> Prepared {
+async fn prepare(
+    cluster: &dyn Cluster,
+    inventory: Vec<Item>,
+    desired: Vec<Desired>,
+    restored_by: Option<&RestoredBy<'_>>,
+) -> Prepared {
     let mut scopes: HashMap<Kind, Option<Scope>> = HashMap::new();
     let mut seen: HashSet<(ObjectKey, CompactString, CompactString, u64)> = HashSet::with_capacity(desired.len());
     let mut items = Vec::with_capacity(desired.len());
-    let mut kept = Vec::with_capacity(desired.len());
+    let (mut kept, mut homeless) = (Vec::with_capacity(desired.len()), Vec::new());
     for mut desired in desired {
         let Some(mut identity) = Identity::of(&desired.object) else { continue };
         let scope = match scopes.get(&identity.kind) {
@@ -362,6 +370,15 @@ async fn prepare(cluster: &dyn Cluster, inventory: Vec<Item>, desired: Vec<Desir
             identity.namespace = CompactString::default();
             desired.object.remove_at(&["metadata", "namespace"]);
         }
+        // The read leaves a missing permission to be reported for the item.
+        if scope == Some(Scope::Namespaced)
+            && restored_by.and_then(|restored_by| restored_by(&identity)) == Some(Restoring::WithoutNamespace)
+            && inventory.iter().all(|item| item.identity.namespace != identity.namespace)
+            && matches!(cluster.get(&identity).await, Ok(None))
+        {
+            homeless.push(identity);
+            continue;
+        }
         tracking::strip(&mut desired.object);
         let content = digest(&desired.object, desired.policy);
         // A cluster-scoped object that each of many namespaces renders in the same way is one target.
@@ -377,7 +394,7 @@ async fn prepare(cluster: &dyn Cluster, inventory: Vec<Item>, desired: Vec<Desir
         });
         kept.push(desired);
     }
-    Prepared { matched: match_items(inventory, items), desired: kept }
+    Prepared { matched: match_items(inventory, items), desired: kept, homeless }
 }
 
 /// Groups the targets of each object, which must not be written concurrently, and returns each group with its tenant.

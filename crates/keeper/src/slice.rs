@@ -48,13 +48,15 @@ pub struct Slice<'a> {
 /// See [`Slice::restored_by`].
 pub(crate) type RestoredBy<'a> = dyn Fn(&Identity) -> Option<Restoring> + Sync + 'a;
 
-/// The reason why missing data is not created.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The reason why a missing object is not created.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Restoring {
     /// It is expected from a backup until this time.
     Until(Timestamp),
     /// Its namespace was missing when the run began. One that has appeared since may come from a backup.
     WithoutNamespace,
+    /// Its namespace has changed its tenant since the backup.
+    Reassigned(crate::moves::Reassigned),
 }
 
 impl<'a> Slice<'a> {

@@ -19,6 +19,10 @@ impl application::internal::Boundary for Tenants {
         Some(Tenant { name: tenant.name().to_owned(), clusters })
     }
 
+    fn namespace(&self, name: &str) -> Option<Arc<Value>> {
+        self.0.namespace(name)
+    }
+
     fn missing_tenant(&self, namespace: &str) -> Option<String> {
         self.0.missing_tenant(namespace)
     }

@@ -16,7 +16,7 @@ use client::{Client, Error, ListParams, Resource};
 use keeper::guard::delete_if_unchanged;
 use keeper::internal::prune::{GENERATED, Guard};
 use keeper::internal::removal::{self, Cause, Facts, Standing, Verdict};
-use keeper::internal::restore;
+use keeper::internal::{moves, restore};
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
 use object::Value;
 use runtime::internal::{Semantics, for_each_served};
@@ -30,11 +30,11 @@ const REVISIONS: Resource =
 pub(crate) fn explain(shared: &Shared, kind: &str, object: &Value, namespace: &str) -> Option<String> {
     let saved = object.label(TENANT_LABEL)?;
     let current = shared.tenancy.tenant_of(namespace).filter(|current| current != saved)?;
-    let has_moved = shared.tenancy.namespace(namespace).is_some_and(|it| restore::has_moved(&it));
+    let namespace = shared.tenancy.namespace(namespace)?;
     let is_data = kind == PERSISTENT_VOLUME_CLAIMS.kind || object.annotation(GENERATED) == Some("true");
-    let is_misplaced = match has_moved {
+    let is_misplaced = match moves::has_moved(&namespace) {
         // Data moves with its namespace.
-        true if is_data => false,
+        true if is_data && moves::former_tenants(&namespace).any(|former| former == saved) => false,
         // Release 0.4.0 lets a backup tool clone a namespace for another tenant.
         false if shared.semantics < Semantics::V0_5 => kind == SECRETS.kind && is_managed(object) && !is_data,
         // An Application goes with its objects, because it would replace those that it lacks.

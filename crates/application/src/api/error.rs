@@ -19,8 +19,8 @@ pub enum Error {
     Terminating(Box<Identity>),
     #[error("waiting until {until} for {} to be restored from a backup", described(object))]
     Restoring { object: Box<Identity>, until: jiff::Timestamp },
-    #[error("waiting for {} to be restored, because its namespace has changed its tenant; restart the workflow to create it instead", described(.0))]
-    Unrestored(Box<Identity>),
+    #[error("waiting for {what}, because {cause}")]
+    Unrestored { what: String, cause: keeper::internal::moves::Reassigned },
     #[error("{0}: another controller keeps reverting this object; backing off")]
     Contested(Box<Identity>),
     #[error("{}: the server has dropped the field {field}; its CRD may lack it", described(object))]
@@ -64,7 +64,7 @@ impl Error {
         match self {
             Error::Client(source) | Error::Request { source, .. } => is_transient(source),
             Error::Tracker { source, .. } => is_transient(source) || source.is_already_exists(),
-            Error::Restoring { .. } | Error::Unrestored(_) => true,
+            Error::Restoring { .. } | Error::Unrestored { .. } => true,
             Error::Within { source, .. } => source.is_transient(),
             Error::Several(errors) => errors.iter().all(Error::is_transient),
             _ => false,

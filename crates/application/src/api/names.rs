@@ -93,7 +93,7 @@ pub(crate) const LAST_REVISION: &str = "app.stanchion.dev/last-revision";
 /// Annotation of an Application: its name and UID, and the revision and the trackers that it waits for after a restore.
 pub(crate) const RECORDS: &str = "app.stanchion.dev/records";
 /// The annotations that only the manager writes to an Application. They are no edit, and no part of a version.
-pub(crate) const BOOKKEEPING: [&str; 2] = [LAST_REVISION, RECORDS];
+pub(crate) const BOOKKEEPING: [&str; 3] = [LAST_REVISION, RECORDS, keeper::internal::moves::TARGET_TENANTS];
 /// Annotation of an object that existed before an Application managed it.
 pub(crate) const ADOPTED: &str = "prune.stanchion.dev/adopted";
 /// Annotation of an Application: when its pause ends.

@@ -275,7 +275,7 @@ impl controller::Controller for Controller {
     async fn reconcile(&self, object: &Handle, state: &mut State) -> Result<Option<Duration>, Error> {
         let key = object.key();
         let Listed { trackers, copies, .. } = self.take_listed(&key);
-        self.fleet.journal.open(&key, copies);
+        self.fleet.journal.open(&key, object.seen(), copies);
         let outcome = self.sync_application(object, state, trackers).await;
         self.fleet.journal.close(&key);
         let again = outcome?;

@@ -201,9 +201,11 @@ impl Controller {
         if run.is_over() || dispatcher.trackers.root.as_ref().is_some_and(|root| !root.entries.is_empty()) {
             dispatcher.store_current().await?;
         }
+        let has_succeeded = run.phase == RunPhase::Succeeded;
         if rollout != Rollout::Finished {
-            pass.name_records(&declared.revision, dispatcher, &self.guard(application).rules).await?;
+            pass.name_records(&declared.revision, dispatcher, &self.guard(application).rules, has_succeeded).await?;
         }
+        pass.record_tenants(dispatcher, has_succeeded).await?;
         record_selection(selected, &mut pass.status, dispatcher).await?;
         self.report_deselected(application, &deselected, &dispatcher.trackers);
         let has_ended = run.is_over() && rollout != Rollout::Finished;

@@ -4,12 +4,14 @@
 //! new ones under the same names, and the backup tool would then skip the saved ones. The same holds for an empty claim, and
 //! a release would be upgraded without its optional values.
 
-use std::collections::{HashMap, HashSet, hash_map};
+use std::collections::{BTreeSet, HashMap, HashSet, hash_map};
+use std::sync::Arc;
 use std::time::Duration;
 
-use keeper::Cluster;
+use keeper::internal::moves;
 use keeper::internal::prune::Rules;
 use keeper::internal::restore::{self, Edits};
+use keeper::{Cluster, Identity, Kind};
 use object::{Value, map};
 use runtime::internal::controller::Error;
 
@@ -80,12 +82,17 @@ impl Controller {
         let exists = |name: &str| {
             revisions.iter().any(|it| it.name == name) || trackers.iter().chain(&parts).any(|it| it.name() == name)
         };
-        if let Some(missing) = records.iter().find(|name| !exists(name)) {
+        if let Some(missing) = records.iter().find(|name| parse_taken(name).is_none() && !exists(name)) {
             return Ok(Some(format!("the revision or tracker {missing}")));
         }
         let hub = self.fleet.client_as("", self.fleet.actor_of(application).as_ref());
         // A run would end the wait for the data, and continue as soon as the namespace has a tenant.
         let Ok(hub) = hub else { return Ok(Some("the Tenant of its namespace".to_owned())) };
+        for id in records.iter().filter_map(|record| parse_taken(record)) {
+            if !matches!(Cluster::get(&hub, &id).await, Ok(Some(_))) {
+                return Ok(Some(described(&id)));
+            }
+        }
         let (api, rules) = (self.client.api(&TRACKERS), self.guard(application).rules);
         for cached in trackers.iter().filter(|it| records.contains(&it.name())) {
             let tracker = match read.entry(cached.name().to_owned()) {
@@ -115,12 +122,14 @@ impl Pass<'_> {
         self.status.condition("Ready", false, "Restoring", message);
     }
 
-    /// Names the revision and the trackers in the Application, if running it without them would have another result.
+    /// Names the revision and the trackers in the Application, if running it without them would have another result. Until it
+    /// `has_succeeded`, that includes the data of others that it has failed to write.
     pub async fn name_records(
         &self,
         revision: &Revision,
         dispatcher: &Dispatcher<'_>,
         rules: &Rules,
+        has_succeeded: bool,
     ) -> Result<(), Error> {
         let (trackers, policies) = (&dispatcher.trackers, dispatcher.writer.policies);
         let keeps_legacy = policies.collect.keep_legacy;
@@ -135,13 +144,39 @@ impl Pass<'_> {
         let has_records = is_pinned || keeps_legacy || stored.iter().any(|it| is_needed(it, rules));
         let mut records = vec![revision.name.as_str()];
         records.extend(stored.iter().flat_map(|tracker| parts::listed(&tracker.metadata).chain([tracker.name()])));
-        let mark = has_records.then(|| restore::mark(self.application, &records));
+        let noted =
+            Vec::from_iter(dispatcher.writer.fleet.journal.taken(dispatcher.writer.owner).iter().map(format_taken));
+        let known = restore::records(self.application, names::RECORDS).filter(|record| parse_taken(record).is_some());
+        let taken = BTreeSet::from_iter(known.chain(noted.iter().map(String::as_str)).filter(|_| !has_succeeded));
+        records.extend(&taken);
+        let mark = (has_records || !taken.is_empty()).then(|| restore::mark(self.application, &records));
         let patch = |latest: &Value| {
             let is_changed = latest.annotation(names::RECORDS) != mark.as_deref();
             is_changed.then(|| annotating(map! { names::RECORDS => mark.clone() }))
         };
         self.object.patch(patch).await
     }
+
+    /// Records the tenants of the other namespaces in which the Application has objects.
+    pub async fn record_tenants(&self, dispatcher: &Dispatcher<'_>, has_succeeded: bool) -> Result<(), Error> {
+        let Some(boundary) = &dispatcher.writer.fleet.limits().boundary else { return Ok(()) };
+        let entries = dispatcher.trackers.iter().filter(|it| !it.is_archived()).flat_map(|it| &it.entries);
+        let mut names =
+            BTreeSet::from_iter(entries.filter(|it| it.cluster.is_empty()).map(|it| it.identity.namespace.as_str()));
+        names.remove(self.application.namespace());
+        let namespaces = Vec::from_iter(names.into_iter().filter_map(|name| boundary.namespace(name)));
+        self.object.patch(|latest| moves::recording(latest, namespaces.iter().map(Arc::as_ref), has_succeeded)).await
+    }
+}
+
+/// Returns the record of someone else's object. The name of a revision or a tracker has no comma.
+fn format_taken(Identity { kind, namespace, name }: &Identity) -> String {
+    format!("{},{},{namespace},{name}", kind.api_version(), kind.kind)
+}
+
+fn parse_taken(record: &str) -> Option<Identity> {
+    let [version, kind, namespace, name] = Vec::from_iter(record.split(',')).try_into().ok()?;
+    Some(Identity { kind: Kind::new(version, kind), namespace: namespace.into(), name: name.into() })
 }
 
 /// Returns whether a tracker has run-to-completion workloads, Helm releases, data, or objects that outlast their version.

@@ -46,21 +46,25 @@ impl Writer<'_> {
         self.fleet.journal.restored_version(self.owner).filter(|_| cluster.is_empty())
     }
 
-    /// Returns whether a namespace has changed its tenant, so that admission may have rejected its saved objects. In the
-    /// Application's own, it would have rejected that too.
-    pub(crate) async fn has_moved(&self, namespace: &str) -> Result<bool, Error> {
-        if namespace.is_empty() || namespace == self.home() {
-            return Ok(false);
-        }
+    /// Checks that a restored Application may create or adopt `what` in a namespace, whose tenant may have changed since the backup.
+    pub(crate) async fn check_tenant(&self, cluster: &str, namespace: &str, what: String) -> Result<(), Error> {
+        let saved = self.fleet.journal.saved_tenants(self.owner);
+        let Some(saved) = saved.filter(|_| cluster.is_empty() && !namespace.is_empty()) else { return Ok(()) };
         let namespaces = self.fleet.client_as("", None).map_err(Error::Cluster)?.api(&NAMESPACES);
-        Ok(namespaces.find("", namespace).await?.is_some_and(|it| restore::has_moved(&it)))
+        let Some(namespace) = namespaces.find("", namespace).await? else { return Ok(()) };
+        saved.check(&namespace).map_err(|cause| Error::Unrestored { what, cause })
+    }
+
+    /// Notes that someone else's data has the name of an object, so that the Application does not get that name in a restore.
+    pub(super) fn note_taken(&self, entry: &Entry, live: Option<&Value>) {
+        let is_data = |live| is_awaited(&self.fleet.prune_rules.lock(), entry, live, Edits::Keys);
+        if entry.cluster.is_empty() && live.is_some_and(is_data) {
+            self.fleet.journal.note_taken(self.owner, entry.identity.clone());
+        }
     }
 
     /// Checks that no backup is expected to bring an object that is about to be created.
     pub(super) async fn await_restore(&self, entry: &Entry, desired: &Value) -> Result<(), Error> {
-        if self.restored_in(&entry.cluster).is_some() && self.has_moved(&entry.identity.namespace).await? {
-            return Err(Error::Unrestored(Box::new(entry.identity.clone())));
-        }
         let Some(id) = self.namespace_of_data(entry, desired) else { return Ok(()) };
         let site = self.fleet.site(&entry.cluster).map_err(Error::Cluster)?;
         let namespace = match site.cluster.get(&id).await {

@@ -204,7 +204,7 @@ impl Writer<'_> {
                     Err(WriteError::Conflict(error))
                 }
                 // The object may have been restored already.
-                Err(WriteError::Other(error @ (Error::Restoring { .. } | Error::Unrestored(_)))) => {
+                Err(WriteError::Other(error @ (Error::Restoring { .. } | Error::Unrestored { .. }))) => {
                     Err(WriteError::Conflict(error))
                 }
                 outcome => outcome,
@@ -250,7 +250,9 @@ impl Writer<'_> {
         let is_healing = stage == Stage::Keep;
         let stage = if is_applied { Stage::Keep } else { stage };
         let rights = self.policies.rights(desired);
-        let access = self.access(entry, live.as_ref(), rights, &described(id))?;
+        let access = self
+            .access(entry, live.as_ref(), rights, &described(id))
+            .inspect_err(|_| self.note_taken(entry, live.as_ref()))?;
         let live = match live {
             Some(live) if stage == Stage::Update && access == Access::Write(None) && !dry_run => {
                 Some(self.stop_sharing(cluster, id, live).await.map_err(failed)?)
@@ -296,6 +298,9 @@ impl Writer<'_> {
             }
         };
         let change = lasting::change(*self, entry, origin, live.as_ref(), &mut wanted, &declared).await?;
+        if live.as_ref().and_then(three_way::owner_of).is_none_or(|owner| owner != self.owner) {
+            Box::pin(self.check_tenant(&entry.cluster, &id.namespace, located(entry))).await?;
+        }
         let is_made = matches!(change, Change::Create(_));
         let params = WriteParams { field_manager: MANAGER.into(), dry_run, ..WriteParams::default() };
         let written = match change {

@@ -256,6 +256,11 @@ impl Step<'_, '_, '_> {
             chart => chart?,
         };
         self.check_consent(history, &chart)?;
+        let is_own = history.latest.as_ref().is_some_and(|latest| inventory.owns(&latest.secret));
+        if !is_own {
+            let (target, release) = (&inventory.target, format!("release {}", self.request.name));
+            Box::pin(inventory.writer.check_tenant(&target.cluster, &target.namespace, release)).await?;
+        }
         if history.latest.is_none() {
             Box::pin(self.check_lost_release(inputs)).await?;
         }
@@ -263,7 +268,6 @@ impl Step<'_, '_, '_> {
             Some(latest) if !history.was_deployed() => inventory.has_objects(latest).await?,
             _ => false,
         };
-        let is_own = history.latest.as_ref().is_some_and(|latest| inventory.owns(&latest.secret));
         let action = match plan::decide(history, is_own, has_objects, &chart, &values) {
             action if latest.is_none() && (action == Action::Keep || is_restored) => {
                 if is_own && !all.iter().any(|it| it.target == wanted.target) {
@@ -345,14 +349,14 @@ impl Step<'_, '_, '_> {
     }
 
     /// Fails until the user restarts the workflow, if a backup has restored a version without the Secrets of its release.
-    /// An installation would generate new passwords for the claims in the namespace, or hand the values to its next tenant.
+    /// An installation would generate new passwords for the claims in the namespace.
     async fn check_lost_release(&self, inputs: &str) -> Result<()> {
         let Inventory { writer, target, .. } = &self.inventory;
         let Some(saved) = writer.restored_in(&target.cluster) else { return Ok(()) };
         let claims = writer.fleet.client_as("", None)?.api(&client::resources::PERSISTENT_VOLUME_CLAIMS);
         let first = client::ListParams { limit: 1, ..Default::default() };
         let has_data = saved.has_succeeded && !claims.list(&target.namespace, &first).await?.items.is_empty();
-        if !has_data && !writer.has_moved(&target.namespace).await? {
+        if !has_data {
             return Ok(());
         }
         let message = format!(

@@ -31,6 +31,9 @@ pub trait Boundary: Send + Sync {
     /// Returns the tenant that a namespace belongs to.
     fn tenant_of(&self, namespace: &str) -> Option<Tenant>;
 
+    /// Returns a cached namespace.
+    fn namespace(&self, name: &str) -> Option<Arc<Value>>;
+
     /// Returns the Tenant that a namespace names, if that does not exist.
     fn missing_tenant(&self, namespace: &str) -> Option<String>;
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use compact_str::CompactString;
 use confidential::Redactor;
 use keeper::Identity;
+use keeper::internal::moves::SavedTenants;
 use object::Value;
 use parking_lot::Mutex;
 
@@ -30,6 +31,9 @@ struct Observations {
     is_first_deployment: bool,
     /// The ApplicationRevision that runs again after a restore from a backup.
     restored: Option<(String, Restored)>,
+    saved_tenants: Option<Arc<SavedTenants>>,
+    /// The declared objects that exist with someone else's data.
+    taken: Vec<Identity>,
     /// The objects for which no tracker proves that the tenant may delete them.
     unproven: HashSet<ResourceKey>,
     redactor: Arc<Mutex<Redactor>>,
@@ -49,8 +53,26 @@ pub(crate) struct LiveCopy {
 
 impl Journal {
     /// Begins a reconciliation with the objects that were listed for it.
-    pub fn open(&self, owner: &str, copies: Copies) {
-        self.0.lock().insert(owner.to_owned(), Observations { copies, ..Observations::default() });
+    pub fn open(&self, owner: &str, application: &Value, copies: Copies) {
+        let saved_tenants = SavedTenants::of(application).map(Arc::new);
+        self.0.lock().insert(owner.to_owned(), Observations { copies, saved_tenants, ..Observations::default() });
+    }
+
+    /// Returns the tenants for which a restored Application had written.
+    pub fn saved_tenants(&self, owner: &str) -> Option<Arc<SavedTenants>> {
+        self.0.lock().get(owner)?.saved_tenants.clone()
+    }
+
+    /// Notes a declared object that exists with someone else's data.
+    pub fn note_taken(&self, owner: &str, id: Identity) {
+        if let Some(observations) = self.0.lock().get_mut(owner) {
+            observations.taken.push(id);
+        }
+    }
+
+    /// Returns the objects that [`Journal::note_taken`] has noted.
+    pub fn taken(&self, owner: &str) -> Vec<Identity> {
+        self.0.lock().get(owner).map(|observations| observations.taken.clone()).unwrap_or_default()
     }
 
     /// Retains a response, or discards the copy of an object whose state is unknown.

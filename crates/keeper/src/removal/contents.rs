@@ -15,6 +15,7 @@ use super::consumers::is_mounted;
 use super::links::{CLAIM, Volume};
 use crate::identity::ObjectKey;
 use crate::managed::other_replications;
+use crate::moves::TENANT_LABEL;
 use crate::names::{MANAGED_BY, Naming};
 use crate::prune::{
     APPLICATION_NAME, CRD, NAMESPACE, ORIGINAL_POLICY, Rules, TENANT, deletes_claims, has_marked_values, is_marked,
@@ -26,7 +27,6 @@ const TENANT_RESOURCES: Resource = Resource::known(TENANT.0, "v1beta2", "tenantr
 const GLOBAL_TENANT_RESOURCES: Resource =
     Resource::known(TENANT.0, "v1beta2", "globaltenantresources", "GlobalTenantResource", false);
 const VOLUME: (&str, &str) = ("", "PersistentVolume");
-const TENANT_LABEL: &str = "capsule.clastix.io/tenant";
 const APPLICATION_NAMESPACE: &str = "app.oam.dev/namespace";
 /// The number of objects in one response.
 const PAGE: u32 = 500;

@@ -2,7 +2,7 @@
 
 use runtime::internal::Semantics;
 
-use crate::common::{Fixture, GTR, data};
+use crate::common::{Fixture, GTR, data, gtr};
 use crate::removals::{activate, replicate, settle};
 use crate::replications::{CLAIM, binding, block};
 use crate::restores::{as_restored, restore, restore_with_managers};
@@ -13,7 +13,7 @@ const REVISION: &str = "core.oam.dev/v1beta1/ApplicationRevision";
 const NOTES: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}, data: {text: seed}}";
 
 /// Passes the time for which the manager waits for a restore.
-async fn outwait() {
+pub async fn outwait() {
     for _ in 0..5 {
         settle().await;
     }
@@ -487,22 +487,22 @@ async fn a_revision_loses_only_a_reference_to_an_owner_that_is_gone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_restored_parent_keeps_waiting_for_its_secret_in_a_namespace_that_has_moved() {
-    let (old, new) = (Fixture::new().await, Fixture::new().await);
-    replicate(&old, "g", &block("protect: false", SECRET)).await;
-    deploy(&old, "default", "app", &SECRET.replace("password", "token, namespace: solar-b")).await;
-    new.merge("Namespace", "", "solar-b", "metadata: {annotations: {tenancy.stanchion.dev/moved: 'true'}}").await;
-    settle().await;
-    restore_with_managers(&new, &old.find(GTR, "", "g").await.unwrap()).await;
-    for (kind, namespace, name) in [(REVISION, "default", "app-v1"), (APPLICATION, "default", "app")] {
-        restore(&new, &old.find(kind, namespace, name).await.unwrap()).await;
+async fn a_restored_parent_does_not_take_a_name_that_someone_else_had() {
+    for (kind, namespace, manifest) in
+        [(GTR, "", gtr("g", &block("", NOTES))), (APPLICATION, "solar-a", application("solar-a", "g", NOTES))]
+    {
+        let (old, new) = (Fixture::new().await, Fixture::new().await);
+        let own = old.apply(&NOTES.replace("notes", "notes, namespace: solar-a").replace("seed", "mine")).await;
+        old.apply(&manifest).await;
+        settle().await;
+        for saved in
+            [old.find(REVISION, "solar-a", "g-v1").await, old.find(kind, namespace, "g").await].iter().flatten()
+        {
+            restore(&new, saved).await;
+        }
+        settle().await;
+        restore(&new, &own).await;
+        outwait().await;
+        assert_eq!(data(&new.there("solar-a", "notes").await, "text"), Some("mine"));
     }
-    outwait().await;
-    assert!(has_password(&new, "solar-a").await);
-    for name in ["password", "token"] {
-        restore_with_managers(&new, &old.find("Secret", "solar-b", name).await.unwrap()).await;
-    }
-    settle().await;
-    new.ready(GTR, "", "g", "True", "").await;
-    new.until(APPLICATION, "default", "app", |it| it.is_some_and(runtime::status::is_ready)).await;
 }

@@ -12,6 +12,7 @@ mod hostile;
 mod inventory_model;
 mod late_restores;
 mod mounts;
+mod moves;
 mod namespaces;
 mod owners;
 mod permit_model;

@@ -153,7 +153,7 @@ async fn an_application_leaves_its_claim_in_a_namespace_that_has_moved_to_anothe
     let moved =
         "{apiVersion: v1, kind: Namespace, metadata: {name: solar-b, labels: {capsule.clastix.io/tenant: wind}}}";
     let moved = f.apply_as(&administrator, moved).await.unwrap();
-    assert_eq!(moved.annotation("tenancy.stanchion.dev/moved"), Some("true"));
+    assert!(moved.annotation("tenancy.stanchion.dev/moved").unwrap().starts_with("solar@"));
     delete_application(&f).await;
     assert_eq!(claim_state(&f).await, before);
     assert_eq!(f.find("ConfigMap", "solar-b", "notes").await, None);

@@ -757,3 +757,15 @@ async fn a_missing_dependency_does_not_delay_a_revocation() {
     f.until("rbac.authorization.k8s.io/v1/RoleBinding", "solar-b", "access", |it| it.is_none()).await;
     f.ready(GTR, "", "g", "False", "dependency absent not found").await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_target_without_its_namespace_causes_no_further_status_writes() {
+    let f = Fixture::new().await;
+    let target = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes, namespace: later}}";
+    crate::removals::replicate(&f, "g", &format!("scope: None\nresyncPeriod: 10s\n{}", block("", target))).await;
+    let before = f.find(GTR, "", "g").await;
+    crate::removals::settle().await;
+    assert_eq!(f.find(GTR, "", "g").await, before);
+    f.namespace("later", "solar").await;
+    f.there("later", "notes").await;
+}

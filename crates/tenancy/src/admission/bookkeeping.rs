@@ -1,4 +1,4 @@
-//! The annotations by which a write to a namespace leaves work for the controllers. No client can change them.
+//! The annotations by which a write to a namespace leaves work for the controllers. No member can change them.
 
 use super::namespaces::is_exempt;
 use crate::api::labels::{BOOKKEEPING, FORMER_TENANT, HAS_TENANT, MOVED, RELABEL, UNRECORDED};
@@ -9,6 +9,7 @@ use crate::shared::{Shared, rules};
 use crate::tenant::keys::Keys;
 use crate::tenant::metadata::of_namespace;
 use crate::tenant::owners::is_administrator;
+use keeper::internal::moves;
 use object::Value;
 use runtime::admission::Request;
 
@@ -19,8 +20,9 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
     }
     let (old, before) = (request.old.unwrap_or(&Value::Null), Field::Annotations.of(namespace).clone());
     // A namespace from a backup lists the keys that its Tenant may have withdrawn since.
-    let may_be_restored = request.old.is_none() && is_administrator(shared, request);
-    for key in BOOKKEEPING.into_iter().filter(|key| !(may_be_restored && *key == UNRECORDED)) {
+    let may_set =
+        |key: &str| (key == MOVED || key == UNRECORDED && request.old.is_none()) && is_administrator(shared, request);
+    for key in BOOKKEEPING.into_iter().filter(|key| !may_set(key)) {
         match old.annotation(key) {
             Some(value) => Field::Annotations.set(namespace, key, value),
             None => Field::Annotations.remove(namespace, key),
@@ -35,8 +37,8 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
     if has_left {
         Field::Labels.set(namespace, FORMER_TENANT, "true");
     }
-    if is_moved && !has_left && old.label(TENANT_LABEL).or(old.label(FORMER_TENANT)).is_some() {
-        Field::Annotations.set(namespace, MOVED, "true");
+    if is_moved && old.label(TENANT_LABEL).or(old.label(FORMER_TENANT)).is_some() {
+        Field::Annotations.set(namespace, MOVED, &moves::after_move(old));
     }
     match namespace.label(TENANT_LABEL) {
         Some(_) if shared.trust.namespace_decides() => Field::Annotations.set(namespace, HAS_TENANT, "true"),

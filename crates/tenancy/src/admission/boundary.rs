@@ -37,6 +37,11 @@ impl Boundary {
         tenancy.tenant_of(namespace).filter(|name| tenancy.tenants.get("", name).is_none())
     }
 
+    /// Returns a cached namespace.
+    pub fn namespace(&self, name: &str) -> Option<Arc<Value>> {
+        self.admission.shared.get()?.tenancy.namespace(name)
+    }
+
     /// Ensures that the user of a namespace's tenant has its RoleBindings.
     ///
     /// # Errors

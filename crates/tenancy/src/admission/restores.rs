@@ -7,7 +7,8 @@ use crate::misplaced;
 use crate::replication::recovery::is_parents_manager;
 use crate::shared::Shared;
 use crate::tenant::owners::is_administrator;
-use keeper::internal::restore::{self, RESTORE_NAME};
+use keeper::internal::moves;
+use keeper::internal::restore::RESTORE_NAME;
 use object::Value;
 use runtime::internal::Semantics;
 
@@ -18,7 +19,7 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: &Value) -> R
     }
     let Some(reason) = misplaced::explain(shared, request.kind, object, request.namespace) else { return Ok(()) };
     // Release 0.4.0 lets an administrator copy a Secret with its labels. A parent's copy has those of its source too.
-    let has_moved = shared.tenancy.namespace(request.namespace).is_some_and(|it| restore::has_moved(&it));
+    let has_moved = shared.tenancy.namespace(request.namespace).is_some_and(|it| moves::has_moved(&it));
     let may_restore = (has_moved || shared.semantics >= Semantics::V0_5) && is_administrator(shared, request);
     let is_restore = (may_restore || object.label(RESTORE_NAME).is_some())
         && !is_exempt(shared, request)

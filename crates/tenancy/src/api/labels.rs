@@ -50,14 +50,14 @@ pub const UNRECORDED: &str = "tenancy.stanchion.dev/unrecorded-metadata";
 pub const RELABEL: &str = "tenancy.stanchion.dev/relabel";
 /// The annotation of a namespace that is in a tenant, with `--semantics 0.5`. It stays until [`FORMER_TENANT`] replaces it.
 pub const HAS_TENANT: &str = "tenancy.stanchion.dev/has-tenant";
-/// The annotation of a namespace that has come from another tenant. The Applications outside its tenant leave its data alone.
-pub const MOVED: &str = keeper::internal::restore::MOVED;
+/// The annotation of a namespace with the tenants that it has left. The Applications outside its tenant leave its data alone.
+pub const MOVED: &str = keeper::internal::moves::MOVED;
 /// The annotation of a permit with the tenant in which it was requested.
 pub const REQUESTED_IN: &str = "permit.stanchion.dev/tenant";
 /// The annotation of a permit with the other namespaces of that tenant in which it has targets, separated by commas.
 pub const TENANT_NAMESPACES: &str = "permit.stanchion.dev/tenant-namespaces";
-/// The annotations of a namespace that only the manager and admission set.
-pub const BOOKKEEPING: [&str; 3] = [UNRECORDED, RELABEL, HAS_TENANT];
+/// The annotations of a namespace that the manager and admission maintain.
+pub const BOOKKEEPING: [&str; 4] = [UNRECORDED, RELABEL, HAS_TENANT, MOVED];
 /// The annotation of a permit with the manager's signature of its snapshot.
 pub const SIGNATURE: &str = "permit.stanchion.dev/signature";
 
@@ -82,7 +82,7 @@ pub fn is_reserved(key: &str) -> bool {
         ),
         Some(("capsule.clastix.io" | "protection.projectcapsule.dev" | "reconcile.projectcapsule.dev", _)) => true,
         _ => {
-            [NAME, MOVED, GENERATED_AS].contains(&key)
+            [NAME, GENERATED_AS].contains(&key)
                 || BOOKKEEPING.contains(&key)
                 || key == PROMOTE_OWNER
                 || [COUNT_QUOTA, COUNT_USED].iter().any(|prefix| key.starts_with(prefix.trim_end_matches('/')))

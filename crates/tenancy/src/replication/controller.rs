@@ -389,7 +389,12 @@ impl Replications {
                 condition.message +=
                     "; if the ServiceAccount lacks a permission, grant it or change spec.serviceAccount";
             }
-            store.save(job.conditions(&[condition])).await?;
+            let mut fields = job.conditions(&[condition]);
+            // The recovery would otherwise record the released items again.
+            if recovery::is_needed(object, stored) {
+                fields.insert("observedGeneration", stored.metadata.generation);
+            }
+            store.save(fields).await?;
         }
         self.retain(object, stored, store.inventory.into_inner());
         if outcome.items.is_empty() {
@@ -442,9 +447,9 @@ impl Job<'_> {
                 shared.enqueue(&key);
             }
         }
-        let Totals { outcome, rejected, missing_namespaces, is_newly_granted, has_data } = &pass.totals;
-        if *has_data {
-            restores::mark_parent(&self.handle).await?;
+        let Totals { outcome, rejected, missing_namespaces, is_newly_granted, has_data, taken } = &pass.totals;
+        if *has_data || !taken.is_empty() {
+            restores::mark_parent(&self.handle, taken).await?;
         }
         let overflow = (*rejected > 0).then(|| match obstacle {
             Some(reason) => format!("{rejected} new resources were not applied: {reason}"),
@@ -466,6 +471,7 @@ impl Job<'_> {
             shared.warn(object, "FoughtOver", &format!("another actor keeps reverting {target}"));
         }
         let is_ready = condition.status == Some(true);
+        restores::record_tenants(shared, &self.handle, declared.scope, store, is_ready).await?;
         let visited = std::mem::take(&mut pass.collector.visited);
         let progress = (*rejected == 0).then(|| Progress { gaps: pass.collector.failures.clone(), visited });
         dependencies::note_progress(shared, stored, progress, &store.inventory.lock(), only.as_ref());

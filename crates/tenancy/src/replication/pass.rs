@@ -6,7 +6,7 @@
 use super::failures::Unrenderable;
 use super::inventory::key;
 use super::record::Store;
-use super::restores::Data;
+use super::restores::{Data, has_foreign_values};
 use super::surroundings::Neighbourhood;
 use super::targets::{Collector, MOST_BYTES, MOST_TARGETS};
 use super::{Replication, Scope, is_global, spare};
@@ -88,6 +88,8 @@ pub struct Totals {
     pub is_newly_granted: bool,
     /// Whether a target has data that only a backup can bring back.
     pub has_data: bool,
+    /// The names of the targets that exist with the values of another client.
+    pub taken: BTreeSet<String>,
 }
 
 /// The state of a pass.
@@ -272,7 +274,7 @@ impl<'a> Pass<'a> {
             desired.iter_mut().for_each(|target| spare(&shared.keeper, target, is_above));
         }
         let (journal, guard, collector) = (store.journal(&items), shared.keeper.guard(object), &self.collector);
-        let data = Box::pin(Data::among(shared, object, &guard.rules, &desired)).await?;
+        let data = Box::pin(Data::among(shared, object, declared.scope, &guard.rules, &desired)).await?;
         self.totals.has_data |= !data.is_empty();
         let inventory = without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
         let releaser = releaser_of(principal, &shared.client, false);
@@ -295,6 +297,9 @@ impl<'a> Pass<'a> {
             shared.keeper.reconcile_slice(&self.client, run, &journal, &slice).await?;
         journal.replace(&outcome.items, &holds);
         Box::pin(data.mark_namespaces(shared, &outcome.items)).await;
+        self.totals
+            .taken
+            .extend(outcome.items.iter().filter(|it| has_foreign_values(it)).map(|it| it.identity.name.to_string()));
         self.totals.rejected += rejected;
         // With the scope Namespace, only a namespace that has just gone is missing.
         if declared.scope != Scope::Namespace {

@@ -3,46 +3,62 @@
 //! The tool skips an object that exists, so a new password or an empty claim would take the place of the saved one. The
 //! replication and the namespaces of its data are therefore marked, and the restore of either one delays the creation.
 
+use super::record::Store;
 use crate::api::labels::GENERATED_AS;
-use crate::api::replication::Stored;
+use crate::api::replication::{Scope, Stored};
 use crate::index::is_terminating;
 use crate::shared::Shared;
 use client::resources::NAMESPACES;
 use jiff::Timestamp;
-use keeper::internal::Restoring;
-use keeper::internal::prune::Rules;
+use keeper::internal::moves::{self, SavedTenants};
+use keeper::internal::prune::{Rules, holds_values};
 use keeper::internal::restore::{self, Edits, marking};
+use keeper::internal::{Restoring, is_taken};
 use keeper::{Creation, Desired, Identity, Item, ObjectKey};
-use object::Value;
+use object::{Value, map};
 use runtime::internal::controller::{Error, Handle, Live, ignore_gone};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
+
+/// The most names of other clients' objects that a replication records.
+const MOST_TAKEN: usize = 100;
 
 /// The targets of one run that no rendering brings back.
 pub(super) struct Data {
     objects: HashSet<ObjectKey>,
     /// The end of the replication's own restore.
     parent: Option<Timestamp>,
-    /// The namespaces of the objects that are being restored, or are missing.
+    /// The namespaces of the targets that are being restored, are missing, or have another tenant than in the backup.
     namespaces: BTreeMap<String, Restoring>,
 }
 
 impl Data {
     /// Finds the data among the targets of a replication, and the restores that may still bring it.
-    pub async fn among(shared: &Shared, parent: &Value, rules: &Rules, targets: &[Desired]) -> Result<Self, Error> {
+    pub async fn among(
+        shared: &Shared,
+        parent: &Value,
+        scope: Scope,
+        rules: &Rules,
+        targets: &[Desired],
+    ) -> Result<Self, Error> {
+        let taken: HashSet<&str> = restore::records(parent, GENERATED_AS).collect();
         let key_of_data = |Desired { object, condition, policy, .. }: &Desired| {
             let key = Identity::of(object)?.object();
             let edits = match condition {
                 Some(_) => Edits::Any,
                 None if policy.creation == Creation::Merge || !policy.protect => Edits::Keys,
+                None if taken.contains(key.name.as_str()) => Edits::Keys,
                 None => Edits::None,
             };
             restore::is_irreplaceable(rules, &key, object, edits).then_some(key)
         };
         let objects: HashSet<ObjectKey> = targets.iter().filter_map(key_of_data).collect();
-        let names: BTreeSet<&str> = objects.iter().map(|key| key.namespace.as_str()).collect();
-        let after_move = restore::pending_after_move(parent, GENERATED_AS, shared.now()).map(|restore| restore.until);
+        let names: BTreeSet<&str> = targets.iter().map(|it| it.object.namespace()).collect();
+        let saved = SavedTenants::of(parent);
+        let after_move = restore::pending_after_move(parent, GENERATED_AS, shared.now())
+            .filter(|_| scope == Scope::Namespace)
+            .map(|restore| restore.until);
         let mut namespaces = BTreeMap::new();
         // A cluster-scoped target has no namespace, and the keeper reports an invalid name for the one target that has it.
         for name in names.into_iter().filter(|name| object::names::dns1123_label(name).is_empty()) {
@@ -55,9 +71,11 @@ impl Data {
             let restoring = match current_namespace(shared, name).await?.filter(|it| !is_terminating(it)) {
                 Some(namespace) => {
                     // A namespace that was restored too has its saved tenant.
-                    let rejected = after_move
-                        .filter(|_| restore::has_moved(&namespace) && restore::predates_restore(&namespace, parent));
-                    restore::of_namespace(&namespace, shared.now()).max(rejected).map(Restoring::Until)
+                    let rejected =
+                        after_move.filter(|_| moves::has_moved(&namespace) && restore::was_live(&namespace, parent));
+                    let until = restore::of_namespace(&namespace, shared.now()).max(rejected);
+                    let reassigned = saved.as_ref().and_then(|saved| saved.check(&namespace).err());
+                    reassigned.map(Restoring::Reassigned).or(until.map(Restoring::Until))
                 }
                 None => (!is_declared()).then_some(Restoring::WithoutNamespace),
             };
@@ -73,16 +91,19 @@ impl Data {
 
     /// Returns why an object is not created, if a backup may bring it.
     pub fn restored_by(&self, id: &Identity) -> Option<Restoring> {
-        let namespace = self.namespaces.get(id.namespace.as_str()).copied();
-        namespace.or(self.parent.map(Restoring::Until)).filter(|_| self.objects.contains(&id.object()))
+        let namespace = self.namespaces.get(id.namespace.as_str()).cloned();
+        let applies = |it: &Restoring| !matches!(it, Restoring::Until(_)) || self.objects.contains(&id.object());
+        namespace.or(self.parent.map(Restoring::Until)).filter(applies)
     }
 
-    /// Marks the namespaces in which data has been applied. An admission policy may forbid that, which must not stop the
+    /// Marks the namespaces that have data. An admission policy may forbid that, which must not stop the
     /// replication, so the next pass tries again.
     pub async fn mark_namespaces(&self, shared: &Shared, items: &[Item]) {
-        let is_applied =
-            |item: &&Item| item.state.last_apply.is_some() && self.objects.contains(&item.identity.object());
-        let names: BTreeSet<&str> = items.iter().filter(is_applied).map(|it| it.identity.namespace.as_str()).collect();
+        let has_data = |item: &&Item| {
+            let is_there = item.state.last_apply.is_some() || is_taken(item);
+            is_there && self.objects.contains(&item.identity.object()) || has_foreign_values(item)
+        };
+        let names: BTreeSet<&str> = items.iter().filter(has_data).map(|it| it.identity.namespace.as_str()).collect();
         let is_unmarked =
             |namespace: &Value| namespace.annotation(GENERATED_AS).is_none() && !is_terminating(namespace);
         for name in names {
@@ -105,10 +126,39 @@ pub(super) fn await_tenants(shared: &Shared, parent: &Value, stored: &Stored) ->
     stored.status.selected_tenants.iter().any(is_missing).then_some(restore.left)
 }
 
-/// Marks a replication that has data. The mark of an earlier UID serves as well, and replacing it would fight a GitOps tool that
-/// declares it.
-pub(super) async fn mark_parent(parent: &Handle) -> Result<(), Error> {
-    parent.patch(|latest| (!restore::is_marked(latest, GENERATED_AS)).then(|| marking(latest))).await
+/// Returns whether someone else's Secret or ConfigMap has the name of a target. The replication must not get that name in a restore.
+pub(super) fn has_foreign_values(item: &Item) -> bool {
+    is_taken(item) && holds_values(&item.identity.object())
+}
+
+/// Marks a replication that has data, and adds the names that are `taken`. The mark of an earlier UID serves as well, and replacing
+/// it would fight a GitOps tool that declares it.
+pub(super) async fn mark_parent(parent: &Handle, taken: &BTreeSet<String>) -> Result<(), Error> {
+    let patch = |latest: &Value| {
+        let stored = latest.annotation(GENERATED_AS).filter(|_| restore::is_marked(latest, GENERATED_AS));
+        let known = Vec::from_iter(restore::records(latest, GENERATED_AS).filter(|_| stored.is_some()));
+        let new = taken.iter().filter(|name| !known.contains(&name.as_str()));
+        let mut mark = stored.map_or_else(|| restore::mark(latest, &[]), str::to_owned);
+        mark.extend(new.take(MOST_TAKEN.saturating_sub(known.len())).flat_map(|name| [" ", name]));
+        (stored != Some(&mark))
+            .then(|| map! { "metadata" => map! { "annotations" => map! { GENERATED_AS => mark } } }.into())
+    };
+    parent.patch(patch).await
+}
+
+/// Records the tenants of the namespaces that a replication names. With the scope Namespace, it renders for the present ones.
+pub(super) async fn record_tenants(
+    shared: &Shared,
+    parent: &Handle,
+    scope: Scope,
+    store: &Store<'_>,
+    is_ready: bool,
+) -> Result<(), Error> {
+    let namespaces = match scope {
+        Scope::Namespace => Vec::new(),
+        _ => store.inventory.lock().namespaces().filter_map(|name| shared.tenancy.namespace(name)).collect(),
+    };
+    parent.patch(|latest| moves::recording(latest, namespaces.iter().map(Arc::as_ref), is_ready)).await
 }
 
 /// Returns a namespace. It is read from the server if it may have been restored since the cache saw it leave.

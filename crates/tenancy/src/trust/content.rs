@@ -12,8 +12,9 @@ use runtime::internal::confinement::{UNCONFINE, is_confined};
 use runtime::status::{generation, is_deleted};
 
 /// Labels and annotations that controllers add or remove by themselves, and that do not select what is executed.
-const VOLATILE: [&str; 9] = [
+const VOLATILE: [&str; 10] = [
     UNCONFINE,
+    keeper::internal::moves::TARGET_TENANTS,
     keeper::internal::restore::GENERATED_AS,
     "app.oam.dev/restart-workflow",
     "app.stanchion.dev/last-revision",
