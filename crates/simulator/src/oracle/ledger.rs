@@ -114,6 +114,12 @@ impl Ledger {
             match (text(object, "/kind"), cascade) {
                 ("Tenant", Cascade::Orphan) => {}
                 ("Application", Cascade::Orphan) if !self.is_condemned(&uid) => _ = self.orphaned.insert(uid),
+                // The request still applies to the objects that the earlier deletion has not reached.
+                ("Application", Cascade::Orphan) => {
+                    for entry in self.entries.values_mut() {
+                        entry.may_remain |= entry.records.values().any(|record| record.item.parent_uid == uid);
+                    }
+                }
                 _ => {
                     self.orphaned.remove(&uid);
                     self.condemned.insert(uid);
@@ -152,21 +158,23 @@ impl Ledger {
     /// Forgets the states on which no controller can act any more.
     pub fn calm(&mut self, state: &State) {
         self.is_calm = true;
+        // An Application whose version has not succeeded can still prune for an earlier one.
+        let is_unfinished = |id: &Id| id.kind == "Application" && state.get(id).is_some() && !is_ready(state, id);
         let parents: BTreeSet<&Id> = self.declarations.iter().map(|declaration| &declaration.item.parent).collect();
         let ready: BTreeSet<&Id> = parents.into_iter().filter(|parent| is_ready(state, parent)).collect();
         for Declaration { id, cluster, tenant, item } in &self.declarations {
             let is_applied = *cluster == Cluster::Local && ready.contains(&item.parent);
             let Some(entry) = self.entries.get_mut(id).filter(|_| is_applied) else { continue };
             // The parents that have withdrawn the object have handed it over to this one.
-            entry.records.retain(|parent, record| record.end.is_none() || *parent == item.parent);
+            entry
+                .records
+                .retain(|parent, record| record.end.is_none() || *parent == item.parent || is_unfinished(parent));
             if let Some(record) = entry.records.get_mut(&item.parent) {
                 record.keeps = item.policy.keeps;
                 record.is_applied = true;
                 record.tenants = BTreeSet::from([tenant.clone()]);
             }
         }
-        // An Application whose version has not succeeded can still prune for an earlier one.
-        let is_unfinished = |id: &Id| id.kind == "Application" && state.get(id).is_some() && !is_ready(state, id);
         for entry in self.entries.values_mut().filter(|entry| entry.obstacle.is_none()) {
             if !entry.records.keys().any(is_unfinished) {
                 entry.obstacle = Some(Obstacle::Declared);

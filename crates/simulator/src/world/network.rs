@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-/// A client that repeats a rejected write this often within `LOOP_WINDOW` has no backoff.
+/// A client that repeats a rejected write this often within `LOOP_WINDOW` has no backoff, unless its rate is falling.
 const LOOP_REPEATS: usize = 60;
 const LOOP_WINDOW: Duration = Duration::from_secs(3);
 
@@ -198,7 +198,8 @@ impl Network {
         let times = state.rejections.entry(call.path.clone()).or_default();
         times.push_back(Instant::now());
         times.retain(|time| time.elapsed() < LOOP_WINDOW);
-        if times.len() == LOOP_REPEATS {
+        let latest = times.iter().filter(|time| time.elapsed() < LOOP_WINDOW / 3).count();
+        if times.len() >= LOOP_REPEATS && latest >= LOOP_REPEATS / 3 {
             let detail = format!("{LOOP_REPEATS} writes to {} were rejected within {LOOP_WINDOW:?}", call.path);
             self.report.violate(format!("no backoff: {}", call.resource), detail);
         }
