@@ -1,6 +1,7 @@
 //! CRD changes that the API server accepts but that break stored objects or existing clients.
 
 use crate::finding::{Cause, Diagnostic, Severity};
+use crate::repository::fields::{is_true, list};
 use object::{Value, json};
 use std::collections::HashSet;
 
@@ -17,11 +18,12 @@ pub(crate) fn changes(old: &Value, new: &Value) -> Vec<Diagnostic> {
     if field(old, "scope") != field(new, "scope") {
         spec.changed(Severity::Error, "scope", old, new);
     }
-    for before in items(old, "versions") {
+    for before in list(old, &["versions"]) {
         let name = before.str_at(&["name"]).unwrap_or_default();
-        let after = items(new, "versions").iter().enumerate().find(|(_, after)| after.str_at(&["name"]) == Some(name));
+        let after =
+            list(new, &["versions"]).iter().enumerate().find(|(_, after)| after.str_at(&["name"]) == Some(name));
         let Some((index, after)) = after else {
-            let (severity, role) = match (is_set(before, "storage"), is_set(before, "served")) {
+            let (severity, role) = match (is_true(before, &["storage"]), is_true(before, &["served"])) {
                 (true, _) => (Severity::Error, "storage"),
                 (false, true) => (Severity::Error, "served"),
                 (false, false) => (Severity::Warning, "unserved"),
@@ -45,7 +47,7 @@ struct Comparison<'a> {
 
 impl Comparison<'_> {
     fn version(&mut self, old: &Value, new: &Value) {
-        if is_set(old, "served") && !is_set(new, "served") {
+        if is_true(old, &["served"]) && !is_true(new, &["served"]) {
             self.report(Severity::Error, "served", "the version is no longer served");
         }
         for name in ["status", "scale"] {
@@ -72,7 +74,7 @@ impl Comparison<'_> {
         self.constraints(old, new);
         self.semantics(old, new);
         let values = field(new, "additionalProperties");
-        let retains_unknown = is_set(new, PRESERVE) || values.as_bool() == Some(true);
+        let retains_unknown = is_true(new, &[PRESERVE]) || values.as_bool() == Some(true);
         for (name, before) in field(old, "properties").as_object().into_iter().flat_map(|fields| fields.iter()) {
             let is_implicit = self.subject.ends_with(' ') && matches!(name, "apiVersion" | "kind" | "metadata");
             let mut child = self.child(&format!("properties[{name}]"), &format!(".{name}"));
@@ -83,7 +85,7 @@ impl Comparison<'_> {
             }
         }
         for (name, after) in field(new, "properties").as_object().into_iter().flat_map(|fields| fields.iter()) {
-            if is_set(old, PRESERVE) && old.at(&["properties", name]).is_none() && type_name(after) != "any" {
+            if is_true(old, &[PRESERVE]) && old.at(&["properties", name]).is_none() && type_name(after) != "any" {
                 self.report(
                     Severity::Warning,
                     "properties",
@@ -103,8 +105,8 @@ impl Comparison<'_> {
 
     /// Reports values that were valid and no longer are.
     fn constraints(&mut self, old: &Value, new: &Value) {
-        let required: HashSet<_> = items(old, "required").iter().filter_map(Value::as_str).collect();
-        for name in items(new, "required").iter().filter_map(Value::as_str) {
+        let required: HashSet<_> = list(old, &["required"]).iter().filter_map(Value::as_str).collect();
+        for name in list(new, &["required"]).iter().filter_map(Value::as_str) {
             if !required.contains(name) && new.at(&["properties", name, "default"]).is_none() {
                 self.report(Severity::Error, "required", &format!("{name} is now required"));
             }
@@ -115,17 +117,17 @@ impl Comparison<'_> {
                 self.report(Severity::Error, key, &change);
             }
         }
-        match (items(old, "enum"), items(new, "enum"), only_in(old, new, "enum").join(", ").as_str()) {
+        match (list(old, &["enum"]), list(new, &["enum"]), only_in(old, new, "enum").join(", ").as_str()) {
             (_, [], _) | ([_, ..], _, "") => {}
             ([], ..) => self.changed(Severity::Error, "enum", old, new),
             (.., removed) => self.report(Severity::Error, "enum", &format!("enum no longer allows {removed}")),
         }
-        for key in ["nullable", PRESERVE].into_iter().filter(|key| is_set(old, key) && !is_set(new, key)) {
+        for key in ["nullable", PRESERVE].into_iter().filter(|key| is_true(old, &[key]) && !is_true(new, &[key])) {
             self.changed(Severity::Error, key, old, new);
         }
         for key in ["pattern", "format", "multipleOf", "allOf", "anyOf", "oneOf", "not"] {
             let is_wider = matches!((key, field(new, key).as_str()), ("format", Some("int64" | "double")))
-                || key == "anyOf" && is_set(new, INT_OR_STRING);
+                || key == "anyOf" && is_true(new, &[INT_OR_STRING]);
             if !field(new, key).is_null() && field(old, key) != field(new, key) && !is_wider {
                 self.changed(
                     if field(old, key).is_null() { Severity::Error } else { Severity::Warning },
@@ -136,8 +138,9 @@ impl Comparison<'_> {
             }
         }
         let key = "x-kubernetes-validations";
-        let known: HashSet<_> = items(old, key).iter().map(|rule| rule.str_at(&["rule"])).collect();
-        for (index, rule) in items(new, key).iter().enumerate().filter(|(_, r)| !known.contains(&r.str_at(&["rule"]))) {
+        let known: HashSet<_> = list(old, &[key]).iter().map(|rule| rule.str_at(&["rule"])).collect();
+        for (index, rule) in list(new, &[key]).iter().enumerate().filter(|(_, r)| !known.contains(&r.str_at(&["rule"])))
+        {
             self.report(Severity::Warning, &format!("{key}[{index}]"), &format!("new rule {}", show(rule, "rule")));
         }
     }
@@ -176,8 +179,8 @@ impl Comparison<'_> {
 /// Orders the values of a bound: a greater result allows less.
 fn strictness(schema: &Value, key: &str) -> (f64, bool) {
     let sign = if UPPER_BOUNDS.contains(&key) { -1.0 } else { 1.0 };
-    let is_exclusive = key == "maximum" && is_set(schema, "exclusiveMaximum")
-        || key == "minimum" && is_set(schema, "exclusiveMinimum");
+    let is_exclusive = key == "maximum" && is_true(schema, &["exclusiveMaximum"])
+        || key == "minimum" && is_true(schema, &["exclusiveMinimum"]);
     match field(schema, key) {
         Value::Int(bound) => (sign * *bound as f64, is_exclusive),
         Value::Float(bound) => (sign * bound, is_exclusive),
@@ -191,13 +194,13 @@ fn bound(schema: &Value, key: &str) -> String {
 }
 
 fn type_name(schema: &Value) -> &str {
-    if is_set(schema, INT_OR_STRING) { "int-or-string" } else { schema.str_at(&["type"]).unwrap_or("any") }
+    if is_true(schema, &[INT_OR_STRING]) { "int-or-string" } else { schema.str_at(&["type"]).unwrap_or("any") }
 }
 
 /// Returns, as JSON, the items of a list that `other` lacks.
 fn only_in(one: &Value, other: &Value, key: &str) -> Vec<String> {
-    let shared: HashSet<String> = items(other, key).iter().map(json::to_string).collect();
-    items(one, key).iter().map(json::to_string).filter(|item| !shared.contains(item)).collect()
+    let shared: HashSet<String> = list(other, &[key]).iter().map(json::to_string).collect();
+    list(one, &[key]).iter().map(json::to_string).filter(|item| !shared.contains(item)).collect()
 }
 
 fn show(value: &Value, key: &str) -> String {
@@ -206,14 +209,6 @@ fn show(value: &Value, key: &str) -> String {
 
 fn field<'a>(value: &'a Value, key: &str) -> &'a Value {
     value.get(key).unwrap_or(&Value::Null)
-}
-
-fn items<'a>(value: &'a Value, key: &str) -> &'a [Value] {
-    field(value, key).as_array().unwrap_or_default()
-}
-
-fn is_set(value: &Value, key: &str) -> bool {
-    field(value, key).as_bool() == Some(true)
 }
 
 #[cfg(test)]

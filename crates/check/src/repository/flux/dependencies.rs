@@ -1,6 +1,6 @@
 //! Finds the `dependsOn` entries and the source references that name nothing.
 
-use super::{Installation, OWN_SOURCE, is_flux};
+use super::{Installation, OWN_SOURCE, SOURCES, is_flux};
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::Manifest;
 use crate::inventory::{Deployer, Extent, Tool};
@@ -121,8 +121,6 @@ fn qualified(namespace: &str, name: &str) -> String {
 
 /// Returns the references of an object, with their fields.
 fn references(user: &Manifest) -> Vec<(String, Reference<'_>)> {
-    const SOURCES: [&[&str]; 3] =
-        [&["spec", "sourceRef"], &["spec", "chartRef"], &["spec", "chart", "spec", "sourceRef"]];
     let namespace = user.value.namespace();
     let dependencies = list(&user.value, &["spec", "dependsOn"]).iter().enumerate().map(|(index, entry)| {
         let [_, namespace, name] = reference(entry, namespace);

@@ -32,6 +32,9 @@ pub(super) const OWN_SOURCE: &str = "flux-system";
 /// The fields of a source that decide which files it has, apart from its location and `ignore`.
 const SELECTING: [&str; 4] = ["include", "layerSelector", "recurseSubmodules", "sparseCheckout"];
 
+/// The fields that refer to a source.
+const SOURCES: [&[&str]; 3] = [&["spec", "sourceRef"], &["spec", "chartRef"], &["spec", "chart", "spec", "sourceRef"]];
+
 /// A Flux Kustomization.
 #[derive(Clone)]
 pub(super) struct Kustomization {
@@ -51,8 +54,7 @@ pub(super) fn uses_own_source(manifest: &Manifest) -> bool {
 /// Returns the source of a Kustomization or a HelmRelease. That of a HelmChart follows it.
 pub(super) fn sources_of<'r>(user: &Manifest, references: &'r References) -> Vec<&'r Manifest> {
     let source_of = |object: &Value| {
-        let paths = [&["spec", "sourceRef"][..], &["spec", "chartRef"], &["spec", "chart", "spec", "sourceRef"]];
-        let source_ref = paths.iter().find_map(|path| object.at(path))?;
+        let source_ref = SOURCES.iter().find_map(|path| object.at(path))?;
         references.closest(reference(source_ref, object.namespace()), user).pop()
     };
     std::iter::successors(source_of(&user.value), |source| source_of(&source.value)).take(2).collect()
