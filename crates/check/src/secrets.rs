@@ -2,16 +2,17 @@
 
 use crate::field;
 use crate::finding::Finding;
-use crate::input::Manifest;
 use crate::input::origin::{Origin, scalar_text};
+use crate::input::{Manifest, is_crd, type_of};
 use crate::repository::data;
-use crate::repository::fields::entries;
+use crate::repository::fields::{entries, list};
 use crate::review::Change;
 use crate::unknown::{is_encrypted, is_placeholder};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use object::{Value, yaml};
+use object::{Value, map, yaml};
 use std::collections::HashSet;
+use std::ops::Range;
 use std::sync::OnceLock;
 
 pub(crate) const MASK: &str = "(masked)";
@@ -45,7 +46,8 @@ impl Secrets {
     pub fn of<'a>(manifests: impl Iterator<Item = &'a Manifest>, others: impl IntoIterator<Item = &'a Value>) -> Self {
         let mut values = HashSet::new();
         let mut keys = HashSet::new();
-        let deployed = manifests.filter(|manifest| manifest.kind() == "Secret").map(|it| (&it.value, Some(it)));
+        let deployed = manifests
+            .flat_map(|manifest| secrets_in(&manifest.value).into_iter().map(move |secret| (secret, Some(manifest))));
         for (secret, manifest) in deployed.chain(others.into_iter().map(|secret| (secret, None))) {
             let origin = manifest.map(|it| &it.origin);
             let mut own = Vec::new();
@@ -57,7 +59,9 @@ impl Secrets {
             }
             // A value of the wrong type or encoding is secret too.
             let written = entries(secret, &["data"]).chain(entries(secret, &["stringData"]));
-            own.extend(written.filter_map(|(_, value)| scalar_text(value)));
+            own.extend(
+                written.flat_map(|(_, value)| field::leaves("", value)).filter_map(|(_, leaf)| scalar_text(leaf)),
+            );
             for text in data(secret).filter_map(|(_, text)| text) {
                 let nested = yaml::parse(text.as_bytes()).unwrap_or_default();
                 own.extend(field::leaves("", &nested).into_iter().filter_map(|(_, leaf)| scalar_text(leaf)));
@@ -125,7 +129,10 @@ impl Secrets {
 
     /// Returns whether a text contains a Secret, or overlaps one of the values.
     pub fn are_revealed_by(&self, text: &str) -> bool {
-        declares_secret(text) || runs(text).any(|run| self.has_run(run)) || self.words_in(text).next().is_some()
+        declares_secret(text)
+            || url_passwords(text).next().is_some()
+            || runs(text).any(|run| self.has_run(run))
+            || self.words_in(text).next().is_some()
     }
 
     /// Returns the short values that are whole words of a text, with their positions.
@@ -165,6 +172,7 @@ impl Secrets {
         for (start, value) in self.values.iter().flat_map(|value| text.match_indices(value.as_str())) {
             is_secret[start..start + value.len()].fill(true);
         }
+        url_passwords(text).for_each(|range| is_secret[range].fill(true));
         for (start, word) in self.words_in(text) {
             // The server does not quote a number.
             if is_quoted[start] || word.contains(|character: char| character.is_ascii_digit()) {
@@ -186,6 +194,58 @@ impl Secrets {
         }
         masked
     }
+}
+
+/// Returns whether a value is a Secret, a patch of Secrets, or a template from which a controller creates one.
+pub(crate) fn is_secret(value: &Value) -> bool {
+    let kind = type_of(value).2;
+    kind.eq_ignore_ascii_case("Secret")
+        || kind.ends_with("Secret") && value.get("data").is_some()
+        || value.get("stringData").is_some()
+        || value.str_at(&["target", "kind"]) == Some("Secret")
+}
+
+/// Returns the Secrets at any depth of an object. The schema in a CRD only describes them.
+fn secrets_in(object: &Value) -> Vec<&Value> {
+    let mut found = Vec::new();
+    let mut pending = vec![object];
+    while let Some(value) = pending.pop() {
+        if is_secret(value) {
+            found.push(value);
+        } else if !is_crd(value) {
+            let children = entries(value, &[]).map(|(_, child)| child).chain(list(value, &[]));
+            pending.extend(children.filter(|child| matches!(child, Value::Object(_) | Value::Array(_))));
+        }
+    }
+    found
+}
+
+/// Returns whether a field of a deploying object, or of a ConfigMap that it reads, may end in a Secret. Only the
+/// settings that are known not to are exempt.
+pub(crate) fn may_receive(field: &str) -> bool {
+    const PARENTS: [&str; 6] = ["metadata", "source", "sources", "spec", "template", "helm"];
+    const SETTINGS: &str = "apiVersion chart chartRef deletionPolicy dependsOn destination directory finalizers force \
+        install interval kubeConfig labels path project prune releaseName repo repoURL serviceAccountName sourceRef \
+        storageNamespace suspend syncPolicy targetNamespace targetRevision timeout upgrade valueFiles valuesFrom version";
+    let mut keys = field.split(['.', '[']).filter(|key| !PARENTS.contains(key) && !key.ends_with(']'));
+    let is_setting = keys.next().is_some_and(|key| SETTINGS.split(' ').any(|setting| setting == key));
+    !is_setting || keys.any(|key| key.starts_with("values"))
+}
+
+/// Returns the positions of the passwords in the URLs of a text.
+fn url_passwords(text: &str) -> impl Iterator<Item = Range<usize>> {
+    text.match_indices("://").filter_map(|(at, separator)| {
+        let start = at + separator.len();
+        let authority = text[start..].split(['/', ' ', '"', '\n']).next()?;
+        let credentials = authority.rsplit_once('@')?.0;
+        Some(start + credentials.find(':')? + 1..start + credentials.len())
+    })
+}
+
+/// Masks the scalars of `values` in a message, as if a Secret had them.
+pub(crate) fn mask_values(message: &str, values: Value) -> String {
+    let secret = map! { "stringData" => map! { "key" => values } }.into();
+    Secrets::of(std::iter::empty(), [&secret]).mask(message, &quoted_bytes(message))
 }
 
 /// Returns a value in base64, for each of the three offsets that it can have in a longer text.

@@ -70,7 +70,6 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
         }
         Ok(Err(finding)) => build.findings.push(failure(Severity::Unreadable, &finding.message)),
         Err(RunError::Failed(cause)) if is_partial => {
-            let cause = secrets::mask_input(&cause, &plan.text());
             let message = format!("not checked: the build fails without the entries that were left out: {cause}");
             build.findings.push(place.finding(Severity::Warning, message));
             build.opaque(Opaque::Build, Vec::new());
@@ -80,9 +79,7 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
             let named = plan.files.iter().filter(|path| cause.contains(files::name(path)));
             let mut faults = named.filter_map(|path| file::fragments(path, &context.names.of(path)).err());
             let fault: Option<Finding> = faults.next().filter(|_| cause.contains("yaml: "));
-            build
-                .findings
-                .push(fault.unwrap_or_else(|| failure(Severity::Error, &secrets::mask_input(&cause, &plan.text()))));
+            build.findings.push(fault.unwrap_or_else(|| failure(Severity::Error, &cause)));
         }
         Err(error) => build.findings.push(failure(Severity::Unreadable, &error.to_string())),
     }
@@ -171,7 +168,10 @@ fn run(
         true => process::run(&mut command, context.sources.timeout),
         false => context.cache.run(&mut command, &root),
     };
-    output.map_err(|error| error.edit(|message| message.replace(&*root.to_string_lossy(), "")))
+    output.map_err(|error| {
+        let input = rendered.files.values().fold(plan.text(), |input, objects| input + "\n" + objects);
+        error.edit(|message| secrets::mask_input(&message.replace(&*root.to_string_lossy(), ""), &input))
+    })
 }
 
 /// Recreates the planned part of the file system below `root`.

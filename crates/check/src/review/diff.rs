@@ -1,9 +1,9 @@
 //! The fields in which two versions of an object differ.
 
 use crate::field;
+use crate::input::Manifest;
 use crate::input::origin::scalar_text;
-use crate::input::{Manifest, type_of};
-use crate::secrets::{MASK, Secrets};
+use crate::secrets::{self, MASK, Secrets, is_secret};
 use object::{Value, json};
 use std::collections::HashSet;
 
@@ -60,11 +60,6 @@ pub(crate) fn differences<'a>(path: &str, old: &'a Value, new: &'a Value) -> Vec
     found
 }
 
-/// Returns whether a value is a Secret, or a patch of Secrets.
-fn is_secret(value: &Value) -> bool {
-    type_of(value).2.eq_ignore_ascii_case("Secret") || value.str_at(&["target", "kind"]) == Some("Secret")
-}
-
 type Sides<'a> = [Option<&'a Value>; 2];
 
 /// Pairs the fields or the items of two values. A value of another type counts as absent, and is paired with nothing.
@@ -104,7 +99,7 @@ pub(super) fn compare(
     };
     let change = |difference: Difference| {
         let sides = [difference.old, difference.new];
-        let is_hidden = difference.is_in_secret || masks_inputs && is_build_input(&difference.field);
+        let is_hidden = difference.is_in_secret || masks_inputs && secrets::may_receive(&difference.field);
         let [before, after] = match sides.map(|side| side.and_then(Value::as_str)) {
             _ if is_hidden || sides.into_iter().flatten().any(reveals) => {
                 sides.map(|side| side.map(|_| MASK.to_owned()))
@@ -120,14 +115,6 @@ pub(super) fn compare(
         }
     };
     differences("", values[0], values[1]).into_iter().map(change).collect()
-}
-
-/// Returns whether a field of a deploying object, or of a ConfigMap that it reads, holds values, variables or patches.
-fn is_build_input(field: &str) -> bool {
-    const VALUES: [&str; 7] =
-        ["data", "defaultValues", "set", "values", "valuesContent", "valuesObject", "valuesTemplate"];
-    const OTHERS: [&str; 7] = ["elements", "inputs", "jsonnet", "parameters", "patches", "plugin", "substitute"];
-    field.split(['.', '[']).any(|key| VALUES.contains(&key) || OTHERS.contains(&key))
 }
 
 /// Returns two texts without the lines that they have in common at the start and at the end.
