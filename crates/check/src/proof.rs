@@ -3,10 +3,12 @@
 //! An error needs a proof: a root that deploys the object, known inputs, and the rejection by that cluster's server.
 
 use crate::finding::{Cause, Diagnostic, Severity};
-use crate::input::origin::follow;
+use crate::input::origin::{Origin, follow};
 use crate::input::path;
 use crate::inventory::pairing::Revision;
-use crate::inventory::{Entry, Method};
+use crate::inventory::{Entry, Method, Opaque, Retained};
+use crate::repository::calls;
+use crate::repository::fields::is_true;
 use crate::settings::{FieldValidation, Settings};
 use crate::{field, references};
 use object::Value;
@@ -22,6 +24,7 @@ pub(crate) enum Doubt {
     CatalogVersion,
     BorrowedCrd,
     LiveObject,
+    LiveValue,
     ClusterSelector,
     IncompleteBuild,
     UnknownField,
@@ -44,6 +47,7 @@ impl Doubt {
             }
             Doubt::BorrowedCrd => "the cluster is not known to have this version of the CRD",
             Doubt::LiveObject => "it may be a patch of an object that the cluster has",
+            Doubt::LiveValue => "the deployer or the template may keep the value that the cluster has",
             Doubt::ClusterSelector => "no cluster is known to match its ApplicationSet",
             Doubt::IncompleteBuild => "the build lacks a component, a patch or a transformer",
             Doubt::UnknownField => "its deployer has a field whose effect is unknown",
@@ -92,7 +96,7 @@ pub(crate) struct Facts<'a> {
     /// Whether it is new or differs from the previous revision.
     pub is_changed: bool,
     /// Its previous version.
-    pub previous: Option<&'a Value>,
+    pub previous: Option<&'a Entry<'a>>,
 }
 
 /// Returns the judgement of a diagnostic, or `None` if the user has hidden it. The first rule that applies decides.
@@ -117,9 +121,16 @@ pub(crate) fn judge(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement>
             with(Severity::Unchecked, None)
         }
         (Severity::Error, _) => match facts.doubt(diagnostic) {
-            Some(doubt @ Doubt::UnknownValues) if !is_current => with(Severity::Note, Some(doubt.reason())),
+            Some(doubt @ Doubt::UnknownValues)
+                if !is_current && !(settings.reviews && diagnostic.cause == Cause::RejectedUpdate) =>
+            {
+                with(Severity::Note, Some(doubt.reason()))
+            }
             doubt => Some(Judgement::of(severity, doubt)),
         },
+        (_, Cause::UnknownUpdate) if settings.reviews => {
+            with(Severity::Warning, Some("the update may be rejected unless the value stays the same"))
+        }
         // The user cannot fix the deprecated fields of another project's chart.
         (Severity::Warning, Cause::Other) if manifest.is_of_release && !settings.require_coverage => {
             with(Severity::Note, None)
@@ -141,11 +152,32 @@ impl Facts<'_> {
         let versions = self.previous.zip(manifest.field(&error.field)).filter(|_| error.cause == Cause::RejectedUpdate);
         let Some((old, new)) = versions else { return manifest.may_lack_value(&error.field) };
         let mut changed = field::leaves(&error.field, new);
-        changed.retain(|(name, value)| follow(old, &path::parse(name, false)) != Some(value));
+        changed.retain(|(name, value)| follow(&old.manifest.value, &path::parse(name, false)) != Some(value));
         match changed.is_empty() {
             true => manifest.may_lack_value(&error.field),
             false => changed.iter().any(|(name, _)| manifest.may_lack_value(name)),
         }
+    }
+
+    /// Returns whether the real update may have the cluster's value where the rendered object has another.
+    fn may_keep_live_value(&self) -> bool {
+        let Entry { manifest, deployer, .. } = self.entry;
+        let template =
+            if matches!(manifest.origin, Origin::Helm { .. }) { manifest.place.source().text.as_str() } else { "" };
+        // Its content differs between two renderings, as a password does that a helper generates or looks up.
+        let is_generated = manifest.phase.is_some() && is_true(&manifest.value, &["immutable"]);
+        let reads_cluster = deployer.opaque.contains(&Opaque::Lookup)
+            && (is_generated || calls(template, |function| function == "lookup"));
+        // A random value stays until the next upgrade.
+        let is_random = |function: &str| ["rand", "gen", "uuid", "now"].iter().any(|start| function.starts_with(start));
+        let is_untouched = |old: &Entry| {
+            old.manifest.place.source().text == template
+                && old.deployer.object == deployer.object
+                && !old.deployer.is_upgraded_to(deployer)
+        };
+        reads_cluster
+            || self.settings.reviews && calls(template, is_random) && self.previous.is_some_and(is_untouched)
+            || Retained::of(deployer, &manifest.value).has_unknown
     }
 
     /// Returns the missing part of the proof that the cluster rejects the object.
@@ -176,6 +208,7 @@ impl Facts<'_> {
             (may_refute && is_catalog_rule, Doubt::CatalogVersion),
             (self.has_borrowed_crd, Doubt::BorrowedCrd),
             (may_patch && manifest.field(&error.field).is_none(), Doubt::LiveObject),
+            (error.cause == Cause::RejectedUpdate && self.may_keep_live_value(), Doubt::LiveValue),
             (deployer.ignores(&manifest.value), Doubt::Unreached),
         ];
         let own = doubts.into_iter().find(|(applies, _)| *applies).map(|(_, doubt)| doubt);

@@ -77,11 +77,22 @@ impl Unknowns {
 pub(crate) fn lines_of(object: &Value) -> BTreeSet<(String, String)> {
     let mut found = BTreeSet::new();
     for field in if contains_placeholder(object) { fields(object) } else { Vec::new() } {
-        let keys = Vec::from_iter(field.path.into_iter().filter(|step| step.parse::<usize>().is_err()));
         let lines = field.text.lines().filter(|line| has_placeholder(line));
-        found.extend(lines.map(|line| (keys.join("."), line.trim().to_owned())));
+        found.extend(lines.map(|line| (field.keys(), line.trim().to_owned())));
     }
     found
+}
+
+/// Gives some fields of a previous version other placeholders, because the values of their variables have changed. The fields
+/// are named as in [`lines_of`]. The metadata stays, because it identifies the object.
+pub(crate) fn mark_outdated(old: &mut Value, names: &[String]) {
+    let outdated = Unknowns::default().placeholder("<outdated>");
+    for field in fields(old).iter().filter(|field| names.contains(&field.keys()) && !field.name.starts_with("metadata"))
+    {
+        if let Some(value) = field.path.iter().try_fold(&mut *old, |value, step| child(value, step)) {
+            rewrite(value, &mut |text| Some(replace_placeholders(text, &outdated).into()));
+        }
+    }
 }
 
 pub(crate) fn is_encrypted(text: &str) -> bool {
@@ -150,7 +161,8 @@ pub(crate) fn validate(
         names.extend((!names.contains(&field.name.as_str())).then_some(field.name.as_str()));
     }
     let note = |first: &&str| Diagnostic::new(Severity::Note, first, format!("{}: {NOTE}", names.join(", ")));
-    verdict.diagnostics.extend(names.first().map(note));
+    let cause = if changed.iter().any(|field| field.matters) { Cause::UnknownUpdate } else { Cause::Other };
+    verdict.diagnostics.extend(names.first().map(|first| note(first).caused_by(cause)));
     verdict
 }
 
@@ -222,6 +234,11 @@ struct Field {
 }
 
 impl Field {
+    /// Returns the path without its indexes.
+    fn keys(&self) -> String {
+        Vec::from_iter(self.path.iter().map(String::as_str).filter(|step| step.parse::<usize>().is_err())).join(".")
+    }
+
     /// Selects the next stand-in, and returns whether there was one.
     fn advance(&mut self) -> bool {
         self.matters = true;

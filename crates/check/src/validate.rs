@@ -4,19 +4,22 @@ use crate::finding::{Cause, Diagnostic, Finding, Outcome, Severity};
 use crate::input::{Input, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::servers::{Planner, Server, defined_type};
-use crate::inventory::{self, Deployer, Entry, Extent, Inventory, Method, Request, Site, Snapshot, Tool, Update};
+use crate::inventory::{
+    self, Deployer, Entry, Extent, Inventory, Method, Request, Retained, Site, Snapshot, Tool, Update,
+};
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
 use crate::proof::{self, Facts, Judgement};
-use crate::review::{self, Effects, Renderings, Review};
+use crate::review::{self, Edits, Effects, Renderings, Review};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
 use crate::secrets::Secrets;
 use crate::settings::Settings;
 use crate::versions::Report;
-use crate::{baseline, parallel, references};
+use crate::{baseline, parallel, references, unknown};
 use object::Value;
 use object::internal::version::{self, Version};
+use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -130,15 +133,18 @@ impl<'a> Check<'a> {
         let new = Revision { entries, deployers };
         let old = Revision { entries: old_entries, deployers: old_deployers };
         let pairing = Pairing::new(old, new, &settings.options.namespace);
-        let mut responses = self.send(entries, old_entries, &pairing.previous, runner)?;
-
-        let is_recreated =
-            |position: &usize| responses.entries[*position].0.iter().any(|it| it.cause == Cause::Recreated);
-        let recreated = (0..entries.len()).filter(is_recreated).collect();
         let (whole_old, whole_new) = (Revision { entries: &old_all, ..old }, Revision { entries: &all, ..new });
         let has_skipped = entries.len() < all.len() || old_entries.len() < old_all.len();
         let whole_pairing = has_skipped.then(|| Pairing::new(whole_old, whole_new, &settings.options.namespace));
         let reviewed = whole_pairing.as_ref().unwrap_or(&pairing);
+        let edits =
+            self.previous.map(|previous| Edits::new(whole_old, whole_new, reviewed, [previous.files, current.files]));
+        let edits = &edits.unwrap_or_default();
+        let mut responses = self.send(entries, old_entries, &pairing.previous, reviewed, edits, runner)?;
+
+        let is_recreated =
+            |position: &usize| responses.entries[*position].0.iter().any(|it| it.cause == Cause::Recreated);
+        let recreated = (0..entries.len()).filter(is_recreated).collect();
         let read = current.secrets.iter().chain(self.previous.iter().flat_map(|previous| previous.secrets));
         let renderings = &match self.previous {
             Some(_) => Renderings::new(whole_old, whole_new, reviewed, &settings.options.namespace),
@@ -146,21 +152,21 @@ impl<'a> Check<'a> {
         };
         let manifests = all.iter().chain(&old_all).map(|entry| entry.manifest);
         let secrets = &Secrets::of(manifests, read.chain(renderings.secrets()));
-        let review = |previous: Subject<'a>| Review {
+        let review = Review {
             old: whole_old,
             new: whole_new,
             pairing: reviewed,
             recreated,
             validated: entries.len(),
-            files: [previous.files, current.files],
+            files: current.files,
             renderings,
             secrets,
             settings,
         };
-        let mut effects = self.previous.map(review).map_or_else(Effects::default, |review| review.effects());
+        let effects = if self.previous.is_some() { review.effects(edits) } else { Effects::default() };
         let mut findings =
             [&input.findings[..], &self.sources.findings, &std::mem::take(&mut responses.sources)].concat();
-        let before = Vec::from_iter(pairing.previous.iter().map(|it| Some(&old_entries[(*it)?].manifest.value)));
+        let before = Vec::from_iter(pairing.previous.iter().map(|it| Some(&old_entries[(*it)?])));
         let mut judged = self.judge(new, responses, &effects.deleted, &before);
 
         let mut old_unchecked = HashSet::new();
@@ -168,7 +174,8 @@ impl<'a> Check<'a> {
             if settings.reviews && judged.iter().any(|diagnostics| !diagnostics.is_empty()) {
                 // The deployers keep applying the previous revision to itself.
                 let unchanged: Vec<_> = (0..old_entries.len()).map(Some).collect();
-                let responses = self.send(old_entries, old_entries, &unchanged, runner)?;
+                let responses =
+                    self.send(old_entries, old_entries, &unchanged, &Pairing::default(), &Edits::default(), runner)?;
                 old_unchecked =
                     baseline::excuse_objects(&mut judged, &self.judge(old, responses, &[], &[]), new, old, &pairing);
             }
@@ -189,7 +196,6 @@ impl<'a> Check<'a> {
         let old_keys: HashSet<usize> =
             entries.iter().zip(old_keys).filter(|(_, is_old)| *is_old).map(|(entry, _)| entry.index).collect();
         findings.extend(locate(entries, judged, settings.reviews.then_some(&old_keys)));
-        secrets.redact(&mut findings, &mut effects.changes);
         let definitions = input.manifests.iter().filter(|manifest| is_crd(&manifest.value)).count();
         let outcome = Outcome {
             files: input.files,
@@ -198,16 +204,16 @@ impl<'a> Check<'a> {
             findings,
             failing,
         };
-        Ok(Report::new(outcome, settings.reviews.then_some(effects.changes)))
+        Ok(Report::new(outcome, settings.reviews.then_some(effects.changes), secrets))
     }
 
-    /// Returns the request that updates an entry. The replacement of an unchanged object counts only if a review introduces it.
-    fn update(&self, before: &Entry, entry: &Entry) -> Request {
+    /// Returns the request that updates an entry. The replacement of an unchanged object counts only if the change causes it.
+    fn update(&self, before: &Entry, entry: &Entry, pairing: &Pairing) -> Request {
         let (request, reviews) = (self.request(entry), self.settings.reviews);
         let [old, new] =
             [before, entry].map(|it| if reviews { it.deployer.update_method(it.manifest) } else { request.method });
         let is_known = new == Method::Replace
-            && (old == new || entry.deployer.skips_unchanged())
+            && (old == new && !(reviews && pairing.is_synced(entry.deployer)) || entry.deployer.skips_unchanged())
             && before.manifest.value == entry.manifest.value;
         Request { method: if is_known { Method::Create } else { new }, ..request }
     }
@@ -218,6 +224,8 @@ impl<'a> Check<'a> {
         entries: &[Entry],
         old: &[Entry],
         pairs: &[Option<usize>],
+        pairing: &Pairing,
+        edits: &Edits,
         runner: &Runner<E>,
     ) -> Result<Responses, E> {
         let settings = self.settings;
@@ -225,14 +233,28 @@ impl<'a> Check<'a> {
         let requests: Vec<Request> = entries
             .iter()
             .zip(pairs)
-            .map(|(entry, pair)| pair.map_or_else(|| self.request(entry), |before| self.update(&old[before], entry)))
+            .map(|(entry, pair)| {
+                pair.map_or_else(|| self.request(entry), |before| self.update(&old[before], entry, pairing))
+            })
             .collect();
         let updated = |position: usize| {
             let before = &old[pairs[position]?];
-            let is_hook = [before, &entries[position]].iter().any(|it| it.deployer.runs_as_hook(&it.manifest.value));
-            (!is_hook && requests[position].update != Update::Skip).then_some(&before.manifest.value)
+            let entry = &entries[position];
+            let [old, new] = [before, entry].map(|version| &version.manifest.value);
+            let is_hook = before.deployer.runs_as_hook(old) || entry.deployer.runs_as_hook(new);
+            let is_reused = settings.reviews && entry.deployer.reuses_hook(old, new);
+            if is_hook && !is_reused || requests[position].update == Update::Skip {
+                return None;
+            }
+            let mut stored = Retained::of(entry.deployer, new).align(old, new).map_or(Cow::Borrowed(old), Cow::Owned);
+            if let Some(fields) = edits.redefined.get(&(entry.index, &entry.deployer.site)).filter(|_| settings.reviews)
+            {
+                unknown::mark_outdated(stored.to_mut(), fields);
+            }
+            Some(stored)
         };
-        let previous: Vec<Option<&Value>> = (0..entries.len()).map(updated).collect();
+        let stored: Vec<Option<Cow<Value>>> = (0..entries.len()).map(updated).collect();
+        let previous: Vec<Option<&Value>> = stored.iter().map(Option::as_deref).collect();
         let value = |position: &usize| &entries[*position].manifest.value;
         let supplied: Vec<&Value> = self.sources.manifests.iter().map(|manifest| &manifest.value).collect();
         let affects_others =
@@ -301,7 +323,7 @@ impl<'a> Check<'a> {
         revision: Revision,
         mut responses: Responses,
         deleted: &[(&Site, Entry)],
-        before: &[Option<&Value>],
+        before: &[Option<&Entry>],
     ) -> Vec<Judged> {
         let Revision { entries, deployers } = revision;
         let has_unknown = |site: &Site, namespace: &str| {
@@ -329,7 +351,8 @@ impl<'a> Check<'a> {
                 diagnostics: &diagnostics,
                 has_borrowed_crd,
                 has_all_crds,
-                is_changed: self.previous.is_some() && previous != Some(&entry.manifest.value),
+                is_changed: self.previous.is_some()
+                    && previous.is_none_or(|old| old.manifest.value != entry.manifest.value),
                 previous,
             };
             judged.push(diagnostics.iter().filter_map(|it| Some((it.clone(), proof::judge(it, &facts)?))).collect());

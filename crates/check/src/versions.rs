@@ -3,6 +3,7 @@
 use crate::coverage::Coverage;
 use crate::inventory::Inventory;
 use crate::review::Change;
+use crate::secrets::Secrets;
 use crate::settings::Settings;
 use crate::validate::Check;
 use crate::worker::{self, WorkerError};
@@ -23,7 +24,9 @@ pub struct Report {
 }
 
 impl Report {
-    pub(crate) fn new(outcome: Outcome, changes: Option<Vec<Change>>) -> Self {
+    /// Masks the values of Secrets. Every output format is written from a report.
+    pub(crate) fn new(mut outcome: Outcome, mut changes: Option<Vec<Change>>, secrets: &Secrets) -> Self {
+        secrets.redact(&mut outcome.findings, changes.as_deref_mut().unwrap_or_default());
         Report { outcome, versions: Vec::new(), changes }
     }
 

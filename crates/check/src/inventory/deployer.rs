@@ -1,6 +1,6 @@
 //! Deployers: the request that each one sends, and the objects that it deletes.
 
-use super::{Listing, Opaque};
+use super::{Entry, Listing, Opaque, Retained};
 use crate::input::place::Place;
 use crate::input::{Manifest, is_crd, type_of};
 use crate::proof::Doubt;
@@ -97,6 +97,14 @@ pub(crate) enum Removal {
     Cascade,
 }
 
+/// When a hook runs, and when its object is deleted.
+struct Hook {
+    runs_in_updates: bool,
+    is_deleted_before: bool,
+    is_deleted_after: bool,
+    is_deleted_on_failure: bool,
+}
+
 /// A root, or an object that applies other objects.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Deployer {
@@ -154,6 +162,11 @@ impl Deployer {
         self.tool == Tool::Helm || self.chart.is_some()
     }
 
+    /// Returns whether a deployer of the current revision takes its place. Any can take that of a root.
+    pub fn is_succeeded_by(&self, new: &Deployer) -> bool {
+        self.tool == Tool::User || self.name == new.name
+    }
+
     /// Returns whether it has read a file, or the chart that contains it.
     pub fn has_read(&self, file: &Path) -> bool {
         file.ancestors().any(|path| self.files.contains(path))
@@ -174,8 +187,8 @@ impl Deployer {
     /// Returns whether Helm upgrades this release to `new` even if all of its objects stay the same.
     pub fn is_upgraded_to(&self, new: &Deployer) -> bool {
         let is_edited = |key: &&str| self.object.at(&["spec", key]) != new.object.at(&["spec", key]);
-        let [before, after] = [self, new].map(|release| release.chart.as_ref().and_then(|chart| chart.get("version")));
-        new.is_release() && (before != after || ["values", "valuesFrom", "postRenderers"].iter().any(is_edited))
+        let inputs = ["chart", "chartRef", "postRenderers", "values", "valuesFrom"];
+        new.is_release() && (self.chart_version() != new.chart_version() || inputs.iter().any(is_edited))
     }
 
     /// Returns the deployer of the plain files in the directory of `file`.
@@ -246,6 +259,9 @@ impl Deployer {
     pub fn update_method(&self, manifest: &Manifest) -> Method {
         let installed = self.request(manifest).method;
         match text(&self.object, &["spec", "upgrade", "serverSideApply"]) {
+            _ if installed == Method::Replace && Retained::of(self, &manifest.value).keeps_binding(&manifest.value) => {
+                Method::Create
+            }
             _ if self.tool != Tool::Helm || manifest.is_chart_crd => installed,
             "enabled" => Method::ServerSide,
             "" | "auto" if installed == Method::ServerSide => installed,
@@ -295,7 +311,8 @@ impl Deployer {
         if is_hook(new) && !is_hook(old) {
             return Some("it becomes a hook, so it is deleted and created again");
         }
-        if is_hook(new) && self.repeats_hook(new) {
+        if self.hook(new).is_some_and(|hook| hook.runs_in_updates && (hook.is_deleted_before || hook.is_deleted_after))
+        {
             return Some("it is a hook that each update deletes and creates again");
         }
         let is_replaced = self.request_for(new) == Request { method: Method::Replace, update: Update::Force };
@@ -304,8 +321,31 @@ impl Deployer {
             .then_some("Replace=true with Force=true deletes it and creates it again in each sync")
     }
 
-    /// Returns whether an update runs a hook, with a policy that deletes the hook's object.
-    fn repeats_hook(&self, hook: &Value) -> bool {
+    /// Returns whether an update runs a hook whose previous object still exists.
+    pub fn reuses_hook(&self, old: &Value, new: &Value) -> bool {
+        !new.name().is_empty()
+            && self.hook(old).is_some_and(|hook| !hook.is_deleted_after)
+            && self.hook(new).is_some_and(|hook| hook.runs_in_updates && !hook.is_deleted_before)
+    }
+
+    /// Returns why an object is deleted if a sync or an upgrade fails, whatever the cause of the failure is.
+    pub fn deletion_on_failure(&self, object: &Value) -> Option<&'static str> {
+        if let Some(hook) = self.hook(object) {
+            let is_deleted = self.tool == Tool::Argo && hook.runs_in_updates && hook.is_deleted_on_failure;
+            return is_deleted.then_some("it is a hook that a failed sync deletes");
+        }
+        let remediation = self.object.at(&["spec", "upgrade", "remediation"])?;
+        let has_retries = remediation.get("retries").and_then(Value::as_int).is_some_and(|retries| retries != 0);
+        let uninstalls = text(remediation, &["strategy"]) == "uninstall"
+            && (has_retries || is_true(remediation, &["remediateLastFailure"]));
+        (uninstalls && self.deletes(object, Removal::Cascade)).then_some("Flux uninstalls it if the upgrade fails")
+    }
+
+    /// Reads the events and the deletion policy of an object that is a hook.
+    fn hook(&self, hook: &Value) -> Option<Hook> {
+        if !self.runs_as_hook(hook) {
+            return None;
+        }
         let values = |key: &str| -> Vec<String> {
             let values = hook.annotation(key).unwrap_or_default().split(',').map(str::trim);
             values.filter(|value| !value.is_empty()).map(str::to_lowercase).collect()
@@ -322,8 +362,35 @@ impl Deployer {
             };
             policies.extend(values("argocd.argoproj.io/hook-delete-policy"));
         }
-        let deleting = ["before-hook-creation", "hook-succeeded", "beforehookcreation", "hooksucceeded"];
-        runs && (policies.is_empty() || has_any(&policies, &deleting))
+        Some(Hook {
+            runs_in_updates: runs,
+            is_deleted_before: policies.is_empty()
+                || has_any(&policies, &["before-hook-creation", "beforehookcreation"]),
+            is_deleted_after: has_any(&policies, &["hook-succeeded", "hooksucceeded"])
+                || hook.at(&["spec", "ttlSecondsAfterFinished"]).is_some(),
+            is_deleted_on_failure: has_any(&policies, &["hook-failed", "hookfailed"]),
+        })
+    }
+
+    /// Returns whether Helm counts the object of another deployer as a part of this release.
+    pub fn has_in_release(&self, other: &Entry) -> bool {
+        let release = self.release();
+        let object = &other.manifest.value;
+        let is_marked = object.label("app.kubernetes.io/managed-by") == Some("Helm")
+            && object.annotation("meta.helm.sh/release-name") == Some(&release[0])
+            && object.annotation("meta.helm.sh/release-namespace") == Some(&release[1]);
+        is_marked || other.deployer.tool == Tool::Helm && other.deployer.release()[..2] == release[..2]
+    }
+
+    /// Returns whether Flux keeps the packaged chart of this HelmRelease for `new`, even if the chart's files change.
+    pub fn keeps_chart_for(&self, new: &Deployer) -> bool {
+        let [before, after] =
+            [self, new].map(|release| release.object.at(&["spec", "chart", "spec"]).zip(release.chart_version()));
+        before == after && after.is_some_and(|(spec, _)| text(spec, &["reconcileStrategy"]) != "Revision")
+    }
+
+    fn chart_version(&self) -> Option<&Value> {
+        self.chart.as_ref()?.get("version")
     }
 
     /// Returns whether Flux uninstalls the release of a HelmRelease when that becomes `new`.
@@ -415,7 +482,7 @@ impl Deployer {
         is_true(&self.object, path)
     }
 
-    fn has_sync_option(&self, option: &str) -> bool {
+    pub fn has_sync_option(&self, option: &str) -> bool {
         list(&self.object, &["spec", "syncPolicy", "syncOptions"]).iter().any(|found| found.as_str() == Some(option))
     }
 

@@ -4,10 +4,12 @@ mod deployer;
 mod opaque;
 pub(crate) mod pairing;
 pub(crate) mod phase;
+mod retained;
 pub(crate) mod servers;
 
 pub(crate) use deployer::{Deployer, Extent, Method, Removal, Request, Site, Tool, Update, has_flux_option};
 pub(crate) use opaque::{FileState, Opaque, Snapshot};
+pub(crate) use retained::Retained;
 
 use crate::coverage::Coverage;
 use crate::finding::Finding;

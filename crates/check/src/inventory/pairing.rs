@@ -35,6 +35,8 @@ pub(crate) struct Pairing<'a> {
     respelled: HashMap<(&'a Site, &'a str), &'a Site>,
     /// The files of the current roots that are roots only because the change no longer includes them.
     dropped: HashSet<&'a Path>,
+    /// The sites and the names of the deployers that have something to do.
+    synced: HashSet<(&'a Site, &'a str)>,
 }
 
 impl<'a> Pairing<'a> {
@@ -106,7 +108,37 @@ impl<'a> Pairing<'a> {
                 *previous = Some(*only);
             }
         }
+        pairing.find_syncs(old, new);
         pairing
+    }
+
+    /// Returns whether a current deployer gains, changes or loses an object, or upgrades its release.
+    pub fn is_synced(&self, new: &Deployer) -> bool {
+        self.synced.contains(&(&new.site, new.name.as_str()))
+    }
+
+    /// Returns the previous entries that have no current version.
+    pub fn removed(&self, old: Revision<'a>) -> Vec<&'a Entry<'a>> {
+        let paired: HashSet<&usize> = self.previous.iter().flatten().collect();
+        let entries = old.entries.iter().enumerate();
+        entries.filter(|(position, _)| !paired.contains(position)).map(|(_, entry)| entry).collect()
+    }
+
+    fn find_syncs(&mut self, old: Revision<'a>, new: Revision<'a>) {
+        let mut retained = HashSet::new();
+        for (entry, previous) in new.entries.iter().zip(&self.previous) {
+            let own = previous.filter(|position| old.entries[*position].deployer.is_succeeded_by(entry.deployer));
+            retained.extend(own);
+            let is_changed = own.map(|position| &old.entries[position]).is_none_or(|before| {
+                before.manifest.value != entry.manifest.value || before.deployer.is_upgraded_to(entry.deployer)
+            });
+            if is_changed {
+                self.synced.insert((&entry.deployer.site, &entry.deployer.name));
+            }
+        }
+        for (_, lost) in old.entries.iter().enumerate().filter(|(position, _)| !retained.contains(position)) {
+            self.synced.insert((self.site(lost.deployer), &lost.deployer.name));
+        }
     }
 
     /// Returns whether a current deployer belongs to files that the change stops deploying. It succeeds nothing.
@@ -121,24 +153,25 @@ impl<'a> Pairing<'a> {
         respelled.or(self.renamed.get(&old.site)).copied().unwrap_or(&old.site)
     }
 
-    /// Finds the Applications whose destination may be the same cluster under another spelling. Only Argo CD knows the
-    /// server of a name. Both are taken for one cluster, because that hides no deletion.
+    /// Finds the deployers whose destination may be the same cluster under another spelling. The server of a name or of a
+    /// kubeconfig is unknown. Both are taken for one cluster, because that hides no deletion.
     fn follow_destinations(&mut self, old: Revision<'a>, new: Revision<'a>) {
+        let can_move = |deployer: &&Deployer| is_remote(deployer) || matches!(deployer.tool, Tool::Flux | Tool::Helm);
         let mut current: HashMap<_, Vec<&'a Deployer>> = HashMap::new();
-        for after in new.deployers.iter().map(Arc::as_ref).filter(|deployer| is_remote(deployer)) {
+        for after in new.deployers.iter().map(Arc::as_ref).filter(can_move) {
             current.entry((after.parent.as_deref().map(|parent| &parent.site), &after.name)).or_default().push(after);
         }
         let server = |deployer: &'a Deployer| {
             given(&deployer.object, &["spec", "destination", "server"]).map(|url| url.trim_end_matches('/'))
         };
-        for before in old.deployers.iter().map(Arc::as_ref).filter(|deployer| is_remote(deployer)) {
+        for before in old.deployers.iter().map(Arc::as_ref).filter(can_move) {
             let key = (before.parent.as_deref().map(|parent| self.site(parent)), &before.name);
             let Some([after]) = current.get(&key).map(Vec::as_slice) else { continue };
             let may_be_same = match (server(before), server(after)) {
                 (Some(old_url), Some(new_url)) => old_url == new_url,
                 (old_url, new_url) => old_url.or(new_url).is_some(),
             };
-            if may_be_same {
+            if may_be_same || before.object.at(&["spec", "kubeConfig"]) != after.object.at(&["spec", "kubeConfig"]) {
                 self.respelled.insert((&before.site, before.name.as_str()), &after.site);
             }
         }
@@ -170,13 +203,20 @@ fn renamed_sites<'a>(old: Revision<'a>, new: Revision<'a>, namesakes: &[&[usize]
     // The name of an Application's destination is no path, so another name is another cluster.
     let fixed: HashSet<&Site> =
         old.deployers.iter().chain(new.deployers).filter(|it| is_remote(it)).map(|it| &it.site).collect();
+    // The cluster of a root does not become that of a kubeconfig.
+    let roots = old.entries.iter().chain(new.entries).map(|entry| entry.deployer.top());
+    let rooted: HashSet<&Site> = roots.map(|root| &root.site).collect();
     let mut overlaps: HashMap<(&Site, &Site), usize> = HashMap::new();
     for (entry, candidates) in new.entries.iter().zip(namesakes) {
         let after = &entry.deployer.site;
         for before in candidates.iter().map(|position| &old.entries[*position].deployer.site) {
             let may_be_renamed =
                 before.is_cluster == after.is_cluster && !fixed.contains(before) && !fixed.contains(after);
-            if may_be_renamed && !new_sites.contains(before) && !old_sites.contains(after) {
+            if may_be_renamed
+                && rooted.contains(before) == rooted.contains(after)
+                && !new_sites.contains(before)
+                && !old_sites.contains(after)
+            {
                 *overlaps.entry((before, after)).or_default() += 1;
             }
         }

@@ -7,9 +7,6 @@ use object::json;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-/// The fields of a HelmRelease's spec whose change causes an upgrade, even if the objects stay the same.
-const INPUTS: [&str; 5] = ["chart", "chartRef", "postRenderers", "values", "valuesFrom"];
-
 /// The Helm action that renders a chart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Phase {
@@ -43,11 +40,7 @@ fn excluded<'a>(old: Revision<'a>, new: Revision<'a>, namespace: &str) -> [HashS
     let previous = releases(old, |deployer| pairing.site(deployer));
     let current = releases(new, |deployer| &deployer.site);
     let is_unchanged = |before: &Release, after: &Release| {
-        let is_same =
-            |key: &&str| before.deployer.object.at(&["spec", key]) == after.deployer.object.at(&["spec", key]);
-        INPUTS.iter().all(is_same)
-            && !before.deployer.is_upgraded_to(after.deployer)
-            && before.content(old) == after.content(new)
+        !before.deployer.is_upgraded_to(after.deployer) && before.content(old) == after.content(new)
     };
     let mut of_previous = HashSet::new();
     for (key, before) in &previous {

@@ -23,13 +23,14 @@ mod snapshot;
 mod source_paths;
 mod sources;
 mod standalone;
-mod understood;
+pub(crate) mod understood;
 mod variables;
 mod vela;
-mod wildcard;
+pub(crate) mod wildcard;
 mod work_tree;
 
 pub use helm::RemoteChart;
+pub(crate) use helm::lookup::calls;
 pub(crate) use other_tools::is_generator;
 pub use pull::{PullError, PullOptions, Pulled, pull};
 pub(crate) use references::{data, is_stub};

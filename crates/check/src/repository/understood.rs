@@ -7,16 +7,21 @@ use super::fields::{entries, list};
 use crate::field;
 use object::Value;
 
+/// The type of a field whose effect depends on the cluster, such as an identity or a key. No edit of it can be compared.
+const LIVE: &str = "Live";
+/// The type of a field that holds changes back. Removing it applies those of earlier revisions, which are unknown.
+const HOLD: &str = "Hold";
+
 /// The fields of each type. A kind stands for its `spec`, and a type can have several rows. With `field:Type`, the value
 /// or each of its items is looked up in turn. Any other field can have any content.
 const FIELDS: &[(&str, &str)] = &[
     // Argo CD: pkg/apis/application/v1alpha1.
     ("Application", "source:Source sources:Source sourceHydrator:Hydrator destination:Destination"),
-    ("Application", "syncPolicy:SyncPolicy project ignoreDifferences info revisionHistoryLimit"),
+    ("Application", "syncPolicy:SyncPolicy project:Live ignoreDifferences:Hold info revisionHistoryLimit"),
     ("Destination", "name namespace server"),
-    ("SyncPolicy", "automated:Automated syncOptions retry managedNamespaceMetadata"),
+    ("SyncPolicy", "automated:Automated syncOptions retry managedNamespaceMetadata:Live"),
     ("Automated", "allowEmpty enabled prune selfHeal"),
-    ("Hydrator", "drySource:Source syncSource hydrateTo"),
+    ("Hydrator", "drySource:Source syncSource:Live hydrateTo:Live"),
     ("Source", "repoURL path targetRevision chart ref name plugin helm:Helm kustomize:Kustomize directory:Directory"),
     ("Helm", "valueFiles ignoreMissingValueFiles values valuesObject parameters fileParameters releaseName namespace"),
     ("Helm", "kubeVersion apiVersions skipCrds skipTests skipSchemaValidation passCredentials version"),
@@ -26,7 +31,7 @@ const FIELDS: &[(&str, &str)] = &[
     ("Directory", "recurse include exclude jsonnet"),
     // Each generated Application is looked up by itself, which covers the templates.
     ("ApplicationSet", "generators:Generator template templatePatch goTemplate goTemplateOptions applyNestedSelectors"),
-    ("ApplicationSet", "syncPolicy:SetPolicy strategy preservedFields ignoreApplicationDifferences"),
+    ("ApplicationSet", "syncPolicy:SetPolicy strategy preservedFields:Hold ignoreApplicationDifferences:Hold"),
     ("SetPolicy", "applicationsSync preserveResourcesOnDeletion"),
     ("Generator", "list:List clusters:Clusters git:Git matrix:Matrix merge:Merge selector"),
     // These are reported as gaps.
@@ -38,15 +43,15 @@ const FIELDS: &[(&str, &str)] = &[
     ("Matrix", "generators:Generator template"),
     ("Merge", "generators:Generator mergeKeys template"),
     // Flux: the api directories of kustomize-controller, helm-controller and source-controller.
-    ("Kustomization", "sourceRef path prune deletionPolicy force suspend kubeConfig:KubeConfig decryption"),
+    ("Kustomization", "sourceRef path prune deletionPolicy force suspend:Hold kubeConfig:KubeConfig decryption:Live"),
     ("Kustomization", "targetNamespace namePrefix nameSuffix patches images components ignoreMissingComponents"),
-    ("Kustomization", "commonMetadata buildMetadata postBuild:PostBuild dependsOn serviceAccountName ignore"),
+    ("Kustomization", "commonMetadata buildMetadata postBuild:PostBuild dependsOn serviceAccountName:Live ignore:Hold"),
     ("Kustomization", "interval retryInterval timeout wait healthChecks healthCheckExprs validation"),
-    ("KubeConfig", "secretRef"),
+    ("KubeConfig", "secretRef:Live"),
     ("PostBuild", "substitute substituteFrom substituteStrategy"),
     ("HelmRelease", "chart:ChartTemplate chartRef releaseName targetNamespace storageNamespace kubeConfig:KubeConfig"),
-    ("HelmRelease", "values valuesFrom:ValuesFrom postRenderers:PostRenderer commonMetadata suspend dependsOn"),
-    ("HelmRelease", "install:Action upgrade:Action test rollback uninstall driftDetection serviceAccountName"),
+    ("HelmRelease", "values valuesFrom:ValuesFrom postRenderers:PostRenderer commonMetadata suspend:Hold dependsOn"),
+    ("HelmRelease", "install:Action upgrade:Action test rollback uninstall driftDetection serviceAccountName:Live"),
     ("HelmRelease", "interval timeout maxHistory persistentClient waitStrategy healthCheckExprs"),
     ("ChartTemplate", "metadata spec:HelmChart"),
     ("ValuesFrom", "kind name valuesKey targetPath optional literal"),
@@ -56,22 +61,56 @@ const FIELDS: &[(&str, &str)] = &[
     ("Action", "disableSchemaValidation disableOpenAPIValidation disableTakeOwnership disableWait disableWaitForJobs"),
     ("Action", "timeout strategy remediation cleanupOnFail"),
     ("HelmChart", "chart version sourceRef valuesFile valuesFiles ignoreMissingValuesFiles"),
-    ("HelmChart", "interval reconcileStrategy suspend verify accessFrom"),
-    ("GitRepository", "url ref:GitRef ignore include recurseSubmodules sparseCheckout interval timeout suspend verify"),
-    ("GitRepository", "provider secretRef proxySecretRef serviceAccountName accessFrom gitImplementation"),
+    ("HelmChart", "interval reconcileStrategy suspend:Hold verify:Live accessFrom:Live"),
+    ("GitRepository", "url ref:GitRef ignore include recurseSubmodules sparseCheckout interval timeout suspend:Hold"),
+    ("GitRepository", "verify:Live"),
+    ("GitRepository", "provider:Live secretRef:Live proxySecretRef:Live serviceAccountName:Live accessFrom:Live"),
+    ("GitRepository", "gitImplementation"),
     ("GitRef", "branch commit name semver tag"),
-    ("OCIRepository", "url ref:OciRef ignore layerSelector interval timeout suspend verify insecure"),
-    ("OCIRepository", "provider secretRef certSecretRef proxySecretRef serviceAccountName"),
+    ("OCIRepository", "url ref:OciRef ignore layerSelector interval timeout suspend:Hold verify:Live insecure"),
+    ("OCIRepository", "provider:Live secretRef:Live certSecretRef:Live proxySecretRef:Live serviceAccountName:Live"),
     ("OciRef", "digest semver tag"),
-    ("HelmRepository", "url type interval timeout suspend insecure"),
-    ("HelmRepository", "provider secretRef certSecretRef passCredentials accessFrom"),
-    ("Bucket", "bucketName endpoint region ignore interval timeout suspend insecure"),
-    ("Bucket", "provider sts secretRef certSecretRef proxySecretRef serviceAccountName accessFrom"),
+    ("HelmRepository", "url type interval timeout suspend:Hold insecure"),
+    ("HelmRepository", "provider:Live secretRef:Live certSecretRef:Live passCredentials accessFrom:Live"),
+    ("Bucket", "bucketName endpoint region ignore interval timeout suspend:Hold insecure"),
+    ("Bucket", "provider:Live sts:Live secretRef:Live certSecretRef:Live proxySecretRef:Live serviceAccountName:Live"),
+    ("Bucket", "accessFrom:Live"),
 ];
 
 /// Returns the paths of the fields that are set in an object's `spec`, and that the table lacks. A kind without a row
 /// has none.
 pub(super) fn other_fields(kind: &str, object: &Value) -> Vec<String> {
+    let others = leaves(kind, object).into_iter().filter(|leaf| leaf.type_name.is_none());
+    others.map(|leaf| leaf.path).collect()
+}
+
+/// Returns an edited field whose effect only the cluster can show.
+pub(crate) fn uncomparable_edit(kind: &str, old: &Value, new: &Value) -> Option<String> {
+    let [before, after] = [old, new].map(|object| leaves(kind, object));
+    let is_extended = |old: &Leaf| {
+        let has_all = |new: &Leaf| {
+            old.value.as_array().is_some_and(|items| items.iter().all(|item| list(new.value, &[]).contains(item)))
+        };
+        after.iter().any(|new| new.path == old.path && has_all(new))
+    };
+    let is_uncomparable = |leaf: &&Leaf| match leaf.type_name {
+        Some(LIVE) => !before.contains(leaf) || !after.contains(leaf),
+        Some(HOLD) => !after.contains(leaf) && !is_extended(leaf),
+        _ => false,
+    };
+    before.iter().chain(&after).find(is_uncomparable).map(|leaf| leaf.path.clone())
+}
+
+/// A field that is set, and whose content the table does not describe.
+#[derive(PartialEq)]
+struct Leaf<'a> {
+    path: String,
+    /// It is `None` if the table lacks the field.
+    type_name: Option<&'static str>,
+    value: &'a Value,
+}
+
+fn leaves<'a>(kind: &str, object: &'a Value) -> Vec<Leaf<'a>> {
     let mut found = Vec::new();
     let spec = object.get("spec").filter(|_| fields_of(kind).next().is_some());
     let mut pending = Vec::from_iter(spec.map(|spec| (kind, "spec".to_owned(), spec)));
@@ -79,14 +118,14 @@ pub(super) fn other_fields(kind: &str, object: &Value) -> Vec<String> {
         let items = list(value, &[]).iter().enumerate();
         pending.extend(items.map(|(index, item)| (type_name, format!("{path}[{index}]"), item)));
         for (key, child) in entries(value, &[]).filter(|(_, child)| is_set(child)) {
-            match fields_of(type_name).find(|(name, _)| *name == key) {
-                Some((_, "")) => {}
-                Some((_, inner)) => pending.push((inner, field::child(&path, key), child)),
-                None => found.push(field::child(&path, key)),
+            let path = field::child(&path, key);
+            match fields_of(type_name).find(|(name, _)| *name == key).map(|(_, inner)| inner) {
+                type_name @ (None | Some("" | LIVE | HOLD)) => found.push(Leaf { path, type_name, value: child }),
+                Some(inner) => pending.push((inner, path, child)),
             }
         }
     }
-    found.sort();
+    found.sort_by(|a, b| a.path.cmp(&b.path));
     found
 }
 
@@ -114,7 +153,7 @@ mod tests {
     #[test]
     fn every_named_type_has_a_row() {
         for (_, inner) in FIELDS.iter().flat_map(|(name, _)| fields_of(name)) {
-            assert!(inner.is_empty() || fields_of(inner).next().is_some(), "{inner}");
+            assert!(["", LIVE, HOLD].contains(&inner) || fields_of(inner).next().is_some(), "{inner}");
         }
     }
 

@@ -23,7 +23,7 @@ pub(super) fn matches(pattern: &str, text: &str) -> bool {
 }
 
 /// Like [`matches()`], in the syntax of Argo CD: `{a,b}` lists alternatives, and `[!a]` negates a class.
-pub(super) fn matches_with_braces(pattern: &str, text: &str) -> bool {
+pub(crate) fn matches_with_braces(pattern: &str, text: &str) -> bool {
     let text: Vec<char> = text.chars().collect();
     // The lengths of the prefixes of `text` that the pattern matches so far.
     let mut ends = BTreeSet::from([0]);

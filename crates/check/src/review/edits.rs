@@ -1,8 +1,9 @@
 //! The files and the objects that differ between two revisions, including those whose unknown values differ.
 
-use super::{Review, diff};
+use super::diff;
 use crate::input::type_of;
-use crate::inventory::{Deployer, Entry, FileState, Site, Tool};
+use crate::inventory::pairing::{Pairing, Revision};
+use crate::inventory::{Deployer, Entry, FileState, Site, Snapshot, Tool};
 use crate::references;
 use crate::repository::fields::{entries, given, list, text};
 use object::Value;
@@ -14,11 +15,14 @@ const VARIABLES: [&str; 5] =
     ["data", "stringData", "spec.encryptedData", "spec.postBuild.substitute", "spec.target.template.data"];
 
 /// Everything that a change edits.
-pub(super) struct Edits<'a> {
+#[derive(Default)]
+pub(crate) struct Edits<'a> {
     /// The files that are added, changed or deleted, with their previous and their current state.
     pub files: Vec<(&'a Path, Vec<&'a FileState>)>,
     /// The objects by the kind under which others refer to them.
     objects: HashMap<&'a str, Vec<Edit<'a>>>,
+    /// The fields with an unknown variable whose definition is edited, by the index of their object and the site.
+    pub redefined: HashMap<(usize, &'a Site), Vec<String>>,
 }
 
 /// Some changed fields of an object.
@@ -31,8 +35,12 @@ pub(super) struct Edit<'a> {
 }
 
 impl<'a> Edits<'a> {
-    pub fn new(review: &Review<'a>) -> Self {
-        let [before, after] = review.files;
+    pub fn new(
+        old: Revision<'a>,
+        new: Revision<'a>,
+        pairing: &Pairing<'a>,
+        [before, after]: [&'a Snapshot; 2],
+    ) -> Self {
         let paths: BTreeSet<_> = before.keys().chain(after.keys()).collect();
         let states = paths.into_iter().map(|path| (path.as_path(), [before.get(path), after.get(path)]));
         let changed = states.filter(|(_, states)| match states {
@@ -40,14 +48,15 @@ impl<'a> Edits<'a> {
             _ => true,
         });
         let files = changed.map(|(path, states)| (path, states.into_iter().flatten().collect())).collect();
-        let mut edits = Edits { files, objects: HashMap::new() };
-        for entry in review.removed_entries() {
-            edits.add(entry, review.pairing.site(entry.deployer), ["kind".to_owned()].into(), false);
+        let mut edits = Edits { files, ..Edits::default() };
+        for entry in pairing.removed(old) {
+            edits.add(entry, pairing.site(entry.deployer), ["kind".to_owned()].into(), false);
         }
         let mut pending = Vec::new();
-        for (position, entry) in review.new.entries.iter().enumerate() {
+        for (position, entry) in new.entries.iter().enumerate() {
             let (site, object) = (&entry.deployer.site, &entry.manifest.value);
-            let Some(previous) = review.previous(position).map(|it| &it.manifest.value) else {
+            let Some(previous) = pairing.previous[position].map(|previous| &old.entries[previous].manifest.value)
+            else {
                 edits.add(entry, site, ["kind".to_owned()].into(), false);
                 continue;
             };
@@ -62,12 +71,12 @@ impl<'a> Edits<'a> {
     }
 
     /// Returns the edits of unknown values.
-    pub fn hidden(&self) -> impl Iterator<Item = &Edit<'a>> {
+    pub(super) fn hidden(&self) -> impl Iterator<Item = &Edit<'a>> {
         self.objects.values().flatten().filter(|edit| edit.is_hidden)
     }
 
     /// Returns the edits of the objects that an object in `site` refers to.
-    pub fn used_by(&self, user: &Value, site: &Site) -> Vec<&Edit<'a>> {
+    pub(super) fn used_by(&self, user: &Value, site: &Site) -> Vec<&Edit<'a>> {
         self.referred_to(user.get("spec").unwrap_or(&Value::Null), user.namespace(), site)
     }
 
@@ -103,6 +112,9 @@ impl<'a> Edits<'a> {
             for (entry, line) in edited {
                 let is_hidden = line.is_some();
                 let field = line.map_or_else(|| "spec".to_owned(), |(field, _)| field);
+                if is_hidden {
+                    self.redefined.entry((entry.index, &entry.deployer.site)).or_default().push(field.clone());
+                }
                 self.add(entry, &entry.deployer.site, [field].into(), is_hidden);
             }
         }
@@ -127,26 +139,7 @@ impl<'a> Edits<'a> {
     }
 
     fn referred_to(&self, fields: &Value, namespace: &str, site: &Site) -> Vec<&Edit<'a>> {
-        let mut found = Vec::new();
-        let mut pending = vec![("", fields)];
-        while let Some((key, value)) = pending.pop() {
-            let implied =
-                ["ConfigMap", "Secret"].into_iter().find(|kind| key.to_lowercase().contains(&kind.to_lowercase()));
-            if let Some(kind) = given(value, &["kind"]).or(implied) {
-                let namespace = given(value, &["namespace"]).unwrap_or(namespace);
-                // A reference without a name has a selector.
-                if value.get("name").is_some() || value.get("selector").is_some() {
-                    found.extend(self.named([kind, namespace, text(value, &["name"])], site));
-                }
-            }
-            // The references in these fields are those of the deployed objects, and no inputs of their build.
-            let is_passed_on = |key: &str| {
-                ["decryption", "healthChecks", "ignoreDifferences", "target", "values", "valuesObject"].contains(&key)
-            };
-            pending.extend(entries(value, &[]).filter(|(key, _)| !is_passed_on(key)));
-            pending.extend(list(value, &[]).iter().map(|item| (key, item)));
-        }
-        found
+        references_in(fields, namespace).into_iter().flat_map(|(target, _)| self.named(target, site)).collect()
     }
 
     /// Returns the edits of the objects that a reference can mean. An empty name or namespace matches any.
@@ -159,6 +152,30 @@ impl<'a> Edits<'a> {
         };
         Vec::from_iter(self.objects.get(kind).into_iter().flatten().filter(is_meant)).into_iter()
     }
+}
+
+/// Returns the kind, the namespace and the name of each input that some fields refer to, with the reference itself.
+pub(super) fn references_in<'v>(fields: &'v Value, namespace: &'v str) -> Vec<([&'v str; 3], &'v Value)> {
+    let mut found = Vec::new();
+    let mut pending = vec![("", fields)];
+    while let Some((key, value)) = pending.pop() {
+        let implied =
+            ["ConfigMap", "Secret"].into_iter().find(|kind| key.to_lowercase().contains(&kind.to_lowercase()));
+        if let Some(kind) = given(value, &["kind"]).or(implied) {
+            let namespace = given(value, &["namespace"]).unwrap_or(namespace);
+            // A reference without a name has a selector.
+            if value.get("name").is_some() || value.get("selector").is_some() {
+                found.push(([kind, namespace, text(value, &["name"])], value));
+            }
+        }
+        // The references in these fields are those of the deployed objects, and no inputs of their build.
+        let is_passed_on = |key: &str| {
+            ["decryption", "healthChecks", "ignoreDifferences", "target", "values", "valuesObject"].contains(&key)
+        };
+        pending.extend(entries(value, &[]).filter(|(key, _)| !is_passed_on(key)));
+        pending.extend(list(value, &[]).iter().map(|item| (key, item)));
+    }
+    found
 }
 
 /// Returns the fields that differ, except those that only decide when a controller acts.

@@ -52,10 +52,6 @@ fn name(deployer: &Deployer) -> &str {
     if deployer.tool == Tool::User { "" } else { &deployer.name }
 }
 
-pub(super) fn is_same(old: &Deployer, new: &Deployer) -> bool {
-    name(old) == name(new) || old.tool == Tool::User
-}
-
 impl<'a> Successors<'a> {
     pub fn new(pairing: &'a Pairing<'a>, old: Revision<'a>, new: Revision<'a>, edits: &Edits) -> Self {
         let previous: Vec<_> = old.deployers.iter().map(|deployer| (&**deployer, pairing.site(deployer))).collect();
@@ -152,7 +148,7 @@ impl<'a> Successors<'a> {
             None => self.fate(parent, &old.object, false),
             Some(new) if old.is_uninstalled_by(new) => Fate::Deleted(Trigger::Reinstallation),
             Some(new) => {
-                let new_parent = new.parent.as_deref().filter(|new_parent| is_same(parent, new_parent));
+                let new_parent = new.parent.as_deref().filter(|new_parent| parent.is_succeeded_by(new_parent));
                 let is_narrowed = |before| new.cluster_selectors.iter().all(|after| excludes_some(before, after));
                 let is_deselected = new_parent.is_some_and(Deployer::prunes)
                     && !new.cluster_selectors.is_empty()

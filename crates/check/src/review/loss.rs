@@ -123,12 +123,17 @@ fn placement(application: &Value) -> Vec<&Value> {
     parts.filter(|part| ["topology", "env-binding", "deploy", "step-group"].contains(&text(part, &["type"]))).collect()
 }
 
-/// Returns whether an update gives Flux's operator another source or path for the whole cluster, or edits a policy or a
-/// workflow that KubeVela Applications share.
+/// Returns whether an update gives Flux's operator another source or path for the whole cluster, changes how Argo CD
+/// builds or tracks objects, or edits a policy or a workflow that KubeVela Applications share.
 fn redirects_deployers(old: &Value, new: &Value) -> bool {
     let differs = |path: &[&str]| old.at(path) != new.at(path);
     match type_of(old) {
         (_, _, "FluxInstance") => ["name", "url", "ref", "path"].iter().any(|key| differs(&["spec", "sync", key])),
+        ("", _, "ConfigMap") if ["argocd-cm", "argocd-cmd-params-cm"].contains(&old.name()) => {
+            let sections = ["application", "helm.", "installationID", "jsonnet.", "kustomize.", "resource."];
+            let mut keys = entries(old, &["data"]).chain(entries(new, &["data"])).map(|(key, _)| key);
+            keys.any(|key| sections.iter().any(|section| key.starts_with(section)) && differs(&["data", key]))
+        }
         ("core.oam.dev", _, "Policy" | "Workflow") => ["type", "properties", "steps"].iter().any(|key| differs(&[key])),
         _ => false,
     }

@@ -5,10 +5,13 @@ mod edits;
 mod fate;
 mod generators;
 pub(crate) mod loss;
+mod obstacles;
+mod project;
 mod renderings;
 mod uncompared;
 
 pub use diff::FieldChange;
+pub(crate) use edits::Edits;
 pub(crate) use renderings::Renderings;
 
 use crate::finding::{Diagnostic, Finding, Severity};
@@ -20,7 +23,6 @@ use crate::platform;
 use crate::repository::fields::{list, text};
 use crate::secrets::Secrets;
 use crate::settings::Settings;
-use edits::Edits;
 use fate::{Fate, Successors, Trigger};
 use loss::Loss;
 use object::{Map, Value, map};
@@ -112,8 +114,8 @@ pub(crate) struct Review<'a> {
     pub recreated: HashSet<usize>,
     /// The number of current entries that were validated. The others are of skipped kinds.
     pub validated: usize,
-    /// The previous and the current files.
-    pub files: [&'a Snapshot; 2],
+    /// The current files.
+    pub files: &'a Snapshot,
     pub renderings: &'a Renderings<'a>,
     pub secrets: &'a Secrets,
     pub settings: &'a Settings,
@@ -133,16 +135,18 @@ pub(crate) struct Effects<'a> {
 type DeployerKey<'a> = (&'a Site, &'a str);
 
 impl<'a> Review<'a> {
-    pub fn effects(&self) -> Effects<'a> {
-        let edits = Edits::new(self);
-        let mut successors = Successors::new(self.pairing, self.old, self.new, &edits);
+    pub fn effects(&self, edits: &Edits<'a>) -> Effects<'a> {
+        let mut successors = Successors::new(self.pairing, self.old, self.new, edits);
         // A deployer is an object too. Whatever deletes it can delete its objects, and so further deployers.
         let mut effects = loop {
-            let effects = self.compare(&successors, &edits);
+            let effects = self.compare(&successors, edits);
             if !successors.add_deletions(self.old, &effects.changes) {
                 break effects;
             }
         };
+        if self.settings.reviews {
+            effects.findings.extend(obstacles::find(self, &successors, &effects.deleted));
+        }
         effects.changes.sort_by(|a, b| (&a.cluster, a.action, &a.object).cmp(&(&b.cluster, b.action, &b.object)));
         effects.changes.dedup();
         effects
@@ -182,9 +186,7 @@ impl<'a> Review<'a> {
     }
 
     fn removed_entries(&self) -> Vec<&'a Entry<'a>> {
-        let paired: HashSet<&usize> = self.pairing.previous.iter().flatten().collect();
-        let entries = self.old.entries.iter().enumerate();
-        entries.filter(|(position, _)| !paired.contains(position)).map(|(_, entry)| entry).collect()
+        self.pairing.removed(self.old)
     }
 
     fn loss_of_deletion(&self, old: &Entry, cause: &str) -> Option<Loss> {
@@ -233,7 +235,6 @@ impl<'a> Comparison<'a, '_> {
     fn compare_current_objects(&mut self) {
         let review = self.review;
         let applied: HashSet<_> = review.new.entries.iter().map(|it| (key(it.deployer), review.identity(it))).collect();
-        let synced = self.synced_deployers();
         let confidential = self.confidential_inputs();
         // Their objects may have been in the previous input that could not be built.
         let failed = review.old.deployers.iter().filter(|old| old.extent == Extent::Failed);
@@ -255,14 +256,14 @@ impl<'a> Comparison<'a, '_> {
                 self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, &cause));
                 continue;
             }
-            let is_retained = fate::is_same(before.deployer, entry.deployer)
+            let is_retained = before.deployer.is_succeeded_by(entry.deployer)
                 || applied.contains(&(review.key_of_previous(before.deployer), review.identity(before)));
             let fate = self.fate(before, is_retained);
             if fate == Fate::Deleted(Trigger::Selector) {
                 self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, DESELECTED));
             }
-            let is_sent =
-                synced.contains(&key(entry.deployer)) && entry.deployer.request(entry.manifest).update != Update::Skip;
+            let is_sent = review.pairing.is_synced(entry.deployer)
+                && entry.deployer.request(entry.manifest).update != Update::Skip;
             let handover;
             let recreation = match fate {
                 _ if review.recreated.contains(&position) => {
@@ -284,7 +285,10 @@ impl<'a> Comparison<'a, '_> {
                 _ if is_sent => entry.deployer.recreation(old, new),
                 _ => None,
             };
-            let masks_inputs = confidential.contains(&entry.manifest.qualified_name()) || loss::may_create_data(new);
+            let masks_inputs = confidential.contains(&entry.manifest.qualified_name())
+                || loss::may_create_data(new)
+                || review.renderings.is_unknown(before)
+                || review.renderings.is_unknown(entry);
             let manifests = [before.manifest, entry.manifest];
             let mut fields = diff::compare(manifests, [old, new], review.secrets, masks_inputs);
             // An Application that is not edited can use a definition that is.
@@ -296,15 +300,24 @@ impl<'a> Comparison<'a, '_> {
                 }
             }
             let scaling = loss::of_scaling(old, if is_sent { new } else { old }, || review.autoscalers(new, site));
+            let may_fail = is_sent && review.settings.reviews && entry.deployer.tracks(entry.manifest);
+            let on_failure = entry.deployer.deletion_on_failure(new).filter(|_| may_fail);
+            let side_effect = scaling.or_else(|| review.loss_of_deletion(before, on_failure?));
             if let Some(cause) = recreation {
-                self.record(entry, site, Action::Recreate, fields, review.loss_of_deletion(before, cause).or(scaling));
-            } else if scaling.is_some() || (is_sent || is_redefined) && !fields.is_empty() {
+                self.record(
+                    entry,
+                    site,
+                    Action::Recreate,
+                    fields,
+                    review.loss_of_deletion(before, cause).or(side_effect),
+                );
+            } else if side_effect.is_some() || (is_sent || is_redefined) && !fields.is_empty() {
                 let is_forced = entry.deployer.request(entry.manifest).update == Update::Force;
                 let doubt =
                     review.doubt_about_update(position).filter(|_| is_forced && old.get("spec") != new.get("spec"));
                 let cause = doubt.map(|doubt| format!("{doubt}, and a rejected update recreates it"));
                 let loss = cause.and_then(|cause| review.loss_of_deletion(before, &cause));
-                let loss = loss.or(scaling).or_else(|| loss::of_update(before, entry, review.renderings));
+                let loss = loss.or(side_effect).or_else(|| loss::of_update(before, entry, review.renderings));
                 self.record(entry, site, Action::Change, fields, loss);
             } else if review.pairing.site(before.deployer) != site
                 && before.deployer.root_file.as_deref().is_some_and(|file| entry.deployer.has_read(file))
@@ -313,20 +326,6 @@ impl<'a> Comparison<'a, '_> {
                 self.record(entry, site, Action::Add, Vec::new(), None);
             }
         }
-    }
-
-    /// Returns the deployers that have something to do, because they gain, change or lose an object, or upgrade a release.
-    fn synced_deployers(&self) -> HashSet<DeployerKey<'a>> {
-        let review = self.review;
-        let is_changed = |(position, entry): &(usize, &Entry<'a>)| {
-            review.previous(*position).is_none_or(|before| {
-                before.manifest.value != entry.manifest.value
-                    || !fate::is_same(before.deployer, entry.deployer)
-                    || before.deployer.is_upgraded_to(entry.deployer)
-            })
-        };
-        let changed = review.new.entries.iter().enumerate().filter(is_changed).map(|(_, entry)| key(entry.deployer));
-        changed.chain(review.removed_entries().iter().map(|entry| review.key_of_previous(entry.deployer))).collect()
     }
 
     /// Returns the names of the deployers whose changed inputs may end in a Secret in any encoding, of their parents, and of the

@@ -63,6 +63,11 @@ impl<'a> Renderings<'a> {
         self.objects.contains_key(&address(entry))
     }
 
+    /// Returns whether an entry is an affected Application that could not be rendered.
+    pub(super) fn is_unknown(&self, entry: &Entry) -> bool {
+        self.objects.get(&address(entry)).is_some_and(Option::is_none)
+    }
+
     /// Returns the objects of an Application of the previous revision, unless some are unknown.
     pub(super) fn before(&self, entry: &Entry) -> Option<Vec<Value>> {
         self.objects.get(&address(entry)).map_or_else(|| self.render(0, entry), Clone::clone)

@@ -7,9 +7,10 @@ use super::edits::{Edits, changed_fields};
 use super::fate::{Fate, Successors};
 use super::{Review, generators, loss};
 use crate::finding::{Finding, Severity};
-use crate::input::files;
+use crate::input::{files, type_of};
 use crate::inventory::{Deployer, Entry, Extent, Opaque, Site, Tool, Update};
 use crate::references;
+use crate::repository::understood;
 use object::Value;
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -52,7 +53,7 @@ struct Reader<'a> {
 /// The severity and the message of a finding.
 type Reason = (Severity, String);
 
-/// Returns everything that was not compared. A name can occur twice, and then its first reason counts.
+/// Returns everything that was not compared. A name can occur twice, and then its first and most severe reason counts.
 pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> {
     let mut found = Vec::new();
     for old in review.old.deployers.iter().filter(|deployer| !deployer.is_unused()) {
@@ -65,6 +66,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
         found.extend(of_current(successors, edits, new).map(|reason| about(new, &new.site, reason)));
     }
     found.extend(of_values(review, edits));
+    found.extend(of_settings(review, successors));
     let entries = review.new.entries.iter().filter(|entry| !entry.deployer.is_unused());
     let controllers: Vec<&Entry> = entries.filter(|entry| loss::may_create_data(&entry.manifest.value)).collect();
     for entry in &controllers {
@@ -73,6 +75,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
         }
     }
     found.extend(of_files(review, edits, &controllers));
+    found.sort_by_key(|uncompared| uncompared.finding.severity == Severity::Note);
     found
 }
 
@@ -105,7 +108,7 @@ pub(super) fn is_affected(deployer: &Deployer, others: &[&Deployer], edits: &Edi
 
 /// Returns the result for an edited object from which a controller creates unknown ones.
 pub(super) fn of_controller<'a>(entry: &Entry, site: &'a Site) -> Uncompared<'a> {
-    about_object(entry, site, "the objects that a controller creates from it")
+    about_object(entry, site, affecting("the objects that a controller creates from it", true))
 }
 
 /// Returns why a previous deployer may delete objects that are not listed. The first rule that applies decides.
@@ -118,14 +121,14 @@ fn of_previous<'a>(review: &Review, successors: &Successors<'a>, edits: &Edits, 
     }
     if new.is_none() && old.prunes() && successors.fate_of_deployer(old) == Fate::Orphaned {
         // A deployer fails, and so prunes nothing, if its path no longer exists.
-        let exists = |path: &PathBuf| review.files[1].keys().any(|file| file.starts_with(path));
+        let exists = |path: &PathBuf| review.files.keys().any(|file| file.starts_with(path));
         let is_edited = edits.files.iter().any(|(file, _)| old.has_read(file));
         let description = "the files of a deployer that is no longer applied but keeps running";
         return (is_edited && old.paths.iter().all(exists)).then(|| affecting(description, true));
     }
     // A deployer that is gone and leaves its objects deletes nothing.
     let new = new.or((old.tool == Tool::User).then_some(old))?;
-    if new.tool == Tool::Argo && new.prunes() && !old.prunes() {
+    if new.tool.of_cluster() == Some(Tool::Argo) && new.prunes() && !old.prunes() {
         let reason = "the change enables pruning, and the objects that earlier revisions have left may hold data";
         return Some((Severity::Warning, reason.to_owned()));
     }
@@ -135,6 +138,11 @@ fn of_previous<'a>(review: &Review, successors: &Successors<'a>, edits: &Edits, 
     }
     if old.opaque.contains(&Opaque::Clusters) && !generators::only_adds(&old.object, &new.object) {
         return Some(affecting(Opaque::Clusters.description(), may_delete));
+    }
+    let is_in_chart = |file: &Path| new.has_read(file) && !is_documentation(file);
+    if old.keeps_chart_for(new) && edits.files.iter().any(|(file, _)| is_in_chart(file)) {
+        let reason = "Flux ignores the edit of its chart until the version changes; raise it, or set reconcileStrategy: Revision";
+        return Some((Severity::Warning, reason.to_owned()));
     }
     // The checkout stands for both sources. The objects of one that is only added or only removed are known.
     let is_replaced = !old.revisions.is_subset(&new.revisions) && !new.revisions.is_subset(&old.revisions);
@@ -157,6 +165,33 @@ fn of_current<'a>(successors: &Successors<'a>, edits: &Edits, new: &'a Deployer)
     (may_remove || !kind.alters_known_objects()).then(|| affecting(kind.description(), may_remove && new.may_delete()))
 }
 
+/// Returns the deployers, the sources and the objects with an edited setting whose effect only the cluster can show.
+fn of_settings<'a>(review: &Review<'a>, successors: &Successors<'a>) -> Vec<Uncompared<'a>> {
+    let of_edit = |old: &Value, new: &Value| {
+        let field = understood::uncomparable_edit(type_of(new).2, old, new)?;
+        Some(format!("the effect of the change to {field} depends on the state of the cluster"))
+    };
+    let mut found = Vec::new();
+    for old in review.old.deployers {
+        let Some(new) = successors.of(old) else { continue };
+        found
+            .extend(of_edit(&old.object, &new.object).map(|reason| about(new, &new.site, (Severity::Warning, reason))));
+    }
+    for (position, entry) in review.new.entries.iter().enumerate() {
+        let Some(before) = review.previous(position).filter(|_| !entry.deployer.is_unused()) else { continue };
+        let is_skipped = |entry: &Entry| entry.deployer.request(entry.manifest).update == Update::Skip;
+        let reason = if is_skipped(before) && !is_skipped(entry) && !before.manifest.is_chart_crd {
+            Some("its deployer starts to update it, and the cluster may have any earlier version".to_owned())
+        } else if type_of(&entry.manifest.value).0 == "source.toolkit.fluxcd.io" {
+            of_edit(&before.manifest.value, &entry.manifest.value)
+        } else {
+            None
+        };
+        found.extend(reason.map(|reason| about_object(entry, &entry.deployer.site, (Severity::Warning, reason))));
+    }
+    found
+}
+
 /// Returns the objects in which an unknown value changes, if data depends on that value.
 fn of_values<'a>(review: &Review<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> {
     let deleting = review.new.deployers.iter().filter(|deployer| deployer.may_delete());
@@ -167,7 +202,7 @@ fn of_values<'a>(review: &Review<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> 
         let deploys = deleting.contains(&*manifest.qualified_name());
         let is_forced = deployer.request(manifest).update == Update::Force;
         if edit.fields.iter().any(|field| loss::may_depend_on(&manifest.value, field, deploys, is_forced)) {
-            found.push(about_object(&edit.entry, &deployer.site, Opaque::Values.description()));
+            found.push(about_object(&edit.entry, &deployer.site, affecting(Opaque::Values.description(), true)));
         }
     }
     found.sort_by(|a, b| (a.site, &a.name).cmp(&(b.site, &b.name)));
@@ -281,7 +316,6 @@ fn about<'a>(deployer: &Deployer, site: &'a Site, (severity, mut reason): Reason
     Uncompared { name: deployer.name.clone(), site, finding }
 }
 
-fn about_object<'a>(Entry { manifest, .. }: &Entry, site: &'a Site, description: &str) -> Uncompared<'a> {
-    let (severity, reason) = affecting(description, true);
+fn about_object<'a>(Entry { manifest, .. }: &Entry, site: &'a Site, (severity, reason): Reason) -> Uncompared<'a> {
     Uncompared { name: manifest.qualified_name(), site, finding: manifest.place.finding(severity, reason) }
 }

@@ -60,6 +60,17 @@ pub(super) fn mask_secret(chart: &Path, cause: &str) -> String {
     mask_rejected_values(&secrets::mask_quotations(cause, |_| is_secret))
 }
 
+/// Masks the values of a release in a message that its chart has composed. Any of them may be meant for a Secret.
+pub(super) fn mask_values(release: &Release, cause: &str) -> String {
+    let Some((position, message)) = cause.split_once("): ").filter(|_| cause.starts_with("execution error at")) else {
+        return cause.to_owned();
+    };
+    let mut values = Vec::from_iter(release.values.iter().filter_map(Values::content));
+    values.extend(release.directory().map(|chart| super::read(&chart.join("values.yaml"))));
+    values.extend(release.flags.iter().filter_map(|flag| flag.splitn(3, '=').nth(2)).map(Value::from));
+    format!("{position}): {}", secrets::mask_values(message, values.into()))
+}
+
 /// Masks the value in each violation of the form `at '/path': 'value' does not match`.
 fn mask_rejected_values(cause: &str) -> String {
     const OPENING: &str = "': '";
@@ -91,12 +102,7 @@ fn has_null_default(chart: &Path) -> bool {
 /// can be rejected only because an unknown one has failed the right alternative.
 fn rejects_known_value(release: &Release, cause: &str) -> bool {
     let Some((_, violations)) = cause.split_once("specifications of the schema") else { return false };
-    let known = release.values.iter().rev().map_while(|layer| match layer {
-        Values::Inline(fragment) => Some(fragment.value.clone()),
-        Values::File(path) => Some(super::read(path)),
-        Values::Packed { .. } | Values::Unknown => None,
-    });
-    let known: Vec<Value> = known.collect();
+    let known: Vec<Value> = release.values.iter().rev().map_while(Values::content).collect();
     // Helm 4 writes `at '/a/b': ...`, and Helm 3 `a.b: ...`.
     let is_known = |(path, detail): (&str, &str)| {
         let steps: Vec<&str> = path.trim_start_matches("at '/").trim_end_matches('\'').split(['/', '.']).collect();

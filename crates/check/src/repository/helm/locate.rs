@@ -1,6 +1,6 @@
 //! Points rendered objects at their templates and values.
 
-use super::{Location, Release, Values, remote};
+use super::{Release, Values};
 use crate::Finding;
 use crate::input::files::is_excluded;
 use crate::input::origin::{Layers, Origin};
@@ -66,12 +66,7 @@ pub(super) fn add(
 
 /// Returns whether a template assigns the release's revision to a `name` field, or to a variable for a name.
 fn has_revision_in_name(context: &Context<'_>, release: &Release, template: &str) -> bool {
-    let text = match &release.chart {
-        Location::Local(directory) => std::fs::read(directory.join(template)).ok(),
-        Location::Remote(chart) => {
-            context.sources.cache.as_ref().and_then(|cache| remote::packed_file(&chart.archive(cache), template))
-        }
-    };
+    let text = release.file_of_chart(context, template);
     let text = String::from_utf8_lossy(text.as_deref().unwrap_or_default());
     let mut assignments = text.lines().filter_map(|line| line.split_once(".Release.Revision")?.0.rsplit_once(':'));
     assignments.any(|(before, _)| {

@@ -35,8 +35,12 @@ fn is_in_archive(archive: &[u8], depth: usize) -> bool {
 }
 
 fn is_called(template: &[u8]) -> bool {
-    let text = String::from_utf8_lossy(template);
+    calls(&String::from_utf8_lossy(template), |function| function == "lookup")
+}
+
+/// Returns whether the text of a template calls one of some functions.
+pub(crate) fn calls(text: &str, is_wanted: impl Fn(&str) -> bool) -> bool {
     let actions = text.split("{{").skip(1).filter_map(|rest| rest.split("}}").next());
     let code = actions.filter(|action| !action.trim_start_matches(['-', ' ']).starts_with("/*"));
-    code.flat_map(|action| action.split(|c: char| c.is_whitespace() || "(|=".contains(c))).any(|word| word == "lookup")
+    code.flat_map(|action| action.split(|c: char| c.is_whitespace() || "()|=".contains(c))).any(is_wanted)
 }

@@ -3,7 +3,7 @@
 mod capabilities;
 mod failure;
 mod locate;
-mod lookup;
+pub(super) mod lookup;
 mod remote;
 mod render;
 mod stage;
@@ -82,6 +82,17 @@ pub(super) struct Release {
     /// Whether only the name of a values file suggests this release.
     pub is_inferred: bool,
     pub unknowns: Unknowns,
+}
+
+impl Values {
+    /// Returns the values, if they are in the repository.
+    fn content(&self) -> Option<Value> {
+        match self {
+            Values::Inline(fragment) => Some(fragment.value.clone()),
+            Values::File(path) => Some(read(path)),
+            Values::Packed { .. } | Values::Unknown => None,
+        }
+    }
 }
 
 impl Owner {
@@ -251,13 +262,14 @@ impl Release {
 
     /// Returns the content of `Chart.yaml`, if the chart is available.
     pub fn metadata_of_chart(&self, context: &Context<'_>) -> Option<Value> {
-        let metadata = match &self.chart {
-            Location::Local(directory) => std::fs::read(directory.join("Chart.yaml")).ok()?,
-            Location::Remote(chart) => {
-                remote::packed_file(&chart.archive(context.sources.cache.as_ref()?), "Chart.yaml")?
-            }
-        };
-        yaml::parse(&metadata).ok()
+        yaml::parse(&self.file_of_chart(context, "Chart.yaml")?).ok()
+    }
+
+    fn file_of_chart(&self, context: &Context<'_>, name: &str) -> Option<Vec<u8>> {
+        match &self.chart {
+            Location::Local(directory) => std::fs::read(directory.join(name)).ok(),
+            Location::Remote(chart) => remote::packed_file(&chart.archive(context.sources.cache.as_ref()?), name),
+        }
     }
 
     fn files(&self) -> impl Iterator<Item = &PathBuf> {

@@ -117,7 +117,11 @@ impl<'a> Rendering<'a> {
             self.gap(Gap::NotBuilt, "helm is not on PATH");
             return None;
         };
-        let output = self.template(&helm, &chart).map_err(|error| error.edit(|it| failure::mask_secret(&chart, it)));
+        let mut output =
+            self.template(&helm, &chart).map_err(|error| error.edit(|it| failure::mask_secret(&chart, it)));
+        if self.context.sources.reviews {
+            output = output.map_err(|error| error.edit(|cause| failure::mask_values(self.release, cause)));
+        }
         if !self.missing.is_empty() {
             let names = self.missing.join(", ");
             let remedy = "run `helm dependency build` or `stanchion charts pull`";

@@ -334,7 +334,8 @@ fn a_narrower_cluster_selector_deletes_objects() {
 #[test]
 #[ignore = "needs helm"]
 fn a_renamed_chart_is_installed_again() {
-    let chart = "chart: {spec: {chart: shop, sourceRef: {kind: GitRepository, name: flux-system}}}";
+    let chart = "chart: {spec: {chart: shop, reconcileStrategy: Revision,
+        sourceRef: {kind: GitRepository, name: flux-system}}}";
     for (upgrade, expected) in [
         ("", &["recreate PersistentVolumeClaim/a/data (data loss)"][..]),
         ("chartNameChangeStrategy: InPlaceUpdate", &[]),

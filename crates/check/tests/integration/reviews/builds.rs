@@ -1,0 +1,167 @@
+//! The files, options and definitions from which deployers build their objects.
+
+use super::*;
+
+#[test]
+fn argo_cd_skips_marked_files_and_extensions_in_upper_case() {
+    let marked = format!("# +argocd:skip-file-rendering\n{CLAIM}");
+    let old = repository(&[("shop.yaml", APPLICATION), ("apps/claim.yaml", CLAIM)]);
+    for (name, text, is_lost) in
+        [("apps/a.yaml", &*marked, true), ("apps/a.YAML", CLAIM, true), ("apps/a.yml", CLAIM, false)]
+    {
+        let new = repository(&[("shop.yaml", APPLICATION), (name, text)]);
+        expect(&compare(old.path(), new.path()), "data loss in the cluster prod", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_settings_that_select_the_files_of_a_source_are_compared() {
+    let source = |spec: &str| {
+        format!(
+            "apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\nmetadata: {{name: flux-system, namespace: shop}}\nspec: {{{spec}}}"
+        )
+    };
+    let included = "include: [{repository: {name: db}, toPath: apps/db}]";
+    for (old, new, part, is_expected) in [
+        ("", "sparseCheckout: [apps/web]", "data loss", true),
+        ("", "sparseCheckout: [apps]", "data loss", false),
+        (included, "", "not compared", true),
+        (included, &format!("{included}, interval: 1m"), "not compared", false),
+    ] {
+        let old = source(old);
+        let files =
+            [("flux.yaml", FLUX), ("source.yaml", &old), ("apps/a.yaml", CLAIM), ("apps/web/a.yaml", CONFIG_MAP)];
+        expect(&review(&files, &[("source.yaml", &source(new))]), part, is_expected);
+    }
+}
+
+#[test]
+fn the_objects_that_an_application_renders_are_reviewed() {
+    let application = "apiVersion: core.oam.dev/v1beta1
+kind: Application
+metadata: {name: shop}
+spec:
+  components:
+  - name: web
+    type: webservice
+    properties: {image: web}
+    traits:
+    - type: storage
+      properties:
+        pvc: [{name: data, mountPath: /d, storageClassName: fast}]
+        secret: [{name: login, mountPath: /s, stringData: {password: swordfish}}]
+  policies: [{name: t, type: topology, properties: {clusters: [local, us]}}]
+";
+    for (old, new, part, is_expected) in [
+        ("swordfish", "barracuda", "barracuda", false),
+        ("[local, us]", "[local]", "not compared", true),
+        ("fast", "slow", "spec is immutable", true),
+        ("image: web", "image: web2", r#""severity":"warning""#, false),
+    ] {
+        expect(&review(&[("a.yaml", application)], &[("a.yaml", &application.replace(old, new))]), part, is_expected);
+    }
+}
+
+#[test]
+fn a_changed_definition_changes_its_applications() {
+    let definition = r#"apiVersion: core.oam.dev/v1beta1
+kind: ComponentDefinition
+metadata: {name: volume, namespace: vela-system}
+spec:
+  workload: {type: autodetects.core.oam.dev}
+  schematic:
+    cue:
+      template: |
+        output: {
+          apiVersion: "v1"
+          kind: "PersistentVolumeClaim"
+          metadata: name: "data"
+          spec: {accessModes: ["ReadWriteOnce"], resources: requests: storage: "1Gi"}
+        }
+"#;
+    let application = "apiVersion: core.oam.dev/v1beta1
+kind: Application
+metadata: {name: shop}
+spec: {components: [{name: db, type: volume}]}
+";
+    let files = [("definition.yaml", definition), ("shop.yaml", application)];
+    for (old, new, is_lost) in [("1Gi", "2Gi", false), ("\"data\"", "\"orders\"", true)] {
+        let report = review(&files, &[("definition.yaml", &definition.replace(old, new))]);
+        expect(&report, r#""object":"Application/shop""#, true);
+        expect(&report, "the update deletes PersistentVolumeClaim", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn directory_options_apply_even_beside_a_kustomization() {
+    let files =
+        [("shop.yaml", APPLICATION), ("apps/db.yaml", CLAIM), ("apps/kustomization.yaml", "resources: [db.yaml]")];
+    for (options, is_lost) in
+        [("exclude: 'd*.{yaml,yml}'", true), ("include: 'd*.{yaml,yml}'", false), ("recurse: false", false)]
+    {
+        let application = with_options(&format!("directory: {{{options}}}"));
+        expect(&review(&files, &[("shop.yaml", &application)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_kustomize_options_of_argo_cd_apply() {
+    let deployment = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: web}]}}
+";
+    let files =
+        [("shop.yaml", APPLICATION), ("apps/a.yaml", deployment), ("apps/kustomization.yaml", "resources: [a.yaml]")];
+    for (options, switch) in
+        [("commonLabels: {a: b}", "labelWithoutSelector"), ("components: [../none]", "ignoreMissingComponents")]
+    {
+        for is_enabled in [false, true] {
+            let application = with_options(&format!("kustomize: {{{options}, {switch}: {is_enabled}}}"));
+            expect(&review(&files, &[("shop.yaml", &application)]), r#""severity":"error""#, !is_enabled);
+        }
+    }
+}
+
+#[test]
+fn argo_cd_applies_a_linked_file() {
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP), ("shared/claim.yaml", CLAIM)];
+    let old = repository(&files);
+    std::os::unix::fs::symlink("../shared/claim.yaml", old.path().join("apps/claim.yaml")).unwrap();
+    expect(&compare(old.path(), repository(&files).path()), "data loss in the cluster prod", true);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_images_of_an_application_replace_those_of_its_kustomization() {
+    let kustomization = "resources: [a.yaml]\nimages: [{name: web, newName: other}]";
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", JOB), ("apps/kustomization.yaml", kustomization)];
+    for (image, expected) in
+        [("web:2", "web:2"), ("web=host:5000/new", "host:5000/new:1"), ("web@sha256:ab", "web@sha256:ab")]
+    {
+        let report = review(&files, &[("shop.yaml", &with_options(&format!("kustomize: {{images: ['{image}']}}")))]);
+        expect(&report, &format!(r#""new":"\"{expected}\"","old":"\"other:1\"""#), true);
+        assert_eq!(severities(&report, "field is immutable"), ["error"]);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn outside_a_review_the_images_of_argo_cd_need_the_new_semantics() {
+    let application = with_options("kustomize: {images: ['web:2']}");
+    let root = repository(&[
+        ("shop.yaml", &application),
+        ("apps/a.yaml", JOB),
+        ("apps/kustomization.yaml", "resources: [a.yaml]"),
+    ]);
+    for (semantics, image) in [(Default::default(), "web:1"), (runtime::internal::Semantics::V0_5, "web:2")] {
+        let inventory = read_repository(&Sources { reviews: false, semantics, ..sources(root.path()) });
+        let job = inventory.input.manifests.iter().find(|manifest| manifest.kind() == "Job").unwrap();
+        expect(&object::json::to_string(&job.value), image, true);
+    }
+}

@@ -1,0 +1,181 @@
+//! Deleted objects and lost data.
+
+use super::*;
+
+#[test]
+fn another_spelling_of_a_destination_does_not_hide_pruning() {
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM)];
+    for (destination, is_lost) in [("server: 'https://prod.example'", true), ("name: test", false)] {
+        let moved = APPLICATION.replace("name: prod", destination);
+        expect(&review(&files, &[("shop.yaml", &moved), ("apps/a.yaml", CONFIG_MAP)]), "data loss", is_lost);
+        expect(&review(&files, &[("shop.yaml", &moved)]), "data loss", false);
+    }
+}
+
+#[test]
+fn pruning_must_be_turned_off_before_a_claim_is_removed() {
+    let cautious = APPLICATION.replace("prune: true", "prune: false");
+    let new = repository(&[("shop.yaml", &cautious), ("apps/a.yaml", CONFIG_MAP)]);
+    for (before, is_lost) in [(APPLICATION, true), (&cautious, false)] {
+        let old = repository(&[("shop.yaml", before), ("apps/a.yaml", CONFIG_MAP), ("apps/claim.yaml", CLAIM)]);
+        expect(&compare(old.path(), new.path()), "turn pruning off in an earlier change", is_lost);
+    }
+}
+
+#[test]
+fn only_the_annotation_of_an_object_is_known_to_prevent_pruning() {
+    let application = with_sync_options("Prune=false");
+    let marked = CLAIM.replace("name: data", "name: data, annotations: {argocd.argoproj.io/sync-options: Prune=false}");
+    for (claim, is_lost) in [(CLAIM, true), (&marked, false)] {
+        let files = [("shop.yaml", application.as_str()), ("apps/a.yaml", claim)];
+        expect(&review(&files, &[("apps/a.yaml", CONFIG_MAP)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_crd_that_leaves_the_manifest_of_its_release_is_deleted() {
+    let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ws.example.com},
+        spec: {group: example.com, scope: Namespaced, names: {plural: ws, kind: W},
+        versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}";
+    let [templated, plain] = ["chart/templates/crd.yaml", "chart/crds/crd.yaml"]
+        .map(|name| repository(&[CHART, ("release.yaml", RELEASE), (TEMPLATE, CONFIG_MAP), (name, crd)]));
+    expect(&compare(templated.path(), plain.path()), "data loss", true);
+    expect(&compare(plain.path(), templated.path()), "data loss", false);
+
+    let application = APPLICATION.replace("path: apps", "path: chart");
+    let skipping = application.replace("path: chart", "path: chart, helm: {skipCrds: true}");
+    let files = [CHART, ("shop.yaml", &application), (TEMPLATE, CONFIG_MAP), ("chart/crds/crd.yaml", crd)];
+    expect(&review(&files, &[("shop.yaml", &skipping)]), "data loss", true);
+}
+
+#[test]
+fn a_deleted_namespace_deletes_the_objects_in_it() {
+    let namespace = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}";
+    let kept = "name: data, namespace: shop, annotations: {argocd.argoproj.io/sync-options: Prune=false}";
+    let claim = CLAIM.replace("name: data", kept);
+    let files = [("shop.yaml", APPLICATION), ("apps/namespace.yaml", namespace), ("apps/claim.yaml", &claim)];
+    for (remaining, action) in [("", "delete"), (claim.as_str(), "recreate")] {
+        let report = review(&files, &[("apps/namespace.yaml", CONFIG_MAP), ("apps/claim.yaml", remaining)]);
+        expect(&report, "Namespace/shop is deleted, which deletes it, together with the content of its volume", true);
+        expect(&report, &format!(r#""action":"{action}""#), true);
+        expect(&report, "orphan", false);
+    }
+    expect(&review(&files, &[("apps/claim.yaml", CONFIG_MAP)]), "orphan", true);
+}
+
+#[test]
+fn an_autoscaler_can_scale_claims_away() {
+    let autoscaler = |kind: &str, range: &str| {
+        let target = "scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: db}";
+        format!("apiVersion: {kind}\nmetadata: {{name: db}}\nspec: {{{target}, {range}}}")
+    };
+    let range = |min: u8, max: u8| {
+        autoscaler("autoscaling/v2\nkind: HorizontalPodAutoscaler", &format!("minReplicas: {min}, maxReplicas: {max}"))
+    };
+    let deleting = STATEFUL_SET.replace("${V}", "3");
+    let retaining = deleting.replace("Delete", "Retain");
+    for (sets, old, new, is_lost) in [
+        ([&deleting; 2], String::new(), range(1, 5), true),
+        ([&deleting; 2], String::new(), range(3, 5), false),
+        ([&deleting; 2], String::new(), autoscaler("keda.sh/v1alpha1\nkind: ScaledObject", "triggers: []"), true),
+        ([&deleting; 2], range(3, 5), range(3, 4), true),
+        ([&deleting; 2], range(3, 5), range(4, 6), false),
+        ([&deleting; 2], range(1, 5), range(1, 5), false),
+        ([&deleting; 2], range(3, 5), String::new(), true),
+        ([&retaining, &deleting], range(3, 5), range(3, 5), true),
+        ([&retaining; 2], range(3, 5), range(1, 2), false),
+    ] {
+        let report = review(&[("a.yaml", sets[0]), ("b.yaml", &old)], &[("a.yaml", sets[1]), ("b.yaml", &new)]);
+        assert_eq!(report.contains("data loss"), is_lost, "{old} {new}: {report}");
+    }
+}
+
+#[test]
+fn a_recreated_deployer_deletes_its_objects() {
+    let parent = parent().replace("syncPolicy: {", "syncPolicy: {syncOptions: [Replace=true, Force=true], ");
+    for (child, is_lost) in [(&*with_finalizer(APPLICATION), true), (APPLICATION, false)] {
+        let files = [("root.yaml", &*parent), ("children/shop.yaml", child), ("apps/a.yaml", CLAIM)];
+        expect(&review(&files, &[("children/a.yaml", CONFIG_MAP)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn a_deployer_still_prunes_when_its_parent_is_renamed() {
+    let parent = with_finalizer(&parent());
+    let files = [("root.yaml", &*parent), ("children/shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM)];
+    for (object, is_lost) in [(CONFIG_MAP, true), (CLAIM, false)] {
+        let report = review(&files, &[("root.yaml", &parent.replace("root", "top")), ("apps/a.yaml", object)]);
+        expect(&report, "data loss", is_lost);
+    }
+}
+
+#[test]
+fn an_orphaned_deployer_keeps_pruning() {
+    let parent = parent().replace("prune: true", "prune: false");
+    let old = repository(&[("root.yaml", &parent), ("children/a.yaml", APPLICATION), ("apps/a.yaml", CLAIM)]);
+    for (file, is_reported) in
+        [(("apps/a.yaml", CONFIG_MAP), true), (("apps/a.yaml", CLAIM), false), (("README", ""), false)]
+    {
+        let new = repository(&[("root.yaml", &parent), ("children/a.yaml", CONFIG_MAP), file]);
+        expect(&compare(old.path(), new.path()), "keeps running", is_reported);
+    }
+}
+
+#[test]
+fn a_claim_does_not_move_between_two_environments() {
+    for (other, is_lost) in [(CONFIG_MAP, true), (&CONFIG_MAP.replace("settings", "other"), false)] {
+        let files = [("prod/a.yaml", CONFIG_MAP), ("test/a.yaml", other), ("prod/b.yaml", CLAIM)];
+        expect(&review(&files, &[("prod/b.yaml", ""), ("test/b.yaml", CLAIM)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn a_custom_resource_can_request_storage_at_any_depth() {
+    for (spec, is_lost) in
+        [("kafka: {storage: {size: 1Gi}}", true), ("nodeSets: [{volumeClaimTemplates: []}]", true), ("size: 1", false)]
+    {
+        let object = format!("apiVersion: x.example/v1\nkind: Thing\nmetadata: {{name: a}}\nspec: {{{spec}}}");
+        expect(&review(&[("a.yaml", &object)], &[("a.yaml", CONFIG_MAP)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_base_that_is_no_longer_included_is_deleted() {
+    let file = "prod/kustomization.yaml";
+    for object in [CLAIM, &with_finalizer(APPLICATION)] {
+        let files = [
+            ("base/a.yaml", object),
+            ("base/kustomization.yaml", "resources: [a.yaml]"),
+            ("apps/a.yaml", &CLAIM.replace("data}", "other}")),
+            ("prod/a.yaml", CONFIG_MAP),
+            (file, "resources: [a.yaml, ../base]"),
+        ];
+        let report = review(&files, &[(file, "resources: [a.yaml]")]);
+        expect(&report, "data loss", true);
+        expect(&review(&files, &[]), r#""changes":[]"#, true);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_claim_that_moves_out_of_a_kustomization_is_deleted() {
+    let file = "prod/kustomization.yaml";
+    let files = [(file, "resources: [a.yaml, b.yaml]"), ("prod/a.yaml", CONFIG_MAP), ("prod/b.yaml", CLAIM)];
+    let edits = [(file, "resources: [a.yaml]"), ("prod/b.yaml", ""), ("archive/b.yaml", CLAIM)];
+    expect(&review(&files, &edits), "data loss", true);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn remediation_by_uninstalling_deletes_data() {
+    for (remediation, is_lost) in
+        [("strategy: uninstall, retries: 1", true), ("strategy: uninstall", false), ("retries: 1", false)]
+    {
+        let release = format!("{RELEASE}  upgrade: {{remediation: {{{remediation}}}}}");
+        let files = [CHART, ("shop.yaml", &release), (TEMPLATE, CLAIM)];
+        expect(&review(&files, &[("chart/templates/b.yaml", CONFIG_MAP)]), "data loss", is_lost);
+        expect(&review(&files, &[]), "data loss", false);
+    }
+}

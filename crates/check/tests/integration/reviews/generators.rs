@@ -1,0 +1,94 @@
+//! The generators of ApplicationSets.
+
+use super::*;
+
+#[test]
+#[ignore = "needs git"]
+fn a_git_generator_lists_only_the_directories_that_git_has() {
+    let set = "apiVersion: argoproj.io/v1alpha1
+kind: ApplicationSet
+metadata: {name: all}
+spec:
+  generators: [{git: {directories: [{path: 'apps/*'}]}}]
+  template: {metadata: {name: '{{path.basename}}'}, spec: {source: {path: '{{path}}'}}}
+";
+    let files = [("set.yaml", set), ("apps/web/a.yaml", CONFIG_MAP), (".gitignore", "*.log")];
+    let old = repository(&[&files[..], &[("apps/db/a.yaml", CLAIM)]].concat());
+    let new = repository(&files);
+    std::fs::create_dir_all(new.path().join("apps/db/empty")).unwrap();
+    expect(&compare(old.path(), new.path()), "data loss", true);
+    assert!(Command::new("git").args(["init", "-q"]).current_dir(new.path()).status().unwrap().success());
+    for (name, is_lost) in [("apps/db/a.log", true), ("apps/db/README", false)] {
+        std::fs::write(new.path().join(name), "").unwrap();
+        expect(&compare(old.path(), new.path()), "data loss", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_files_and_the_labels_of_an_unknown_cluster_are_compared() {
+    let set = "apiVersion: argoproj.io/v1alpha1
+kind: ApplicationSet
+metadata: {name: all}
+spec:
+  generators: [{clusters: {selector: {matchLabels: {env: prod}}}}]
+  template:
+    metadata: {name: '{{name}}'}
+    spec: {source: {path: chart, helm: {valueFiles: ['/envs/{{name}}.yaml']}}, syncPolicy: {automated: {prune: true}}}
+";
+    let cluster = "{apiVersion: v1, kind: Secret, metadata: {name: east, labels: {argocd.argoproj.io/secret-type: cluster, env: prod}}}";
+    let files = [CHART, (TEMPLATE, CLAIM), ("set.yaml", set), ("cluster.yaml", cluster), ("envs/east.yaml", "a: 1")];
+    for (name, text, is_reported) in [
+        ("envs/east.yaml", "a: 2", true),
+        ("cluster.yaml", &cluster.replace("prod", "test"), true),
+        ("other.yaml", "a: 2", true),
+        ("README.md", "Text", false),
+    ] {
+        expect(&review(&files, &[(name, text)]), "not compared", is_reported);
+    }
+}
+
+#[test]
+fn removing_one_of_two_cluster_generators_deletes_objects() {
+    let [prod, test] =
+        ["prod", "test"].map(|env| format!("{{clusters: {{selector: {{matchLabels: {{env: {env}}}}}}}}}"));
+    let both = format!("{prod}, {test}");
+    for single in [&prod, &test] {
+        expect(&review_generators(&both, single), "data loss", true);
+        for report in [review_generators(single, &both), review_generators(&both, &format!("{test}, {prod}"))] {
+            expect(&report, "data loss", false);
+            expect(&report, "not compared", false);
+        }
+    }
+}
+
+#[test]
+fn an_edit_to_generators_with_placeholders_is_unknown_unless_it_only_adds() {
+    let matrix = "{matrix: {generators: [{clusters: {values: {a: one}}}, {list: {elements: [{b: c}]}}]}}";
+    expect(&review_generators(matrix, &matrix.replace("one", "two")), "not compared: ApplicationSet", true);
+    expect(&review_generators(matrix, &matrix.replace("{b: c}", "{b: c}, {b: d}")), "not compared", false);
+    for overlay in ["{list: {elements: [{server: a, b: c}]}}", "{clusters: {selector: {matchLabels: {a: b}}}}"] {
+        let merge = format!(
+            "{{merge: {{mergeKeys: [server], generators: [{{clusters: {{values: {{a: one}}}}}}, {overlay}]}}}}"
+        );
+        expect(&review_generators(&merge, &merge.replace("one", "two")), "not compared: ApplicationSet", true);
+        expect(&review_generators(&merge, &merge), "not compared", false);
+        let set = application_set(&merge);
+        let report =
+            review(&[("set.yaml", &set), ("apps/a.yaml", CLAIM)], &[("apps/a.yaml", &CLAIM.replace("data}", "BAD}"))]);
+        expect(&report, "the parameters of its ApplicationSet are unknown", true);
+    }
+}
+
+#[test]
+fn a_git_generator_has_nested_files_and_a_revision() {
+    let set =
+        application_set("{git: {repoURL: 'https://git.example/a', revision: main, files: [{path: 'envs/*/a.json'}]}}");
+    let files = [("set.yaml", &*set), ("apps/a.yaml", CLAIM), ("envs/a/a.json", r#"{"name": "a"}"#)];
+    let old = repository(&[&files[..], &[("envs/eu/b/a.json", r#"{"name": "b"}"#)]].concat());
+    expect(&compare(old.path(), repository(&files).path()), "data loss in the cluster b", true);
+    for (from, to, is_unknown) in [("main", "v1.0.0", true), ("example/a", "example/b", true), ("main", "HEAD", false)]
+    {
+        expect(&review(&files, &[("set.yaml", &set.replace(from, to))]), "not compared: ApplicationSet", is_unknown);
+    }
+}

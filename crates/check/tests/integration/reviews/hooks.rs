@@ -1,0 +1,60 @@
+//! The hooks of Helm and Argo CD.
+
+use super::*;
+
+#[test]
+#[ignore = "needs helm"]
+fn a_hook_that_starts_to_run_in_upgrades_is_recreated() {
+    let hook =
+        |events: &str| CLAIM.replace("name: data", &format!("name: data, annotations: {{helm.sh/hook: {events}}}"));
+    let installed = hook("pre-install");
+    let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, &installed)];
+    for (events, is_lost) in [
+        ("'pre-install,pre-upgrade'", true),
+        ("post-install", false),
+        ("pre-upgrade, helm.sh/hook-delete-policy: hook-failed", false),
+    ] {
+        expect(&review(&files, &[(TEMPLATE, &hook(events))]), "data loss", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_upgrade_without_a_changed_object_recreates_a_hook() {
+    let hook = CLAIM.replace("name: data", "name: data, annotations: {helm.sh/hook: 'pre-install,pre-upgrade'}");
+    let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, &hook)];
+    for (file, text, is_lost) in [
+        (CHART.0, CHART.1.replace("1.0.0", "1.0.1"), true),
+        ("release.yaml", format!("{RELEASE}  values: {{unused: 1}}"), true),
+        ("release.yaml", format!("{RELEASE}  interval: 1h"), false),
+    ] {
+        expect(&review(&files, &[(file, &text)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn every_sync_recreates_a_claim_that_is_a_hook() {
+    let hook = CLAIM.replace("name: data", "name: data, annotations: {argocd.argoproj.io/hook: PreSync}");
+    let files = [("shop.yaml", APPLICATION), ("apps/claim.yaml", &hook)];
+    expect(&review(&files, &[]), "data loss", false);
+    expect(&review(&files, &[("apps/a.yaml", CONFIG_MAP)]), "data loss", true);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_hook_remains_if_only_a_failure_removes_it() {
+    let annotations = "metadata: {annotations: {helm.sh/hook: pre-upgrade, helm.sh/hook-delete-policy: hook-failed}, ";
+    let [job, claim] = [JOB, CLAIM].map(|object| object.replace("metadata: {", annotations));
+    let edited = job.replace("web:1", "web:2");
+    let report = review(
+        &[("shop.yaml", APPLICATION), ("apps/a.yaml", &job), ("apps/b.yaml", &claim)],
+        &[("apps/a.yaml", &edited)],
+    );
+    assert_eq!(severities(&report, "immutable"), ["error"], "{report}");
+    expect(&report, "a failed sync deletes", true);
+    expect(
+        &review(&[CHART, ("shop.yaml", RELEASE), (TEMPLATE, &job)], &[(TEMPLATE, &edited)]),
+        "if this hook exists",
+        true,
+    );
+}

@@ -1,0 +1,175 @@
+//! The values of Secrets stay out of a review.
+
+use super::*;
+
+#[test]
+#[ignore = "needs kubectl"]
+fn malformed_lines_of_an_env_file_are_masked() {
+    let kustomization = "secretGenerator: [{name: s, envs: [s.env], options: {disableNameSuffixHash: true}}]";
+    let files = [("kustomization.yaml", kustomization), ("s.env", "A=b\n")];
+    for lines in ["B: swordfish", "KEY=\"a\nMII+swordfish/A\nswordfishAQ==\nswordfishB", "B: swordfish\nB: swordfish"] {
+        let report = review(&files, &[("s.env", lines)]);
+        expect(&report, "swordfish", false);
+        expect(&report, "(masked)", true);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn values_are_masked_if_they_may_end_in_a_secret() {
+    let [old, new] = ["swordfish", "barracuda"].map(|value| format!("{RELEASE}  values: {{a: {value}}}"));
+    for (kind, pipeline, is_shown) in
+        [("ConfigMap", "quote", true), ("Secret", "sha1sum", false), ("ConfigMap", "fail", false)]
+    {
+        let object =
+            format!("apiVersion: v1\nkind: {kind}\nmetadata: {{name: a}}\ndata:\n  a: {{{{ .Values.a | @ }}}}\n");
+        let template = object.replace('@', &pipeline.replace("fail", "len | toString | fail"));
+        let report = review(&[CHART, (TEMPLATE, &template), ("release.yaml", &old)], &[("release.yaml", &new)]);
+        expect(&report, "barracuda", is_shown);
+    }
+}
+
+#[test]
+fn the_objects_of_a_skipped_kind_are_masked_and_reviewed() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {password: swordfish}}";
+    let copy = format!("{CONFIG_MAP}data: {{url: 'pg://a:swordfish@db'}}");
+    let old = repository(&[("shop.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP), ("apps/b.yaml", CLAIM)]);
+    let new = repository(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &copy), ("apps/b.yaml", secret)]);
+    let report = compare_without(&["Secret", "PersistentVolumeClaim"], old.path(), new.path());
+    expect(&report, "swordfish", false);
+    expect(&report, "data loss in the cluster prod", true);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_secret_is_masked_even_if_the_build_only_copies_it() {
+    let local = "annotations: {config.kubernetes.io/local-config: 'true'}";
+    let secret = format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: s, {local}}}\nstringData: {{k: VALUE}}");
+    let generator = format!("secretGenerator: [{{name: s, envs: [input], options: {{{local}}}}}]\nresources: [a.yaml]");
+    let map = format!("{CONFIG_MAP}data: {{k: none}}");
+    for (declaration, field, input, shown) in [
+        ("resources: [a.yaml, input]", "stringData.k", secret.as_str(), "barracuda"),
+        (&generator, "data.k", "k=VALUE", "YmFycmFjdWRh"),
+    ] {
+        let source = format!("{{kind: Secret, name: s, fieldPath: {field}}}");
+        let targets = "[{select: {kind: ConfigMap}, fieldPaths: [data.k]}]";
+        let kustomization = format!("{declaration}\nreplacements: [{{source: {source}, targets: {targets}}}]");
+        let [old, new] = ["swordfish", "barracuda"].map(|value| input.replace("VALUE", value));
+        let files = [("kustomization.yaml", kustomization.as_str()), ("a.yaml", &map), ("input", &old)];
+        let report = review(&files, &[("input", &new)]);
+        expect(&report, "(masked)", true);
+        expect(&report, shown, false);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_inputs_of_objects_that_were_not_rendered_are_masked() {
+    for objects in [
+        "{apiVersion: fluxcd.controlplane.io/v1, kind: ResourceSet, metadata: {name: a}, spec: {inputs: [{a: VALUE}]}}"
+            .to_owned(),
+        "{apiVersion: helm.cattle.io/v1, kind: HelmChart, metadata: {name: a}, spec: {valuesContent: 'a: VALUE'}}"
+            .to_owned(),
+        "{apiVersion: helm.cattle.io/v1, kind: HelmChartConfig, metadata: {name: a}, spec: {valuesContent: 'a: VALUE'}}"
+            .to_owned(),
+        format!(
+            "{CONFIG_MAP}data: {{values.yaml: 'a: VALUE'}}\n---\n{RELEASE}  valuesFrom: [{{kind: ConfigMap, name: settings}}]"
+        ),
+    ] {
+        let [old, new] = ["swordfish", "barracuda"].map(|value| objects.replace("VALUE", value));
+        let report = review(&with_variables(&old), &[("apps/a.yaml", &new)]);
+        expect(&report, "(masked)", true);
+        expect(&report, "barracuda", false);
+    }
+}
+
+#[test]
+fn a_secret_is_masked_as_a_key_and_around_a_variable() {
+    for (value, copy, hidden) in [
+        ("swordfish", "data: {swordfish: a}", "swordfish"),
+        ("pg://a:swordfish@db", "data: {swordfish: 1}", "swordfish"),
+        ("ab${sword}cd", "data: {a: 'ab${sword}cd'}", "sword"),
+        ("ab${sword}cd", "data: {a: \"x\\nab${sword}cd\"}", "sword"),
+    ] {
+        let secret =
+            format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: s}}\nstringData: {{password: '{value}'}}");
+        let files = [("s.yaml", secret.as_str()), ("a.yaml", CONFIG_MAP)];
+        let report = review(&files, &[("a.yaml", &format!("{CONFIG_MAP}{copy}"))]);
+        expect(&report, "(masked)", true);
+        expect(&report, hidden, false);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_part_of_a_password_is_not_named_as_a_variable() {
+    let flux = FLUX.replace("substituteFrom: [{kind: Secret, name: vars}]", "substitute: {A: b}");
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {password: 'ab${sword}cd'}";
+    let copy = format!("{CONFIG_MAP}data: {{a: 'ab${{sword}}cd'}}");
+    let files = [("flux.yaml", flux.as_str()), ("apps/a.yaml", CONFIG_MAP)];
+    let report = review(&files, &[("apps/a.yaml", &copy), ("apps/s.yaml", secret)]);
+    expect(&report, "variable not set: (masked)", true);
+    expect(&report.replace("password", ""), "sword", false);
+}
+
+#[test]
+fn a_value_of_a_secret_in_braces_is_masked() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {password: old}";
+    let report = review(&[("s.yaml", secret)], &[("s.yaml", &secret.replace("old", "{swordfish}"))]);
+    expect(&report, "stringData.password", true);
+    expect(&report, "swordfish", false);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_variable_is_masked_even_if_it_is_short_or_its_secret_fails_to_build() {
+    let copy = format!("{CONFIG_MAP}data: {{a: '${{V}}'}}");
+    for (value, resources) in [("swordfish", "resources: [s.yaml, absent.yaml]"), ("47119", "resources: [s.yaml]")] {
+        let secret = format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: vars}}\nstringData: {{V: '{value}'}}");
+        let files = [
+            ("flux.yaml", FLUX),
+            ("apps/a.yaml", CONFIG_MAP),
+            ("s/s.yaml", &secret),
+            ("s/kustomization.yaml", resources),
+        ];
+        let report = review(&files, &[("apps/a.yaml", &copy)]);
+        expect(&report, "(masked)", true);
+        expect(&report, value, false);
+    }
+}
+
+#[test]
+fn embedded_secrets_and_the_inputs_of_unknown_objects_are_masked() {
+    let custom = "apiVersion: x.example/v1\nmetadata: {name: a}\nkind:";
+    for objects in [
+        format!(
+            "{custom} Thing\nspec: {{templates: [{{stringData: {{a: VALUE}}}}]}}\n---\n{CONFIG_MAP}data: {{a: VALUE}}"
+        ),
+        format!("{custom} ClusterSecret\ndata: {{a: VALUE}}"),
+        format!("{custom} Thing\nspec: {{chart: db, overrides: {{a: VALUE}}}}"),
+        format!("{CONFIG_MAP}data: {{a: 'https://me:VALUE@git.example'}}"),
+        application_set("{plugin: {}}").replacen("spec: {", "spec: {templatePatch: 'a: VALUE', ", 1),
+        "{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {name: a},
+            spec: {components: [{name: a, type: absent, properties: {a: VALUE}}]}}"
+            .to_owned(),
+    ] {
+        let [old, new] = ["swordfish", "barracuda"].map(|value| objects.replace("VALUE", value));
+        let report = review(&[("a.yaml", &old)], &[("a.yaml", &new)]);
+        expect(&report, "(masked)", true);
+        expect(&report, "barracuda", false);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_failures_of_charts_and_post_renderers_are_masked() {
+    let patch = "postRenderers: [{kustomize: {patches: [{patch: '{kind: Secret, stringData: {a: barracuda}'}]}}]";
+    for (template, field) in
+        [(r#"{{ fail (printf "%s is weak" .Values.a) }}"#, "values: {a: barracuda}"), (CONFIG_MAP, patch)]
+    {
+        let report =
+            review(&[("a.yaml", CLAIM)], &[CHART, (TEMPLATE, template), ("shop.yaml", &format!("{RELEASE}  {field}"))]);
+        expect(&report, "(masked)", true);
+        expect(&report, "barracuda", false);
+    }
+}

@@ -1,0 +1,187 @@
+//! Reviews of a change between two copies of a repository.
+
+mod builds;
+mod deletions;
+mod generators;
+mod hooks;
+mod masking;
+mod obstacles;
+mod releases;
+mod uncompared;
+mod updates;
+
+use check::internal::{Settings, Sources, read_repository, run};
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+use tempfile::TempDir;
+
+type Files<'a> = [(&'a str, &'a str)];
+
+const CLAIM: &str = "apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+";
+const CONFIG_MAP: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\n";
+const APPLICATION: &str = "apiVersion: argoproj.io/v1alpha1
+kind: Application
+metadata: {name: shop, namespace: argocd}
+spec: {destination: {name: prod}, source: {path: apps}, syncPolicy: {automated: {prune: true}}}
+";
+const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2
+kind: HelmRelease
+metadata: {name: shop, namespace: shop}
+spec:
+  chart: {spec: {chart: chart, reconcileStrategy: Revision, sourceRef: {kind: GitRepository, name: flux-system}}}
+";
+const CHART: (&str, &str) = ("chart/Chart.yaml", "{apiVersion: v2, name: shop, version: 1.0.0}");
+const TEMPLATE: &str = "chart/templates/a.yaml";
+
+/// Writes files to a new directory. A later file replaces an earlier one of the same name.
+fn repository(files: &Files) -> TempDir {
+    let root = tempfile::tempdir().unwrap();
+    for (name, text) in files {
+        let path = root.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
+    }
+    root
+}
+
+/// Returns the JSON report of a review.
+fn compare(old: &Path, new: &Path) -> String {
+    compare_without(&[], old, new)
+}
+
+fn compare_without(kinds: &[&str], old: &Path, new: &Path) -> String {
+    let [old, new] = [old, new].map(|root| {
+        read_repository(&Sources { skip_kinds: kinds.iter().map(|kind| (*kind).to_owned()).collect(), ..sources(root) })
+    });
+    run(&new, Some(&old), &Settings { reviews: true, ..Settings::default() }).unwrap().json(&new.coverage)
+}
+
+fn sources(root: &Path) -> Sources {
+    Sources {
+        paths: vec![root.to_owned()],
+        exclude: Vec::new(),
+        reserved: Vec::new(),
+        skip_kinds: Vec::new(),
+        variables: Default::default(),
+        charts: Vec::new(),
+        values: Vec::new(),
+        namespace: "default".to_owned(),
+        versions: Vec::new(),
+        build: true,
+        remote_bases: false,
+        timeout: Duration::from_secs(600),
+        cache: None,
+        caches_builds: false,
+        require_coverage: false,
+        reviews: true,
+        semantics: Default::default(),
+        work_tree: None,
+    }
+}
+
+fn review(files: &Files, edits: &Files) -> String {
+    compare(repository(files).path(), repository(&[files, edits].concat()).path())
+}
+
+#[track_caller]
+fn expect(report: &str, part: &str, is_expected: bool) {
+    assert_eq!(report.contains(part), is_expected, "{part}: {report}");
+}
+
+const FLUX: &str = "apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata: {name: apps, namespace: shop}
+spec:
+  path: ./apps
+  prune: true
+  targetNamespace: shop
+  decryption: {provider: sops}
+  sourceRef: {kind: GitRepository, name: flux-system}
+  postBuild: {substituteFrom: [{kind: Secret, name: vars}]}
+";
+const VARIABLES: &str = "apiVersion: v1
+kind: Secret
+metadata: {name: vars, namespace: shop}
+stringData: {V: 'ENC[AES256_GCM,data:used]', W: 'ENC[AES256_GCM,data:other]'}
+sops: {mac: x}
+";
+const STATEFUL_SET: &str = "apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db}
+spec:
+  replicas: ${V}
+  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}
+  selector: {matchLabels: {a: b}}
+  template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: db}]}}
+  volumeClaimTemplates: [{metadata: {name: d}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]
+";
+
+/// Returns the files of a Kustomization that substitutes encrypted variables in some objects.
+fn with_variables(objects: &str) -> [(&str, &str); 3] {
+    [("flux.yaml", FLUX), ("apps/vars.yaml", VARIABLES), ("apps/a.yaml", objects)]
+}
+
+fn claim_of_class(class: &str) -> String {
+    CLAIM.replace("spec: {", &format!("spec: {{storageClassName: '{class}', "))
+}
+
+const REMOTE: &str = "apiVersion: argoproj.io/v1alpha1
+kind: Application
+metadata: {name: db, namespace: argocd}
+spec: {source: {repoURL: 'https://charts.example', chart: db}, syncPolicy: {automated: {prune: true}}}
+";
+
+/// Returns the severity of each finding whose message has some text.
+fn severities(report: &str, part: &str) -> Vec<String> {
+    let report = object::json::parse(report.as_bytes()).unwrap();
+    let findings = report.get("findings").unwrap().as_array().unwrap().iter();
+    let matching = findings.filter(|finding| finding.str_at(&["message"]).unwrap().contains(part));
+    matching.map(|finding| finding.str_at(&["severity"]).unwrap().to_owned()).collect()
+}
+
+/// Returns an ApplicationSet that deploys `apps` under the name `{{name}}`.
+fn application_set(generators: &str) -> String {
+    let spec = "{source: {path: apps}, destination: {name: '{{name}}'}, syncPolicy: {automated: {prune: true}}}";
+    format!(
+        "apiVersion: argoproj.io/v1alpha1
+kind: ApplicationSet
+metadata: {{name: all}}
+spec: {{generators: [{generators}], template: {{metadata: {{name: '{{{{name}}}}'}}, spec: {spec}}}}}
+"
+    )
+}
+
+fn review_generators(old: &str, new: &str) -> String {
+    review(&[("set.yaml", &application_set(old)), ("apps/a.yaml", CLAIM)], &[("set.yaml", &application_set(new))])
+}
+
+fn with_options(options: &str) -> String {
+    APPLICATION.replace("path: apps", &format!("path: apps, {options}"))
+}
+
+/// Returns an Application that deploys the directory `children`.
+fn parent() -> String {
+    APPLICATION
+        .replace("name: shop", "name: root")
+        .replace("path: apps", "path: children")
+        .replace("prod", "in-cluster")
+}
+
+fn with_finalizer(application: &str) -> String {
+    application.replace("argocd}", "argocd, finalizers: [resources-finalizer.argocd.argoproj.io]}")
+}
+
+const JOB: &str = "apiVersion: batch/v1
+kind: Job
+metadata: {name: migrate}
+spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: 'web:1'}]}}}
+";
+
+fn with_sync_options(options: &str) -> String {
+    APPLICATION.replace("syncPolicy: {", &format!("syncPolicy: {{syncOptions: [{options}], "))
+}

@@ -1,0 +1,79 @@
+//! Deployers that fail although the server accepts their objects.
+
+use super::*;
+
+#[test]
+#[ignore = "needs helm"]
+fn a_release_adopts_an_object_unless_that_is_disabled() {
+    let marked = "name: data, labels: {app.kubernetes.io/managed-by: Helm},
+        annotations: {meta.helm.sh/release-name: shop, meta.helm.sh/release-namespace: shop}";
+    for (action, metadata, expected) in
+        [("upgrade", "name: data", Some("error")), ("install", "name: data", None), ("upgrade", marked, None)]
+    {
+        let objects = format!(
+            "{}---\n{RELEASE}  {action}: {{disableTakeOwnership: true}}",
+            CLAIM.replace("name: data", metadata)
+        );
+        let files = [&with_variables(&objects)[..], &[CHART, (TEMPLATE, CONFIG_MAP)]].concat();
+        let report = review(&files, &[(TEMPLATE, CLAIM)]);
+        assert_eq!(severities(&report, "does not adopt"), Vec::from_iter(expected), "{report}");
+    }
+}
+
+#[test]
+fn an_application_adopts_an_object_unless_it_fails_on_shared_ones() {
+    let other = APPLICATION.replace("shop", "db").replace("apps", "db");
+    for (options, expected) in [("FailOnSharedResource=true", Some("error")), ("", None)] {
+        let files = [
+            ("shop.yaml", &*with_sync_options(options)),
+            ("db.yaml", &other),
+            ("db/a.yaml", CLAIM),
+            ("apps/a.yaml", CONFIG_MAP),
+        ];
+        assert_eq!(severities(&review(&files, &[("apps/b.yaml", CLAIM)]), "does not adopt"), Vec::from_iter(expected));
+    }
+}
+
+#[test]
+fn a_project_restricts_its_applications() {
+    let project = "apiVersion: argoproj.io/v1alpha1
+kind: AppProject
+metadata: {name: team, namespace: argocd}
+spec: {sourceRepos: ['https://git.example/*'], destinations: [{name: prod, namespace: 'shop*'}]}
+";
+    let application = with_options("repoURL: 'https://git.example/a.git'").replace("spec: {", "spec: {project: team, ");
+    let files = [("shop.yaml", &*application), ("project.yaml", project), ("apps/a.yaml", CLAIM)];
+    let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ws.example.com},
+        spec: {group: example.com, scope: Cluster, names: {plural: ws, kind: W}}}";
+    let custom = "{apiVersion: example.com/v1, kind: W, metadata: {name: a}}";
+    expect(&review(&files, &[("crd.yaml", crd), ("apps/b.yaml", custom)]), "does not permit its kind", true);
+    for (file, text, is_denied) in [
+        ("apps/b.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: a}}".to_owned(), true),
+        ("apps/b.yaml", CONFIG_MAP.replace("settings", "a, namespace: other"), true),
+        ("apps/b.yaml", CONFIG_MAP.replace("settings", "a, namespace: shop2"), false),
+        ("project.yaml", project.replace("prod", "test"), true),
+        ("project.yaml", project.replace("git.example", "other.example"), true),
+    ] {
+        expect(&review(&files, &[(file, &text)]), "does not permit", is_denied);
+        expect(&review(&[&files[..], &[(file, &text)]].concat(), &[]), "does not permit", false);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_deployer_needs_its_account_and_its_inputs() {
+    let account = "{apiVersion: v1, kind: ServiceAccount, metadata: {name: robot}}";
+    let binding = "{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: a},
+        roleRef: {kind: ClusterRole, name: edit}, subjects: [{kind: ServiceAccount, name: robot}]}";
+    for (field, object, is_needed) in [
+        ("serviceAccountName: robot", account, true),
+        ("serviceAccountName: robot", binding, true),
+        ("serviceAccountName: other", account, false),
+        ("valuesFrom: [{kind: ConfigMap, name: settings}]", CONFIG_MAP, true),
+        ("valuesFrom: [{kind: ConfigMap, name: settings, optional: true}]", CONFIG_MAP, false),
+    ] {
+        let release = format!("{RELEASE}  {field}");
+        let report = review(&with_variables(&format!("{release}\n---\n{object}")), &[("apps/a.yaml", &release)]);
+        expect(&report, "which this change removes", is_needed);
+    }
+}

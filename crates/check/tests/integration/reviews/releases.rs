@@ -1,0 +1,88 @@
+//! The upgrades of Helm releases.
+
+use super::*;
+
+#[test]
+#[ignore = "needs helm"]
+fn only_a_changed_release_is_an_upgrade() {
+    let only = |phase: &str, object: &str| format!("{{{{ if .Release.{phase} }}}}\n{object}{{{{ end }}}}\n");
+    let installed = only("IsInstall", CLAIM);
+    let invalid = only("IsUpgrade", &CONFIG_MAP.replace("settings", "BAD"));
+    let failing = only("IsUpgrade", "{{ fail \"no password\" }}");
+    let files = |template| [CHART, ("release.yaml", RELEASE), (TEMPLATE, template)];
+    expect(&review(&files(CLAIM), &[(TEMPLATE, &installed)]), "data loss", true);
+    expect(&review(&files(&installed), &[("chart/templates/b.yaml", CONFIG_MAP)]), "data loss", true);
+    expect(&review(&files(CLAIM), &[(TEMPLATE, &invalid)]), "Invalid value", true);
+    expect(&review(&files(CLAIM), &[(TEMPLATE, &failing)]), "not compared: HelmRelease", true);
+    for template in [&installed, &invalid, &failing] {
+        expect(&review(&files(template), &[]), r#""changes":[]"#, true);
+    }
+    expect(&review(&[("map.yaml", CONFIG_MAP)], &files(&invalid)), "Invalid value", false);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn flux_leaves_ignored_files_out_of_a_chart() {
+    let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, CLAIM), ("chart/templates/b.yaml", CONFIG_MAP)];
+    expect(&review(&files, &[(".sourceignore", "a.*")]), "data loss", true);
+    expect(&review(&files, &[(".sourceignore", "*.md")]), "data loss", false);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_job_that_is_named_after_the_revision_is_replaced() {
+    for (suffix, is_rejected) in [("{{ .Release.Revision }}", false), ("1", true)] {
+        let job = "apiVersion: batch/v1
+kind: Job
+metadata: {name: 'migrate-SUFFIX'}
+spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: one}]}}}
+"
+        .replace("SUFFIX", suffix);
+        let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, &job)];
+        expect(&review(&files, &[(TEMPLATE, &job.replace("one", "two"))]), r#""severity":"error""#, is_rejected);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_chart_without_a_deployer_is_reviewed_as_an_upgrade() {
+    let hook = CLAIM.replace("name: data", "name: data, annotations: {helm.sh/hook: pre-upgrade}");
+    let installed = format!("{{{{ if .Release.IsInstall }}}}\n{CLAIM}{{{{ end }}}}");
+    let values = "chart/values-prod.yaml";
+    let files = |template| [CHART, (TEMPLATE, template), ("chart/templates/b.yaml", CONFIG_MAP), (values, "a: 1")];
+    for template in [&hook, &installed] {
+        expect(&review(&files(CLAIM), &[(TEMPLATE, template)]), "data loss", true);
+        expect(&review(&files(template), &[]), r#""changes":[]"#, true);
+    }
+    expect(&review(&files(CLAIM), &[(values, "a: 2")]), "not compared", true);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_release_that_gains_a_duplicate_gets_a_warning() {
+    for edited in [format!("{CONFIG_MAP}data: {{a: b, a: c}}"), format!("{CONFIG_MAP}---\n{CONFIG_MAP}")] {
+        let report = review(&[("shop.yaml", RELEASE), CHART, (TEMPLATE, CONFIG_MAP)], &[(TEMPLATE, &edited)]);
+        assert!(severities(&report, "").contains(&"warning".to_owned()), "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_common_metadata_of_a_release_is_validated() {
+    let labelled = format!("{RELEASE}  commonMetadata: {{labels: {{team: 'a b'}}}}");
+    let report = review(&[("shop.yaml", RELEASE), CHART, (TEMPLATE, CONFIG_MAP)], &[("shop.yaml", &labelled)]);
+    assert_eq!(severities(&report, "a b"), ["error"], "{report}");
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_release_can_enable_server_side_apply_for_upgrades() {
+    for (mode, expected) in [("enabled", "error"), ("disabled", "warning"), ("auto", "warning")] {
+        let release = format!("{RELEASE}  upgrade: {{serverSideApply: {mode}}}");
+        let report = review(
+            &[CHART, ("shop.yaml", &release), (TEMPLATE, CONFIG_MAP)],
+            &[(TEMPLATE, &format!("{CONFIG_MAP}date: {{}}"))],
+        );
+        assert_eq!(severities(&report, "unknown field"), [expected], "{report}");
+    }
+}

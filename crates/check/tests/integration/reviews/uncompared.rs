@@ -1,0 +1,234 @@
+//! The changes whose effects are unknown.
+
+use super::*;
+
+#[test]
+#[ignore = "needs helm"]
+fn a_changed_secret_with_a_target_path_is_not_compared() {
+    let release = format!("{RELEASE}  valuesFrom: [{{kind: Secret, name: s, valuesKey: k, targetPath: keep}}]");
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: s, namespace: shop}, stringData: {k: 'true'}}";
+    let files = [CHART, (TEMPLATE, CLAIM), ("release.yaml", &release), ("s.yaml", secret)];
+    expect(&review(&files, &[]), "not compared", false);
+    expect(&review(&files, &[("s.yaml", &secret.replace("true", "false"))]), "not compared: HelmRelease", true);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_encrypted_variable_is_not_compared_where_data_depends_on_it() {
+    let forced = "name: data, annotations: {kustomize.toolkit.fluxcd.io/force: enabled}";
+    let values = format!("{CONFIG_MAP}data: {{values.yaml: 'keep: ${{V}}'}}\n");
+    for (objects, is_reported) in [
+        (format!("{RELEASE}  values: {{keep: '${{V}}'}}"), true),
+        (format!("{RELEASE}  targetNamespace: ${{V}}"), true),
+        (format!("{values}---\n{RELEASE}  valuesFrom: [{{kind: ConfigMap, name: settings}}]"), true),
+        (claim_of_class("${V}").replace("name: data", forced), true),
+        (CLAIM.replace("name: data", "name: '${V}'"), true),
+        (STATEFUL_SET.to_owned(), true),
+        (STATEFUL_SET.replace("Delete", "Retain"), false),
+        (claim_of_class("${V}"), false),
+        (values.clone(), false),
+    ] {
+        let files = [&with_variables(&objects)[..], &[CHART, (TEMPLATE, CONFIG_MAP)]].concat();
+        for (changed, is_used) in [("used", true), ("other", false)] {
+            let report = review(&files, &[("apps/vars.yaml", &VARIABLES.replace(changed, "new"))]);
+            assert_eq!(report.contains("not compared"), is_reported && is_used, "{changed} {objects}: {report}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_external_secret_is_an_input_that_inline_values_outrank() {
+    let external = "{apiVersion: external-secrets.io/v1, kind: ExternalSecret, metadata: {name: a, namespace: shop},
+        spec: {target: {name: s, template: {data: {values.yaml: 'keep: true'}}}}}";
+    let release = format!("{RELEASE}  valuesFrom: [{{kind: Secret, name: s}}]\n  values: {{class: fast}}");
+    let template = claim_of_class("{{ .Values.class }}");
+    let files = [CHART, (TEMPLATE, &template), ("release.yaml", &release), ("s.yaml", external)];
+    expect(&review(&files, &[("s.yaml", &external.replace("true", "false"))]), "not compared: HelmRelease", true);
+    expect(&review(&files, &[("release.yaml", &release.replace("fast", "slow"))]), r#""severity":"error""#, true);
+}
+
+#[test]
+fn a_changed_file_that_no_build_reads_is_not_compared_if_anything_is_unknown() {
+    let plugin = REMOTE.replace("chart: db", "path: elsewhere, plugin: {name: other}");
+    let foreign = REMOTE.replace("chart: db", "path: elsewhere");
+    for (other, name, expected) in [
+        ("", "settings/db.yaml", None),
+        (REMOTE, "settings/db.yaml", Some("note")),
+        (&foreign, "settings/db.yaml", Some("warning")),
+        (&foreign, "settings/db.cue", Some("note")),
+        (&plugin, "settings/db.cue", Some("warning")),
+        (&foreign, ".yamllint.yaml", Some("note")),
+        (&plugin, "README.md", None),
+        (&plugin, ".github/workflows/check.yaml", None),
+    ] {
+        let files = [("shop.yaml", APPLICATION), ("db.yaml", other), ("apps/a.yaml", CLAIM), (name, "size: 1")];
+        let [with_file, without_file] = [&files[..], &files[..3]].map(repository);
+        let edited = review(&files, &[(name, "size: 2")]);
+        let [deleted, added] = [(&with_file, &without_file), (&without_file, &with_file)]
+            .map(|(old, new)| compare(old.path(), new.path()));
+        for report in [edited, deleted, added] {
+            assert_eq!(severities(&report, "not compared"), Vec::from_iter(expected), "{other} {name}: {report}");
+        }
+        expect(&review(&files, &[("apps/a.yaml", &CLAIM.replace("1Gi", "2Gi"))]), "not compared", false);
+    }
+}
+
+#[test]
+fn a_link_with_another_target_is_a_changed_file() {
+    let plugin = REMOTE.replace("chart: db", "path: elsewhere, plugin: {name: other}");
+    let [old, same, new] = ["a.cue", "a.cue", "b.cue"].map(|target| {
+        let root = repository(&[("db.yaml", &plugin), ("a.cue", "1"), ("b.cue", "2")]);
+        std::os::unix::fs::symlink(target, root.path().join("current.cue")).unwrap();
+        root
+    });
+    expect(&compare(old.path(), same.path()), "not compared", false);
+    expect(&compare(old.path(), new.path()), "current.cue", true);
+}
+
+#[test]
+fn every_edit_of_an_unknown_deployer_counts() {
+    let release = RELEASE.replace("GitRepository", "HelmRepository");
+    for (edit, is_reported) in [("future: 1", true), ("maxHistory: 1", true), ("interval: 1m", false)] {
+        let report = review(&[("db.yaml", &release)], &[("db.yaml", &format!("{release}  {edit}"))]);
+        expect(&report, "not compared: HelmRelease/shop/shop", is_reported);
+    }
+}
+
+#[test]
+fn a_custom_resource_that_describes_other_objects_is_not_compared() {
+    let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: ONE}}";
+    for (spec, is_reported) in [
+        ("repo: 'https://git.example/db', paths: [ONE]", true),
+        ("helmCharts: [{chartVersion: ONE}]", true),
+        (&format!("forProvider: {{manifest: {claim}}}"), true),
+        ("dnsNames: [ONE]", false),
+    ] {
+        let object = format!("apiVersion: x.example/v1\nkind: Thing\nmetadata: {{name: a}}\nspec: {{{spec}}}");
+        let report = review(&[("a.yaml", &object)], &[("a.yaml", &object.replace("ONE", "TWO"))]);
+        expect(&report, "not compared: Thing/a", is_reported);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_variable_is_followed_through_the_objects_that_pass_it_on() {
+    let child = FLUX.replace("name: apps", "name: db").replace("./apps", "./db");
+    let child = child.replace("kind: Secret, name: vars", "kind: ConfigMap, name: settings");
+    let objects = format!("{CONFIG_MAP}data: {{COUNT: '${{V}}'}}\n---\n{child}");
+    let database = STATEFUL_SET.replace("${V}", "${COUNT}");
+    let files = [&with_variables(&objects)[..], &[("db/a.yaml", &database)]].concat();
+    for (changed, is_used) in [("used", true), ("other", false)] {
+        let report = review(&files, &[("apps/vars.yaml", &VARIABLES.replace(changed, "new"))]);
+        expect(&report, "not compared: StatefulSet/shop/db", is_used);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_chart_is_not_compared_if_it_changes_while_a_value_is_unknown() {
+    let release = format!("{RELEASE}  values: {{stage: '${{V}}', tag: one}}");
+    let files = [&with_variables(&release)[..], &[CHART, (TEMPLATE, CLAIM)]].concat();
+    let conditional = format!("{{{{ if ne .Values.stage \"prod\" }}}}\n{CLAIM}{{{{ end }}}}");
+    expect(&review(&files, &[(TEMPLATE, &conditional)]), "not compared: HelmRelease", true);
+    expect(&review(&files, &[("apps/a.yaml", &release.replace("one", "two"))]), "not compared", false);
+}
+
+#[test]
+fn jsonnet_or_a_plugin_in_a_directory_makes_its_application_unknown() {
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM), ("apps/main.jsonnet", "[]")];
+    let excluding = APPLICATION.replace("path: apps", "path: apps, directory: {exclude: '*.jsonnet'}");
+    expect(&review(&files, &[("shop.yaml", &excluding)]), "not compared: Application", true);
+    expect(&review(&files[..2], &[("shop.yaml", &excluding)]), "not compared", false);
+    let overrides = ("apps/.argocd-source.yaml", "plugin: {name: other}");
+    expect(&review(&files[..2], &[overrides]), "not compared: Application", true);
+}
+
+#[test]
+fn a_field_that_is_not_modelled_makes_its_deployer_unknown() {
+    let unknown = with_options("directory: {disableExtensionFilter: true}");
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM)];
+    let report = review(&files, &[("shop.yaml", &unknown), ("apps/b.yaml", &CONFIG_MAP.replace("settings", "BAD"))]);
+    expect(&report, "not compared: Application", true);
+    expect(&report, "the effect of spec.source.directory.disableExtensionFilter is unknown", true);
+    expect(&report, r#""severity":"error""#, false);
+    expect(&review(&[("shop.yaml", &unknown), files[1]], &[]), "not compared", false);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_changed_chart_with_lookup_is_not_compared() {
+    let guarded =
+        format!("{{{{ if not (lookup \"v1\" \"PersistentVolumeClaim\" \"shop\" \"data\") }}}}\n{CLAIM}{{{{ end }}}}");
+    let files = |template| [CHART, ("release.yaml", RELEASE), (TEMPLATE, template)];
+    expect(&review(&files(CLAIM), &[(TEMPLATE, &guarded)]), "not compared: HelmRelease", true);
+    expect(&review(&files(&guarded), &[]), "not compared", false);
+    expect(&review(&files(CLAIM), &[(TEMPLATE, &format!("# lookup\n{CLAIM}"))]), "not compared", false);
+}
+
+#[test]
+fn an_edit_of_a_shared_policy_is_not_compared() {
+    let policy = "{apiVersion: core.oam.dev/v1alpha1, kind: Policy, metadata: {name: a}, type: topology, properties: {clusters: [eu, us]}}";
+    expect(&review(&[("a.yaml", policy)], &[("a.yaml", &policy.replace("eu, ", ""))]), "not compared: Policy/a", true);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_unknown_transformer_can_delete_known_objects() {
+    let file = "apps/kustomization.yaml";
+    let files = [&with_variables(CLAIM)[..], &[(file, "resources: [a.yaml, vars.yaml]")]].concat();
+    for (edit, severity) in [
+        ((file, "resources: [a.yaml, vars.yaml]\ncomponents: [https://git.example/a]"), "warning"),
+        ((file, "resources: [a.yaml, vars.yaml, https://git.example/a]"), "note"),
+        ((".sourceignore", "kustomization.yaml"), "warning"),
+    ] {
+        assert_eq!(severities(&review(&files, &[edit]), "not compared: Kustomization"), [severity], "{edit:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_setting_that_depends_on_the_cluster_is_not_compared() {
+    for (old, new, is_reported) in [
+        ("kubeConfig: {secretRef: {name: a}}", "kubeConfig: {secretRef: {name: b}}", true),
+        ("", "kubeConfig: {secretRef: {name: b}}", true),
+        ("", "serviceAccountName: a", true),
+        ("suspend: true", "", true),
+        ("", "suspend: true", false),
+        ("", "wait: true", false),
+    ] {
+        let [old, new] = [old, new].map(|field| format!("{FLUX}  {field}"));
+        let report = review(&[&with_variables(CLAIM)[..], &[("flux.yaml", &old)]].concat(), &[("flux.yaml", &new)]);
+        expect(&report, "depends on the state of the cluster", is_reported);
+        expect(&report, "data loss", false);
+    }
+    let skipped =
+        CLAIM.replace("name: data", "name: data, annotations: {kustomize.toolkit.fluxcd.io/ssa: IfNotPresent}");
+    expect(&review(&with_variables(&skipped), &[("apps/a.yaml", CLAIM)]), "starts to update it", true);
+}
+
+#[test]
+fn the_build_settings_of_argo_cd_are_not_compared() {
+    let settings = CONFIG_MAP.replace("settings", "argocd-cm");
+    for (key, is_reported) in [("kustomize.buildOptions", true), ("url", false)] {
+        expect(
+            &review(&[("a.yaml", &settings)], &[("a.yaml", &format!("{settings}data: {{{key}: a}}"))]),
+            "not compared",
+            is_reported,
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_edited_chart_is_not_compared_without_a_new_version() {
+    let release = RELEASE.replace("reconcileStrategy: Revision, ", "");
+    for (version, is_reported) in [("1.0.0", true), ("1.0.1", false)] {
+        let edits = [("chart/templates/b.yaml", CONFIG_MAP), (CHART.0, &CHART.1.replace("1.0.0", version))];
+        expect(
+            &review(&[CHART, ("shop.yaml", &release), (TEMPLATE, CLAIM)], &edits),
+            "until the version changes",
+            is_reported,
+        );
+    }
+}

@@ -1,0 +1,200 @@
+//! The requests that update objects.
+
+use super::*;
+
+#[test]
+fn a_forced_update_of_a_custom_resource_with_storage_may_lose_data() {
+    let forcing = with_sync_options("Force=true");
+    let [old, new] = ["10Gi", "5Gi"].map(|size| {
+        format!(
+            "{{apiVersion: db.example/v1, kind: Cluster, metadata: {{name: db}}, spec: {{storage: {{size: {size}}}}}}}"
+        )
+    });
+    for (application, is_lost) in [(forcing.as_str(), true), (APPLICATION, false)] {
+        let report = review(&[("shop.yaml", application), ("apps/a.yaml", &old)], &[("apps/a.yaml", &new)]);
+        expect(&report, "its operator may have a webhook", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_unknown_value_excuses_a_rejected_update_only_if_it_changes() {
+    let sized = |class| claim_of_class(class).replace("1Gi", "'${V}'");
+    for (old, new, is_rejected) in [
+        (STATEFUL_SET.to_owned(), STATEFUL_SET.replace("1Gi", "2Gi"), true),
+        (STATEFUL_SET.to_owned(), STATEFUL_SET.replace("image: db", "image: db2"), false),
+        (sized("fast"), sized("slow"), true),
+        (claim_of_class("${V}"), claim_of_class("${W}"), false),
+        (claim_of_class("${V}"), claim_of_class("fast"), false),
+    ] {
+        expect(&review(&with_variables(&old), &[("apps/a.yaml", &new)]), r#""severity":"error""#, is_rejected);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_unknown_value_is_no_error_in_a_field_that_the_server_copies_it_to() {
+    let service =
+        "{apiVersion: v1, kind: Service, metadata: {name: s}, spec: {clusterIP: '${V}', ports: [{port: 53}]}}";
+    for (service, is_rejected) in [(service, false), (&service.replace("53", "70000"), true)] {
+        expect(&review(&with_variables(CONFIG_MAP), &[("apps/s.yaml", service)]), r#""severity":"error""#, is_rejected);
+    }
+}
+
+#[test]
+fn a_claim_that_gains_a_volume_or_a_class_may_be_rejected_or_recreated() {
+    let default = "{apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: a.example/b,
+        metadata: {name: fast, annotations: {storageclass.kubernetes.io/is-default-class: 'true'}}}";
+    let forcing = with_sync_options("Force=true");
+    for (field, other, is_doubtful) in [
+        ("volumeName: restored", default, true),
+        ("storageClassName: fast", CONFIG_MAP, true),
+        ("storageClassName: fast", default, false),
+    ] {
+        let changed = CLAIM.replace("spec: {", &format!("spec: {{{field}, "));
+        for (application, is_forced) in [(APPLICATION, false), (&forcing, true)] {
+            let files = [("shop.yaml", application), ("apps/a.yaml", CLAIM), ("apps/b.yaml", other)];
+            let report = review(&files, &[("apps/a.yaml", &changed)]);
+            expect(&report, "unless the bound claim already has this value", is_doubtful);
+            expect(&report, "data loss", is_doubtful && is_forced);
+        }
+    }
+}
+
+#[test]
+fn a_forced_update_of_a_skipped_claim_may_lose_data() {
+    let forcing = with_sync_options("Force=true");
+    let [old, new] =
+        ["fast", "slow"].map(|class| repository(&[("shop.yaml", &forcing), ("apps/a.yaml", &claim_of_class(class))]));
+    expect(&compare_without(&["PersistentVolumeClaim"], old.path(), new.path()), "data loss", true);
+}
+
+#[test]
+fn argo_cd_recreates_a_binding_whose_role_changes() {
+    let [old, new] = ["view", "edit"].map(|role| {
+        format!("apiVersion: rbac.authorization.k8s.io/v1\nkind: RoleBinding\nmetadata: {{name: a}}\nroleRef: {{kind: ClusterRole, name: {role}}}")
+    });
+    let report = review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &old)], &[("apps/a.yaml", &new)]);
+    expect(&report, r#""action":"recreate""#, true);
+    expect(&report, r#""severity":"error""#, false);
+}
+
+/// The expected results are those of kube-apiserver 1.33.4 with `kubectl apply`.
+#[test]
+fn only_client_side_apply_removes_the_default_strategy_of_a_deployment() {
+    let workload = |kind: &str, field: &str| {
+        let template = "{metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: web}]}}";
+        let spec = format!("{{{field} selector: {{matchLabels: {{a: b}}}}, template: {template}}}");
+        format!("apiVersion: apps/v1\nkind: {kind}\nmetadata: {{name: web}}\nspec: {spec}")
+    };
+    let server_side = with_sync_options("ServerSideApply=true");
+    for (application, kind, field, is_rejected) in [
+        (APPLICATION, "Deployment", "strategy: {type: Recreate},", false),
+        (&server_side, "Deployment", "strategy: {type: Recreate},", true),
+        (APPLICATION, "StatefulSet", "updateStrategy: {type: OnDelete},", true),
+    ] {
+        let files = [("shop.yaml", application), ("apps/a.yaml", &workload(kind, ""))];
+        expect(&review(&files, &[("apps/a.yaml", &workload(kind, field))]), r#""severity":"error""#, is_rejected);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn neither_an_unchanged_variable_nor_a_hook_excuses_an_update_by_flux() {
+    let volume = "{apiVersion: v1, kind: PersistentVolume, metadata: {name: a},
+        spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteMany], nfs: {server: '${V}', path: /web}}}";
+    let hook = JOB.replace("migrate", "migrate, annotations: {helm.sh/hook: pre-install}");
+    for object in [volume, &JOB.replace("web", "${V}/web"), &hook] {
+        let report = review(&with_variables(object), &[("apps/a.yaml", &object.replace("web", "new"))]);
+        assert_eq!(severities(&report, "immutable"), ["error"], "{report}");
+    }
+}
+
+#[test]
+fn a_bound_claim_is_replaced_only_with_the_name_of_its_volume() {
+    let application = with_sync_options("Replace=true");
+    let claim = claim_of_class("fast");
+    for (claim, is_rejected) in [(&claim, true), (&claim.replace("spec: {", "spec: {volumeName: a, "), false)] {
+        let report = review(
+            &[("shop.yaml", &application), ("apps/a.yaml", claim)],
+            &[("apps/a.yaml", &claim.replace("1Gi", "2Gi"))],
+        );
+        expect(&report, r#""severity":"error""#, is_rejected);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_deployer_that_starts_to_replace_is_rejected_by_an_unchanged_claim() {
+    let forced = RELEASE.replace("spec:\n", "spec:\n  upgrade: {force: true}\n");
+    let report = review(&[("shop.yaml", RELEASE), CHART, (TEMPLATE, CLAIM)], &[("shop.yaml", &forced)]);
+    assert_eq!(severities(&report, "also removes the fields"), ["error"], "{report}");
+}
+
+#[test]
+fn any_sync_replaces_an_unchanged_claim() {
+    for (options, is_rejected) in [("Replace=true", true), ("Replace=true, ApplyOutOfSyncOnly=true", false)] {
+        let files = [("shop.yaml", &*with_sync_options(options)), ("apps/a.yaml", CLAIM)];
+        expect(&review(&files, &[]), r#""severity":"error""#, false);
+        expect(&review(&files, &[("apps/b.yaml", CONFIG_MAP)]), r#""severity":"error""#, is_rejected);
+    }
+}
+
+#[test]
+fn an_update_retains_the_fields_that_argo_cd_ignores() {
+    let respecting = "RespectIgnoreDifferences=true";
+    let replacing = "RespectIgnoreDifferences=true, Replace=true";
+    let set = STATEFUL_SET.replace("${V}", "1");
+    let claim = claim_of_class("fast");
+    for (options, object, rule, expected) in [
+        (respecting, &set, "jsonPointers: [/spec/volumeClaimTemplates]", None),
+        (respecting, &set, "jqPathExpressions: ['.spec.volumeClaimTemplates[]?.spec']", None),
+        (respecting, &set, "jqPathExpressions: ['.spec | select(.a)']", Some("warning")),
+        (respecting, &set, "jsonPointers: [/spec/replicas]", Some("error")),
+        (respecting, &set, "name: other, jsonPointers: [/spec]", Some("error")),
+        ("", &set, "jsonPointers: [/spec]", Some("error")),
+        (replacing, &claim, "jsonPointers: [/spec/volumeName]", None),
+    ] {
+        let rules = format!("spec: {{ignoreDifferences: [{{group: '*', kind: '*', {rule}}}], ");
+        let application = with_sync_options(options).replace("spec: {", &rules);
+        let report = review(
+            &[("shop.yaml", &application), ("apps/a.yaml", object)],
+            &[("apps/a.yaml", &object.replace("1Gi", "2Gi"))],
+        );
+        assert_eq!(severities(&report, "Forbidden"), Vec::from_iter(expected), "{rule}: {report}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_update_with_a_value_from_lookup_or_chance_is_not_proven_to_fail() {
+    let live = r#"{{ (lookup "v1" "Secret" "a" "b").type | default (randAlpha 12) }}"#;
+    let upgraded = format!("{RELEASE}  values: {{a: b}}");
+    for (value, release, expected) in [
+        (live, &*upgraded, "warning"),
+        ("{{ randAlpha 12 }}", RELEASE, "warning"),
+        ("{{ randAlpha 12 }}", &upgraded, "error"),
+    ] {
+        let template = format!("{CONFIG_MAP}immutable: true\ndata:\n  a: {value}");
+        let report = review(&[CHART, ("shop.yaml", RELEASE), (TEMPLATE, &template)], &[("shop.yaml", release)]);
+        assert_eq!(severities(&report, "immutable"), [expected], "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_update_may_fail_if_an_immutable_field_gets_another_unknown_value() {
+    for (object, is_immutable) in [
+        (claim_of_class("${V}"), true),
+        (JOB.replace("web", "${V}"), true),
+        (STATEFUL_SET.replace("image: db", "image: '${V}'"), false),
+    ] {
+        for (file, text, is_used) in [
+            ("apps/vars.yaml", VARIABLES.replace("used", "new"), true),
+            ("apps/vars.yaml", VARIABLES.replace("other", "new"), false),
+            ("apps/a.yaml", object.replace("${V}", "${W}"), true),
+        ] {
+            expect(&review(&with_variables(&object), &[(file, &text)]), "may be rejected", is_immutable && is_used);
+        }
+    }
+}
