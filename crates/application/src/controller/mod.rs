@@ -31,6 +31,7 @@ mod room;
 mod schedule;
 mod sealing;
 mod storage;
+mod target_tenants;
 mod triggers;
 mod values;
 mod verdict;

@@ -205,7 +205,7 @@ impl Controller {
         if rollout != Rollout::Finished {
             pass.name_records(&declared.revision, dispatcher, &self.guard(application).rules, has_succeeded).await?;
         }
-        pass.record_tenants(dispatcher, has_succeeded).await?;
+        self.record_tenants(pass.object, dispatcher.trackers.iter().collect(), has_succeeded).await?;
         record_selection(selected, &mut pass.status, dispatcher).await?;
         self.report_deselected(application, &deselected, &dispatcher.trackers);
         let has_ended = run.is_over() && rollout != Rollout::Finished;

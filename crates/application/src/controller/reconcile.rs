@@ -33,11 +33,10 @@ impl Controller {
         listed: Vec<Value>,
     ) -> Result<Option<Duration>, Error> {
         state.active_since.take_if(|_| is_ignored(object.seen()));
-        if let Some(delay) = self.expire_pause(object).await? {
-            return Ok(Some(delay));
-        }
-        if is_ignored(object.seen()) {
-            return Ok(None);
+        let expiry = self.expire_pause(object).await?;
+        if expiry.is_some() || is_ignored(object.seen()) {
+            let resync = Box::pin(self.record_paused_tenants(object)).await?;
+            return Ok(expiry.into_iter().chain(resync).min());
         }
         let confined = self.enforce_trust(object).await?;
         let object = confined.as_ref().unwrap_or(object);

@@ -5,10 +5,8 @@
 //! a release would be upgraded without its optional values.
 
 use std::collections::{BTreeSet, HashMap, HashSet, hash_map};
-use std::sync::Arc;
 use std::time::Duration;
 
-use keeper::internal::moves;
 use keeper::internal::prune::Rules;
 use keeper::internal::restore::{self, Edits};
 use keeper::{Cluster, Identity, Kind};
@@ -155,17 +153,6 @@ impl Pass<'_> {
             is_changed.then(|| annotating(map! { names::RECORDS => mark.clone() }))
         };
         self.object.patch(patch).await
-    }
-
-    /// Records the tenants of the other namespaces in which the Application has objects.
-    pub async fn record_tenants(&self, dispatcher: &Dispatcher<'_>, has_succeeded: bool) -> Result<(), Error> {
-        let Some(boundary) = &dispatcher.writer.fleet.limits().boundary else { return Ok(()) };
-        let entries = dispatcher.trackers.iter().filter(|it| !it.is_archived()).flat_map(|it| &it.entries);
-        let mut names =
-            BTreeSet::from_iter(entries.filter(|it| it.cluster.is_empty()).map(|it| it.identity.namespace.as_str()));
-        names.remove(self.application.namespace());
-        let namespaces = Vec::from_iter(names.into_iter().filter_map(|name| boundary.namespace(name)));
-        self.object.patch(|latest| moves::recording(latest, namespaces.iter().map(Arc::as_ref), has_succeeded)).await
     }
 }
 

@@ -366,6 +366,7 @@ impl Replications {
         let is_withdrawn = |item: &Item| has_departed(tenancy, handle.seen(), item) || has_moved(tenancy, stored, item);
         let items = select(&store, &Request::whole(), is_withdrawn);
         let retry = job.withdraw(&job.recorded_principal(), &store, items).await?;
+        restores::record_tenants(job.shared, handle, stored.scope(), &store, false).await?;
         self.retain(handle.seen(), stored, store.inventory.into_inner());
         Ok(retry)
     }
