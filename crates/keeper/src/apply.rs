@@ -20,7 +20,7 @@ use crate::managed;
 use crate::names::{Family, LIFECYCLE_MANAGER, MANAGED_BY, REPLICA};
 use crate::outage::is_transient;
 use crate::parent::Parent;
-use crate::plan::{self, Rivals, Target};
+use crate::plan::{self, Rivals, TAKEN, Target};
 use crate::policy::{Creation, Deletion};
 use crate::prune::{ENDS_WITH_PERMIT, GENERATED, KEEP, has_marked_values, is_custom, is_generated, is_parent};
 use crate::removal::{self, Clearance};
@@ -450,7 +450,7 @@ impl Work<'_> {
             let error = Error::Content(format!("{} was created concurrently by another actor", item.identity));
             return Attempt::Again(error);
         }
-        let message = format!("object ({}) exists and cannot be adopted", item.identity);
+        let message = format!("object ({}) exists and {TAKEN}", item.identity);
         Attempt::done(self.failed(item, &message))
     }
 

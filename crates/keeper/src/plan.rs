@@ -82,7 +82,7 @@ pub fn adopt(live: Option<&Value>, target: Target<'_>, creation: Creation, rival
     }
 }
 
-const TAKEN: &str = "cannot be adopted";
+pub(crate) const TAKEN: &str = "cannot be adopted";
 
 /// Returns whether an item has failed because someone else's object has its name. The stored status has only the message for that.
 #[doc(hidden)]

@@ -32,6 +32,7 @@ mod shared;
 mod status;
 pub mod tenant;
 mod trust;
+mod velero;
 
 pub use controllers::{Controllers, Options};
 

@@ -26,8 +26,17 @@ const KINDS: [Resource; 4] = [SECRETS, REVISIONS, APPLICATIONS, TENANT_RESOURCES
 const REVISIONS: Resource =
     Resource::known("core.oam.dev", "v1beta1", "applicationrevisions", "ApplicationRevision", true);
 
+/// The namespace in which an object was saved.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Source {
+    /// It had the name of the object's new namespace.
+    SameName,
+    /// It may have had another name.
+    Unknown,
+}
+
 /// Returns the explanation for users if an object belongs to another tenant than that of a `namespace`.
-pub(crate) fn explain(shared: &Shared, kind: &str, object: &Value, namespace: &str) -> Option<String> {
+pub(crate) fn explain(shared: &Shared, kind: &str, object: &Value, namespace: &str, source: Source) -> Option<String> {
     let saved = object.label(TENANT_LABEL)?;
     let current = shared.tenancy.tenant_of(namespace).filter(|current| current != saved)?;
     let namespace = shared.tenancy.namespace(namespace)?;
@@ -36,7 +45,9 @@ pub(crate) fn explain(shared: &Shared, kind: &str, object: &Value, namespace: &s
         // Data moves with its namespace.
         true if is_data && moves::former_tenants(&namespace).any(|former| former == saved) => false,
         // Release 0.4.0 lets a backup tool clone a namespace for another tenant.
-        false if shared.semantics < Semantics::V0_5 => kind == SECRETS.kind && is_managed(object) && !is_data,
+        false if shared.semantics < Semantics::V0_5 && source == Source::Unknown => {
+            kind == SECRETS.kind && is_managed(object) && !is_data
+        }
         // An Application goes with its objects, because it would replace those that it lacks.
         _ => is_managed(object) || object.label(restore::RESTORE_NAME).is_some() || has_run(kind, object),
     };
@@ -84,7 +95,7 @@ async fn list_restored(shared: &Shared, resource: &Resource) -> Result<Vec<(Valu
         let note = |object: Value| {
             let is_restored = is_settled(object.namespace()) && is_in_live_namespace(shared, &object);
             found.extend(
-                explain(shared, &resource.kind, &object, object.namespace())
+                explain(shared, &resource.kind, &object, object.namespace(), Source::Unknown)
                     .filter(|_| is_restored)
                     .map(|reason| (object, reason)),
             );

@@ -187,6 +187,7 @@ impl Admission {
             confirmed = Some(tenant);
         }
         rules::catch_up(shared, request, object).await?;
+        restores::check(shared, request, object).await?;
         let mut changed = self.mutate(request, object)? | rules::mutate(shared, request, object).await?;
         if is(request, &NAMESPACES) {
             changed |= bookkeeping::mutate(shared, request, object);
@@ -312,7 +313,6 @@ impl Admission {
             GROUP if request.subresource.is_empty() => specs::mutate(request, object),
             _ => false,
         };
-        restores::check(shared, request, object)?;
         Ok(namespaces::stamp(shared, request, object) | changed)
     }
 

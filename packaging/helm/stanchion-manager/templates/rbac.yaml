@@ -39,6 +39,7 @@ rules:
 - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [{{ $read }}, patch]}
 - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [{{ $read }}]}
 - {apiGroups: [networking.k8s.io], resources: [ingresses, ingressclasses], verbs: [{{ $read }}]}
+- {apiGroups: [velero.io], resources: [restores], verbs: [list]}
 - {apiGroups: [autoscaling], resources: [horizontalpodautoscalers], verbs: [list]}
 - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [{{ $read }}]}
 - {apiGroups: [scheduling.k8s.io], resources: [priorityclasses], verbs: [{{ $read }}]}
