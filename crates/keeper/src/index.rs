@@ -3,6 +3,7 @@
 
 mod claims;
 mod drift;
+mod held;
 mod sharing;
 #[cfg(test)]
 mod tests;
@@ -48,6 +49,8 @@ struct Entry {
     claims: Vec<Claim>,
     /// The object as it was after the keeper's last write or look; `None` while it is not known to be as it should be.
     clean: Option<Seen>,
+    /// The state for which its deletion was held, until that changes.
+    held: Option<Box<Seen>>,
     /// The state that a watch reported during a write.
     during_write: Option<Box<Seen>>,
     /// Whether the list that is under way has it.

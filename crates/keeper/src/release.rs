@@ -25,6 +25,7 @@ use crate::removal::{
     Cause, Content, Contents, Dependents, Facts, Need, Ownership, Standing, Verdict, contains, decide, has_contents,
 };
 use crate::run::{Done, Work, manager};
+use crate::seen::Seen;
 use crate::surroundings::Survey;
 use crate::tracking::{self, MANAGED_BY, Operations};
 use crate::turns::in_turns;
@@ -279,11 +280,12 @@ impl Work<'_> {
         linkable: &Linkable,
         writes: &mut usize,
     ) -> Result<Option<Unfinished>, Error> {
+        let (shared, id) = (&self.keeper.shared, &item.identity);
+        let last_report = shared.index.lock().last_report(&id.object());
         let Some(observed) = self.observe(item, manager, prune.guard).await? else {
             *writes += self.link(item, &Value::Null, linkable, prune.guard).await?;
             return Ok(None);
         };
-        let (shared, id) = (&self.keeper.shared, &item.identity);
         let is_overdue = shared.index.lock().is_overdue(&id.object(), manager, shared.now());
         let Survey { facts, message, declarers } = self.survey(item, &observed, prune, linkable, is_overdue).await?;
         let warn = |reason, message: String| self.surroundings.iter().for_each(|it| it.warn(reason, &message));
@@ -299,6 +301,8 @@ impl Work<'_> {
         match verdict {
             Verdict::Leave => Ok(None),
             Verdict::Hold(reason) => {
+                shared.index.lock().hold(&id.object(), Seen::of(live), last_report);
+                shared.drifted.notify_one();
                 let hold = Hold { reason, uid: live.meta_str("uid").to_owned() };
                 Ok(Some(Unfinished::Held { hold, declarers }))
             }

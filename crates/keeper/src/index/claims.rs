@@ -23,14 +23,19 @@ impl Index {
             }
         };
         self.parents.entry(claim.parent.clone()).or_default().insert(key.clone());
-        let entry = self.objects.entry(key).or_default();
+        let entry = self.objects.entry(key.clone()).or_default();
         entry.is_expected = false;
         let claims = &mut entry.claims;
         match claims.iter_mut().find(|old| old.parent == claim.parent && old.manager == claim.manager) {
             Some(old) => {
                 (claim.content, claim.disturbed) = (old.content, old.disturbed);
                 claim.leaving = claim.leaving.map(|since| old.leaving.unwrap_or(since));
-                *old = claim;
+                let ends_protection = old.protects.is_some() && claim.protects.is_none();
+                let Claim { manager, .. } = std::mem::replace(old, claim);
+                // The other parents have kept the labels for this one, whose own apply may fail.
+                if ends_protection {
+                    self.displace_others(&key, &manager, true);
+                }
             }
             None => {
                 claims.reserve_exact(1);

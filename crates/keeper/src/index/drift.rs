@@ -52,6 +52,7 @@ impl Index {
 
     /// Records the state that a watch reports for an object.
     pub fn saw(&mut self, key: &ObjectKey, seen: Seen, now: Timestamp) {
+        self.review_hold(key, Some(&seen));
         let Some(entry) = self.objects.get_mut(key) else { return };
         entry.report(Some(&seen));
         if entry.writing > 0 {
@@ -71,6 +72,7 @@ impl Index {
 
     /// Records that an object is gone, or has lost its labels. `last` is its final state, if that is known.
     pub fn lost(&mut self, key: &ObjectKey, last: Option<Seen>, now: Timestamp) {
+        self.review_hold(key, None);
         let Some(entry) = self.objects.get_mut(key) else { return };
         entry.report(last.as_ref());
         // A later write has created the object again.

@@ -725,3 +725,18 @@ async fn an_orphaning_deletion_is_rejected_while_data_is_held() {
     let response = f.client.api(&tenancy::api::GLOBAL_TENANT_RESOURCES).delete("", "g", &params).await;
     assert!(response.unwrap_err().to_string().contains("release the held objects"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_held_claim_that_is_marked_to_be_kept_is_orphaned_before_the_next_resync() {
+    let f = Fixture::new().await;
+    replicate(&f, "g", &format!("resyncPeriod: 24h\n{}", block("protect: false", CLAIM))).await;
+    let edit = "{metadata: {annotations: {prune.stanchion.dev/confirm: 'true'}}, spec: {tenantSelector: {matchLabels: {a: b}}}}";
+    f.merge(GTR, "", "g", edit).await;
+    for (annotations, is_managed) in [("a: b", true), ("prune.stanchion.dev/keep: 'true'", false)] {
+        f.merge("PersistentVolumeClaim", "solar-b", "data", &format!("metadata: {{annotations: {{{annotations}}}}}"))
+            .await;
+        settle().await;
+        let claim = f.find("PersistentVolumeClaim", "solar-b", "data").await.unwrap();
+        assert_eq!(claim.label("projectcapsule.dev/managed-by").is_some(), is_managed);
+    }
+}

@@ -346,3 +346,18 @@ async fn an_application_leaves_the_objects_of_its_namesake_in_a_hub() {
         assert_eq!(has_password(&f, "default").await, stays);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_shared_object_loses_the_protection_that_a_failing_parent_withdraws() {
+    let f = Fixture::new().await;
+    let spec = |protect: bool, value: &str| {
+        let notes = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: notes}}, data: {{key: {value}}}}}");
+        format!("resyncPeriod: 24h\n{}", block(&format!("protect: {protect}"), &notes))
+    };
+    replicate(&f, "one", &spec(true, "a")).await;
+    replicate(&f, "two", &spec(false, "a")).await;
+    f.apply(&gtr("one", &spec(false, "b"))).await;
+    f.ready(GTR, "", "one", "False", "").await;
+    settle().await;
+    assert_eq!(f.find("ConfigMap", "solar-b", "notes").await.unwrap().label("projectcapsule.dev/protected-by"), None);
+}
