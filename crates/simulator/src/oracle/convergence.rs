@@ -24,7 +24,7 @@ const HISTORICAL_KINDS: [&str; 8] = [
 const CLUSTER_KINDS: [&str; 6] =
     ["Namespace", "Tenant", "GlobalTenantResource", "GlobalResourceQuota", "GlobalCustomQuota", "ResourcePool"];
 /// Parts of the paths of fields that record history, or that the server allocates.
-const HISTORICAL_FIELDS: [&str; 23] = [
+const HISTORICAL_FIELDS: [&str; 24] = [
     "evision",
     "rollback",
     "publishVersion",
@@ -44,6 +44,7 @@ const HISTORICAL_FIELDS: [&str; 23] = [
     "stanchion.dev/moved",
     "stanchion.dev/target-tenants",
     "stanchion.dev/records",
+    "stanchion.dev/pool-grants",
     "stanchion.dev/generated-as",
     "annotations.note",
     "active-until",

@@ -1,7 +1,7 @@
 //! The annotations by which a write to a namespace leaves work for the controllers. No member can change them.
 
 use super::namespaces::is_exempt;
-use crate::api::labels::{BOOKKEEPING, FORMER_TENANT, HAS_TENANT, MOVED, RELABEL, UNRECORDED};
+use crate::api::labels::{BOOKKEEPING, FORMER_TENANT, HAS_TENANT, MOVED, POOL_GRANTS, RELABEL, UNRECORDED};
 use crate::api::metadata::Field;
 use crate::api::rule::NAMESPACE;
 use crate::index::{TENANT_LABEL, is_terminating};
@@ -19,9 +19,11 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
         return false;
     }
     let (old, before) = (request.old.unwrap_or(&Value::Null), Field::Annotations.of(namespace).clone());
-    // A namespace from a backup lists the keys that its Tenant may have withdrawn since.
-    let may_set =
-        |key: &str| (key == MOVED || key == UNRECORDED && request.old.is_none()) && is_administrator(shared, request);
+    // A namespace from a backup lists its grants, and the keys that its Tenant may have withdrawn since.
+    let may_set = |key: &str| {
+        (key == MOVED || [UNRECORDED, POOL_GRANTS].contains(&key) && request.old.is_none())
+            && is_administrator(shared, request)
+    };
     for key in BOOKKEEPING.into_iter().filter(|key| !may_set(key)) {
         match old.annotation(key) {
             Some(value) => Field::Annotations.set(namespace, key, value),

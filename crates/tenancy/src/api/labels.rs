@@ -56,8 +56,10 @@ pub const MOVED: &str = keeper::internal::moves::MOVED;
 pub const REQUESTED_IN: &str = "permit.stanchion.dev/tenant";
 /// The annotation of a permit with the other namespaces of that tenant in which it has targets, separated by commas.
 pub const TENANT_NAMESPACES: &str = "permit.stanchion.dev/tenant-namespaces";
+/// The annotation of a namespace with its granted ResourcePoolClaims, which a restore brings back later than the namespace.
+pub const POOL_GRANTS: &str = "tenancy.stanchion.dev/pool-grants";
 /// The annotations of a namespace that the manager and admission maintain.
-pub const BOOKKEEPING: [&str; 4] = [UNRECORDED, RELABEL, HAS_TENANT, MOVED];
+pub const BOOKKEEPING: [&str; 5] = [UNRECORDED, RELABEL, HAS_TENANT, MOVED, POOL_GRANTS];
 /// The annotation of a permit with the manager's signature of its snapshot.
 pub const SIGNATURE: &str = "permit.stanchion.dev/signature";
 

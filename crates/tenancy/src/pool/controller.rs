@@ -5,7 +5,7 @@ use super::claims::{self, Report};
 use super::overlap::Rivals;
 use super::plan::{Plan, Snapshot};
 use super::spec::{self, ClaimId, POOL_LABEL, Pool, Selectors, quota_name};
-use super::{metrics, status};
+use super::{metrics, restores, status};
 use crate::api::amounts::Amounts;
 use crate::api::labels::FINALIZER;
 use crate::api::pool::{ClaimSpec, PoolRef, PoolSpec, PoolStatus};
@@ -134,7 +134,9 @@ impl Pools {
             affected.retain(|pool| {
                 let selectors = Selectors::of(pool);
                 let [old, new] = [&change.old, &change.new].map(|it| {
-                    it.as_ref().filter(|namespace| selectors.select(namespace)).map(|it| it.label(TENANT_LABEL))
+                    let selected = it.as_ref().filter(|namespace| selectors.select(namespace));
+                    let recorded = it.as_ref().map(|it| restores::recorded(it, pool.name())).unwrap_or_default();
+                    (selected.map(|it| it.label(TENANT_LABEL)), recorded)
                 });
                 old != new
             });
@@ -172,6 +174,7 @@ impl Pools {
         for quota in &plan.obsolete {
             errors.extend(delete_unchanged(&quotas, quota).await.err().map(Error::from));
         }
+        errors.extend(self.record_grants(object.name(), &plan).await);
         let race = errors.extract_if(.., |error| error.is_race()).last();
         errors.extend(self.update_claims(&object, pool, &plan, &failures).await);
         race.map_or(Ok(()), Err)?;
@@ -273,10 +276,10 @@ impl Pools {
     }
 
     async fn snapshot(&self, name: &str, pool: &Pool) -> Snapshot {
-        let namespaces = self.shared.tenancy.every_namespace();
-        let terminating = namespaces.iter().filter(|it| is_terminating(it) && pool.selectors.matches(it));
+        let cached = self.shared.tenancy.every_namespace();
+        let terminating = cached.iter().filter(|it| is_terminating(it) && pool.selectors.matches(it));
         let terminating = terminating.map(|namespace| namespace.name().to_owned()).collect();
-        let namespaces = namespaces.iter().filter(|namespace| pool.selectors.select(namespace));
+        let namespaces = cached.iter().filter(|namespace| pool.selectors.select(namespace));
         let cache = &self.quotas().cache;
         cache.index(BY_NAME, |quota| vec![quota.name().to_owned()]);
         cache.synced().await;
@@ -284,6 +287,7 @@ impl Pools {
         Snapshot {
             namespaces: namespaces.map(|namespace| namespace.name().to_owned()).collect(),
             terminating,
+            cached,
             claims: self.claims.indexed(BY_POOL, name),
             quotas: quotas.map(|quota| (quota.namespace().to_owned(), quota)).collect(),
             prior_usage: BTreeMap::new(),
@@ -330,6 +334,24 @@ impl Pools {
             failures.extend(failure.map(|error| (namespace.clone(), Error::from(error))));
         }
         failures
+    }
+
+    /// Records the grants in their namespaces. An admission policy may forbid that, which must not stop the pool.
+    async fn record_grants(&self, pool: &str, plan: &Plan) -> Vec<Error> {
+        let (mut grants, mut errors) = (BTreeMap::<&str, Vec<&Grant>>::new(), Vec::new());
+        plan.allocation.grants.iter().for_each(|grant| grants.entry(&grant.id.namespace).or_default().push(grant));
+        let api = self.shared.client.api(&NAMESPACES);
+        for namespace in plan.settled.iter().filter(|it| !is_terminating(it)) {
+            let grants = grants.remove(namespace.name()).unwrap_or_default();
+            let handle = Handle::new(&api, namespace.clone());
+            match ignore_gone(handle.patch(|latest| restores::recording(latest, pool, &grants)).await) {
+                Err(Error::Request(error)) if matches!(error.code(), 400 | 403 | 422) => {
+                    tracing::warn!(%error, namespace = namespace.name(), "failed to record the grants of a pool");
+                }
+                recorded => errors.extend(recorded.err()),
+            }
+        }
+        errors
     }
 
     async fn update_claims(

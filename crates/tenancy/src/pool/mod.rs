@@ -10,5 +10,6 @@ pub(crate) mod controller;
 mod metrics;
 pub(crate) mod overlap;
 mod plan;
+mod restores;
 pub(crate) mod spec;
 pub(crate) mod status;

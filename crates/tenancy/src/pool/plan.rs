@@ -2,7 +2,7 @@
 
 use super::allocation::{Allocation, Grant, State, allocate};
 use super::spec::{Claim, ClaimId, Pool, deferral};
-use super::status;
+use super::{restores, status};
 use crate::api::amounts::Amounts;
 use jiff::Timestamp;
 use object::Value;
@@ -19,6 +19,8 @@ pub struct Snapshot {
     pub namespaces: BTreeSet<String>,
     /// The namespaces that would be selected if they were not terminating.
     pub terminating: BTreeSet<String>,
+    /// Every namespace, as the cache had it.
+    pub cached: Vec<Arc<Value>>,
     pub claims: Vec<Arc<Value>>,
     /// By namespace.
     pub quotas: BTreeMap<String, Arc<Value>>,
@@ -38,7 +40,9 @@ pub struct Plan {
     pub rejected: BTreeMap<ClaimId, String>,
     /// The ResourceQuotas in namespaces that are not selected.
     pub obsolete: Vec<Arc<Value>>,
-    /// The time until the next restored claim joins the queue.
+    /// The namespaces that record their grants, because no restore is expected to bring them a claim.
+    pub settled: Vec<Arc<Value>>,
+    /// The time until the next restored claim joins the queue, or a missing one leaves it.
     pub deferral: Option<Duration>,
     pub state: State,
     pub allocation: Allocation,
@@ -87,9 +91,31 @@ impl Snapshot {
                 Err(reason) => _ = rejected.insert(id, reason),
             }
         }
+        let mut settled = Vec::new();
+        for namespace in &self.cached {
+            let mut expected = restores::expected(namespace, name, self.now);
+            let is_selected = self.namespaces.contains(namespace.name());
+            expected.retain(|(claim, _)| pool.accept(name, is_selected, claim).is_ok());
+            let count = state.claims.len();
+            for (claim, left) in expected {
+                if !rejected.contains_key(&claim.id) && state.claims.iter().all(|it| it.id != claim.id) {
+                    state.claims.push(claim);
+                    deferrals.push(left);
+                }
+            }
+            settled.extend((state.claims.len() == count).then(|| namespace.clone()));
+        }
         let obsolete =
             self.quotas.values().filter(|quota| !self.namespaces.contains(quota.namespace())).cloned().collect();
         let deferral = deferrals.into_iter().min();
-        Plan { claims: self.claims.clone(), rejected, obsolete, deferral, allocation: allocate(pool, &state), state }
+        Plan {
+            claims: self.claims.clone(),
+            rejected,
+            obsolete,
+            settled,
+            deferral,
+            allocation: allocate(pool, &state),
+            state,
+        }
     }
 }
