@@ -5,13 +5,13 @@
 
 use crate::abandoned::{APPLICATION_NAME, APPLICATIONS, application_of};
 use crate::api::TENANT_RESOURCES;
-use crate::api::labels::RELABEL;
+use crate::api::labels::{RELABEL, TENANT_LABELS};
 use crate::api::resources::Metadata;
 use crate::index::TENANT_LABEL;
 use crate::permit::strays::identity;
 use crate::replication::recovery::{has_unique_values, is_in_live_namespace};
 use crate::shared::Shared;
-use client::resources::{PERSISTENT_VOLUME_CLAIMS, SECRETS};
+use client::resources::{PERSISTENT_VOLUME_CLAIMS, ROLE_BINDINGS, SECRETS};
 use client::{Client, Error, ListParams, Resource};
 use keeper::guard::delete_if_unchanged;
 use keeper::internal::prune::{GENERATED, Guard};
@@ -26,26 +26,36 @@ const KINDS: [Resource; 4] = [SECRETS, REVISIONS, APPLICATIONS, TENANT_RESOURCES
 const REVISIONS: Resource =
     Resource::known("core.oam.dev", "v1beta1", "applicationrevisions", "ApplicationRevision", true);
 
-/// The namespace in which an object was saved.
-#[derive(Clone, Copy, PartialEq, Eq)]
+/// The namespace in which an object was saved. Each variant makes more objects misplaced than the previous one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Source {
+    /// The object may be a user's copy.
+    Unknown,
+    /// The restore makes a clone.
+    OtherName,
     /// It had the name of the object's new namespace.
     SameName,
-    /// It may have had another name.
-    Unknown,
 }
 
 /// Returns the explanation for users if an object belongs to another tenant than that of a `namespace`.
 pub(crate) fn explain(shared: &Shared, kind: &str, object: &Value, namespace: &str, source: Source) -> Option<String> {
     let saved = object.label(TENANT_LABEL)?;
-    let current = shared.tenancy.tenant_of(namespace).filter(|current| current != saved)?;
-    let namespace = shared.tenancy.namespace(namespace)?;
+    let Some(current) = shared.tenancy.tenant_of(namespace) else {
+        // Nothing would confine the Applications and replications that its subjects create there.
+        let widens_access = kind == ROLE_BINDINGS.kind
+            && TENANT_LABELS.iter().all(|key| object.label(key) == Some(saved))
+            && !shared.trust.is_guarded(namespace)
+            && (source > Source::Unknown || shared.semantics >= Semantics::V0_5);
+        return widens_access
+            .then(|| format!("this object was made for tenant {saved:?}, but its namespace has no tenant"));
+    };
+    let namespace = shared.tenancy.namespace(namespace).filter(|_| current != saved)?;
     let is_data = kind == PERSISTENT_VOLUME_CLAIMS.kind || object.annotation(GENERATED) == Some("true");
     let is_misplaced = match moves::has_moved(&namespace) {
         // Data moves with its namespace.
         true if is_data && moves::former_tenants(&namespace).any(|former| former == saved) => false,
         // Release 0.4.0 lets a backup tool clone a namespace for another tenant.
-        false if shared.semantics < Semantics::V0_5 && source == Source::Unknown => {
+        false if shared.semantics < Semantics::V0_5 && source < Source::SameName => {
             kind == SECRETS.kind && is_managed(object) && !is_data
         }
         // An Application goes with its objects, because it would replace those that it lacks.

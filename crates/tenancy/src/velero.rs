@@ -1,5 +1,6 @@
 //! Reads Velero's Restores. A restored object does not show whether its namespace had another name in the backup.
 
+use crate::misplaced::Source;
 use crate::shared::Shared;
 use client::{ListParams, Resource};
 use keeper::internal::restore::RESTORE_NAME;
@@ -12,13 +13,17 @@ const LABEL_LENGTH: usize = 63;
 /// The part of a longer name that Velero keeps in a label, before a hash.
 const PREFIX_LENGTH: usize = 57;
 
-/// Returns whether Velero is restoring an object into the `namespace` in which it was saved.
-pub(crate) async fn restores_in_place(shared: &Shared, object: &Value, namespace: &str) -> Result<bool, Error> {
-    let Some(label) = object.label(RESTORE_NAME) else { return Ok(false) };
-    let mut is_in_place = false;
-    let note = |restore: Value| is_in_place |= is_running(&restore, label) && !renames_to(&restore, namespace);
+/// Returns where an object was saved, if Velero is restoring it into a `namespace`. Anyone may be able to create another Restore of
+/// the same name, so the strictest one counts.
+pub(crate) async fn source(shared: &Shared, object: &Value, namespace: &str) -> Result<Option<Source>, Error> {
+    let Some(label) = object.label(RESTORE_NAME) else { return Ok(None) };
+    let mut strictest = None;
+    let note = |restore: Value| {
+        let source = if renames_to(&restore, namespace) { Source::OtherName } else { Source::SameName };
+        strictest = strictest.max(is_running(&restore, label).then_some(source));
+    };
     for_each_served(&shared.client.api(&RESTORES), "", ListParams::default(), note).await?;
-    Ok(is_in_place)
+    Ok(strictest)
 }
 
 /// Returns whether a Restore still creates objects with a `label`. Afterwards, one with that label is a user's copy.

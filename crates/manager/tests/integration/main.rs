@@ -26,4 +26,5 @@ mod retention;
 mod several_parents;
 mod tables;
 mod unapplied_orphans;
+mod velero;
 mod withdrawals;

@@ -186,33 +186,3 @@ async fn a_paused_parent_records_the_tenant_that_its_namespace_joins() {
         assert!(recorded.ends_with(" shop:solar:"), "{kind}: {recorded}");
     }
 }
-
-#[tokio::test(start_paused = true)]
-async fn velero_clones_a_namespace_for_another_tenant_but_restores_nothing_into_a_reused_name() {
-    let f = Fixture::new().await;
-    f.apply(
-        "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: restores.velero.io},
-          spec: {group: velero.io, scope: Namespaced, names: {plural: restores, kind: Restore}, versions: [{name: v1, served: true,
-            storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}",
-    )
-    .await;
-    let (long, shortened) = ("n".repeat(70), "n".repeat(57) + "0a1b2c");
-    for (name, label, fields, is_accepted) in [
-        ("plain", "plain", "spec: {}", false),
-        (&long, &shortened, "spec: {}", false),
-        ("other", "other", "spec: {namespaceMapping: {solar-a: wind-b, wind-a: wind-a}}", false),
-        ("clone", "clone", "spec: {namespaceMapping: {solar-a: wind-a}}", true),
-        ("ended", "ended", "status: {completionTimestamp: '2026-01-01T00:00:00Z'}", true),
-    ] {
-        f.apply(&format!(
-            "{{apiVersion: velero.io/v1, kind: Restore, metadata: {{name: {name}, namespace: default}}, {fields}}}"
-        ))
-        .await;
-        let metadata = format!("{name}, labels: {{capsule.clastix.io/tenant: solar, velero.io/restore-name: {label}}}");
-        let secret = yaml::parse(SECRET.replace("password", &metadata).as_bytes()).unwrap();
-        let api = f.client.acting_as("velero", &["system:masters"]).api(&client::resources::SECRETS);
-        let names_tenant =
-            api.create("wind-a", &secret).await.err().map(|it| it.to_string().contains("made for tenant"));
-        assert_eq!(names_tenant, (!is_accepted).then_some(true), "{name}");
-    }
-}

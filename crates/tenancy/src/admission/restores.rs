@@ -3,6 +3,7 @@
 use super::namespaces::is_exempt;
 use super::{Rejection, Request};
 use crate::api::metadata::field_managers;
+use crate::index::TENANT_LABEL;
 use crate::misplaced::{self, Source};
 use crate::replication::recovery::is_parents_manager;
 use crate::shared::Shared;
@@ -13,27 +14,31 @@ use keeper::internal::restore::RESTORE_NAME;
 use object::Value;
 use runtime::internal::Semantics;
 
-/// Checks a new object before its tenant labels are replaced.
+/// Checks an object before its tenant labels are replaced. Velero can be told to update one whose name is taken.
 pub(super) async fn check(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), Rejection> {
-    if request.operation != "CREATE" || !request.subresource.is_empty() {
+    let keeps_label = request.old.is_some_and(|old| old.label(TENANT_LABEL) == object.label(TENANT_LABEL));
+    if keeps_label || !request.subresource.is_empty() || is_exempt(shared, request) {
         return Ok(());
     }
     let explain = |source| misplaced::explain(shared, request.kind, object, request.namespace, source);
-    let Some(reason) = explain(Source::SameName) else { return Ok(()) };
+    let mut reason = explain(Source::Unknown).filter(|_| resembles_restore(shared, request, object));
+    // Velero is asked only if the strictest source would make a difference.
+    if reason.is_none() && explain(Source::SameName).is_some() {
+        reason = Box::pin(velero::source(shared, object, request.namespace)).await?.and_then(explain);
+    }
+    let Some(reason) = reason else { return Ok(()) };
+    Err(format!(
+        "{reason}; restore it while the namespace is in the former, or create the object without labels to hand it over"
+    )
+    .into())
+}
+
+/// Returns whether a request may come from any backup tool.
+fn resembles_restore(shared: &Shared, request: &Request<'_>, object: &Value) -> bool {
     // Release 0.4.0 lets an administrator copy a Secret with its labels. A parent's copy has those of its source too.
     let has_moved = shared.tenancy.namespace(request.namespace).is_some_and(|it| moves::has_moved(&it));
     let may_restore = (has_moved || shared.semantics >= Semantics::V0_5) && is_administrator(shared, request);
-    let is_restore = (may_restore || object.label(RESTORE_NAME).is_some())
-        && !is_exempt(shared, request)
-        && !field_managers(object).all(is_parents_manager);
-    if is_restore
-        && (explain(Source::Unknown).is_some()
-            || Box::pin(velero::restores_in_place(shared, object, request.namespace)).await?)
-    {
-        return Err(format!(
-            "{reason}; restore it while the namespace is in the former, or create the object without labels to hand it over"
-        )
-        .into());
-    }
-    Ok(())
+    request.operation == "CREATE"
+        && (may_restore || object.label(RESTORE_NAME).is_some())
+        && !field_managers(object).all(is_parents_manager)
 }

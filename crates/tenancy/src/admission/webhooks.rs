@@ -61,6 +61,11 @@ pub fn mutating(user: &str) -> Vec<Value> {
             .when("by-the-cluster", format!("!({})", not_cluster()))
             .set("timeoutSeconds", 1_i64.into()),
         namespaces("other-namespaces").when("outside-tenants", outside_tenants()).fail_open(),
+        Hook::new("restored-bindings", RBAC, &["rolebindings"], WRITES)
+            .for_users(user)
+            .set("objectSelector", selector(TENANT_LABEL, "Exists"))
+            .set("namespaceSelector", selector(TENANT_LABEL, "DoesNotExist"))
+            .fail_open(),
     ];
     hooks.map(|hook| hook.0).into()
 }
@@ -300,8 +305,7 @@ impl Hook {
 
     /// Limits the webhook to objects in namespaces that have a label.
     fn in_namespaces(self, label: &str) -> Self {
-        let expression = map! { "key" => label, "operator" => "Exists" };
-        self.namespaced().set("namespaceSelector", map! { "matchExpressions" => vec![expression] }.into())
+        self.namespaced().set("namespaceSelector", selector(label, "Exists"))
     }
 
     /// Limits the webhook to objects in any namespace.
@@ -309,6 +313,10 @@ impl Hook {
         list_mut(&mut self.0, "rules").iter_mut().for_each(|rule| rule.set_at(&["scope"], "Namespaced".into()));
         self
     }
+}
+
+fn selector(label: &str, operator: &str) -> Value {
+    map! { "matchExpressions" => vec![map! { "key" => label, "operator" => operator }] }.into()
 }
 
 fn is_allowed(group: &str, resource: &str, verb: &str) -> String {
