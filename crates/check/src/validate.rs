@@ -243,7 +243,7 @@ impl<'a> Check<'a> {
             let [old, new] = [before, entry].map(|version| &version.manifest.value);
             let is_hook = before.deployer.runs_as_hook(old) || entry.deployer.runs_as_hook(new);
             let is_reused = settings.reviews && entry.deployer.reuses_hook(old, new);
-            if is_hook && !is_reused || requests[position].update == Update::Skip {
+            if is_hook && !is_reused && !crate::input::is_crd(new) || requests[position].update == Update::Skip {
                 return None;
             }
             let mut stored = Retained::of(entry.deployer, new).align(old, new).map_or(Cow::Borrowed(old), Cow::Owned);

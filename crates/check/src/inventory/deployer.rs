@@ -1,6 +1,6 @@
 //! Deployers: the request that each one sends, and the objects that it deletes.
 
-use super::{Entry, Listing, Opaque, Retained};
+use super::{Entry, Listing, Opaque, Packaging, Retained};
 use crate::input::place::Place;
 use crate::input::{Manifest, is_crd, type_of};
 use crate::proof::Doubt;
@@ -100,6 +100,7 @@ pub(crate) enum Removal {
 /// When a hook runs, and when its object is deleted.
 struct Hook {
     runs_in_updates: bool,
+    has_unknown_phase: bool,
     is_deleted_before: bool,
     is_deleted_after: bool,
     is_deleted_on_failure: bool,
@@ -133,6 +134,8 @@ pub(crate) struct Deployer {
     pub revisions: BTreeSet<String>,
     /// The `Chart.yaml` of a HelmRelease or a root, if that is available in a review.
     pub chart: Option<Value>,
+    /// How Flux packages that chart, if it is local.
+    pub packaging: Option<Packaging>,
     /// An ApplicationSet generates it for the clusters that match any of these.
     pub cluster_selectors: Vec<Labels>,
     /// Whether it fails on a namespaced object without a namespace.
@@ -175,9 +178,10 @@ impl Deployer {
     /// Returns whether it creates an object as a hook, and never updates it. Either tool may apply a root.
     pub fn runs_as_hook(&self, object: &Value) -> bool {
         let is_of_argo = object.annotation("argocd.argoproj.io/hook").is_some_and(|hook| hook != "Skip");
-        let is_of_helm = object.annotation("helm.sh/hook").is_some();
+        let is_of_helm = object.annotation("helm.sh/hook").is_some_and(|hook| hook != "crd-install");
         match self.tool {
-            _ if is_crd(object) => false,
+            // Unlike Argo CD, Helm never deletes a hook that is a CRD.
+            Tool::User | Tool::Helm if is_crd(object) => false,
             Tool::User | Tool::Argo => is_of_argo || is_of_helm,
             Tool::Helm => is_of_helm,
             Tool::Flux | Tool::ArgoSet => false,
@@ -321,18 +325,26 @@ impl Deployer {
             .then_some("Replace=true with Force=true deletes it and creates it again in each sync")
     }
 
-    /// Returns whether an update runs a hook whose previous object still exists.
+    /// Returns whether an update meets the object that the last run of a hook has left.
     pub fn reuses_hook(&self, old: &Value, new: &Value) -> bool {
-        !new.name().is_empty()
-            && self.hook(old).is_some_and(|hook| !hook.is_deleted_after)
-            && self.hook(new).is_some_and(|hook| hook.runs_in_updates && !hook.is_deleted_before)
+        let Some(previous) = self.hook(old).filter(|hook| !hook.is_deleted_after && !new.name().is_empty()) else {
+            return false;
+        };
+        match self.hook(new) {
+            Some(hook) => hook.runs_in_updates && !hook.is_deleted_before,
+            None => self.tool == Tool::Argo && previous.runs_in_updates,
+        }
+    }
+
+    /// Returns whether Argo CD never applies an object, because it knows none of its hook's phases.
+    pub fn has_unknown_phase(&self, object: &Value) -> bool {
+        self.hook(object).is_some_and(|hook| hook.has_unknown_phase)
     }
 
     /// Returns why an object is deleted if a sync or an upgrade fails, whatever the cause of the failure is.
     pub fn deletion_on_failure(&self, object: &Value) -> Option<&'static str> {
         if let Some(hook) = self.hook(object) {
-            let is_deleted = self.tool == Tool::Argo && hook.runs_in_updates && hook.is_deleted_on_failure;
-            return is_deleted.then_some("it is a hook that a failed sync deletes");
+            return hook.is_deleted_on_failure.then_some("it is a hook that a failed sync deletes");
         }
         let remediation = self.object.at(&["spec", "upgrade", "remediation"])?;
         let has_retries = remediation.get("retries").and_then(Value::as_int).is_some_and(|retries| retries != 0);
@@ -346,29 +358,38 @@ impl Deployer {
         if !self.runs_as_hook(hook) {
             return None;
         }
-        let values = |key: &str| -> Vec<String> {
-            let values = hook.annotation(key).unwrap_or_default().split(',').map(str::trim);
-            values.filter(|value| !value.is_empty()).map(str::to_lowercase).collect()
+        // Helm ignores the case of a value, whereas Argo CD ignores a value that is not spelt exactly.
+        let is_argo = self.tool == Tool::Argo;
+        let has = |key: &str, wanted: &str| {
+            let mut values = hook.annotation(key).unwrap_or_default().split(',').map(str::trim);
+            values.any(|value| value == wanted || !is_argo && value.eq_ignore_ascii_case(wanted))
         };
-        let has_any = |values: &[String], wanted: &[&str]| values.iter().any(|value| wanted.contains(&value.as_str()));
-        let helm_events = values("helm.sh/hook");
-        let mut policies = values("helm.sh/hook-delete-policy");
-        let mut runs = has_any(&helm_events, &["pre-upgrade", "post-upgrade"]);
-        if self.tool == Tool::Argo {
-            // Argo CD's own events take precedence, and every sync is also an installation.
-            runs = match &values("argocd.argoproj.io/hook")[..] {
-                [] => runs || has_any(&helm_events, &["pre-install", "post-install"]),
-                events => has_any(events, &["presync", "sync", "postsync"]),
-            };
-            policies.extend(values("argocd.argoproj.io/hook-delete-policy"));
-        }
+        let has_event = |events: &[&str]| events.iter().any(|event| has("helm.sh/hook", event));
+        let has_phase = |phases: &[&str]| is_argo && phases.iter().any(|phase| has("argocd.argoproj.io/hook", phase));
+        let has_policy = |of_helm, of_argo| {
+            has("helm.sh/hook-delete-policy", of_helm)
+                || is_argo && has("argocd.argoproj.io/hook-delete-policy", of_argo)
+        };
+        // Argo CD's own phases take precedence, and every sync is also an installation.
+        let is_upgrade =
+            has_event(&["pre-upgrade", "post-upgrade"]) || is_argo && has_event(&["pre-install", "post-install"]);
+        let runs = has_phase(&["PreSync", "Sync", "PostSync"]) || is_upgrade && !has_phase(&["SyncFail", "Skip"]);
+        let on_success = has_policy("hook-succeeded", "HookSucceeded");
+        let on_failure = has_policy("hook-failed", "HookFailed");
+        let has_default_policy = if is_argo {
+            !on_success && !on_failure
+        } else {
+            hook.annotation("helm.sh/hook-delete-policy").is_none_or(str::is_empty)
+        };
         Some(Hook {
             runs_in_updates: runs,
-            is_deleted_before: policies.is_empty()
-                || has_any(&policies, &["before-hook-creation", "beforehookcreation"]),
-            is_deleted_after: has_any(&policies, &["hook-succeeded", "hooksucceeded"])
-                || hook.at(&["spec", "ttlSecondsAfterFinished"]).is_some(),
-            is_deleted_on_failure: has_any(&policies, &["hook-failed", "hookfailed"]),
+            has_unknown_phase: is_argo
+                && hook.annotation("argocd.argoproj.io/hook").is_some()
+                && !runs
+                && !has_phase(&["SyncFail", "Skip", "PreDelete", "PostDelete"]),
+            is_deleted_before: has_default_policy || has_policy("before-hook-creation", "BeforeHookCreation"),
+            is_deleted_after: on_success || hook.at(&["spec", "ttlSecondsAfterFinished"]).is_some(),
+            is_deleted_on_failure: is_argo && runs && on_failure || has_phase(&["SyncFail"]),
         })
     }
 
@@ -384,9 +405,8 @@ impl Deployer {
 
     /// Returns whether Flux keeps the packaged chart of this HelmRelease for `new`, even if the chart's files change.
     pub fn keeps_chart_for(&self, new: &Deployer) -> bool {
-        let [before, after] =
-            [self, new].map(|release| release.object.at(&["spec", "chart", "spec"]).zip(release.chart_version()));
-        before == after && after.is_some_and(|(spec, _)| text(spec, &["reconcileStrategy"]) != "Revision")
+        let Some((before, after)) = self.packaging.as_ref().zip(new.packaging.as_ref()) else { return false };
+        self.chart_version() == new.chart_version() && !self.is_uninstalled_by(new) && before.keeps_version_for(after)
     }
 
     fn chart_version(&self) -> Option<&Value> {

@@ -2,6 +2,7 @@
 
 mod deployer;
 mod opaque;
+mod packaging;
 pub(crate) mod pairing;
 pub(crate) mod phase;
 mod retained;
@@ -9,6 +10,7 @@ pub(crate) mod servers;
 
 pub(crate) use deployer::{Deployer, Extent, Method, Removal, Request, Site, Tool, Update, has_flux_option};
 pub(crate) use opaque::{FileState, Opaque, Snapshot};
+pub(crate) use packaging::Packaging;
 pub(crate) use retained::Retained;
 
 use crate::coverage::Coverage;

@@ -197,6 +197,7 @@ impl<'a> Declared<'a> {
                 let release = flux::release(context, references, manifest, &mut declared.build);
                 if context.sources.reviews {
                     declared.deployer.chart = release.as_ref().and_then(|release| release.metadata_of_chart(context));
+                    declared.deployer.packaging = release.as_ref().and_then(|release| release.packaging.clone());
                 }
                 declared.add_releases(context, release);
             }

@@ -24,6 +24,11 @@ pub(super) fn matches(pattern: &str, text: &str) -> bool {
 
 /// Like [`matches()`], in the syntax of Argo CD: `{a,b}` lists alternatives, and `[!a]` negates a class.
 pub(crate) fn matches_with_braces(pattern: &str, text: &str) -> bool {
+    matches_with_separator(pattern, text, None)
+}
+
+/// Like [`matches_with_braces`], but of the wildcards only `**` matches the separator.
+pub(crate) fn matches_with_separator(pattern: &str, text: &str, separator: Option<char>) -> bool {
     let text: Vec<char> = text.chars().collect();
     // The lengths of the prefixes of `text` that the pattern matches so far.
     let mut ends = BTreeSet::from([0]);
@@ -41,8 +46,15 @@ pub(crate) fn matches_with_braces(pattern: &str, text: &str) -> bool {
                 ends.append(completed);
                 groups.pop();
             }
-            ('*', _) => ends = ends.first().into_iter().flat_map(|first| *first..=text.len()).collect(),
-            ('?', _) => ends = advance(&ends, &|_| true),
+            ('*', _) => {
+                let crosses = rest.next_if_eq(&'*').is_some();
+                for (end, next) in text.iter().enumerate() {
+                    if ends.contains(&end) && (crosses || Some(*next) != separator) {
+                        ends.insert(end + 1);
+                    }
+                }
+            }
+            ('?', _) => ends = advance(&ends, &|next| Some(next) != separator),
             ('[', _) => {
                 let Some(Token::Class { ranges, is_negated }) = class(&mut rest, '!') else { return false };
                 ends = advance(&ends, &|next| ranges.iter().any(|range| range.contains(&next)) != is_negated);

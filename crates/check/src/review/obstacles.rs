@@ -2,15 +2,15 @@
 
 use super::fate::Successors;
 use super::project::Projects;
-use super::{Review, edits, is_accepted};
+use super::{Review, edits, is_accepted, names};
 use crate::finding::{Diagnostic, Finding, Severity};
-use crate::input::type_of;
+use crate::input::{is_crd, type_of};
 use crate::inventory::{Entry, Site, Tool, Update};
 use crate::proof::Judgement;
 use crate::references;
 use crate::repository::fields::{given, is_true, list, text};
 use object::Value;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 /// Returns the obstacles that the change introduces. `deleted` are the objects that it deletes for good.
 pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted: &[(&Site, Entry)]) -> Vec<Finding> {
@@ -20,6 +20,10 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted
     let gone = Vec::from_iter(
         deleted.iter().filter(|(site, old)| !provided.contains(&(*site, references::name(old.manifest)))),
     );
+    let mut copies: HashMap<_, Vec<usize>> = HashMap::new();
+    for (position, entry) in review.new.entries.iter().enumerate() {
+        copies.entry((&entry.deployer.site, review.identity(entry))).or_default().push(position);
+    }
     let mut findings = Vec::new();
     for (position, entry) in review.new.entries.iter().enumerate() {
         let Entry { manifest, deployer, .. } = *entry;
@@ -31,11 +35,16 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted
         let mut warnings =
             Vec::from_iter(denial.filter(|_| before.and_then(|old| old_projects.deny_object(old)).is_none()));
         warnings.extend(before.and_then(|before| remaining_hook(review, before, entry)));
+        let never_runs = |entry: &Entry| entry.deployer.has_unknown_phase(&entry.manifest.value);
+        if never_runs(entry) && !before.is_some_and(never_runs) {
+            warnings.push("Argo CD never runs this hook, because it names no phase such as PreSync".to_owned());
+        }
         let needed = gone.iter().filter(|(site, old)| **site == deployer.site && needs(&manifest.value, old));
         warnings.extend(
             needed.map(|(_, old)| format!("it needs {}, which this change removes", old.manifest.qualified_name())),
         );
-        let conflict = before.and_then(|before| ownership_conflict(review, successors, before, entry));
+        let copies = copies.get(&(&deployer.site, review.identity(entry))).map_or(&[][..], Vec::as_slice);
+        let conflict = ownership_conflict(review, successors, before, entry, copies);
         for (severity, message) in warnings.into_iter().map(|message| (Severity::Warning, message)).chain(conflict) {
             let severity =
                 if is_accepted(review.settings, manifest, &deployer.site) { Severity::Note } else { severity };
@@ -53,7 +62,9 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted
         if let Some((denial, place)) = projects.deny_application(new).zip(new.place.as_ref())
             && !known.contains(&(super::key(new), denial.clone()))
         {
-            findings.push(place.finding(Severity::Warning, format!("{}: {denial}", new.name)));
+            let is_accepted = review.settings.accepted.iter().any(|name| names(name, &new.name, &new.home().name));
+            let severity = if is_accepted { Severity::Note } else { Severity::Warning };
+            findings.push(place.finding(severity, format!("{}: {denial}", new.name)));
         }
     }
     findings.dedup();
@@ -90,42 +101,58 @@ fn remaining_hook(review: &Review, before: &Entry, after: &Entry) -> Option<Stri
     remains.then(|| "the upgrade fails if this hook exists; its deletion policy lacks before-hook-creation".to_owned())
 }
 
-/// Reports an object that exists for another deployer, if the current one does not adopt such objects.
+/// Reports an object that another deployer has too, if the current one does not adopt such objects. `copies` are the
+/// positions of the object's current entries.
 fn ownership_conflict<'a>(
     review: &Review<'a>,
     successors: &Successors<'a>,
-    before: &Entry<'a>,
+    before: Option<&Entry<'a>>,
     after: &Entry<'a>,
+    copies: &[usize],
 ) -> Option<(Severity, String)> {
-    let owner = before.deployer;
-    if owner.name == after.deployer.name
-        || after.manifest.is_chart_crd
-        || after.deployer.runs_as_hook(&after.manifest.value)
-    {
-        return None;
-    }
-    let action = if successors.has_predecessor(after.deployer) { "upgrade" } else { "install" };
-    let setting = match after.deployer.tool {
-        Tool::Argo if owner.tool == Tool::Argo && after.deployer.has_sync_option("FailOnSharedResource=true") => {
-            "FailOnSharedResource"
+    let deployer = after.deployer;
+    let action = if successors.has_predecessor(deployer) { "upgrade" } else { "install" };
+    let setting_of = |entry: &Entry| match entry.deployer.tool {
+        _ if entry.manifest.is_chart_crd || entry.deployer.runs_as_hook(&entry.manifest.value) => None,
+        // Argo CD does not mark a CRD with its Application.
+        Tool::Argo if entry.deployer.has_sync_option("FailOnSharedResource=true") && !is_crd(&entry.manifest.value) => {
+            Some("FailOnSharedResource")
         }
         // Flux turns off Helm's check by default.
-        Tool::Helm if is_true(&after.deployer.object, &["spec", action, "disableTakeOwnership"]) => {
-            "disableTakeOwnership"
+        Tool::Helm if is_true(&entry.deployer.object, &["spec", action, "disableTakeOwnership"]) => {
+            Some("disableTakeOwnership")
         }
-        _ => return None,
+        _ => None,
     };
-    let is_of_owner = |entry: &&Entry<'a>| {
-        super::key(entry.deployer) == review.key_of_previous(owner) && review.identity(entry) == review.identity(before)
+    let setting = setting_of(after)?;
+    let is_rival = |other: &Entry| {
+        other.deployer.name != deployer.name
+            && (deployer.tool == Tool::Helm || other.deployer.tool == Tool::Argo)
+            && !other.deployer.ignores(&other.manifest.value)
+            && !deployer.has_in_release(other)
     };
-    let retained = review.new.entries.iter().find(is_of_owner);
-    if after.deployer.has_in_release(retained.unwrap_or(before)) {
+    let mut copies = copies.iter().map(|position| (review.previous(*position), &review.new.entries[*position]));
+    if let Some(owner) = before.filter(|before| before.deployer.name != deployer.name) {
+        let retained = copies
+            .map(|(_, copy)| copy)
+            .find(|copy| super::key(copy.deployer) == review.key_of_previous(owner.deployer));
+        // Otherwise its owner may delete it first.
+        let severity =
+            if retained.is_some() && owner.deployer.doubt.is_none() { Severity::Error } else { Severity::Warning };
+        let message = format!(
+            "it belongs to {}, and {} does not adopt it because of {setting}",
+            owner.deployer.name, deployer.name
+        );
+        return is_rival(retained.unwrap_or(owner)).then_some((severity, message));
+    }
+    // Helm checks only the objects that a release gains, but Argo CD checks all of them in each sync.
+    if deployer.tool == Tool::Helm && before.is_some() {
         return None;
     }
-    // Otherwise its owner may delete it first.
-    let severity = if retained.is_some() && owner.doubt.is_none() { Severity::Error } else { Severity::Warning };
-    Some((
-        severity,
-        format!("it belongs to {}, and {} does not adopt it because of {setting}", owner.name, after.deployer.name),
-    ))
+    let had_setting = before.and_then(setting_of).is_some();
+    let (_, rival) = copies.find(|(previous, copy)| {
+        is_rival(copy) && !(had_setting && previous.is_some_and(|old| old.deployer.name == copy.deployer.name))
+    })?;
+    let message = format!("{} fails because of {setting} once {} has applied it", deployer.name, rival.deployer.name);
+    Some((Severity::Warning, message))
 }

@@ -4,6 +4,7 @@ use super::{Ignore, git_source, sources_of};
 use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::Manifest;
+use crate::inventory::Packaging;
 use crate::repository::fields::{given, is_true, list, scalar, text};
 use crate::repository::helm::{Location, Owner, Release, RemoteChart, Values};
 use crate::repository::references::{References, ValuesSource, reference};
@@ -23,12 +24,17 @@ pub(in crate::repository) fn release(
 ) -> Option<Release> {
     let (owner, spec) = (Owner::new(manifest, "spec"), manifest.value.get("spec")?);
     build.releases.entry(owner.identity()).or_default();
-    let mut reader = Reader { context, references, owner: &owner, build, ignore: None };
+    let mut reader = Reader { context, references, owner: &owner, build, ignore: None, packaging: None };
     let (chart, values) = reader.chart(spec)?;
     let namespace = given(spec, &["targetNamespace"]).unwrap_or(manifest.value.namespace());
     let declared = Release::declared(&owner, chart, &name(manifest, spec), namespace);
-    let mut release =
-        Release { replaces_defaults: !values.is_empty(), values, ignore: reader.ignore.take(), ..declared };
+    let mut release = Release {
+        replaces_defaults: !values.is_empty(),
+        values,
+        ignore: reader.ignore.take(),
+        packaging: reader.packaging.take(),
+        ..declared
+    };
     for (index, entry) in list(spec, &["valuesFrom"]).iter().enumerate() {
         reader.add_source(index, entry, &mut release);
     }
@@ -65,6 +71,7 @@ struct Reader<'a> {
     build: &'a mut Build,
     /// The rules of the source, once the chart has been found in one.
     ignore: Option<Ignore>,
+    packaging: Option<Packaging>,
 }
 
 impl<'a> Reader<'a> {
@@ -108,6 +115,7 @@ impl<'a> Reader<'a> {
             return None;
         }
         self.ignore = Some(ignore);
+        self.packaging = Some(Packaging(spec.clone()));
         let mut values = Vec::new();
         for (name, path) in files.map(|name| (name, root.join(paths::within(name)))) {
             if path.is_file() {

@@ -21,6 +21,7 @@ use crate::coverage::Gap;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::Manifest;
 use crate::input::place::{Fragment, Place};
+use crate::inventory::Packaging;
 use crate::unknown::Unknowns;
 use object::{Value, json, yaml};
 use std::path::PathBuf;
@@ -60,6 +61,7 @@ pub(super) struct Release {
     pub chart: Location,
     /// The files that Flux leaves out of a local chart.
     pub ignore: Option<Ignore>,
+    pub packaging: Option<Packaging>,
     pub name: String,
     /// Empty for the default namespace of the check.
     pub namespace: String,
@@ -154,6 +156,7 @@ impl Release {
         Release {
             chart,
             ignore: None,
+            packaging: None,
             name: name.to_owned(),
             namespace: namespace.to_owned(),
             sets_namespace: false,

@@ -5,8 +5,8 @@ use super::{Location, Release, Values, capabilities, failure, locate, lookup, re
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, file, files};
-use crate::inventory::Opaque;
 use crate::inventory::phase::Phase;
+use crate::inventory::{Opaque, Packaging};
 use crate::repository::process::RunError;
 use crate::repository::{Build, Context, kustomize, paths};
 use application::internal::helm::loses_last_line;
@@ -208,6 +208,9 @@ impl<'a> Rendering<'a> {
             &staged,
             &[],
         )?;
+        if let Some(metadata) = self.release.packaging.as_ref().and_then(Packaging::build_metadata) {
+            stage::set_build_metadata(&staged.join("Chart.yaml"), metadata)?;
+        }
         if staged.join("values.yaml").is_file() {
             // The staged file is a link to the user's.
             std::fs::remove_file(staged.join("values.yaml"))?;

@@ -21,6 +21,17 @@ pub(in crate::repository) fn has_dependencies(chart: &Path) -> bool {
     !list(&read(&chart.join("Chart.yaml")), &["dependencies"]).is_empty()
 }
 
+/// Replaces the build metadata of the version in a staged `Chart.yaml`. An invalid file is left for Helm to report.
+pub(super) fn set_build_metadata(file: &Path, metadata: &str) -> io::Result<()> {
+    let mut chart = read(file);
+    let version = scalar(&chart, &["version"]);
+    let Some(number) = version.split('+').next().filter(|number| !number.is_empty()) else { return Ok(()) };
+    chart.set_at(&["version"], format!("{number}+{metadata}").into());
+    // The copy may be read-only.
+    std::fs::remove_file(file)?;
+    std::fs::write(file, yaml::to_string_unfolded(&chart))
+}
+
 /// Stages one chart.
 pub(super) struct Stager<'a> {
     pub context: &'a Context<'a>,

@@ -58,3 +58,30 @@ fn a_hook_remains_if_only_a_failure_removes_it() {
         true,
     );
 }
+
+fn annotated(object: &str, annotations: &str) -> String {
+    object.replace("metadata: {", &format!("metadata: {{annotations: {{{annotations}}}, "))
+}
+
+#[test]
+fn argo_deletes_hooks_that_helm_retains() {
+    for (object, annotations, is_lost) in [
+        (WIDGETS, "helm.sh/hook: pre-install", true),
+        (WIDGETS, "helm.sh/hook: crd-install", false),
+        (CLAIM, "helm.sh/hook: pre-install, helm.sh/hook-delete-policy: never", true),
+        (CLAIM, "argocd.argoproj.io/hook: SyncFail", true),
+    ] {
+        let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", &annotated(object, annotations))];
+        expect(&review(&files, &[("apps/b.yaml", CONFIG_MAP)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn an_edit_can_disable_a_hook() {
+    let hook = annotated(JOB, "argocd.argoproj.io/hook: PreSync");
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", &hook)];
+    expect(&review(&files, &[("apps/a.yaml", &JOB.replace("web:1", "web:2"))]), "immutable", true);
+    for (phase, is_unknown) in [("Presync", true), ("PostDelete", false)] {
+        expect(&review(&files, &[("apps/a.yaml", &hook.replace("PreSync", phase))]), "never runs", is_unknown);
+    }
+}

@@ -42,17 +42,30 @@ metadata: {name: team, namespace: argocd}
 spec: {sourceRepos: ['https://git.example/*'], destinations: [{name: prod, namespace: 'shop*'}]}
 ";
     let application = with_options("repoURL: 'https://git.example/a.git'").replace("spec: {", "spec: {project: team, ");
+    let application = application.replace("name: prod", "name: prod, namespace: shop");
     let files = [("shop.yaml", &*application), ("project.yaml", project), ("apps/a.yaml", CLAIM)];
     let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ws.example.com},
         spec: {group: example.com, scope: Cluster, names: {plural: ws, kind: W}}}";
     let custom = "{apiVersion: example.com/v1, kind: W, metadata: {name: a}}";
     expect(&review(&files, &[("crd.yaml", crd), ("apps/b.yaml", custom)]), "does not permit its kind", true);
+    expect(&review(&files, &[("shop.yaml", &application.replace("team", "teams"))]), "did you mean team?", true);
+    let scp = application.replace("https://git.example/", "git@git.example:");
+    let ssh = project.replace("https://", "ssh://git@");
+    expect(&review(&files, &[("shop.yaml", &scp), ("project.yaml", &ssh)]), "does not permit", false);
     for (file, text, is_denied) in [
         ("apps/b.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: a}}".to_owned(), true),
         ("apps/b.yaml", CONFIG_MAP.replace("settings", "a, namespace: other"), true),
         ("apps/b.yaml", CONFIG_MAP.replace("settings", "a, namespace: shop2"), false),
         ("project.yaml", project.replace("prod", "test"), true),
         ("project.yaml", project.replace("git.example", "other.example"), true),
+        ("project.yaml", project.replace("git.example/*", "*"), true),
+        ("project.yaml", project.replace("git.example/*", "**"), false),
+        ("project.yaml", project.replace("name: prod, ", ""), true),
+        ("project.yaml", project.replace("name: prod", "name: test, server: '*'"), false),
+        ("project.yaml", project.replace("[{", "[{name: '!prod', namespace: '*'}, {"), true),
+        ("shop.yaml", application.replace(", namespace: shop", ""), true),
+        ("shop.yaml", application.replace("argocd", "team"), true),
+        ("shop.yaml", application.replace("automated", "syncOptions: [CreateNamespace=true], automated"), true),
     ] {
         expect(&review(&files, &[(file, &text)]), "does not permit", is_denied);
         expect(&review(&[&files[..], &[(file, &text)]].concat(), &[]), "does not permit", false);
@@ -75,5 +88,20 @@ fn a_deployer_needs_its_account_and_its_inputs() {
         let release = format!("{RELEASE}  {field}");
         let report = review(&with_variables(&format!("{release}\n---\n{object}")), &[("apps/a.yaml", &release)]);
         expect(&report, "which this change removes", is_needed);
+    }
+}
+
+#[test]
+fn sharing_blocks_an_application_in_any_order() {
+    let strict = with_sync_options("FailOnSharedResource=true");
+    let other = APPLICATION.replace("shop", "db").replace("apps", "db");
+    let base = [("shop.yaml", APPLICATION), ("db.yaml", &other), ("db/a.yaml", JOB), ("apps/a.yaml", CONFIG_MAP)];
+    for (object, is_tracked) in [(CLAIM, true), (WIDGETS, false)] {
+        let mut steps = [("shop.yaml", &*strict), ("apps/b.yaml", object), ("db/b.yaml", object)];
+        for merged in [1, 2, 2, 2, 3] {
+            let report = review(&[&base, &steps[..merged]].concat(), &steps[merged..]);
+            expect(&report, "because of FailOnSharedResource", is_tracked && merged < 3);
+            steps.rotate_left(1);
+        }
     }
 }

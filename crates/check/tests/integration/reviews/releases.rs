@@ -86,3 +86,18 @@ fn a_release_can_enable_server_side_apply_for_upgrades() {
         assert_eq!(severities(&report, "unknown field"), [expected], "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn flux_adds_build_metadata_to_the_version() {
+    let release = |setting| RELEASE.replace("reconcileStrategy: Revision", setting);
+    let labelled = CONFIG_MAP.replace("settings", "a, labels: {chart: '{{ .Chart.Version }}'}");
+    let files = [CHART, ("shop.yaml", &release("interval: 5m")), (TEMPLATE, CONFIG_MAP), ("chart/values.yaml", "a: 1")];
+    for (setting, has_metadata) in
+        [("reconcileStrategy: Revision", true), ("valuesFiles: [chart/values.yaml]", true), ("interval: 1m", false)]
+    {
+        let report = review(&files, &[("shop.yaml", &release(setting)), (TEMPLATE, &labelled)]);
+        expect(&report, "Invalid value", has_metadata);
+        expect(&report, "Flux ignores", !has_metadata);
+    }
+}

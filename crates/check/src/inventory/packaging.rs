@@ -1,0 +1,30 @@
+//! The version under which Flux packages a local chart.
+
+use crate::repository::fields::{given, list, text};
+use object::Value;
+
+/// The spec of a HelmChart, or of its template in a HelmRelease.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Packaging(pub Value);
+
+impl Packaging {
+    /// Returns an example of the build metadata that Flux puts in the version: a commit, the HelmChart's generation, or both.
+    pub fn build_metadata(&self) -> Option<&'static str> {
+        let has_values = !list(&self.0, &["valuesFiles"]).is_empty() || given(&self.0, &["valuesFile"]).is_some();
+        match (self.follows_revision(), has_values) {
+            (true, true) => Some("c0ffeec0ffee.1"),
+            (true, false) => Some("c0ffeec0ffee"),
+            (false, true) => Some("1"),
+            (false, false) => None,
+        }
+    }
+
+    /// Returns whether the build metadata stays the same in a commit that changes the spec to `new`.
+    pub fn keeps_version_for(&self, new: &Packaging) -> bool {
+        self.build_metadata().or(new.build_metadata()).is_none() || self == new && !new.follows_revision()
+    }
+
+    fn follows_revision(&self) -> bool {
+        text(&self.0, &["reconcileStrategy"]) == "Revision"
+    }
+}
