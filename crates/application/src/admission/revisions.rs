@@ -1,13 +1,18 @@
-//! Removes the owner reference of a restored revision. It names a UID that no longer exists, so Kubernetes would delete the revision.
+//! Admits the revisions and trackers of a backup.
 
 use client::{Client, Error};
+use keeper::internal::restore::RESTORE_NAME;
 use keeper::{Cluster, Identity, Kind};
 use object::Value;
 use runtime::admission::{Request, condition, not_the_manager, rule};
 
-use crate::api::kinds::{DEFINITION_REVISIONS, REVISIONS};
+use crate::api::kinds::{DEFINITION_REVISIONS, REVISIONS, TRACKERS};
 use crate::api::metadata::Object;
-use crate::api::revision;
+use crate::api::{names, revision};
+
+const RECORDS: [client::Resource; 3] = [REVISIONS, DEFINITION_REVISIONS, TRACKERS];
+/// The labels that change when a saved record replaces a live one.
+const MARKS: [&str; 2] = [RESTORE_NAME, names::REVISION_HASH];
 
 /// Returns whether a request creates an ApplicationRevision or a DefinitionRevision.
 pub fn concerns(request: &Request<'_>) -> bool {
@@ -16,7 +21,7 @@ pub fn concerns(request: &Request<'_>) -> bool {
     request.operation == "CREATE" && [REVISIONS, DEFINITION_REVISIONS].iter().any(is_written)
 }
 
-/// Removes the references of a new revision if none of its owners exists. Returns whether the object changed.
+/// Removes the references of a new revision if none of its owners exists, because Kubernetes would delete it. Returns whether the object changed.
 ///
 /// # Errors
 ///
@@ -39,4 +44,21 @@ pub fn webhook(user: &str) -> Value {
     let is_owned = condition("has-an-owner", "has(object.metadata.ownerReferences)".to_owned());
     let creates = rule(&REVISIONS.group, plurals.into(), &["CREATE"]);
     super::failing_open(runtime::admission::webhook("revisions", creates, vec![not_the_manager(user), is_owned]))
+}
+
+/// Returns whether a request overwrites a live record with a saved one. The saved version would count as deployed without a run.
+pub fn replaces_record(request: &Request<'_>, object: &Value) -> bool {
+    let is_record = RECORDS.iter().any(|it| it.group == request.group && it.plural == request.resource);
+    request.old.filter(|_| is_record).is_some_and(|old| {
+        MARKS.iter().any(|key| object.label(key).is_some_and(|value| old.label(key) != Some(value)))
+            && [&["spec"][..], &["metadata", "annotations"]].iter().any(|path| old.at(path) != object.at(path))
+    })
+}
+
+/// Returns the validating webhook for [`replaces_record`].
+pub fn replacement_webhook(user: &str) -> Value {
+    let differs = MARKS.map(|key| format!("object.metadata.?labels[?'{key}'] != oldObject.metadata.?labels[?'{key}']"));
+    let updates = rule(&REVISIONS.group, RECORDS.map(|resource| resource.plural.to_string()).into(), &["UPDATE"]);
+    let conditions = vec![not_the_manager(user), condition("is-saved", differs.join(" || "))];
+    super::failing_open(runtime::admission::webhook("records", updates, conditions))
 }

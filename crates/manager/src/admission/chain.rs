@@ -178,6 +178,7 @@ impl Admission {
             mutating.extend(application::admission::mutating_webhooks(user, self.authenticates));
             mutating.push(revisions::webhook(user));
             validating.extend(application::admission::validating_webhooks(user));
+            validating.push(revisions::replacement_webhook(user));
         }
         if self.confines() && self.semantics() < Semantics::V0_5 {
             // The tenancy webhooks select all other writes in tenants.
@@ -322,6 +323,12 @@ impl Admission {
                 let validating =
                     application::internal::validate_with_warnings(self.client()?, request, object, self.checks);
                 context.warnings.extend(Box::pin(validating).await.map_err(String::from)?);
+            } else if revisions::replaces_record(request, object)
+                && self.user.get().is_some_and(|own| own != request.user)
+            {
+                return Err(
+                    "a backup cannot replace this record; restoring the spec of its owner creates a new one".into()
+                );
             }
         }
         context.warnings.extend(object.and_then(|object| retention::warning::for_write(request, object)));
