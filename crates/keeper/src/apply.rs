@@ -345,13 +345,15 @@ impl Work<'_> {
         if let Some(restoring) = self.restored_by.and_then(|restored_by| restored_by(&item.identity))
             && live.is_none_or(|live| matches!(restoring, Restoring::Reassigned(_)) && is_foreign(live))
         {
+            let wait = |why: &dyn std::fmt::Display| {
+                let waiting = self.failed(item.clone(), &format!("waiting for the object, because {why}"));
+                Some(Done { retry_after: Some(self.retry_delay(item)), ..waiting })
+            };
             let end = match restoring {
                 Restoring::Until(end) => end,
                 Restoring::WithoutNamespace => return Some(Done::dropped(0)),
-                Restoring::Reassigned(why) => {
-                    let waiting = self.failed(item.clone(), &format!("waiting for the object, because {why}"));
-                    return Some(Done { retry_after: Some(self.retry_delay(item)), ..waiting });
-                }
+                Restoring::Reassigned(why) => return wait(&why),
+                Restoring::Incomplete(why) => return wait(&why),
             };
             let message = format!(
                 "waiting until {end} for the object to be restored from a backup; remove the annotation {} from the restored parent or namespace to continue without it",

@@ -71,6 +71,8 @@ mod slice;
 mod surroundings;
 pub mod tracking;
 mod turns;
+#[doc(hidden)]
+pub mod velero;
 mod watch;
 
 pub use cluster::{Answer, Cluster, Deleted, Events, FieldConflict, Scope};
@@ -95,5 +97,5 @@ pub mod internal {
     pub use crate::secrets::departed_content;
     pub use crate::slice::{Remainder, Restoring, Slice};
     pub use crate::surroundings::{Contenders, Location, Search, Surroundings, Survey, Territory, namespace_of};
-    pub use crate::{moves, prune, removal, restore};
+    pub use crate::{moves, prune, removal, restore, velero};
 }

@@ -30,9 +30,8 @@ const ROUNDING: SignedDuration = SignedDuration::from_secs(1);
 /// The time after its creation at which a restored parent continues without its records, because a backup may lack them.
 pub(crate) const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
 
-/// The same for its data in a namespace that has moved. Admission may have rejected that, and an administrator then has to move
-/// the namespace back and repeat the restore.
-const PATIENCE_AFTER_MOVE: SignedDuration = SignedDuration::from_hours(24);
+/// The same for data that admission may have rejected. An administrator then has to remove the cause, and repeat the restore.
+pub(crate) const PATIENCE_AFTER_REJECTION: SignedDuration = SignedDuration::from_hours(24);
 
 /// A restore that may still be in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,7 +68,7 @@ pub fn pending<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Optio
 /// Returns the restore that may still bring the data of a parent in a namespace that has moved. An edit ends it, because
 /// that may declare data which no backup has.
 pub fn pending_after_move<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Option<Restore<'a>> {
-    pending_under_any_name(parent, annotation, now, PATIENCE_AFTER_MOVE)
+    pending_under_any_name(parent, annotation, now, PATIENCE_AFTER_REJECTION)
         .filter(|_| is_marked(parent, annotation) && runtime::status::generation(parent) == 1)
 }
 
@@ -152,7 +151,7 @@ pub fn deadline(object: &Value) -> Option<Timestamp> {
     created(object)?.checked_add(PATIENCE).ok()
 }
 
-fn created(object: &Value) -> Option<Timestamp> {
+pub(crate) fn created(object: &Value) -> Option<Timestamp> {
     object.meta_str("creationTimestamp").parse().ok()
 }
 

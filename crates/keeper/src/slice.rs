@@ -55,6 +55,8 @@ pub enum Restoring {
     Until(Timestamp),
     /// Its namespace was missing when the run began. One that has appeared since may come from a backup.
     WithoutNamespace,
+    /// Velero may have failed to restore it.
+    Incomplete(crate::velero::Incomplete),
     /// Its namespace has changed its tenant since the backup.
     Reassigned(crate::moves::Reassigned),
 }

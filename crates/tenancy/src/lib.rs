@@ -32,7 +32,6 @@ mod shared;
 mod status;
 pub mod tenant;
 mod trust;
-mod velero;
 
 pub use controllers::{Controllers, Options};
 

@@ -16,6 +16,7 @@ use client::{Client, Error, ListParams, Resource};
 use keeper::guard::delete_if_unchanged;
 use keeper::internal::prune::{GENERATED, Guard};
 use keeper::internal::removal::{self, Cause, Facts, Standing, Verdict};
+use keeper::internal::velero::Source;
 use keeper::internal::{moves, restore};
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
 use object::Value;
@@ -25,17 +26,6 @@ use runtime::internal::{Semantics, for_each_served};
 const KINDS: [Resource; 4] = [SECRETS, REVISIONS, APPLICATIONS, TENANT_RESOURCES];
 const REVISIONS: Resource =
     Resource::known("core.oam.dev", "v1beta1", "applicationrevisions", "ApplicationRevision", true);
-
-/// The namespace in which an object was saved. Each variant makes more objects misplaced than the previous one.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Source {
-    /// The object may be a user's copy.
-    Unknown,
-    /// The restore makes a clone.
-    OtherName,
-    /// It had the name of the object's new namespace.
-    SameName,
-}
 
 /// Returns the explanation for users if an object belongs to another tenant than that of a `namespace`.
 pub(crate) fn explain(shared: &Shared, kind: &str, object: &Value, namespace: &str, source: Source) -> Option<String> {

@@ -2,11 +2,13 @@
 //!
 //! The tool skips an object that exists, so an empty claim would take the place of the saved one. A namespace with the data of
 //! an Application elsewhere is therefore marked. An Application in the namespace itself is restored too, and waits as a whole.
+//! Afterwards, either one waits for its data only if Velero may have failed to restore that.
 
 use client::Patch;
 use client::resources::{NAMESPACES, ROLE_BINDINGS};
 use keeper::internal::prune::Rules;
 use keeper::internal::restore::{self, Edits, GENERATED_AS};
+use keeper::internal::velero::Search;
 use keeper::{Identity, Kind};
 use object::{Map, Status, Value};
 use runtime::status::is_deleted;
@@ -65,7 +67,9 @@ impl Writer<'_> {
 
     /// Checks that no backup is expected to bring an object that is about to be created.
     pub(super) async fn await_restore(&self, entry: &Entry, desired: &Value) -> Result<(), Error> {
-        let Some(id) = self.namespace_of_data(entry, desired) else { return Ok(()) };
+        let (arrival, is_at_home) = (self.fleet.journal.arrival(self.owner), self.is_at_home(entry));
+        let id = self.namespace_of_data(entry, desired).filter(|_| !is_at_home || arrival.is_labelled());
+        let Some(id) = id else { return Ok(()) };
         let site = self.fleet.site(&entry.cluster).map_err(Error::Cluster)?;
         let namespace = match site.cluster.get(&id).await {
             // These credentials cannot have marked it either.
@@ -77,8 +81,15 @@ impl Writer<'_> {
             let status = Status::new(404, "NotFound", format!("namespaces {:?} not found", id.name));
             return Err(Error::request(&entry.identity, status.into()));
         };
-        match restore::of_namespace(&namespace, self.fleet.now()) {
-            Some(until) => Err(Error::Restoring { object: Box::new(entry.identity.clone()), until }),
+        if let Some(until) = restore::of_namespace(&namespace, self.fleet.now()).filter(|_| !is_at_home) {
+            return Err(Error::Restoring { object: Box::new(entry.identity.clone()), until });
+        }
+        if !self.is_irreplaceable(entry, desired) {
+            return Ok(());
+        }
+        let client = self.fleet.client_as(&entry.cluster, None).map_err(Error::Cluster)?;
+        match Search::new(arrival, self.fleet.now()).incomplete(&client, &namespace).await? {
+            Some(cause) => Err(Error::IncompleteRestore { what: located(entry), cause }),
             None => Ok(()),
         }
     }
@@ -86,7 +97,7 @@ impl Writer<'_> {
     /// Marks the namespace of an object that has been applied. An admission policy may forbid that, which must not stop the
     /// Application.
     pub(super) async fn mark_namespace(&self, entry: &Entry, desired: &Value) {
-        let Some(id) = self.namespace_of_data(entry, desired) else { return };
+        let Some(id) = self.namespace_of_data(entry, desired).filter(|_| !self.is_at_home(entry)) else { return };
         let Ok(site) = self.fleet.site(&entry.cluster) else { return };
         let is_unmarked = |namespace: &Value| namespace.annotation(GENERATED_AS).is_none() && !is_deleted(namespace);
         let marked = async {
@@ -102,12 +113,15 @@ impl Writer<'_> {
         }
     }
 
-    /// Returns the namespace of an irreplaceable object, unless that is the Application's own.
+    fn is_at_home(&self, entry: &Entry) -> bool {
+        entry.cluster.is_empty() && entry.identity.namespace == self.home()
+    }
+
+    /// Returns the namespace of an object whose saved copy an Application waits for.
     fn namespace_of_data(&self, entry: &Entry, desired: &Value) -> Option<Identity> {
         let name = &entry.identity.namespace;
-        let is_at_home = entry.cluster.is_empty() && name == self.home();
         let is_data = || is_awaited(&self.fleet.prune_rules.lock(), entry, desired, self.policies.edits(desired));
-        (!name.is_empty() && !is_at_home && is_data()).then(|| Identity {
+        (!name.is_empty() && is_data()).then(|| Identity {
             kind: Kind::new("v1", "Namespace"),
             namespace: "".into(),
             name: name.clone(),

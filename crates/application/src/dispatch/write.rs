@@ -204,9 +204,9 @@ impl Writer<'_> {
                     Err(WriteError::Conflict(error))
                 }
                 // The object may have been restored already.
-                Err(WriteError::Other(error @ (Error::Restoring { .. } | Error::Unrestored { .. }))) => {
-                    Err(WriteError::Conflict(error))
-                }
+                Err(WriteError::Other(
+                    error @ (Error::Restoring { .. } | Error::Unrestored { .. } | Error::IncompleteRestore { .. }),
+                )) => Err(WriteError::Conflict(error)),
                 outcome => outcome,
             }
         })

@@ -7,6 +7,7 @@ use compact_str::CompactString;
 use confidential::Redactor;
 use keeper::Identity;
 use keeper::internal::moves::SavedTenants;
+use keeper::internal::velero::Arrival;
 use object::Value;
 use parking_lot::Mutex;
 
@@ -32,6 +33,7 @@ struct Observations {
     /// The ApplicationRevision that runs again after a restore from a backup.
     restored: Option<(String, Restored)>,
     saved_tenants: Option<Arc<SavedTenants>>,
+    arrival: Arrival,
     /// The declared objects that exist with someone else's data.
     taken: Vec<Identity>,
     /// The objects for which no tracker proves that the tenant may delete them.
@@ -54,8 +56,15 @@ pub(crate) struct LiveCopy {
 impl Journal {
     /// Begins a reconciliation with the objects that were listed for it.
     pub fn open(&self, owner: &str, application: &Value, copies: Copies) {
-        let saved_tenants = SavedTenants::of(application).map(Arc::new);
-        self.0.lock().insert(owner.to_owned(), Observations { copies, saved_tenants, ..Observations::default() });
+        let (saved_tenants, arrival) = (SavedTenants::of(application).map(Arc::new), Arrival::of(application));
+        self.0
+            .lock()
+            .insert(owner.to_owned(), Observations { copies, saved_tenants, arrival, ..Observations::default() });
+    }
+
+    /// Returns when and how an Application was created.
+    pub fn arrival(&self, owner: &str) -> Arrival {
+        self.0.lock().get(owner).map(|observations| observations.arrival).unwrap_or_default()
     }
 
     /// Returns the tenants for which a restored Application had written.

@@ -4,12 +4,12 @@ use client::resources::{ROLE_BINDINGS, SECRETS};
 use client::{Client, Error, Patch};
 use object::{Value, yaml};
 
-use crate::common::Fixture;
+use crate::common::{Fixture, GTR};
 use crate::late_restores::outwait;
-use crate::removals::settle;
-use crate::replications::binding;
+use crate::removals::{replicate, settle};
+use crate::replications::{CLAIM, binding, block};
 use crate::restores::{as_restored, restore};
-use crate::several_parents::SECRET;
+use crate::several_parents::{APPLICATION, SECRET, deploy};
 
 /// Creates a Restore, and returns Velero's client.
 async fn start(f: &Fixture, name: &str, fields: &str) -> Client {
@@ -27,6 +27,13 @@ async fn start(f: &Fixture, name: &str, fields: &str) -> Client {
 fn secret_of_solar(name: &str, restore: &str) -> Value {
     let metadata = format!("{name}, labels: {{capsule.clastix.io/tenant: solar, velero.io/restore-name: {restore}}}");
     yaml::parse(SECRET.replace("password", &metadata).as_bytes()).unwrap()
+}
+
+/// Returns an object as the Restore `r` writes it.
+fn labelled(saved: Option<Value>) -> Value {
+    let mut object = as_restored(&saved.unwrap());
+    object.set_at(&["metadata", "labels", "velero.io/restore-name"], "r".into());
+    object
 }
 
 fn is_accepted(response: Result<Value, Error>) -> bool {
@@ -58,8 +65,7 @@ async fn the_binding_of_a_tenant_is_not_restored_outside_tenants() {
     f.apply("{apiVersion: v1, kind: Namespace, metadata: {name: drill}}").await;
     let api = start(&f, "r", "spec: {namespaceMapping: {solar-a: drill, default: drill}}").await.api(&ROLE_BINDINGS);
     for (source, expected) in [("solar-a", false), ("default", true)] {
-        let mut saved = as_restored(&f.apply(&binding(&format!("team, namespace: {source}"), &["carol"])).await);
-        saved.set_at(&["metadata", "labels", "velero.io/restore-name"], "r".into());
+        let mut saved = labelled(Some(f.apply(&binding(&format!("team, namespace: {source}"), &["carol"])).await));
         saved.remove_at(&["metadata", "namespace"]);
         assert_eq!(is_accepted(api.create("drill", &saved).await), expected, "{source}");
     }
@@ -92,5 +98,51 @@ async fn a_namespace_has_the_capacity_of_its_pool_claim_until_that_is_overdue() 
         }
         outwait().await;
         assert_eq!(limit().await, expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_parent_creates_no_empty_claim_until_its_failed_restore_is_deleted() {
+    for (kind, namespace) in [(GTR, ""), (APPLICATION, "solar-b")] {
+        let old = Fixture::new().await;
+        match kind {
+            GTR => replicate(&old, "g", &block("", CLAIM)).await,
+            _ => deploy(&old, namespace, "g", CLAIM).await,
+        }
+        for (phase, waits) in [("Completed", false), ("PartiallyFailed", true)] {
+            let new = Fixture::new().await;
+            start(&new, "r", "status: {phase: InProgress}").await;
+            let parent = restore(&new, &labelled(old.find(kind, namespace, "g").await)).await;
+            let end = parent.meta_str("creationTimestamp");
+            start(&new, "r", &format!("status: {{phase: {phase}, completionTimestamp: '{end}'}}")).await;
+            outwait().await;
+            let status = object::json::to_string(&new.find(kind, namespace, "g").await.unwrap());
+            assert_eq!(status.contains("the Restore default/r"), waits, "{status}");
+            assert_eq!(new.find("PersistentVolumeClaim", "solar-b", "data").await.is_none(), waits, "{kind}");
+            new.delete("velero.io/v1/Restore", "default", "r").await;
+            outwait().await;
+            assert!(new.find("PersistentVolumeClaim", "solar-b", "data").await.is_some(), "{kind}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_update_deploys_the_saved_spec_although_its_revision_has_the_name_of_the_live_one() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    deploy(&old, "default", "app", SECRET).await;
+    deploy(&new, "default", "app", &SECRET.replace("password", "token")).await;
+    for (kind, namespace, name) in [
+        ("core.oam.dev/v1beta1/ApplicationRevision", "default", "app-v1"),
+        ("core.oam.dev/v1beta1/ResourceTracker", "", "app-v1-default"),
+        (APPLICATION, "default", "app"),
+    ] {
+        let saved = labelled(old.find(kind, namespace, name).await);
+        let api = new.client.acting_as("velero", &["system:masters"]).api(&new.resource(&saved).await);
+        let response = api.patch(namespace, name, &Patch::Merge(saved), &Default::default()).await;
+        assert_eq!(response.is_ok(), kind == APPLICATION, "{kind}");
+    }
+    outwait().await;
+    for (name, exists) in [("password", true), ("token", false)] {
+        assert_eq!(new.find("Secret", "default", name).await.is_some(), exists, "{name}");
     }
 }

@@ -4,15 +4,16 @@ use super::namespaces::is_exempt;
 use super::{Rejection, Request};
 use crate::api::metadata::field_managers;
 use crate::index::TENANT_LABEL;
-use crate::misplaced::{self, Source};
+use crate::misplaced;
 use crate::replication::recovery::is_parents_manager;
 use crate::shared::Shared;
 use crate::tenant::owners::is_administrator;
-use crate::velero;
 use keeper::internal::moves;
 use keeper::internal::restore::RESTORE_NAME;
+use keeper::internal::velero::{self, Source};
 use object::Value;
 use runtime::internal::Semantics;
+use runtime::internal::controller::Error;
 
 /// Checks an object before its tenant labels are replaced. Velero can be told to update one whose name is taken.
 pub(super) async fn check(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), Rejection> {
@@ -24,7 +25,8 @@ pub(super) async fn check(shared: &Shared, request: &Request<'_>, object: &Value
     let mut reason = explain(Source::Unknown).filter(|_| resembles_restore(shared, request, object));
     // Velero is asked only if the strictest source would make a difference.
     if reason.is_none() && explain(Source::SameName).is_some() {
-        reason = Box::pin(velero::source(shared, object, request.namespace)).await?.and_then(explain);
+        let source = Box::pin(velero::source(&shared.client, object, request.namespace)).await;
+        reason = source.map_err(Error::from)?.and_then(explain);
     }
     let Some(reason) = reason else { return Ok(()) };
     Err(format!(

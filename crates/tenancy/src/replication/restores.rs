@@ -13,6 +13,7 @@ use jiff::Timestamp;
 use keeper::internal::moves::{self, SavedTenants};
 use keeper::internal::prune::{Rules, holds_values};
 use keeper::internal::restore::{self, Edits, marking};
+use keeper::internal::velero::{Arrival, Search};
 use keeper::internal::{Restoring, is_taken};
 use keeper::{Creation, Desired, Identity, Item, ObjectKey};
 use object::{Value, map};
@@ -56,10 +57,11 @@ impl Data {
         let objects: HashSet<ObjectKey> = targets.iter().filter_map(key_of_data).collect();
         let names: BTreeSet<&str> = targets.iter().map(|it| it.object.namespace()).collect();
         let saved = SavedTenants::of(parent);
+        let own = restore::pending(parent, GENERATED_AS, shared.now()).map(|restore| restore.until);
         let after_move = restore::pending_after_move(parent, GENERATED_AS, shared.now())
             .filter(|_| scope == Scope::Namespace)
             .map(|restore| restore.until);
-        let mut namespaces = BTreeMap::new();
+        let (mut namespaces, mut search) = (BTreeMap::new(), Search::new(Arrival::of(parent), shared.now()));
         // A cluster-scoped target has no namespace, and the keeper reports an invalid name for the one target that has it.
         for name in names.into_iter().filter(|name| object::names::dns1123_label(name).is_empty()) {
             let is_declared = || {
@@ -75,14 +77,18 @@ impl Data {
                         after_move.filter(|_| moves::has_moved(&namespace) && restore::was_live(&namespace, parent));
                     let until = restore::of_namespace(&namespace, shared.now()).max(rejected);
                     let reassigned = saved.as_ref().and_then(|saved| saved.check(&namespace).err());
-                    reassigned.map(Restoring::Reassigned).or(until.map(Restoring::Until))
+                    match reassigned.map(Restoring::Reassigned).or(until.map(Restoring::Until)) {
+                        None if own.is_none() && !objects.is_empty() => {
+                            Box::pin(search.incomplete(&shared.client, &namespace)).await?.map(Restoring::Incomplete)
+                        }
+                        restoring => restoring,
+                    }
                 }
                 None => (!is_declared()).then_some(Restoring::WithoutNamespace),
             };
             namespaces.extend(restoring.map(|restoring| (name.to_owned(), restoring)));
         }
-        let parent = restore::pending(parent, GENERATED_AS, shared.now()).map(|restore| restore.until);
-        Ok(Data { objects, parent, namespaces })
+        Ok(Data { objects, parent: own, namespaces })
     }
 
     pub fn is_empty(&self) -> bool {
@@ -92,7 +98,9 @@ impl Data {
     /// Returns why an object is not created, if a backup may bring it.
     pub fn restored_by(&self, id: &Identity) -> Option<Restoring> {
         let namespace = self.namespaces.get(id.namespace.as_str()).cloned();
-        let applies = |it: &Restoring| !matches!(it, Restoring::Until(_)) || self.objects.contains(&id.object());
+        let applies = |it: &Restoring| {
+            !matches!(it, Restoring::Until(_) | Restoring::Incomplete(_)) || self.objects.contains(&id.object())
+        };
         namespace.or(self.parent.map(Restoring::Until)).filter(applies)
     }
 

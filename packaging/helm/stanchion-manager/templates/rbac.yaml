@@ -11,6 +11,7 @@ rules:
 - {apiGroups: [""], resources: [events], verbs: [create, patch]}
 - {apiGroups: [""], resources: [serviceaccounts], verbs: [impersonate]}
 - {apiGroups: [authorization.k8s.io], resources: [subjectaccessreviews], verbs: [create]}
+- {apiGroups: [velero.io], resources: [restores], verbs: [list]}
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
   verbs: [{{ $read }}{{ if .Values.installCRDs }}, create, patch{{ end }}]
@@ -39,7 +40,6 @@ rules:
 - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [{{ $read }}, patch]}
 - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [{{ $read }}]}
 - {apiGroups: [networking.k8s.io], resources: [ingresses, ingressclasses], verbs: [{{ $read }}]}
-- {apiGroups: [velero.io], resources: [restores], verbs: [list]}
 - {apiGroups: [autoscaling], resources: [horizontalpodautoscalers], verbs: [list]}
 - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [{{ $read }}]}
 - {apiGroups: [scheduling.k8s.io], resources: [priorityclasses], verbs: [{{ $read }}]}
