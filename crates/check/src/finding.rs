@@ -48,6 +48,8 @@ pub(crate) enum Cause {
     UnknownField,
     /// Server-side apply rejects the field.
     UndeclaredField,
+    /// A JSON schema lacks the field, but has one of nearly its name.
+    MisspeltField,
     /// Another Kubernetes version has the field.
     FieldOfOtherVersion,
     /// Another Kubernetes version has the API.
@@ -72,7 +74,7 @@ pub(crate) enum Cause {
 
 impl Cause {
     pub fn is_unknown_field(self) -> bool {
-        matches!(self, Cause::UnknownField | Cause::UndeclaredField | Cause::FieldOfOtherVersion)
+        matches!(self, Cause::UnknownField | Cause::UndeclaredField | Cause::MisspeltField | Cause::FieldOfOtherVersion)
     }
 }
 

@@ -111,6 +111,12 @@ pub(crate) fn judge(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement>
             return with(Severity::Warning, Some("Flux drops the field, so it has no effect"));
         }
         (Cause::UndeclaredField, None) => Severity::Error,
+        // A catalog often lacks the fields of a later version or a fork, so other unknown fields prove nothing.
+        (Cause::MisspeltField, None)
+            if settings.reviews && facts.is_changed && deployer.request(manifest).method == Method::ServerSide =>
+        {
+            Severity::Error
+        }
         _ => diagnostic.severity,
     };
     match (severity, diagnostic.cause) {

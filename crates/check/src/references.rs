@@ -61,11 +61,16 @@ pub(crate) fn check(
     found
 }
 
-/// Returns whether a deployer with unknown objects may create some in a namespace.
-pub(crate) fn may_create_in(deployer: &Deployer, namespace: &str) -> bool {
+/// Returns the namespace that a deployer gives to its objects.
+pub(crate) fn target_namespace(deployer: &Deployer) -> Option<&str> {
     let object = &deployer.object;
     let target = given(object, &["spec", "destination", "namespace"]).or(given(object, &["spec", "targetNamespace"]));
-    let target = target.or((deployer.tool == Tool::Helm).then(|| object.namespace()));
+    target.or((deployer.tool == Tool::Helm).then(|| object.namespace()))
+}
+
+/// Returns whether a deployer with unknown objects may create some in a namespace.
+pub(crate) fn may_create_in(deployer: &Deployer, namespace: &str) -> bool {
+    let target = target_namespace(deployer);
     deployer.extent != Extent::Whole && target.map_or(deployer.extent == Extent::Failed, |target| target == namespace)
 }
 

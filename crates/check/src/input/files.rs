@@ -43,9 +43,13 @@ pub(crate) struct File {
 }
 
 impl File {
-    /// Returns the canonical path, or the given one of a pipe.
+    /// Returns the canonical path, the location of a dangling link, or the given path of a pipe.
     pub fn canonical(&self) -> PathBuf {
-        self.path.canonicalize().unwrap_or_else(|_| self.path.clone())
+        let location = || {
+            let directory = self.path.parent().filter(|_| self.is_optional)?;
+            Some(directory.canonicalize().ok()?.join(self.path.file_name()?))
+        };
+        self.path.canonicalize().ok().or_else(location).unwrap_or_else(|| self.path.clone())
     }
 
     /// Returns the note about a fragment whose kustomization was not built.

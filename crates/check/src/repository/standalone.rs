@@ -40,13 +40,28 @@ pub(super) fn for_environments(context: &Context<'_>, chart: &Path) -> Vec<Relea
     environments(chart).into_iter().filter(|_| context.sources.values.is_empty()).map(release).collect()
 }
 
-/// Returns whether the defaults of a chart leave values to be filled in.
+/// Returns whether the defaults of a chart leave values to be filled in that its templates can read.
 pub(super) fn is_incomplete(chart: &Path) -> bool {
     let defaults = helm::read(&chart.join("values.yaml"));
     let is_blank = |value: &object::Value| value.is_null() || value.as_str() == Some("");
     let leaves = field::leaves("", &defaults);
-    (leaves.is_empty() || leaves.iter().any(|(_, value)| is_blank(value)) || !environments(chart).is_empty())
-        && templates(chart).any(|text| text.contains(".Values"))
+    let templates: Vec<String> = templates(chart).collect();
+    // With `tpl`, a value is a template too.
+    let texts = templates.iter().map(String::as_str).chain(leaves.iter().filter_map(|(_, value)| value.as_str()));
+    let read: Vec<String> = texts.flat_map(value_paths).collect();
+    let is_read = |path: &str| {
+        let path = format!(".{}.", field::dotted(path).trim_start_matches('.'));
+        read.iter().any(|other| path.starts_with(other) || other.starts_with(&path))
+    };
+    let reads_blank = leaves.iter().any(|(path, value)| is_blank(value) && is_read(path));
+    (leaves.is_empty() || reads_blank || !environments(chart).is_empty())
+        && templates.iter().any(|text| text.contains(".Values"))
+}
+
+/// Returns the paths that follow `.Values` in a template, such as `.image.tag.`, or `.` for all values.
+fn value_paths(template: &str) -> impl Iterator<Item = String> {
+    let is_part = |c: &char| c.is_alphanumeric() || ['_', '.'].contains(c);
+    template.split(".Values").skip(1).map(move |rest| rest.chars().take_while(is_part).chain(['.']).collect())
 }
 
 fn templates(chart: &Path) -> impl Iterator<Item = String> {

@@ -4,11 +4,12 @@ use super::fate::Successors;
 use super::project::Projects;
 use super::{Review, edits, is_accepted, names};
 use crate::finding::{Diagnostic, Finding, Severity};
-use crate::input::{is_crd, type_of};
-use crate::inventory::{Entry, Site, Tool, Update};
+use crate::input::{is_crd, is_namespaced, type_of};
+use crate::inventory::{Entry, Extent, Site, Tool, Update};
 use crate::proof::Judgement;
 use crate::references;
 use crate::repository::fields::{given, is_true, list, text};
+use crate::unknown::has_placeholder;
 use object::Value;
 use std::collections::{HashMap, HashSet};
 
@@ -24,6 +25,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted
     for (position, entry) in review.new.entries.iter().enumerate() {
         copies.entry((&entry.deployer.site, review.identity(entry))).or_default().push(position);
     }
+    let mut namespaces = known_namespaces(review);
     let mut findings = Vec::new();
     for (position, entry) in review.new.entries.iter().enumerate() {
         let Entry { manifest, deployer, .. } = *entry;
@@ -35,6 +37,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted
         let mut warnings =
             Vec::from_iter(denial.filter(|_| before.and_then(|old| old_projects.deny_object(old)).is_none()));
         warnings.extend(before.and_then(|before| remaining_hook(review, before, entry)));
+        warnings.extend(absent_namespace(entry, &mut namespaces));
         let never_runs = |entry: &Entry| entry.deployer.has_unknown_phase(&entry.manifest.value);
         if never_runs(entry) && !before.is_some_and(never_runs) {
             warnings.push("Argo CD never runs this hook, because it names no phase such as PreSync".to_owned());
@@ -69,6 +72,42 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted
     }
     findings.dedup();
     findings
+}
+
+/// Returns the namespaces that each cluster creates or used before. A cluster that creates none gets them elsewhere, and
+/// is left out.
+fn known_namespaces<'a>(review: &Review<'a>) -> HashMap<&'a Site, HashSet<&'a str>> {
+    let mut known: HashMap<&Site, HashSet<&str>> = HashMap::new();
+    for entry in review.new.entries.iter().filter(|entry| entry.manifest.kind() == "Namespace") {
+        known.entry(&entry.deployer.site).or_default().insert(entry.manifest.name());
+    }
+    for deployer in review.new.deployers {
+        let object = &deployer.object;
+        if deployer.has_sync_option("CreateNamespace=true") || is_true(object, &["spec", "install", "createNamespace"])
+        {
+            known.entry(&deployer.site).or_default().extend(references::target_namespace(deployer));
+        }
+    }
+    let used = review.old.entries.iter().map(|old| (review.pairing.site(old.deployer), old));
+    // Whoever applies a root provides its namespaces.
+    let of_roots = review.new.entries.iter().filter(|entry| entry.deployer.tool == Tool::User);
+    for (site, entry) in used.chain(of_roots.map(|entry| (&entry.deployer.site, entry))) {
+        if let Some(names) = known.get_mut(site) {
+            names.insert(entry.manifest.value.namespace());
+        }
+    }
+    known
+}
+
+/// Reports the first object in a namespace that its cluster is not known to have.
+fn absent_namespace<'a>(entry: &Entry<'a>, known: &mut HashMap<&'a Site, HashSet<&'a str>>) -> Option<String> {
+    let Entry { manifest, deployer, .. } = *entry;
+    let name = manifest.value.namespace();
+    let is_built_in = ["", "default", "kube-system", "kube-public", "kube-node-lease"].contains(&name);
+    let is_needed = !is_built_in && !has_placeholder(name) && is_namespaced(&manifest.value) != Some(false);
+    let is_complete = deployer.site.is_cluster && deployer.extent == Extent::Whole;
+    (is_needed && is_complete && known.get_mut(&deployer.site)?.insert(name))
+        .then(|| format!("nothing is known to create the namespace {name}, so the object is rejected unless it exists"))
 }
 
 /// Returns whether an object of Flux or Argo CD needs another: as an input, as its project, or for its permissions.

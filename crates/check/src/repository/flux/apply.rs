@@ -8,7 +8,7 @@ use crate::input::Manifest;
 use crate::inventory::has_flux_option;
 use crate::repository::Build;
 use crate::repository::envsubst::Variables;
-use crate::repository::fields::{is_true, list};
+use crate::repository::fields::{entries, is_true, list};
 use crate::repository::helm::Owner;
 use crate::repository::references::{References, reference};
 use crate::repository::variables::{self, PostBuild, is_variable_name};
@@ -48,7 +48,6 @@ pub(in crate::repository) fn finish(
             build.findings.push(manifest.finding(Diagnostic::new(severity, "sops", message)));
         }
         manifest.unknowns.hide_encrypted(&mut manifest.value);
-        flux.add_metadata(&mut manifest.value);
         manifest.unknowns.inherit(&flux.manifest.unknowns);
         let Some(post_build) = &post_build else {
             variables::substitute_cautiously(manifest, own);
@@ -73,7 +72,23 @@ pub(in crate::repository) fn finish(
             }
         }
     });
+    for manifest in &mut build.manifests {
+        build.findings.extend(drop_malformed_labels(manifest, severity.at_most(Severity::Warning)));
+        flux.add_metadata(&mut manifest.value);
+    }
     unset
+}
+
+/// Removes all labels if one is not a string. Flux then reads none, and writes back only its own (`SetOwnerLabels` in
+/// fluxcd/pkg).
+fn drop_malformed_labels(manifest: &mut Manifest, severity: Severity) -> Option<Finding> {
+    let path = ["metadata", "labels"];
+    let (name, _) = entries(&manifest.value, &path).find(|(_, value)| value.as_str().is_none() && !value.is_null())?;
+    let field = field::child("metadata.labels", name);
+    let message = format!("{field}: the value is not a string, so Flux drops all labels of the object");
+    let finding = manifest.finding(Diagnostic::new(severity, &field, message));
+    manifest.value.remove_at(&path);
+    Some(finding)
 }
 
 /// Reports the variables that a Kustomization still does not set after all builds, and each required source of variables

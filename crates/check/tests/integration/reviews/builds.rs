@@ -165,3 +165,28 @@ fn outside_a_review_the_images_of_argo_cd_need_the_new_semantics() {
         expect(&object::json::to_string(&job.value), image, true);
     }
 }
+
+#[test]
+fn a_dangling_link_fails_only_if_it_is_deployed() {
+    for (link, is_deployed) in [("apps/link.yaml", true), ("link.yaml", false)] {
+        let [old, new] = [(); 2].map(|()| repository(&[("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM)]));
+        std::os::unix::fs::symlink("absent", new.path().join(link)).unwrap();
+        let report = compare(old.path(), &new.path().join("apps/.."));
+        let expected = if is_deployed { "error" } else { "warning" };
+        assert_eq!(severities(&report, "No such file"), [expected], "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn only_a_blank_default_that_a_template_reads_is_a_doubt() {
+    for (expression, expected) in
+        [(".Values.app.path", "error"), ("(.Values.app).path", "warning"), ("(get .Values `app`).path", "warning")]
+    {
+        let template = APPLICATION.replace("apps", &format!("'{{{{ {expression} }}}}'"));
+        let values = ("chart/values.yaml", "app: {path: apps, password: ''}");
+        let files = [CHART, values, (TEMPLATE, &template), ("apps/a.yaml", CONFIG_MAP)];
+        let report = review(&files, &[("apps/a.yaml", &CONFIG_MAP.replace("settings", "Settings"))]);
+        assert_eq!(severities(&report, "Invalid value"), [expected], "{report}");
+    }
+}

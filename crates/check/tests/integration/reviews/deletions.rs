@@ -179,3 +179,16 @@ fn remediation_by_uninstalling_deletes_data() {
         expect(&review(&files, &[]), "data loss", false);
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn flux_drops_the_prune_label_beside_one_that_is_not_a_string() {
+    for (value, is_dropped) in [("true", true), ("daily", false)] {
+        let labels = format!("data, labels: {{kustomize.toolkit.fluxcd.io/prune: disabled, backup: {value}}}}}");
+        let claim = CLAIM.replace("data}", &labels);
+        let added = review(&with_variables(CONFIG_MAP), &[("apps/a.yaml", &claim)]);
+        expect(&added, "Flux drops all labels", is_dropped);
+        expect(&added, "cannot unmarshal", false);
+        expect(&review(&with_variables(&claim), &[("apps/a.yaml", CONFIG_MAP)]), "data loss", is_dropped);
+    }
+}

@@ -105,3 +105,18 @@ fn sharing_blocks_an_application_in_any_order() {
         }
     }
 }
+
+#[test]
+fn a_new_namespace_must_be_created() {
+    let application = with_sync_options("CreateNamespace=true").replace("prod", "prod, namespace: target");
+    let settings = |namespace: &str| CONFIG_MAP.replace("settings", &format!("settings, namespace: {namespace}"));
+    let files = [
+        ("shop.yaml", &*application),
+        ("apps/a.yaml", &settings("used").replace("settings", "other")),
+        ("apps/b.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: declared}}"),
+    ];
+    for namespace in ["target", "used", "declared", "kube-system", "absent"] {
+        let report = review(&files, &[("apps/a.yaml", &settings(namespace))]);
+        expect(&report, "nothing is known to create the namespace", namespace == "absent");
+    }
+}

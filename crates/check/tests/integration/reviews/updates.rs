@@ -198,3 +198,25 @@ fn an_update_may_fail_if_an_immutable_field_gets_another_unknown_value() {
         }
     }
 }
+
+#[test]
+fn server_side_apply_rejects_a_newly_misspelt_field_of_a_json_schema() {
+    let schema = r#"{"type": "object", "properties": {"spec":
+        {"type": "object", "additionalProperties": false, "properties": {"values": {"type": "integer"}}}}}"#;
+    let schemas = repository(&[("widget_v1.json", schema)]);
+    let settings = Settings { reviews: true, schemas: vec![schemas.path().to_owned()], ..Settings::default() };
+    for (options, specs, expected) in [
+        ("ServerSideApply=true", ["values: 1", "valeus: 1"], "error"),
+        ("ServerSideApply=true", ["valeus: 1", "valeus: 2"], "note"),
+        ("ServerSideApply=true", ["values: 1", "future: 1"], "warning"),
+        ("", ["values: 1", "valeus: 1"], "warning"),
+    ] {
+        let [old, new] = specs.map(|spec| {
+            let widget = format!("apiVersion: example.com/v1\nkind: Widget\nmetadata: {{name: a}}\nspec: {{{spec}}}");
+            let root = repository(&[("shop.yaml", &with_sync_options(options)), ("apps/a.yaml", &widget)]);
+            read_repository(&sources(root.path()))
+        });
+        let report = run(&new, Some(&old), &settings).unwrap().json(&new.coverage);
+        assert_eq!(severities(&report, "unknown field"), [expected], "{report}");
+    }
+}
