@@ -39,11 +39,13 @@ pub async fn source(client: &Client, object: &Value, namespace: &str) -> Result<
 /// The reason why a parent does not create data: a Restore may still bring it, or may have been refused it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the Restore {restore} is still running or has errors; repeat it, or delete it to continue with new data before {until}"
+    "the Restore {restore} is still running or has errors; repeat it before {until}, or continue with new data by \
+     deleting it or by removing {mark}"
 )]
 pub struct Incomplete {
     restore: String,
     until: Timestamp,
+    mark: String,
 }
 
 /// The facts about a parent that decide whether it waits for a Restore.
@@ -51,17 +53,12 @@ pub struct Incomplete {
 pub struct Arrival {
     created: Timestamp,
     is_labelled: bool,
-    is_edited: bool,
 }
 
 impl Arrival {
     /// Reads them from a parent.
     pub fn of(parent: &Value) -> Self {
-        Arrival {
-            created: created(parent).unwrap_or_default(),
-            is_labelled: parent.label(RESTORE_NAME).is_some(),
-            is_edited: runtime::status::generation(parent) > 1,
-        }
+        Arrival { created: created(parent).unwrap_or_default(), is_labelled: parent.label(RESTORE_NAME).is_some() }
     }
 
     /// Returns whether Velero may have created the parent.
@@ -93,7 +90,7 @@ impl Search {
         let (parent, now, since) = (self.parent, self.now, created(namespace).unwrap_or_default());
         let end = |time: Timestamp| time.checked_add(PATIENCE_AFTER_REJECTION).ok().filter(|end| now < *end);
         let [for_parent, for_namespace] = [
-            end(parent.created).filter(|_| parent.is_labelled && !parent.is_edited),
+            end(parent.created).filter(|_| parent.is_labelled),
             end(since).filter(|_| has_other_uid(namespace, GENERATED_AS)),
         ];
         if self.listed.is_none() && for_parent.or(for_namespace).is_some() {
@@ -103,12 +100,16 @@ impl Search {
             });
         }
         let explain = |restore: &Value| {
-            // No backup has the data of a later parent, namespace or edit.
+            // The backup has no data of a later parent or namespace. An edit proves nothing, because tools make them too.
             let start =
                 created(restore).filter(|_| completion(restore).is_none_or(|it| it >= since.max(parent.created)))?;
             let is_own = parent.is_labelled && start <= parent.created;
             let until = if is_own { for_parent } else { for_namespace.filter(|_| start <= since) }?;
-            Some(Incomplete { restore: client::cache::key(restore), until })
+            let mark = match is_own {
+                true => format!("the label {RESTORE_NAME} from the parent"),
+                false => format!("the annotation {GENERATED_AS} from the namespace"),
+            };
+            Some(Incomplete { restore: client::cache::key(restore), until, mark })
         };
         Ok(self.listed.iter().flatten().filter(|restore| may_lack_objects(restore)).find_map(explain))
     }

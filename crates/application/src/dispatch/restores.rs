@@ -66,7 +66,7 @@ impl Writer<'_> {
     }
 
     /// Checks that no backup is expected to bring an object that is about to be created.
-    pub(super) async fn await_restore(&self, entry: &Entry, desired: &Value) -> Result<(), Error> {
+    pub(crate) async fn await_restore(&self, entry: &Entry, desired: &Value) -> Result<(), Error> {
         let (arrival, is_at_home) = (self.fleet.journal.arrival(self.owner), self.is_at_home(entry));
         let id = self.namespace_of_data(entry, desired).filter(|_| !is_at_home || arrival.is_labelled());
         let Some(id) = id else { return Ok(()) };
@@ -83,9 +83,6 @@ impl Writer<'_> {
         };
         if let Some(until) = restore::of_namespace(&namespace, self.fleet.now()).filter(|_| !is_at_home) {
             return Err(Error::Restoring { object: Box::new(entry.identity.clone()), until });
-        }
-        if !self.is_irreplaceable(entry, desired) {
-            return Ok(());
         }
         let client = self.fleet.client_as(&entry.cluster, None).map_err(Error::Cluster)?;
         match Search::new(arrival, self.fleet.now()).incomplete(&client, &namespace).await? {

@@ -18,7 +18,7 @@ use super::memory::{Change, Terms};
 use super::operation::Operation;
 use super::plan::{self, Action, History, Retry, Running};
 use super::progress::{Expected, Outcome, Progress};
-use super::record::{Record, parse_name};
+use super::record::{Record, parse_name, secret_name};
 use super::request::{Location, Request};
 use super::settings::{self, Settings};
 use super::tracked::{Release, Target};
@@ -262,6 +262,11 @@ impl Step<'_, '_, '_> {
             Box::pin(inventory.writer.check_tenant(&target.cluster, &target.namespace, release)).await?;
         }
         if history.latest.is_none() {
+            let Target { namespace, name, .. } = &inventory.target;
+            let metadata = map! { "namespace" => namespace.as_str(), "name" => secret_name(name, 1) };
+            inventory
+                .await_restore(&map! { "apiVersion" => "v1", "kind" => "Secret", "metadata" => metadata }.into())
+                .await?;
             Box::pin(self.check_lost_release(inputs)).await?;
         }
         let has_objects = match &history.latest {

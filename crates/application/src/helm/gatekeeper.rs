@@ -197,8 +197,11 @@ impl Gatekeeper<'_, '_, '_> {
         let object = parse_body(trial).await?;
         self.inventory.check_access(&object)?;
         self.check_passwords(&write, live.as_ref(), &object).await?;
-        Inventory { is_adoption, ..self.inventory.clone() }.record(std::slice::from_ref(&object)).await?;
         let role = self.inventory.role(&object);
+        if write.method == Method::POST && role == Role::Member {
+            self.inventory.await_restore(&object).await?;
+        }
+        Inventory { is_adoption, ..self.inventory.clone() }.record(std::slice::from_ref(&object)).await?;
         self.progress.lock().has_written |= role != Role::Prerequisite;
         self.progress.lock().hook = (role == Role::Hook && is_run(&object)).then(|| name_of(&object));
         if write.method == Method::POST

@@ -119,6 +119,15 @@ impl Inventory<'_, '_, '_> {
         .into())
     }
 
+    /// Checks that no backup is expected to bring an object that the release is about to create.
+    pub async fn await_restore(&self, object: &Value) -> Result<()> {
+        match Box::pin(self.writer.await_restore(&self.entry(object)?, object)).await {
+            // Helm may create the namespace.
+            Err(dispatch::Error::Request { source, .. }) if source.is_not_found() => Ok(()),
+            checked => Ok(checked?),
+        }
+    }
+
     /// Returns the entry of an object as the cluster has returned it.
     pub fn entry(&self, object: &Value) -> Result<Entry> {
         let identity = Identity::of(object).ok_or("an object has no apiVersion, kind or name")?;

@@ -106,8 +106,8 @@ async fn a_parent_creates_no_empty_claim_until_its_failed_restore_is_deleted() {
     for (kind, namespace) in [(GTR, ""), (APPLICATION, "solar-b")] {
         let old = Fixture::new().await;
         match kind {
-            GTR => replicate(&old, "g", &block("", CLAIM)).await,
-            _ => deploy(&old, namespace, "g", CLAIM).await,
+            GTR => replicate(&old, "g", &block("protect: false", &format!("{CLAIM}, {SECRET}"))).await,
+            _ => deploy(&old, namespace, "g", &format!("{CLAIM}, {SECRET}")).await,
         }
         for (phase, waits) in [("Completed", false), ("PartiallyFailed", true)] {
             let new = Fixture::new().await;
@@ -115,7 +115,10 @@ async fn a_parent_creates_no_empty_claim_until_its_failed_restore_is_deleted() {
             let parent = restore(&new, &labelled(old.find(kind, namespace, "g").await)).await;
             let end = parent.meta_str("creationTimestamp");
             start(&new, "r", &format!("status: {{phase: {phase}, completionTimestamp: '{end}'}}")).await;
+            let edit = if kind == GTR { "spec: {resyncPeriod: 70s}" } else { "spec: {policies: []}" };
+            new.merge(kind, namespace, "g", edit).await;
             outwait().await;
+            assert_eq!(new.find("Secret", "solar-b", "password").await.is_none(), waits, "{kind}");
             let status = object::json::to_string(&new.find(kind, namespace, "g").await.unwrap());
             assert_eq!(status.contains("the Restore default/r"), waits, "{status}");
             assert_eq!(new.find("PersistentVolumeClaim", "solar-b", "data").await.is_none(), waits, "{kind}");
