@@ -74,6 +74,12 @@ pub(super) fn targets(
 ) -> Vec<Target> {
     let is_set = manifest.kind() == "ApplicationSet";
     let spec = if is_set { "spec.template.spec" } else { "spec" };
+    if let Some(destination) = application.value.at(&["spec", "destination"]).filter(|_| !application.is_open)
+        && given(destination, &["name"]).is_some() == given(destination, &["server"]).is_some()
+    {
+        let message = "Argo CD needs exactly one of destination.name and destination.server";
+        build.findings.push(Owner::new(manifest, spec).finding(Severity::Error, "destination", message));
+    }
     let mut targets = Vec::new();
     for (field, value) in application.sources() {
         let mut owner = Owner::new(manifest, &format!("{spec}.{field}"));
@@ -142,7 +148,7 @@ impl Application {
 impl Source<'_> {
     fn target(&self, build: &mut Build) -> Option<Target> {
         let (url, written) = (text(self.value, &["repoURL"]), text(self.value, &["path"]));
-        if self.skips_plugin(build) || self.has_parameters() {
+        if self.is_unbuildable(build) || self.has_parameters() {
             let directories = if written.is_empty() { Vec::new() } else { self.possible_paths(written) };
             build.uses_repository |= !directories.is_empty();
             build.configured_charts.extend(directories);
@@ -166,11 +172,16 @@ impl Source<'_> {
         let (root, path) = self.find(self.value, written, "path", Path::is_dir, build)?;
         let value = &self.with_overrides(&path, build);
         let source = Source { value, owner: self.owner.clone(), ..*self };
-        if source.skips_plugin(build) { None } else { source.local_target(&root, path, build) }
+        if source.is_unbuildable(build) { None } else { source.local_target(&root, path, build) }
     }
 
-    /// Returns whether a plugin builds it, and records that gap.
-    fn skips_plugin(&self, build: &mut Build) -> bool {
+    /// Returns whether its options conflict or a plugin builds it, and records that error or gap.
+    fn is_unbuildable(&self, build: &mut Build) -> bool {
+        if let [first, second, ..] = explicit_types(self.value)[..] {
+            let message = format!("Argo CD rejects a source with both {first} and {second} options");
+            build.findings.push(self.owner.finding(Severity::Error, second, message));
+            return true;
+        }
         let has_plugin = self.value.get("plugin").is_some_and(|plugin| !plugin.is_null());
         if has_plugin {
             let written = text(self.value, &["path"]);
@@ -231,6 +242,16 @@ impl Source<'_> {
         }
         build.uses_repository = true;
         build.doubt = build.doubt.max(self.context.names.is_guessed_root(root).then_some(Doubt::GuessedSource));
+        let missing = match explicit_types(self.value)[..] {
+            [tool @ "helm"] if !path.join("Chart.yaml").is_file() => Some((tool, "Chart.yaml")),
+            [tool @ "kustomize"] if kustomization_file(&path).is_none() => Some((tool, "kustomization")),
+            _ => None,
+        };
+        if let Some((tool, file)) = missing {
+            let message = format!("these options make Argo CD run {tool}, but the path {written:?} has no {file}");
+            build.findings.push(self.owner.finding(Severity::Error, tool, message));
+            return None;
+        }
         let has_kustomization = kustomization_file(&path).is_some() && self.value.get("helm").is_none();
         if path.join("Chart.yaml").is_file() && !has_kustomization && !has_directory_type(self.value) {
             return self.release(Location::Local(path), root, build);
@@ -290,8 +311,20 @@ impl Source<'_> {
 
 /// Returns whether the options of a source make Argo CD read plain files, even beside a kustomization or a chart.
 fn has_directory_type(source: &Value) -> bool {
-    let has_options = |key| entries(source, &[key]).any(|(_, option)| understood::is_set(option));
-    has_options("directory") && !has_options("helm") && !has_options("kustomize")
+    explicit_types(source) == ["directory"]
+}
+
+/// Returns the types that the options of a source select. Argo CD drops a section whose options are all empty.
+fn explicit_types(source: &Value) -> Vec<&'static str> {
+    let selects = |section: &&str| {
+        entries(source, &[section]).any(|(key, option)| match option {
+            // These only modify other options.
+            Value::Bool(_) if *section == "kustomize" => false,
+            _ if key == "jsonnet" => entries(option, &[]).any(|(_, list)| understood::is_set(list)),
+            _ => understood::is_set(option),
+        })
+    };
+    ["helm", "kustomize", "directory"].into_iter().filter(selects).collect()
 }
 
 /// Returns the entry of a kustomization for an image of the form `[OLD=]NAME[:TAG][@DIGEST]`.

@@ -60,7 +60,9 @@ fn absence(
     is_complete: bool,
 ) -> Option<Diagnostic> {
     let is_variable = |text: &str| unknown::has_placeholder(text) || text.contains("${");
-    if name.is_empty() || name == OWN_SOURCE || kind == "ExternalArtifact" || is_variable(name) {
+    // A bootstrap's objects may be in any namespace, unless the files define them.
+    let is_bootstrapped = name == OWN_SOURCE && (namespace == OWN_SOURCE || !known.contains_key(&[kind, name]));
+    if name.is_empty() || is_bootstrapped || kind == "ExternalArtifact" || is_variable(name) {
         return None;
     }
     let is_in_namespace = |it: &Manifest| {

@@ -120,3 +120,41 @@ fn a_new_namespace_must_be_created() {
         expect(&report, "nothing is known to create the namespace", namespace == "absent");
     }
 }
+
+#[test]
+fn the_options_of_a_source_must_fit_its_files() {
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM)];
+    let with = |options| review(&files, &[("shop.yaml", &APPLICATION.replace("apps", &format!("apps, {options}")))]);
+    for (options, message) in [
+        ("helm: {releaseName: a}", "has no Chart.yaml"),
+        ("kustomize: {images: ['web:2']}", "has no kustomization"),
+        ("helm: {releaseName: a}, directory: {recurse: true}", "both helm and directory"),
+    ] {
+        let report = with(options);
+        expect(&report, message, true);
+        expect(&report, "data loss", false);
+    }
+    expect(&with("helm: {parameters: []}, kustomize: {}, directory: {recurse: true}"), "Argo CD", false);
+}
+
+#[test]
+fn a_destination_has_a_name_or_a_server() {
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP)];
+    for (destination, fails) in [("name: a, server: b", true), ("namespace: a", true), ("name: '', server: b", false)] {
+        let report = review(&files, &[("shop.yaml", &APPLICATION.replace("name: prod", destination))]);
+        expect(&report, "exactly one of destination.name", fails);
+    }
+}
+
+#[test]
+fn the_source_of_a_bootstrap_is_only_in_its_own_namespace() {
+    let source = "apiVersion: source.toolkit.fluxcd.io/v1
+kind: GitRepository
+metadata: {name: flux-system, namespace: flux-system}
+";
+    let files = [("prod/source.yaml", source), ("apps/a.yaml", CONFIG_MAP)];
+    for (reference, fails) in [("flux-system", true), ("flux-system, namespace: flux-system", false)] {
+        let report = review(&files, &[("prod/apps.yaml", &FLUX.replace("flux-system", reference))]);
+        expect(&report, "did you mean flux-system/flux-system?", fails);
+    }
+}

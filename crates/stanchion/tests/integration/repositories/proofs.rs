@@ -129,7 +129,8 @@ fn an_example_application_excuses_nothing_outside_its_directory() {
 #[test]
 #[ignore = "needs git"]
 fn an_incomplete_object_may_patch_that_of_a_release() {
-    let source = "source: {repoURL: 'https://charts.example', chart: web}, destination: {namespace: a}";
+    let source =
+        "source: {repoURL: 'https://charts.example', chart: web}, destination: {name: in-cluster, namespace: a}";
     let applications = application("ServerSideApply=true") + &argo("web", source);
     let repository = Repository::new(&[("shop.yaml", &applications)]);
     let partial = |name| object("v1", "Service", name, "spec: {sessionAffinity: None}");
