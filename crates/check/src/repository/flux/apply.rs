@@ -73,7 +73,7 @@ pub(in crate::repository) fn finish(
         }
     });
     for manifest in &mut build.manifests {
-        build.findings.extend(drop_malformed_labels(manifest, severity.at_most(Severity::Warning)));
+        build.findings.extend(drop_malformed_labels(manifest, severity));
         flux.add_metadata(&mut manifest.value);
     }
     unset
