@@ -8,6 +8,7 @@ use super::spec::{Claim, ClaimId};
 use crate::api::amounts::exact;
 use crate::api::labels::POOL_GRANTS;
 use crate::api::metadata::Uid;
+use crate::api::resources::Metadata;
 use jiff::Timestamp;
 use keeper::internal::restore;
 use object::{Map, Value, map};
@@ -25,7 +26,7 @@ pub fn expected(namespace: &Value, pool: &str, now: Timestamp) -> Vec<(Claim, Du
         let amounts: Map = fields.filter_map(|it| it.split_once('=')).map(|(key, it)| (key, Value::from(it))).collect();
         let metadata = map! {
             "name" => name, "namespace" => namespace.name(), "uid" => namespace.uid(),
-            "creationTimestamp" => namespace.meta_str("creationTimestamp"),
+            "creationTimestamp" => Metadata::of(namespace).creation_timestamp,
         };
         let claim = map! { "metadata" => metadata, "spec" => map! { "pool" => pool, "claim" => amounts } };
         Some((Claim::read(&claim.into()).ok().filter(|_| !name.is_empty())?, end.duration_since(now).unsigned_abs()))
