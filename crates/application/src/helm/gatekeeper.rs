@@ -197,11 +197,8 @@ impl Gatekeeper<'_, '_, '_> {
         let object = parse_body(trial).await?;
         self.inventory.check_access(&object)?;
         self.check_passwords(&write, live.as_ref(), &object).await?;
-        let role = self.inventory.role(&object);
-        if write.method == Method::POST && role == Role::Member {
-            self.inventory.await_restore(&object).await?;
-        }
         Inventory { is_adoption, ..self.inventory.clone() }.record(std::slice::from_ref(&object)).await?;
+        let role = self.inventory.role(&object);
         self.progress.lock().has_written |= role != Role::Prerequisite;
         self.progress.lock().hook = (role == Role::Hook && is_run(&object)).then(|| name_of(&object));
         if write.method == Method::POST
@@ -345,6 +342,11 @@ impl Gatekeeper<'_, '_, '_> {
             if let Some(objection) = self.progress.lock().expected.objection(&record) {
                 return Err(objection.into());
             }
+            // Helm stores the revision before it runs a hook, so nothing has happened yet.
+            let objects = record.objects()?;
+            for object in objects.iter().chain(&record.hook_objects()) {
+                self.inventory.await_restore(object).await?;
+            }
             if self.inventory.component.is_some() && !std::mem::replace(&mut self.progress.lock().has_rendered, true) {
                 self.inventory.record_provenance(Some(&record)).await?;
             }
@@ -352,7 +354,6 @@ impl Gatekeeper<'_, '_, '_> {
                 .lock()
                 .hooks
                 .extend(record.hooks().iter().map(|hook| (text(hook, "kind"), text(hook, "name"))));
-            let objects = record.objects()?;
             self.progress.lock().rollback.note_revision(&objects);
             self.progress.lock().leftovers.note_revision(objects);
             self.progress.lock().spared.clear();

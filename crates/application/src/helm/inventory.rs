@@ -119,13 +119,21 @@ impl Inventory<'_, '_, '_> {
         .into())
     }
 
-    /// Checks that no backup is expected to bring an object that the release is about to create.
+    /// Checks that an object of the release exists, or that no backup is expected to bring it.
     pub async fn await_restore(&self, object: &Value) -> Result<()> {
-        match Box::pin(self.writer.await_restore(&self.entry(object)?, object)).await {
+        let is_lasting = self.role(object) != Role::Hook || !is_transient(object);
+        let Some(mut entry) = self.entry(object).ok().filter(|_| is_lasting) else { return Ok(()) };
+        let wait = match Box::pin(self.writer.await_restore(&entry, object)).await {
+            Ok(()) => return Ok(()),
             // Helm may create the namespace.
-            Err(dispatch::Error::Request { source, .. }) if source.is_not_found() => Ok(()),
-            checked => Ok(checked?),
+            Err(dispatch::Error::Request { source, .. }) if source.is_not_found() => return Ok(()),
+            Err(wait) => wait,
+        };
+        let cluster = self.cluster()?;
+        if cluster.scope(&entry.identity.kind).await? == Some(Scope::Cluster) {
+            entry.identity.namespace.clear();
         }
+        if cluster.get(&entry.identity).await?.is_some() { Ok(()) } else { Err(wait.into()) }
     }
 
     /// Returns the entry of an object as the cluster has returned it.

@@ -122,6 +122,21 @@ impl Record {
         list(&self.content, &["hooks"])
     }
 
+    /// Returns the objects of the hooks for an installation or an upgrade. Helm reports those that are invalid.
+    pub fn hook_objects(&self) -> Vec<Value> {
+        let deploys =
+            |event: &Value| event.as_str().is_some_and(|it| it.ends_with("-install") || it.ends_with("-upgrade"));
+        let parse = |hook: &Value| {
+            let manifest = Some(text(hook, "manifest")).filter(|it| is_parsable(it.as_bytes()))?;
+            let mut object = object::yaml::parse(manifest.as_bytes()).ok().filter(|it| it.metadata().is_some())?;
+            if object.namespace().is_empty() {
+                object.metadata_mut().insert("namespace", self.secret.namespace());
+            }
+            Some(object)
+        };
+        self.hooks().iter().filter(|hook| list(hook, &["events"]).iter().any(deploys)).filter_map(parse).collect()
+    }
+
     /// Returns a digest of what Helm executes from the revision. It omits only the fields that Helm changes later or
     /// merely displays, because Go would also read a key that differs in case from a known one.
     pub fn digest(&self) -> String {
@@ -270,6 +285,14 @@ pub(super) mod tests {
         let record = Record::read(secret).unwrap();
         assert_eq!((record.status(), record.notes()), ("failed", "hello"));
         assert!(Record::read(yaml("data: {release: Y29ycnVwdGVk}")).is_none());
+    }
+
+    #[test]
+    fn only_the_hooks_of_a_deployment_have_objects() {
+        let hook = |event| format!("{{events: [{event}], manifest: 'metadata: {{name: {event}}}'}}");
+        let hooks = ["pre-upgrade", "test", "pre-delete"].map(hook).join(", ");
+        let objects = record(&format!("{{name: web, info: {{status: deployed}}, hooks: [{hooks}]}}")).hook_objects();
+        assert_eq!(objects, [yaml("metadata: {name: pre-upgrade, namespace: team}")]);
     }
 
     #[test]
