@@ -353,3 +353,28 @@ async fn a_claim_that_a_permit_has_grown_is_released_with_its_size() {
     let released = f.until("PersistentVolumeClaim", "solar-a", "data", is_free).await;
     assert_eq!(released.str_at(&["spec", "resources", "requests", "storage"]), Some("5Gi"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_permit_that_was_not_mutated_cannot_name_another_requester() {
+    let f = Fixture::new().await;
+    template(&f, "{resources: [{targets: [{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}]}]}").await;
+    request(&f, "p", "").await;
+    let permit = phase(&f, "p", "Requested").await;
+    for user in ["bob", "mallory"] {
+        let create = runtime::admission::Request {
+            operation: "CREATE",
+            group: "capsule.clastix.io",
+            resource: "resourcepermits",
+            kind: "ResourcePermit",
+            subresource: "",
+            namespace: "solar-a",
+            name: "p",
+            user,
+            groups: &[],
+            old: None,
+            now: jiff::Timestamp::UNIX_EPOCH,
+        };
+        let names_field = f.admission.validate(&create, Some(&permit)).err().map(|why| why.contains("spec.requester"));
+        assert_eq!(names_field, (user != "bob").then_some(true));
+    }
+}

@@ -83,6 +83,11 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: &Value) -
         return check_edit(request.old.unwrap_or(&Value::Null), object);
     }
     let mut permit: Permit = parse(object)?;
+    if permit.spec.requester.name != request.user && !shared.is_controller(request.user) {
+        return Err(
+            "spec.requester must be the sender, but a mutating webhook was skipped or has changed it".to_owned()
+        );
+    }
     request.namespace.clone_into(&mut permit.metadata.namespace);
     let (spec, name) = (&permit.spec, &permit.spec.template.name);
     let found = template(shared, &permit).ok_or_else(|| format!("{} {name:?} not found", spec.template.kind))?;
