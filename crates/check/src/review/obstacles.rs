@@ -89,7 +89,7 @@ fn known_namespaces<'a>(review: &Review<'a>) -> HashMap<&'a Site, HashSet<&'a st
         }
     }
     let used = review.old.entries.iter().map(|old| (review.pairing.site(old.deployer), old));
-    // Whoever applies a root provides its namespaces.
+    // The user who applies a root provides its namespaces.
     let of_roots = review.new.entries.iter().filter(|entry| entry.deployer.tool == Tool::User);
     for (site, entry) in used.chain(of_roots.map(|entry| (&entry.deployer.site, entry))) {
         if let Some(names) = known.get_mut(site) {
