@@ -83,7 +83,9 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: &Value) -
         return check_edit(request.old.unwrap_or(&Value::Null), object);
     }
     let mut permit: Permit = parse(object)?;
-    if permit.spec.requester.name != request.user && !shared.is_controller(request.user) {
+    let requester = &permit.spec.requester;
+    let is_sender = requester.name == request.user && requester.groups == request.groups;
+    if !is_sender && !shared.is_controller(request.user) {
         return Err(
             "spec.requester must be the sender, but a mutating webhook was skipped or has changed it".to_owned()
         );
