@@ -356,7 +356,7 @@ impl Work<'_> {
                 Restoring::Incomplete(why) => return wait(&why),
             };
             let message = format!(
-                "waiting until {end} for the object to be restored from a backup; remove the annotation {} from the restored parent or namespace to continue without it",
+                "waiting until {end} for the object to be restored from a backup; set the annotation {} of the restored parent or namespace to \"\" to continue without it",
                 restore::GENERATED_AS
             );
             let is_brief = end.duration_since(self.keeper.shared.now()) <= restore::PATIENCE;

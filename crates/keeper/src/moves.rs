@@ -88,7 +88,7 @@ struct Target {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the backup is from before its namespace left tenant {tenant:?}; restore it while the namespace is in that tenant, \
-     or remove the annotation {TARGET_TENANTS} from its parent to continue"
+     or set the annotation {TARGET_TENANTS} of its parent to \"\" to continue"
 )]
 pub struct Reassigned {
     tenant: String,

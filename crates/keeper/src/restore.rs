@@ -77,6 +77,11 @@ pub fn of_namespace(namespace: &Value, now: Timestamp) -> Option<Timestamp> {
     pending_under_any_name(namespace, GENERATED_AS, now, PATIENCE).map(|restore| restore.until)
 }
 
+/// Returns whether a namespace with data still needs [`marking`]. A user who has ended a wait leaves an empty value.
+pub fn needs_marking(namespace: &Value) -> bool {
+    namespace.annotation(GENERATED_AS).is_none_or(str::is_empty) && !runtime::status::is_deleted(namespace)
+}
+
 /// Returns the merge patch that gives an object the annotation [`GENERATED_AS`].
 pub fn marking(object: &Value) -> Value {
     map! { "metadata" => map! { "annotations" => map! { GENERATED_AS => mark(object, &[]) } } }.into()

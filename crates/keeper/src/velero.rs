@@ -40,7 +40,7 @@ pub async fn source(client: &Client, object: &Value, namespace: &str) -> Result<
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the Restore {restore} is still running or has errors; repeat it before {until}, or continue with new data by \
-     deleting it or by removing {mark}"
+     deleting it or by setting {mark} to \"\""
 )]
 pub struct Incomplete {
     restore: String,
@@ -58,12 +58,13 @@ pub struct Arrival {
 impl Arrival {
     /// Reads them from a parent.
     pub fn of(parent: &Value) -> Self {
-        Arrival { created: created(parent).unwrap_or_default(), is_labelled: parent.label(RESTORE_NAME).is_some() }
+        let is_labelled = parent.label(RESTORE_NAME).is_some_and(|name| !name.is_empty());
+        Arrival { created: created(parent).unwrap_or_default(), is_labelled }
     }
 
-    /// Returns whether Velero may have created the parent.
-    pub fn is_labelled(self) -> bool {
-        self.is_labelled
+    /// Returns until when the parent waits if the Restore that has created it is incomplete.
+    pub fn waits_until(self, now: Timestamp) -> Option<Timestamp> {
+        end_of_wait(self.created, now).filter(|_| self.is_labelled)
     }
 }
 
@@ -88,11 +89,8 @@ impl Search {
     /// The Restores cannot be listed, although the manager is allowed to.
     pub async fn incomplete(&mut self, client: &Client, namespace: &Value) -> Result<Option<Incomplete>, Error> {
         let (parent, now, since) = (self.parent, self.now, created(namespace).unwrap_or_default());
-        let end = |time: Timestamp| time.checked_add(PATIENCE_AFTER_REJECTION).ok().filter(|end| now < *end);
-        let [for_parent, for_namespace] = [
-            end(parent.created).filter(|_| parent.is_labelled),
-            end(since).filter(|_| has_other_uid(namespace, GENERATED_AS)),
-        ];
+        let for_parent = parent.waits_until(now);
+        let for_namespace = end_of_wait(since, now).filter(|_| has_other_uid(namespace, GENERATED_AS));
         if self.listed.is_none() && for_parent.or(for_namespace).is_some() {
             self.listed = Some(match list(client).await {
                 Err(error) if error.is_forbidden() => Vec::new(),
@@ -106,13 +104,17 @@ impl Search {
             let is_own = parent.is_labelled && start <= parent.created;
             let until = if is_own { for_parent } else { for_namespace.filter(|_| start <= since) }?;
             let mark = match is_own {
-                true => format!("the label {RESTORE_NAME} from the parent"),
-                false => format!("the annotation {GENERATED_AS} from the namespace"),
+                true => format!("the label {RESTORE_NAME} of the parent"),
+                false => format!("the annotation {GENERATED_AS} of the namespace"),
             };
             Some(Incomplete { restore: client::cache::key(restore), until, mark })
         };
         Ok(self.listed.iter().flatten().filter(|restore| may_lack_objects(restore)).find_map(explain))
     }
+}
+
+fn end_of_wait(start: Timestamp, now: Timestamp) -> Option<Timestamp> {
+    start.checked_add(PATIENCE_AFTER_REJECTION).ok().filter(|end| now < *end)
 }
 
 async fn list(client: &Client) -> Result<Vec<Value>, Error> {

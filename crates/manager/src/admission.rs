@@ -6,6 +6,7 @@ mod explicit;
 #[doc(hidden)]
 pub mod in_server;
 pub mod registration;
+mod restore_marks;
 pub mod review;
 mod token;
 

@@ -89,9 +89,11 @@ pub(crate) const VALUES_APPLIED: &str = "app.stanchion.dev/values-applied";
 pub(crate) const VALUES_REVISION: &str = "app.stanchion.dev/values-revision";
 /// Annotation of an Application or a definition: the highest number of its revisions, if that is above 1. A definition also has
 /// the hash of that revision, after a space.
-pub(crate) const LAST_REVISION: &str = "app.stanchion.dev/last-revision";
+#[doc(hidden)]
+pub const LAST_REVISION: &str = "app.stanchion.dev/last-revision";
 /// Annotation of an Application: its name and UID, and the revision and the trackers that it waits for after a restore.
-pub(crate) const RECORDS: &str = "app.stanchion.dev/records";
+#[doc(hidden)]
+pub const RECORDS: &str = "app.stanchion.dev/records";
 /// The annotations that only the manager writes to an Application. They are no edit, and no part of a version.
 pub(crate) const BOOKKEEPING: [&str; 3] = [LAST_REVISION, RECORDS, keeper::internal::moves::TARGET_TENANTS];
 /// Annotation of an object that existed before an Application managed it.

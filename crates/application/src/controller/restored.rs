@@ -50,7 +50,7 @@ impl Controller {
         };
         pass.state.restored_trackers = read;
         let message = format!(
-            "waiting until {} for {missing} to be restored; remove the annotation {} to continue without it",
+            "waiting until {} for {missing} to be restored; set the annotation {} to \"\" to continue without it",
             restore.until,
             names::RECORDS
         );

@@ -7,11 +7,10 @@
 use client::Patch;
 use client::resources::{NAMESPACES, ROLE_BINDINGS};
 use keeper::internal::prune::Rules;
-use keeper::internal::restore::{self, Edits, GENERATED_AS};
+use keeper::internal::restore::{self, Edits};
 use keeper::internal::velero::Search;
 use keeper::{Identity, Kind};
 use object::{Map, Status, Value};
-use runtime::status::is_deleted;
 
 use super::write::{Writer, patching};
 use super::{Error, located};
@@ -68,7 +67,9 @@ impl Writer<'_> {
     /// Checks that no backup is expected to bring an object that is about to be created.
     pub(crate) async fn await_restore(&self, entry: &Entry, desired: &Value) -> Result<(), Error> {
         let (arrival, is_at_home) = (self.fleet.journal.arrival(self.owner), self.is_at_home(entry));
-        let id = self.namespace_of_data(entry, desired).filter(|_| !is_at_home || arrival.is_labelled());
+        let id = self
+            .namespace_of_data(entry, desired)
+            .filter(|_| !is_at_home || arrival.waits_until(self.fleet.now()).is_some());
         let Some(id) = id else { return Ok(()) };
         let site = self.fleet.site(&entry.cluster).map_err(Error::Cluster)?;
         let namespace = match site.cluster.get(&id).await {
@@ -96,9 +97,8 @@ impl Writer<'_> {
     pub(super) async fn mark_namespace(&self, entry: &Entry, desired: &Value) {
         let Some(id) = self.namespace_of_data(entry, desired).filter(|_| !self.is_at_home(entry)) else { return };
         let Ok(site) = self.fleet.site(&entry.cluster) else { return };
-        let is_unmarked = |namespace: &Value| namespace.annotation(GENERATED_AS).is_none() && !is_deleted(namespace);
         let marked = async {
-            if let Some(namespace) = site.cluster.get(&id).await?.filter(is_unmarked) {
+            if let Some(namespace) = site.cluster.get(&id).await?.filter(restore::needs_marking) {
                 let mut patch = restore::marking(&namespace);
                 patch.set_at(&["metadata", "uid"], namespace.uid().into());
                 site.cluster.patch(&id, &Patch::Merge(patch), &patching(false)).await?;

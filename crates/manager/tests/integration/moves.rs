@@ -59,7 +59,7 @@ async fn a_restored_parent_creates_nothing_for_the_tenant_that_has_reused_a_name
         restore(&new, &old.find(kind, namespace, "g").await.unwrap()).await;
         outwait().await;
         assert_eq!(has_password(&new, "shop").await, tenant == "solar", "{kind}");
-        new.merge(kind, namespace, "g", "metadata: {annotations: {tenancy.stanchion.dev/target-tenants: null}}").await;
+        new.merge(kind, namespace, "g", "metadata: {annotations: {tenancy.stanchion.dev/target-tenants: ''}}").await;
         outwait().await;
         assert!(has_password(&new, "shop").await, "{kind}");
     }

@@ -149,3 +149,28 @@ async fn an_update_deploys_the_saved_spec_although_its_revision_has_the_name_of_
         assert_eq!(new.find("Secret", "default", name).await.is_some(), exists, "{name}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_replaced_parent_keeps_waiting_until_its_label_is_emptied() {
+    for (kind, namespace) in [(GTR, ""), (APPLICATION, "solar-b")] {
+        let (old, new) = (Fixture::new().await, Fixture::new().await);
+        match kind {
+            GTR => replicate(&old, "g", &block("protect: false", CLAIM)).await,
+            _ => deploy(&old, namespace, "g", CLAIM).await,
+        }
+        let client = start(&new, "r", "status: {phase: InProgress}").await;
+        restore(&new, &labelled(old.find(kind, namespace, "g").await)).await;
+        settle().await;
+        let stored = new.find(kind, namespace, "g").await.unwrap();
+        let mut manifest = stored.clone();
+        manifest.metadata_mut().retain(|key, _| ["name", "namespace", "resourceVersion"].contains(&key));
+        let replaced = client.api(&new.resource(&stored).await).update(&manifest).await.unwrap();
+        let mark = if kind == GTR { "tenancy.stanchion.dev/generated-as" } else { "app.stanchion.dev/records" };
+        assert_eq!(replaced.annotation(mark), Some(stored.annotation(mark).unwrap()));
+        outwait().await;
+        assert!(new.find("PersistentVolumeClaim", "solar-b", "data").await.is_none(), "{kind}");
+        new.merge(kind, namespace, "g", "metadata: {labels: {velero.io/restore-name: ''}}").await;
+        outwait().await;
+        assert!(new.find("PersistentVolumeClaim", "solar-b", "data").await.is_some(), "{kind}");
+    }
+}

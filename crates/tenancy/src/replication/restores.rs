@@ -112,13 +112,11 @@ impl Data {
             is_there && self.objects.contains(&item.identity.object()) || has_foreign_values(item)
         };
         let names: BTreeSet<&str> = items.iter().filter(has_data).map(|it| it.identity.namespace.as_str()).collect();
-        let is_unmarked =
-            |namespace: &Value| namespace.annotation(GENERATED_AS).is_none() && !is_terminating(namespace);
         for name in names {
             let Some(namespace) = shared.tenancy.namespace(name) else { continue };
             let namespace = Handle::new(&shared.client.api(&NAMESPACES), namespace);
             if let Err(error) =
-                ignore_gone(namespace.patch(|latest| is_unmarked(latest).then(|| marking(latest))).await)
+                ignore_gone(namespace.patch(|latest| restore::needs_marking(latest).then(|| marking(latest))).await)
             {
                 tracing::warn!(%error, namespace = name, "failed to mark a namespace that has replicated data");
             }

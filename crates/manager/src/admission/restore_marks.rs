@@ -1,0 +1,63 @@
+//! Keeps the metadata by which the controllers recognize a restore when an update omits it, as `kubectl replace` does.
+//!
+//! Without it, a parent creates empty data in the place of the saved one. A user consents to that with an empty value.
+
+use application::api::kinds::APPLICATIONS;
+use application::api::names::{LAST_REVISION, RECORDS};
+use client::Resource;
+use client::resources::NAMESPACES;
+use keeper::internal::moves::TARGET_TENANTS;
+use keeper::internal::restore::{GENERATED_AS, RESTORE_NAME};
+use keeper::internal::velero::Arrival;
+use object::Value;
+use runtime::admission::{Request, condition, not_the_manager, rule};
+use tenancy::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
+
+const MARKED: [Resource; 4] = [APPLICATIONS, TENANT_RESOURCES, GLOBAL_TENANT_RESOURCES, NAMESPACES];
+
+type Path = [&'static str; 3];
+
+const MARKS: [Path; 5] = [
+    ["metadata", "annotations", GENERATED_AS],
+    ["metadata", "annotations", LAST_REVISION],
+    ["metadata", "annotations", RECORDS],
+    ["metadata", "annotations", TARGET_TENANTS],
+    ["metadata", "labels", RESTORE_NAME],
+];
+
+/// Returns the marks that an update has omitted from an `object`, with their stored values.
+fn omitted<'a>(request: &Request<'a>, object: &Value) -> Vec<(Path, &'a str)> {
+    let is_written = |it: &Resource| it.group == request.group && it.plural == request.resource;
+    let Some(old) = request.old.filter(|_| request.subresource.is_empty() && MARKED.iter().any(is_written)) else {
+        return Vec::new();
+    };
+    // The label is Velero's, so it stays only while a parent can wait for its Restore.
+    let needs_label = !is_written(&NAMESPACES) && Arrival::of(old).waits_until(request.now).is_some();
+    let needed = MARKS.into_iter().filter(|[.., key]| *key != RESTORE_NAME || needs_label);
+    let stored = needed.filter_map(|path| Some((path, old.str_at(&path)?)));
+    stored.filter(|(path, value)| !value.is_empty() && object.at(path).is_none()).collect()
+}
+
+/// Puts the omitted marks back. Returns whether the object changed.
+pub(super) fn keep(request: &Request<'_>, object: &mut Value) -> bool {
+    let marks = omitted(request, object);
+    for (path, value) in &marks {
+        object.set_at(path, (*value).into());
+    }
+    !marks.is_empty()
+}
+
+/// Returns the webhook of a manager that authenticates as `user`. These objects can also be edited while that is down.
+pub(super) fn webhook(user: &str) -> Value {
+    let omits = MARKS.map(|[_, field, key]| {
+        format!("oldObject.metadata.?{field}[?'{key}'].hasValue() && !object.metadata.?{field}[?'{key}'].hasValue()")
+    });
+    let conditions = vec![not_the_manager(user), condition("omits-a-mark", omits.join(" || "))];
+    let rules = MARKED.map(|resource| rule(&resource.group, vec![resource.plural.to_string()], &["UPDATE"]));
+    let mut webhook = runtime::admission::webhook("restore-marks", Value::Null, conditions);
+    webhook.set_at(&["rules"], rules.to_vec().into());
+    webhook.set_at(&["failurePolicy"], "Ignore".into());
+    // The rest of the chain runs too, and records the move of a namespace in its Tenant.
+    webhook.set_at(&["sideEffects"], "NoneOnDryRun".into());
+    webhook
+}
