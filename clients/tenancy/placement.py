@@ -80,9 +80,13 @@ def test_nothing_written_without_admission_gains_permissions(_: Cluster) -> None
 
         eventually(lambda: c.get("Namespace", "solar-2")["metadata"]["labels"][FORMER], "true")
         c.apply(binding("solar-2/leftover", "cluster-admin", user("system:leftover")))
-        release: Json = {"metadata": {"labels": {FORMER: None}}}
+        release: Json = {"metadata": {"labels": {FORMER: ""}}}
         eventually(lambda: "only administrators" in c.patch("Namespace", "solar-2", release, "system:leftover").message)
         label(c, "solar-2", {FORMER: None})
+        assert c.get("Namespace", "solar-2")["metadata"]["labels"][FORMER] == "true"
+        assert c.create(application("solar-2/b"), "system:leftover", dry_run=True).ok
+        label(c, "solar-2", {FORMER: ""})
+        eventually(lambda: FORMER in c.get("Namespace", "solar-2")["metadata"]["labels"], False)
         eventually(lambda: "labels" not in c.create(application("solar-2/b"), dry_run=True).body["metadata"])
 
 

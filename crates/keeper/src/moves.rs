@@ -26,7 +26,7 @@ const MOST_ENTRIES: usize = 1000;
 
 /// Returns whether a namespace has left a tenant.
 pub fn has_moved(namespace: &Value) -> bool {
-    namespace.annotation(MOVED).is_some()
+    namespace.annotation(MOVED).is_some_and(|moves| !moves.is_empty())
 }
 
 /// Returns the tenants that a namespace has left.

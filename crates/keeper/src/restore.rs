@@ -21,6 +21,13 @@ pub const GENERATED_AS: &str = "tenancy.stanchion.dev/generated-as";
 /// Label of each object that Velero has restored.
 pub const RESTORE_NAME: &str = "velero.io/restore-name";
 
+/// Annotation of a parent: a time. It waits for no restore that has begun by then, so the consent does not extend to a later one.
+pub const SKIP_RESTORE: &str = "tenancy.stanchion.dev/skip-restore";
+
+/// Tells users how to end a wait.
+pub const HOW_TO_SKIP: &str = "to continue with new data, set the parent's annotation \
+    tenancy.stanchion.dev/skip-restore to the present time in RFC 3339 format";
+
 /// Annotation of a record: the UID with which the manager has written it.
 const WRITTEN_AS: &str = "tenancy.stanchion.dev/written-as";
 
@@ -44,6 +51,41 @@ pub struct Restore<'a> {
     pub records: Vec<&'a str>,
 }
 
+/// The facts about a parent that decide for which restores it waits.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Arrival {
+    pub(crate) created: Timestamp,
+    /// Whether Velero may have created it.
+    is_labelled: bool,
+    skips_until: Option<Timestamp>,
+}
+
+impl Arrival {
+    /// Reads them from a parent.
+    pub fn of(parent: &Value) -> Self {
+        Arrival {
+            created: created(parent).unwrap_or_default(),
+            is_labelled: parent.label(RESTORE_NAME).is_some(),
+            skips_until: parent.annotation(SKIP_RESTORE).and_then(|time| time.parse().ok()),
+        }
+    }
+
+    /// Returns until when the parent waits if the Restore that has created it is incomplete.
+    pub fn waits_until(self, now: Timestamp) -> Option<Timestamp> {
+        self.end_of_wait(self.created, PATIENCE_AFTER_REJECTION, now).filter(|_| self.is_labelled)
+    }
+
+    /// Returns until when the parent waits for the data of a restored namespace, which may have had another name.
+    pub fn waits_in(self, namespace: &Value, now: Timestamp) -> Option<Timestamp> {
+        self.end_of_wait(created(namespace)?, PATIENCE, now).filter(|_| has_other_uid(namespace, GENERATED_AS))
+    }
+
+    /// Returns the end of a wait, unless that has passed or a user has skipped it.
+    pub(crate) fn end_of_wait(self, start: Timestamp, patience: SignedDuration, now: Timestamp) -> Option<Timestamp> {
+        start.checked_add(patience).ok().filter(|end| now < *end && self.skips_until < Some(start))
+    }
+}
+
 /// The changes of other clients that a parent leaves in its object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Edits {
@@ -62,22 +104,16 @@ pub fn mark(parent: &Value, records: &[&str]) -> String {
 
 /// Returns the restore that an annotation of a parent shows. A copy under another name has no records to wait for.
 pub fn pending<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Option<Restore<'a>> {
-    pending_under_any_name(parent, annotation, now, PATIENCE).filter(|_| is_marked(parent, annotation))
+    pending_for(parent, annotation, now, PATIENCE)
 }
 
 /// Returns the restore that may still bring the data of a parent in a namespace that has moved. An edit ends it, because
 /// that may declare data which no backup has.
 pub fn pending_after_move<'a>(parent: &'a Value, annotation: &str, now: Timestamp) -> Option<Restore<'a>> {
-    pending_under_any_name(parent, annotation, now, PATIENCE_AFTER_REJECTION)
-        .filter(|_| is_marked(parent, annotation) && runtime::status::generation(parent) == 1)
+    pending_for(parent, annotation, now, PATIENCE_AFTER_REJECTION).filter(|_| runtime::status::generation(parent) == 1)
 }
 
-/// Returns the end of the restore that may still bring the data of a namespace. A backup tool can restore it under another name.
-pub fn of_namespace(namespace: &Value, now: Timestamp) -> Option<Timestamp> {
-    pending_under_any_name(namespace, GENERATED_AS, now, PATIENCE).map(|restore| restore.until)
-}
-
-/// Returns whether a namespace with data still needs [`marking`]. A user who has ended a wait leaves an empty value.
+/// Returns whether a namespace with data still needs [`marking`].
 pub fn needs_marking(namespace: &Value) -> bool {
     namespace.annotation(GENERATED_AS).is_none_or(str::is_empty) && !runtime::status::is_deleted(namespace)
 }
@@ -160,14 +196,14 @@ pub(crate) fn created(object: &Value) -> Option<Timestamp> {
     object.meta_str("creationTimestamp").parse().ok()
 }
 
-fn pending_under_any_name<'a>(
+fn pending_for<'a>(
     parent: &'a Value,
     annotation: &str,
     now: Timestamp,
     patience: SignedDuration,
 ) -> Option<Restore<'a>> {
-    let until = created(parent)?.checked_add(patience).ok()?;
-    let is_pending = has_other_uid(parent, annotation) && now < until;
+    let until = Arrival::of(parent).end_of_wait(created(parent)?, patience, now)?;
+    let is_pending = has_other_uid(parent, annotation) && is_marked(parent, annotation);
     is_pending.then(|| Restore {
         until,
         left: until.duration_since(now).unsigned_abs(),
@@ -208,6 +244,22 @@ mod tests {
         let found =
             ["00:30", "02:00", "02:59", "03:10"].map(|time| predates_restore(&created(time), &created("03:00")));
         assert_eq!(found, [true, true, false, false]);
+    }
+
+    #[test]
+    fn a_parent_skips_only_the_restores_that_had_begun() {
+        let parse = |text: String| object::yaml::parse(text.as_bytes()).unwrap();
+        let start = "2030-01-01T10:00:00Z";
+        let namespace = parse(format!(
+            "metadata: {{uid: b, creationTimestamp: '{start}', annotations: {{{GENERATED_AS}: shop a}}}}"
+        ));
+        for (value, waits) in
+            [(start, false), ("2030-01-01T11:00:09+01:00", false), ("2030-01-01T09:59:59Z", true), ("true", true)]
+        {
+            let parent = Arrival::of(&parse(format!("metadata: {{annotations: {{{SKIP_RESTORE}: '{value}'}}}}")));
+            assert_eq!(parent.waits_in(&namespace, start.parse().unwrap()).is_some(), waits, "{value}");
+        }
+        assert!(HOW_TO_SKIP.contains(SKIP_RESTORE));
     }
 
     #[test]

@@ -5,7 +5,9 @@ use jiff::Timestamp;
 use object::Value;
 use runtime::internal::for_each_served;
 
-use crate::restore::{GENERATED_AS, PATIENCE_AFTER_REJECTION, RESTORE_NAME, created, has_other_uid};
+use crate::restore::{
+    Arrival, GENERATED_AS, HOW_TO_SKIP, PATIENCE_AFTER_REJECTION, RESTORE_NAME, created, has_other_uid,
+};
 
 const RESTORES: Resource = Resource::known("velero.io", "v1", "restores", "Restore", true);
 const LABEL_LENGTH: usize = 63;
@@ -38,34 +40,10 @@ pub async fn source(client: &Client, object: &Value, namespace: &str) -> Result<
 
 /// The reason why a parent does not create data: a Restore may still bring it, or may have been refused it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "the Restore {restore} is still running or has errors; repeat it before {until}, or continue with new data by \
-     deleting it or by setting {mark} to \"\""
-)]
+#[error("the Restore {restore} is still running or has errors; repeat it before {until}, or {HOW_TO_SKIP}")]
 pub struct Incomplete {
     restore: String,
     until: Timestamp,
-    mark: String,
-}
-
-/// The facts about a parent that decide whether it waits for a Restore.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Arrival {
-    created: Timestamp,
-    is_labelled: bool,
-}
-
-impl Arrival {
-    /// Reads them from a parent.
-    pub fn of(parent: &Value) -> Self {
-        let is_labelled = parent.label(RESTORE_NAME).is_some_and(|name| !name.is_empty());
-        Arrival { created: created(parent).unwrap_or_default(), is_labelled }
-    }
-
-    /// Returns until when the parent waits if the Restore that has created it is incomplete.
-    pub fn waits_until(self, now: Timestamp) -> Option<Timestamp> {
-        end_of_wait(self.created, now).filter(|_| self.is_labelled)
-    }
 }
 
 /// Finds the Restores for which one parent waits. It lists them only once, and only within a day of a restore.
@@ -90,7 +68,8 @@ impl Search {
     pub async fn incomplete(&mut self, client: &Client, namespace: &Value) -> Result<Option<Incomplete>, Error> {
         let (parent, now, since) = (self.parent, self.now, created(namespace).unwrap_or_default());
         let for_parent = parent.waits_until(now);
-        let for_namespace = end_of_wait(since, now).filter(|_| has_other_uid(namespace, GENERATED_AS));
+        let for_namespace =
+            parent.end_of_wait(since, PATIENCE_AFTER_REJECTION, now).filter(|_| has_other_uid(namespace, GENERATED_AS));
         if self.listed.is_none() && for_parent.or(for_namespace).is_some() {
             self.listed = Some(match list(client).await {
                 Err(error) if error.is_forbidden() => Vec::new(),
@@ -101,20 +80,11 @@ impl Search {
             // The backup has no data of a later parent or namespace. An edit proves nothing, because tools make them too.
             let start =
                 created(restore).filter(|_| completion(restore).is_none_or(|it| it >= since.max(parent.created)))?;
-            let is_own = parent.is_labelled && start <= parent.created;
-            let until = if is_own { for_parent } else { for_namespace.filter(|_| start <= since) }?;
-            let mark = match is_own {
-                true => format!("the label {RESTORE_NAME} of the parent"),
-                false => format!("the annotation {GENERATED_AS} of the namespace"),
-            };
-            Some(Incomplete { restore: client::cache::key(restore), until, mark })
+            let until = for_parent.filter(|_| start <= parent.created).or(for_namespace.filter(|_| start <= since))?;
+            Some(Incomplete { restore: client::cache::key(restore), until })
         };
         Ok(self.listed.iter().flatten().filter(|restore| may_lack_objects(restore)).find_map(explain))
     }
-}
-
-fn end_of_wait(start: Timestamp, now: Timestamp) -> Option<Timestamp> {
-    start.checked_add(PATIENCE_AFTER_REJECTION).ok().filter(|end| now < *end)
 }
 
 async fn list(client: &Client) -> Result<Vec<Value>, Error> {

@@ -5,8 +5,8 @@ mod chain;
 mod explicit;
 #[doc(hidden)]
 pub mod in_server;
+mod marks;
 pub mod registration;
-mod restore_marks;
 pub mod review;
 mod token;
 

@@ -44,6 +44,7 @@ pub mod internal {
     pub use crate::admission::rejection::Rejection;
     pub use crate::admission::unmanaged::Unmanaged;
     pub use crate::api::custom_quota::validate as validate_custom_quota;
+    pub use crate::api::labels::FORMER_TENANT;
     pub use crate::pool::spec::validate as validate_pool_or_claim;
     pub use crate::replication::inventory::Limits as InventoryLimits;
     pub use crate::tenant::narrowing::{SCOPE_DIGEST, scope_digest};

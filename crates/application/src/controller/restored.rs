@@ -49,11 +49,7 @@ impl Controller {
             return Ok(false);
         };
         pass.state.restored_trackers = read;
-        let message = format!(
-            "waiting until {} for {missing} to be restored; set the annotation {} to \"\" to continue without it",
-            restore.until,
-            names::RECORDS
-        );
+        let message = format!("waiting until {} for {missing} to be restored; {}", restore.until, restore::HOW_TO_SKIP);
         pass.report_restore(&message);
         pass.next.poll(restore.left.min(INTERVAL));
         Ok(true)

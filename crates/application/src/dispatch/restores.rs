@@ -82,7 +82,7 @@ impl Writer<'_> {
             let status = Status::new(404, "NotFound", format!("namespaces {:?} not found", id.name));
             return Err(Error::request(&entry.identity, status.into()));
         };
-        if let Some(until) = restore::of_namespace(&namespace, self.fleet.now()).filter(|_| !is_at_home) {
+        if let Some(until) = arrival.waits_in(&namespace, self.fleet.now()).filter(|_| !is_at_home) {
             return Err(Error::Restoring { object: Box::new(entry.identity.clone()), until });
         }
         let client = self.fleet.client_as(&entry.cluster, None).map_err(Error::Cluster)?;

@@ -7,7 +7,7 @@ use compact_str::CompactString;
 use confidential::Redactor;
 use keeper::Identity;
 use keeper::internal::moves::SavedTenants;
-use keeper::internal::velero::Arrival;
+use keeper::internal::restore::Arrival;
 use object::Value;
 use parking_lot::Mutex;
 

@@ -1,6 +1,6 @@
 //! The admission chain: tenancy, then Applications.
 
-use super::{ExplicitRules, restore_marks};
+use super::{ExplicitRules, marks};
 use crate::boundary::{application_inputs, values_warnings};
 use crate::families::Families;
 use crate::retention;
@@ -196,7 +196,7 @@ impl Admission {
             mutating.extend(former.0);
             validating.extend(former.1);
         }
-        mutating.push(restore_marks::webhook(user));
+        mutating.push(marks::webhook(user));
         if self.retained_volumes.is_some() {
             validating.push(retention::warning::webhook(user));
         }
@@ -242,7 +242,7 @@ impl Admission {
             Box::pin(wait_until(|| self.is_ready())).await;
         }
         let is_own = self.user.get().is_some_and(|own| own == request.user);
-        let mut changed = !is_own && restore_marks::keep(request, object);
+        let mut changed = !is_own && marks::keep(request, object);
         changed |= self.families.tenancy && self.tenancy.prepare(request, object, dry_run).await?;
         if self.confines() && confinement::concerns(request, object) {
             changed |= confinement::mutate(request, object, Boundary::new(&self.tenancy).deciding_author(request)?)?;

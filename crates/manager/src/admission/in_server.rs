@@ -1,6 +1,6 @@
 //! Steps of the admission chain of a server in the same process.
 
-use super::{Context, Request};
+use super::{Context, Request, marks};
 use apiserver::Server;
 use apiserver::admission::{Admission, Attributes, Phase, Step};
 use apiserver::answer::Failure;
@@ -27,7 +27,7 @@ impl Admission for Managed {
             let submitted = (request.resource == "namespaces").then(|| object.clone());
             let prepared = self.0.prepare(&request, object, attributes.dry_run).await;
             let changed = prepared.map_err(|why| failure(&attributes, why))?;
-            warnings.extend(submitted.and_then(|it| tenancy::internal::restoration_warning(&request, &it, object)));
+            warnings.extend(submitted.iter().flat_map(|it| marks::warnings(&request, it, object)));
             Ok(changed)
         })
     }

@@ -1,10 +1,10 @@
 //! AdmissionReviews (`admission.k8s.io/v1`): the requests of an API server to a webhook, and their responses.
 
-use super::{Admission, Context, Request};
+use super::{Admission, Context, Request, marks};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
 use object::{Map, Status, Value, json, map};
-use tenancy::internal::{Rejection, restoration_warning};
+use tenancy::internal::Rejection;
 
 /// The admission phase of a webhook call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub async fn respond(admission: &Admission, step: Step, review: &Value, now: Tim
         (Step::Mutate, Some(object)) => {
             let mut changed = object.clone();
             admission.prepare(&request, &mut changed, dry_run).await.map(|_| {
-                warnings.extend(restoration_warning(&request, object, &changed));
+                warnings.extend(marks::warnings(&request, object, &changed));
                 patch(object, &changed)
             })
         }

@@ -186,3 +186,17 @@ async fn a_paused_parent_records_the_tenant_that_its_namespace_joins() {
         assert!(recorded.ends_with(" shop:solar:"), "{kind}: {recorded}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_replaced_namespace_remembers_its_former_tenant() {
+    let f = Fixture::with_semantics(runtime::internal::Semantics::V0_5).await;
+    let manifest = yaml::parse(b"{apiVersion: v1, kind: Namespace, metadata: {name: solar-b}}").unwrap();
+    let api = f.client.acting_as("pipeline", &["system:masters"]).api(&f.resource(&manifest).await);
+    for _ in 0..2 {
+        api.update(&manifest).await.unwrap();
+        crate::removals::settle().await;
+        let namespace = api.get("", "solar-b").await.unwrap();
+        assert_eq!(namespace.label("tenancy.stanchion.dev/former-tenant"), Some("true"));
+        assert!(namespace.annotation("tenancy.stanchion.dev/moved").unwrap().starts_with("solar@"));
+    }
+}

@@ -151,7 +151,7 @@ async fn an_update_deploys_the_saved_spec_although_its_revision_has_the_name_of_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replaced_parent_keeps_waiting_until_its_label_is_emptied() {
+async fn a_replaced_parent_keeps_waiting_until_a_user_skips_the_restore() {
     for (kind, namespace) in [(GTR, ""), (APPLICATION, "solar-b")] {
         let (old, new) = (Fixture::new().await, Fixture::new().await);
         match kind {
@@ -169,7 +169,8 @@ async fn a_replaced_parent_keeps_waiting_until_its_label_is_emptied() {
         assert_eq!(replaced.annotation(mark), Some(stored.annotation(mark).unwrap()));
         outwait().await;
         assert!(new.find("PersistentVolumeClaim", "solar-b", "data").await.is_none(), "{kind}");
-        new.merge(kind, namespace, "g", "metadata: {labels: {velero.io/restore-name: ''}}").await;
+        let consent = format!("tenancy.stanchion.dev/skip-restore: '{}'", stored.meta_str("creationTimestamp"));
+        new.merge(kind, namespace, "g", &format!("metadata: {{annotations: {{{consent}}}}}")).await;
         outwait().await;
         assert!(new.find("PersistentVolumeClaim", "solar-b", "data").await.is_some(), "{kind}");
     }

@@ -141,17 +141,19 @@ pub fn validating(user: &str) -> Vec<Value> {
 }
 
 /// Returns the mutating and the validating webhooks for namespaces that have left their tenant. They confine members' writes,
-/// or protect the label if the namespace decides.
+/// and protect the label if the namespace decides.
 #[doc(hidden)]
 pub fn in_former_tenants(admission: &super::Admission, user: &str) -> (Vec<Value>, Vec<Value>) {
-    if admission.semantics() >= Semantics::V0_5 {
-        let has_label = |object| format!("{object}.metadata.?labels[?{}].hasValue()", quote(FORMER_TENANT));
-        let hook = Hook::new("former-namespaces", "", &NAMESPACE_RESOURCES, &["UPDATE"]).for_users(user);
-        let is_released = format!("{} && !{} && !({SUPERUSER})", has_label("oldObject"), has_label("object"));
-        return (Vec::new(), vec![hook.when("is-released", is_released).set("sideEffects", "NoneOnDryRun".into()).0]);
-    }
     let kinds = executed_kinds(admission);
     let hook = |name, suffix| Hook::of_kinds(name, &kinds, suffix).for_users(user).in_namespaces(FORMER_TENANT);
+    if admission.semantics() >= Semantics::V0_5 {
+        // The controllers confine whatever this misses.
+        let mutating = vec![hook("former-tenants", "").fail_open().0];
+        let has_label = |object| format!("({object}.metadata.?labels[?{}].orValue('') != '')", quote(FORMER_TENANT));
+        let hook = Hook::new("former-namespaces", "", &NAMESPACE_RESOURCES, &["UPDATE"]).for_users(user);
+        let is_released = format!("{} && !{} && !({SUPERUSER})", has_label("oldObject"), has_label("object"));
+        return (mutating, vec![hook.when("is-released", is_released).set("sideEffects", "NoneOnDryRun".into()).0]);
+    }
     let validating = [hook("former-tenants", ""), hook("former-statuses", "/status")];
     (vec![hook("former-tenants", "").0], validating.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0).into())
 }

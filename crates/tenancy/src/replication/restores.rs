@@ -12,8 +12,8 @@ use client::resources::NAMESPACES;
 use jiff::Timestamp;
 use keeper::internal::moves::{self, SavedTenants};
 use keeper::internal::prune::{Rules, holds_values};
-use keeper::internal::restore::{self, Edits, marking};
-use keeper::internal::velero::{Arrival, Search};
+use keeper::internal::restore::{self, Arrival, Edits, marking};
+use keeper::internal::velero::Search;
 use keeper::internal::{Restoring, is_taken};
 use keeper::{Creation, Desired, Identity, Item, ObjectKey};
 use object::{Value, map};
@@ -56,12 +56,12 @@ impl Data {
         };
         let objects: HashSet<ObjectKey> = targets.iter().filter_map(key_of_data).collect();
         let names: BTreeSet<&str> = targets.iter().map(|it| it.object.namespace()).collect();
-        let saved = SavedTenants::of(parent);
+        let (saved, arrival) = (SavedTenants::of(parent), Arrival::of(parent));
         let own = restore::pending(parent, GENERATED_AS, shared.now()).map(|restore| restore.until);
         let after_move = restore::pending_after_move(parent, GENERATED_AS, shared.now())
             .filter(|_| scope == Scope::Namespace)
             .map(|restore| restore.until);
-        let (mut namespaces, mut search) = (BTreeMap::new(), Search::new(Arrival::of(parent), shared.now()));
+        let (mut namespaces, mut search) = (BTreeMap::new(), Search::new(arrival, shared.now()));
         // A cluster-scoped target has no namespace, and the keeper reports an invalid name for the one target that has it.
         for name in names.into_iter().filter(|name| object::names::dns1123_label(name).is_empty()) {
             let is_declared = || {
@@ -75,7 +75,7 @@ impl Data {
                     // A namespace that was restored too has its saved tenant.
                     let rejected =
                         after_move.filter(|_| moves::has_moved(&namespace) && restore::was_live(&namespace, parent));
-                    let until = restore::of_namespace(&namespace, shared.now()).max(rejected);
+                    let until = arrival.waits_in(&namespace, shared.now()).max(rejected);
                     let reassigned = saved.as_ref().and_then(|saved| saved.check(&namespace).err());
                     match reassigned.map(Restoring::Reassigned).or(until.map(Restoring::Until)) {
                         None if own.is_none() && !objects.is_empty() => {

@@ -1,7 +1,7 @@
 //! Which namespaces the clean-up of a tenant's objects may touch.
 
 use crate::api::TENANTS;
-use crate::api::labels::{CORDONED, FORMER_TENANT, MOVED};
+use crate::api::labels::{CORDONED, FORMER_TENANT};
 use crate::index::{TENANT_LABEL, is_terminating};
 use crate::shared::Shared;
 use client::Error;
@@ -48,7 +48,7 @@ impl Territory for TenantTerritory {
 fn location(namespace: &Value, tenant: Option<&Value>, is_foreign: bool) -> Location {
     let is_cordoned = tenant.is_some_and(|tenant| is_cordoned(namespace, tenant));
     let has_left =
-        tenant.is_none() && !is_terminating(namespace) || is_foreign && namespace.annotation(MOVED).is_some();
+        tenant.is_none() && !is_terminating(namespace) || is_foreign && keeper::internal::moves::has_moved(namespace);
     Location { is_foreign, has_left, is_cordoned }
 }
 

@@ -12,10 +12,11 @@ use runtime::internal::confinement::{UNCONFINE, is_confined};
 use runtime::status::{generation, is_deleted};
 
 /// Labels and annotations that controllers add or remove by themselves, and that do not select what is executed.
-const VOLATILE: [&str; 10] = [
+const VOLATILE: [&str; 11] = [
     UNCONFINE,
     keeper::internal::moves::TARGET_TENANTS,
     keeper::internal::restore::GENERATED_AS,
+    keeper::internal::restore::SKIP_RESTORE,
     "app.oam.dev/restart-workflow",
     "app.stanchion.dev/last-revision",
     "app.stanchion.dev/records",

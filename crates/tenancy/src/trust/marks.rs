@@ -1,7 +1,7 @@
 //! With `--semantics 0.5`, the metadata of a namespace is the only record that it is or was a tenant's.
 //!
 //! A member has an annotation, which outlasts the tenant label even if admission does not see the namespace leave. The label
-//! of a former tenant then replaces it, and stays until an administrator removes it.
+//! of a former tenant then replaces it, and stays until an administrator empties it.
 
 use crate::api::labels::{FORMER_TENANT, HAS_TENANT, RECORDED_UID};
 use crate::index::{TENANT_LABEL, is_terminating};
@@ -17,7 +17,8 @@ const WORKERS: usize = 3;
 
 /// Returns whether a namespace is or was a tenant's.
 pub fn has_had_tenant(namespace: &Value) -> bool {
-    namespace.label(TENANT_LABEL).or(namespace.label(FORMER_TENANT)).or(namespace.annotation(HAS_TENANT)).is_some()
+    let former = namespace.label(FORMER_TENANT).filter(|value| !value.is_empty());
+    namespace.label(TENANT_LABEL).or(former).or(namespace.annotation(HAS_TENANT)).is_some()
 }
 
 /// Starts the controller that adds the marks which admission has not.

@@ -100,7 +100,7 @@ impl Trust {
             let labels = map! { FORMER_TENANT => is_former.then_some("true") };
             let uid = is_former.then(|| latest.uid());
             // The record replaces the annotation of a manager with other semantics.
-            let is_marked = is_former == latest.label(FORMER_TENANT).is_some()
+            let is_marked = is_former.then_some("true") == latest.label(FORMER_TENANT)
                 && uid == latest.annotation(RECORDED_UID)
                 && latest.annotation(HAS_TENANT).is_none();
             let annotations = map! { RECORDED_UID => uid, HAS_TENANT => Value::Null };

@@ -1,27 +1,29 @@
-//! Keeps the metadata by which the controllers recognize a restore when an update omits it, as `kubectl replace` does.
+//! Keeps the metadata that records the history of a namespace or a parent when an update omits it, as `kubectl replace` does.
 //!
-//! Without it, a parent creates empty data in the place of the saved one. A user consents to that with an empty value.
+//! Without it, a parent replaces saved data with empty data, and a namespace forgets its former tenants. Only an empty value clears it.
 
 use application::api::kinds::APPLICATIONS;
 use application::api::names::{LAST_REVISION, RECORDS};
 use client::Resource;
 use client::resources::NAMESPACES;
-use keeper::internal::moves::TARGET_TENANTS;
-use keeper::internal::restore::{GENERATED_AS, RESTORE_NAME};
-use keeper::internal::velero::Arrival;
+use keeper::internal::moves::{MOVED, TARGET_TENANTS};
+use keeper::internal::restore::{Arrival, GENERATED_AS, RESTORE_NAME};
 use object::Value;
 use runtime::admission::{Request, condition, not_the_manager, rule};
 use tenancy::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
+use tenancy::internal::{FORMER_TENANT, restoration_warning};
 
 const MARKED: [Resource; 4] = [APPLICATIONS, TENANT_RESOURCES, GLOBAL_TENANT_RESOURCES, NAMESPACES];
 
 type Path = [&'static str; 3];
 
-const MARKS: [Path; 5] = [
+const MARKS: [Path; 7] = [
     ["metadata", "annotations", GENERATED_AS],
     ["metadata", "annotations", LAST_REVISION],
+    ["metadata", "annotations", MOVED],
     ["metadata", "annotations", RECORDS],
     ["metadata", "annotations", TARGET_TENANTS],
+    ["metadata", "labels", FORMER_TENANT],
     ["metadata", "labels", RESTORE_NAME],
 ];
 
@@ -47,6 +49,14 @@ pub(super) fn keep(request: &Request<'_>, object: &mut Value) -> bool {
     !marks.is_empty()
 }
 
+/// Returns a warning for each part of a namespace that was not `submitted`, but that admission has kept.
+pub(super) fn warnings(request: &Request<'_>, submitted: &Value, mutated: &Value) -> Vec<String> {
+    let is_reported = |path: &Path| [FORMER_TENANT, MOVED].contains(&path[2]) && mutated.at(path).is_some();
+    let kept = omitted(request, submitted).into_iter().map(|(path, _)| path).filter(is_reported);
+    let kept = kept.map(|[.., key]| format!("{key} was kept, because an update cannot remove it"));
+    kept.chain(restoration_warning(request, submitted, mutated)).collect()
+}
+
 /// Returns the webhook of a manager that authenticates as `user`. These objects can also be edited while that is down.
 pub(super) fn webhook(user: &str) -> Value {
     let omits = MARKS.map(|[_, field, key]| {
@@ -54,7 +64,7 @@ pub(super) fn webhook(user: &str) -> Value {
     });
     let conditions = vec![not_the_manager(user), condition("omits-a-mark", omits.join(" || "))];
     let rules = MARKED.map(|resource| rule(&resource.group, vec![resource.plural.to_string()], &["UPDATE"]));
-    let mut webhook = runtime::admission::webhook("restore-marks", Value::Null, conditions);
+    let mut webhook = runtime::admission::webhook("marks", Value::Null, conditions);
     webhook.set_at(&["rules"], rules.to_vec().into());
     webhook.set_at(&["failurePolicy"], "Ignore".into());
     // The rest of the chain runs too, and records the move of a namespace in its Tenant.
