@@ -47,6 +47,11 @@ pub(super) fn reduce_revision(revision: &mut Value) {
     }
 }
 
+/// Returns the key of a revision's Application.
+pub(super) fn application_of_revision(revision: &Value) -> Option<String> {
+    revision.label(names::APP_NAME).map(|name| format!("{}/{name}", revision.namespace()))
+}
+
 fn reduce(object: &mut Value, labels: &[&str]) {
     const FIELDS: [&str; 7] =
         ["name", "namespace", "uid", "resourceVersion", "deletionTimestamp", "labels", "annotations"];

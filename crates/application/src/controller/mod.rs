@@ -170,10 +170,7 @@ impl Controller {
         trackers.index("parts", |part| parts::application_of(part).map(str::to_owned).into_iter().collect());
         trackers.index("application", |tracker| owner_of(tracker).into_iter().collect());
         let revisions = Cache::open_reduced(client.api(&REVISIONS), metadata, reduce_revision);
-        revisions.index("application", |revision| {
-            let name = revision.label(names::APP_NAME).map(|name| format!("{}/{name}", revision.namespace()));
-            name.into_iter().collect()
-        });
+        revisions.index("application", |revision| cached::application_of_revision(revision).into_iter().collect());
         Arc::new(Controller {
             prune_rules: fleet.prune_rules.clone(),
             fleet,
@@ -227,6 +224,7 @@ impl Controller {
         controller::start(&mut tasks, self.clone(), &queue, self.options.workers.max(1), &self.options.metrics);
         self.memory.lock().has_started = true;
         self.follow_trackers(&queue);
+        self.follow_revisions(&queue);
         let definitions = self.follow_definitions(&queue);
         runner::run(&mut tasks, Arc::new(Revisions(self.clone())), &definitions, 1, &self.options.metrics);
         tasks.spawn(self.fleet.clone().run(Arc::new(self.cluster_listener(&queue))));

@@ -49,11 +49,11 @@ impl Controller {
         if is_edited(object.seen(), &application) {
             return Err(Error::Stale(object.describe()));
         }
+        self.adopt_revisions(object).await?;
         if let Some(delay) = self.steady_delay(&application, state) {
             return Ok(Some(delay));
         }
         self.grant(&application).await?;
-        self.adopt_revisions(object).await?;
         let mut pass = Pass::new(object, &application, state, self.options.resync, self.now());
         if self.await_records(&mut pass).await? {
             pass.write_status().await?;

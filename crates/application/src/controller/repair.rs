@@ -16,7 +16,7 @@ use crate::dispatch::record::Slot;
 use crate::tracker::Tracker;
 
 impl Controller {
-    /// Makes a live Application the owner of its revisions again. A backup has no owner references, and revisions
+    /// Makes a live Application the owner of its revisions again. A backup has no owner references, and a revision
     /// without one would turn the next deletion into an orphaning.
     pub(super) async fn adopt_revisions(&self, object: &Handle) -> Result<(), Error> {
         let mut ownerless = self.revisions(object.seen());

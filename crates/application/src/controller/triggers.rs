@@ -9,6 +9,7 @@ use runtime::runner;
 use runtime::status::{generation, is_deleted};
 
 use super::Controller;
+use super::cached::{OWNERLESS, application_of_revision};
 use super::definition_history::{self, Revisions};
 use crate::api::metadata::Object;
 use crate::api::spec::bare;
@@ -42,6 +43,17 @@ impl Controller {
             if let Some(controller) = controller.upgrade().filter(|_| old != new) {
                 let dependents = controller.memory.lock().dependents.clone();
                 dependents.into_iter().for_each(|key| queue.after(key, HEALTH_DELAY));
+            }
+        });
+    }
+
+    /// Queues an Application when a backup brings a revision that it has to adopt.
+    pub(super) fn follow_revisions(&self, queue: &Queue) {
+        let queue = queue.clone();
+        self.revisions.subscribe(move |change| {
+            let restored = change.new.as_deref().filter(|it| change.old.is_none() && it.get(OWNERLESS).is_some());
+            if let Some(owner) = restored.and_then(application_of_revision) {
+                queue.add(owner);
             }
         });
     }

@@ -116,10 +116,11 @@ pub fn surplus<'a>(revisions: &'a [String], limit: usize, in_use: &HashSet<&str>
 /// Returns whether the user has requested that the objects of a deleted Application be orphaned.
 ///
 /// Kubernetes removes its own finalizer as soon as it has removed the owner references of the revisions, which may be
-/// before the manager sees it. Revisions without an owner therefore count as the same request.
+/// before the manager sees it. A revision without an owner therefore counts as the same request, even if the
+/// manager has created another one meanwhile.
 pub(crate) fn leaves_objects(application: &Value, revisions: &[Revision]) -> bool {
     application.finalizers().iter().any(|it| [names::ORPHAN_FINALIZER, CASCADE_ORPHAN].contains(it))
-        || !revisions.is_empty() && revisions.iter().all(|revision| is_ownerless(&revision.object))
+        || revisions.iter().any(|revision| is_ownerless(&revision.object))
 }
 
 #[cfg(test)]

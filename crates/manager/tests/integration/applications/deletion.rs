@@ -455,15 +455,19 @@ async fn a_recreated_application_adopts_its_trackers() {
 
 #[tokio::test(start_paused = true)]
 async fn cascade_orphan_keeps_the_objects_even_if_the_manager_misses_the_finalizer() {
-    for is_missed in [false, true] {
+    for (is_missed, is_edited) in [(false, false), (true, false), (true, true)] {
         let hub = deployed(Rules::default()).await;
+        // The garbage collector leaves the reference of a revision that is created while it works.
+        if is_edited {
+            hub.deploy("{}", &spec(&[db("a", "value: 1"), db("b", "")])).await;
+        }
         let mut params = DeleteParams::default();
         match is_missed {
             true => hub.f.edit(&kinds::REVISIONS, "app-v1", "{metadata: {ownerReferences: null}}").await,
             false => params.propagation = Some(client::Propagation::Orphan),
         }
         hub.f.client.api(&kinds::APPLICATIONS).delete("default", "app", &params).await.unwrap();
-        hub.f.gone(&kinds::TRACKERS, "app-v1-default").await;
+        hub.f.gone(&kinds::TRACKERS, if is_edited { "app-v2-default" } else { "app-v1-default" }).await;
         assert_eq!(hub.claims().await.len(), 2);
     }
 }
