@@ -84,10 +84,12 @@ def test_nothing_written_without_admission_gains_permissions(_: Cluster) -> None
         eventually(lambda: "only administrators" in c.patch("Namespace", "solar-2", release, "system:leftover").message)
         label(c, "solar-2", {FORMER: None})
         assert c.get("Namespace", "solar-2")["metadata"]["labels"][FORMER] == "true"
-        assert c.create(application("solar-2/b"), "system:leftover", dry_run=True).ok
+        assert c.create(application("solar-2/c"), "system:leftover").body["metadata"]["labels"]
         label(c, "solar-2", {FORMER: ""})
         eventually(lambda: FORMER in c.get("Namespace", "solar-2")["metadata"]["labels"], False)
         eventually(lambda: "labels" not in c.create(application("solar-2/b"), dry_run=True).body["metadata"])
+        review = {"metadata": {"annotations": {"app.stanchion.dev/unconfine": "1"}}}
+        assert "labels" not in c.patch("Application", "solar-2/c", review).body["metadata"]
 
 
 def test_the_comparison_lists_what_the_switch_confines(_: Cluster) -> None:

@@ -20,6 +20,7 @@ use object::go::quote;
 use object::{Value, map};
 use runtime::admission::{condition, not_the_manager, rule, webhook};
 use runtime::internal::Semantics;
+use runtime::internal::confinement::CONFINED;
 use std::collections::BTreeSet;
 
 const WRITES: &[&str] = &["CREATE", "UPDATE"];
@@ -146,16 +147,25 @@ pub fn validating(user: &str) -> Vec<Value> {
 pub fn in_former_tenants(admission: &super::Admission, user: &str) -> (Vec<Value>, Vec<Value>) {
     let kinds = executed_kinds(admission);
     let hook = |name, suffix| Hook::of_kinds(name, &kinds, suffix).for_users(user).in_namespaces(FORMER_TENANT);
+    // An object stays confined after its namespace has lost the label, until an administrator lifts that.
+    let confined = Hook::of_kinds("confined", &kinds, "")
+        .for_users(user)
+        .set("objectSelector", selector(CONFINED, "Exists"))
+        .set("namespaceSelector", selector(TENANT_LABEL, "DoesNotExist"))
+        .fail_open();
     if admission.semantics() >= Semantics::V0_5 {
         // The controllers confine whatever this misses.
-        let mutating = vec![hook("former-tenants", "").fail_open().0];
+        let mutating = vec![hook("former-tenants", "").fail_open().0, confined.0];
         let has_label = |object| format!("({object}.metadata.?labels[?{}].orValue('') != '')", quote(FORMER_TENANT));
         let hook = Hook::new("former-namespaces", "", &NAMESPACE_RESOURCES, &["UPDATE"]).for_users(user);
         let is_released = format!("{} && !{} && !({SUPERUSER})", has_label("oldObject"), has_label("object"));
         return (mutating, vec![hook.when("is-released", is_released).set("sideEffects", "NoneOnDryRun".into()).0]);
     }
     let validating = [hook("former-tenants", ""), hook("former-statuses", "/status")];
-    (vec![hook("former-tenants", "").0], validating.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0).into())
+    (
+        vec![hook("former-tenants", "").0, confined.0],
+        validating.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0).into(),
+    )
 }
 
 /// Returns the validating webhooks that rely on the sender. Their path must be a secret, so that members cannot forge a review.
