@@ -355,8 +355,10 @@ impl Work<'_> {
                 Restoring::Reassigned(why) => return wait(&why),
                 Restoring::Incomplete(why) => return wait(&why),
             };
-            let message =
-                format!("waiting until {end} for the object to be restored from a backup; {}", restore::HOW_TO_SKIP);
+            let message = format!(
+                "waiting until {end} for the object to be restored from a backup; {}",
+                crate::skip::instructions(&item.identity.namespace)
+            );
             let is_brief = end.duration_since(self.keeper.shared.now()) <= restore::PATIENCE;
             let delay = if is_brief { SOON } else { self.retry_delay(item) };
             return Some(Done { retry_after: Some(delay), ..self.failed(item.clone(), &message) });

@@ -67,6 +67,8 @@ mod run;
 mod scale_down;
 mod secrets;
 mod seen;
+#[doc(hidden)]
+pub mod skip;
 mod slice;
 mod surroundings;
 pub mod tracking;
@@ -97,5 +99,5 @@ pub mod internal {
     pub use crate::secrets::departed_content;
     pub use crate::slice::{Remainder, Restoring, Slice};
     pub use crate::surroundings::{Contenders, Location, Search, Surroundings, Survey, Territory, namespace_of};
-    pub use crate::{moves, prune, removal, restore, velero};
+    pub use crate::{moves, prune, removal, restore, skip, velero};
 }

@@ -13,6 +13,7 @@ use crate::identity::ObjectKey;
 use crate::prune::{Rules, holds_values, is_generated, is_parent};
 use crate::removal::links::Volume;
 use crate::removal::{Content, is_container};
+use crate::skip::Skip;
 
 /// Annotation of a replication that has applied data, and of each namespace in which a parent outside it has: its name and UID at
 /// that time.
@@ -20,13 +21,6 @@ pub const GENERATED_AS: &str = "tenancy.stanchion.dev/generated-as";
 
 /// Label of each object that Velero has restored.
 pub const RESTORE_NAME: &str = "velero.io/restore-name";
-
-/// Annotation of a parent: a time. It waits for no restore that has begun by then, so the consent does not extend to a later one.
-pub const SKIP_RESTORE: &str = "tenancy.stanchion.dev/skip-restore";
-
-/// Tells users how to end a wait.
-pub const HOW_TO_SKIP: &str = "to continue with new data, set the parent's annotation \
-    tenancy.stanchion.dev/skip-restore to the present time in RFC 3339 format";
 
 /// Annotation of a record: the UID with which the manager has written it.
 const WRITTEN_AS: &str = "tenancy.stanchion.dev/written-as";
@@ -52,38 +46,46 @@ pub struct Restore<'a> {
 }
 
 /// The facts about a parent that decide for which restores it waits.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Arrival {
     pub(crate) created: Timestamp,
     /// Whether Velero may have created it.
     is_labelled: bool,
-    skips_until: Option<Timestamp>,
+    skip: Skip,
 }
 
 impl Arrival {
     /// Reads them from a parent.
     pub fn of(parent: &Value) -> Self {
-        Arrival {
-            created: created(parent).unwrap_or_default(),
-            is_labelled: parent.label(RESTORE_NAME).is_some(),
-            skips_until: parent.annotation(SKIP_RESTORE).and_then(|time| time.parse().ok()),
-        }
+        let is_labelled = parent.label(RESTORE_NAME).is_some();
+        Arrival { created: created(parent).unwrap_or_default(), is_labelled, skip: Skip::of(parent) }
     }
 
-    /// Returns until when the parent waits if the Restore that has created it is incomplete.
-    pub fn waits_until(self, now: Timestamp) -> Option<Timestamp> {
-        self.end_of_wait(self.created, PATIENCE_AFTER_REJECTION, now).filter(|_| self.is_labelled)
+    /// Returns whether a user has told the parent not to wait for its own restore in a namespace.
+    pub fn is_skipped(&self, namespace: &str) -> bool {
+        self.skip.covers(self.created, namespace)
+    }
+
+    /// Returns until when the parent can wait if the Restore that has created it is incomplete.
+    pub fn waits_until(&self, now: Timestamp) -> Option<Timestamp> {
+        end_of_wait(self.created, PATIENCE_AFTER_REJECTION, now).filter(|_| self.is_labelled)
     }
 
     /// Returns until when the parent waits for the data of a restored namespace, which may have had another name.
-    pub fn waits_in(self, namespace: &Value, now: Timestamp) -> Option<Timestamp> {
-        self.end_of_wait(created(namespace)?, PATIENCE, now).filter(|_| has_other_uid(namespace, GENERATED_AS))
+    pub fn waits_in(&self, namespace: &Value, now: Timestamp) -> Option<Timestamp> {
+        end_of_wait(self.start_in(namespace)?, PATIENCE, now)
     }
 
-    /// Returns the end of a wait, unless that has passed or a user has skipped it.
-    pub(crate) fn end_of_wait(self, start: Timestamp, patience: SignedDuration, now: Timestamp) -> Option<Timestamp> {
-        start.checked_add(patience).ok().filter(|end| now < *end && self.skips_until < Some(start))
+    /// Returns when a namespace with data was restored, unless the parent skips that restore.
+    pub(crate) fn start_in(&self, namespace: &Value) -> Option<Timestamp> {
+        let start = created(namespace).filter(|_| has_other_uid(namespace, GENERATED_AS))?;
+        (!self.skip.covers(start, namespace.name())).then_some(start)
     }
+}
+
+/// Returns the end of a wait, unless that has passed.
+pub(crate) fn end_of_wait(start: Timestamp, patience: SignedDuration, now: Timestamp) -> Option<Timestamp> {
+    start.checked_add(patience).ok().filter(|end| now < *end)
 }
 
 /// The changes of other clients that a parent leaves in its object.
@@ -202,7 +204,7 @@ fn pending_for<'a>(
     now: Timestamp,
     patience: SignedDuration,
 ) -> Option<Restore<'a>> {
-    let until = Arrival::of(parent).end_of_wait(created(parent)?, patience, now)?;
+    let until = end_of_wait(created(parent)?, patience, now)?;
     let is_pending = has_other_uid(parent, annotation) && is_marked(parent, annotation);
     is_pending.then(|| Restore {
         until,
@@ -244,22 +246,6 @@ mod tests {
         let found =
             ["00:30", "02:00", "02:59", "03:10"].map(|time| predates_restore(&created(time), &created("03:00")));
         assert_eq!(found, [true, true, false, false]);
-    }
-
-    #[test]
-    fn a_parent_skips_only_the_restores_that_had_begun() {
-        let parse = |text: String| object::yaml::parse(text.as_bytes()).unwrap();
-        let start = "2030-01-01T10:00:00Z";
-        let namespace = parse(format!(
-            "metadata: {{uid: b, creationTimestamp: '{start}', annotations: {{{GENERATED_AS}: shop a}}}}"
-        ));
-        for (value, waits) in
-            [(start, false), ("2030-01-01T11:00:09+01:00", false), ("2030-01-01T09:59:59Z", true), ("true", true)]
-        {
-            let parent = Arrival::of(&parse(format!("metadata: {{annotations: {{{SKIP_RESTORE}: '{value}'}}}}")));
-            assert_eq!(parent.waits_in(&namespace, start.parse().unwrap()).is_some(), waits, "{value}");
-        }
-        assert!(HOW_TO_SKIP.contains(SKIP_RESTORE));
     }
 
     #[test]

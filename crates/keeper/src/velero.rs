@@ -5,9 +5,8 @@ use jiff::Timestamp;
 use object::Value;
 use runtime::internal::for_each_served;
 
-use crate::restore::{
-    Arrival, GENERATED_AS, HOW_TO_SKIP, PATIENCE_AFTER_REJECTION, RESTORE_NAME, created, has_other_uid,
-};
+use crate::restore::{Arrival, PATIENCE_AFTER_REJECTION, RESTORE_NAME, created, end_of_wait};
+use crate::skip::instructions;
 
 const RESTORES: Resource = Resource::known("velero.io", "v1", "restores", "Restore", true);
 const LABEL_LENGTH: usize = 63;
@@ -40,10 +39,15 @@ pub async fn source(client: &Client, object: &Value, namespace: &str) -> Result<
 
 /// The reason why a parent does not create data: a Restore may still bring it, or may have been refused it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the Restore {restore} is still running or has errors; repeat it before {until}, or {HOW_TO_SKIP}")]
+#[error(
+    "the Restore {restore} is still running or has errors; repeat it before {until}, or delete it to end the waits of all \
+     parents; {}",
+    instructions(namespace)
+)]
 pub struct Incomplete {
     restore: String,
     until: Timestamp,
+    namespace: String,
 }
 
 /// Finds the Restores for which one parent waits. It lists them only once, and only within a day of a restore.
@@ -66,10 +70,9 @@ impl Search {
     ///
     /// The Restores cannot be listed, although the manager is allowed to.
     pub async fn incomplete(&mut self, client: &Client, namespace: &Value) -> Result<Option<Incomplete>, Error> {
-        let (parent, now, since) = (self.parent, self.now, created(namespace).unwrap_or_default());
-        let for_parent = parent.waits_until(now);
-        let for_namespace =
-            parent.end_of_wait(since, PATIENCE_AFTER_REJECTION, now).filter(|_| has_other_uid(namespace, GENERATED_AS));
+        let (parent, now, since) = (&self.parent, self.now, created(namespace).unwrap_or_default());
+        let for_parent = parent.waits_until(now).filter(|_| !parent.is_skipped(namespace.name()));
+        let for_namespace = parent.start_in(namespace).and_then(|it| end_of_wait(it, PATIENCE_AFTER_REJECTION, now));
         if self.listed.is_none() && for_parent.or(for_namespace).is_some() {
             self.listed = Some(match list(client).await {
                 Err(error) if error.is_forbidden() => Vec::new(),
@@ -81,7 +84,7 @@ impl Search {
             let start =
                 created(restore).filter(|_| completion(restore).is_none_or(|it| it >= since.max(parent.created)))?;
             let until = for_parent.filter(|_| start <= parent.created).or(for_namespace.filter(|_| start <= since))?;
-            Some(Incomplete { restore: client::cache::key(restore), until })
+            Some(Incomplete { restore: client::cache::key(restore), until, namespace: namespace.name().to_owned() })
         };
         Ok(self.listed.iter().flatten().filter(|restore| may_lack_objects(restore)).find_map(explain))
     }

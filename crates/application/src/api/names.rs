@@ -96,7 +96,7 @@ pub const LAST_REVISION: &str = "app.stanchion.dev/last-revision";
 pub const RECORDS: &str = "app.stanchion.dev/records";
 /// The annotations that only the manager writes to an Application. They are no edit, and no part of a version.
 pub(crate) const BOOKKEEPING: [&str; 4] =
-    [LAST_REVISION, RECORDS, keeper::internal::restore::SKIP_RESTORE, keeper::internal::moves::TARGET_TENANTS];
+    [LAST_REVISION, RECORDS, keeper::internal::skip::SKIP_RESTORE, keeper::internal::moves::TARGET_TENANTS];
 /// Annotation of an object that existed before an Application managed it.
 pub(crate) const ADOPTED: &str = "prune.stanchion.dev/adopted";
 /// Annotation of an Application: when its pause ends.

@@ -8,7 +8,8 @@ use std::collections::{BTreeSet, HashMap, HashSet, hash_map};
 use std::time::Duration;
 
 use keeper::internal::prune::Rules;
-use keeper::internal::restore::{self, Edits};
+use keeper::internal::restore::{self, Arrival, Edits};
+use keeper::internal::skip;
 use keeper::{Cluster, Identity, Kind};
 use object::{Value, map};
 use runtime::internal::controller::Error;
@@ -44,12 +45,14 @@ impl Controller {
             return Ok(true);
         }
         let mut read = std::mem::take(&mut pass.state.restored_trackers);
-        let Some(restore) = restore::pending(pass.application, names::RECORDS, self.now()) else { return Ok(false) };
+        let restore = restore::pending(pass.application, names::RECORDS, self.now());
+        let Some(restore) = restore.filter(|_| !Arrival::of(pass.application).is_skipped("")) else { return Ok(false) };
         let Some(missing) = Box::pin(self.find_missing(pass.application, &restore.records, &mut read)).await? else {
             return Ok(false);
         };
         pass.state.restored_trackers = read;
-        let message = format!("waiting until {} for {missing} to be restored; {}", restore.until, restore::HOW_TO_SKIP);
+        let message =
+            format!("waiting until {} for {missing} to be restored; {}", restore.until, skip::instructions(""));
         pass.report_restore(&message);
         pass.next.poll(restore.left.min(INTERVAL));
         Ok(true)

@@ -64,7 +64,7 @@ impl Journal {
 
     /// Returns when and how an Application was created.
     pub fn arrival(&self, owner: &str) -> Arrival {
-        self.0.lock().get(owner).map(|observations| observations.arrival).unwrap_or_default()
+        self.0.lock().get(owner).map(|observations| observations.arrival.clone()).unwrap_or_default()
     }
 
     /// Returns the tenants for which a restored Application had written.

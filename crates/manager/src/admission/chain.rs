@@ -241,6 +241,7 @@ impl Admission {
         if is_definition || is_application(request) {
             Box::pin(wait_until(|| self.is_ready())).await;
         }
+        marks::check_skip(request, object).map_err(|error| error.to_string())?;
         let is_own = self.user.get().is_some_and(|own| own == request.user);
         let mut changed = !is_own && marks::keep(request, object);
         changed |= self.families.tenancy && self.tenancy.prepare(request, object, dry_run).await?;

@@ -8,6 +8,7 @@ use client::Resource;
 use client::resources::NAMESPACES;
 use keeper::internal::moves::{MOVED, TARGET_TENANTS};
 use keeper::internal::restore::{Arrival, GENERATED_AS, RESTORE_NAME};
+use keeper::internal::skip::{Invalid, SKIP_RESTORE, Skip};
 use object::Value;
 use runtime::admission::{Request, condition, not_the_manager, rule};
 use tenancy::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
@@ -27,14 +28,25 @@ const MARKS: [Path; 7] = [
     ["metadata", "labels", RESTORE_NAME],
 ];
 
+/// Returns the stored object if a request updates a namespace or a parent.
+fn updated<'a>(request: &Request<'a>) -> Option<&'a Value> {
+    let is_written = |it: &Resource| it.group == request.group && it.plural == request.resource;
+    request.old.filter(|_| request.subresource.is_empty() && MARKED.iter().any(is_written))
+}
+
+/// Checks a new consent to skip a restore.
+pub(super) fn check_skip(request: &Request<'_>, object: &Value) -> Result<(), Invalid> {
+    match updated(request).zip(object.annotation(SKIP_RESTORE)) {
+        Some((old, new)) if old.annotation(SKIP_RESTORE) != Some(new) => Skip::of(object).validate(request.now),
+        _ => Ok(()),
+    }
+}
+
 /// Returns the marks that an update has omitted from an `object`, with their stored values.
 fn omitted<'a>(request: &Request<'a>, object: &Value) -> Vec<(Path, &'a str)> {
-    let is_written = |it: &Resource| it.group == request.group && it.plural == request.resource;
-    let Some(old) = request.old.filter(|_| request.subresource.is_empty() && MARKED.iter().any(is_written)) else {
-        return Vec::new();
-    };
+    let Some(old) = updated(request) else { return Vec::new() };
     // The label is Velero's, so it stays only while a parent can wait for its Restore.
-    let needs_label = !is_written(&NAMESPACES) && Arrival::of(old).waits_until(request.now).is_some();
+    let needs_label = request.kind != NAMESPACES.kind && Arrival::of(old).waits_until(request.now).is_some();
     let needed = MARKS.into_iter().filter(|[.., key]| *key != RESTORE_NAME || needs_label);
     let stored = needed.filter_map(|path| Some((path, old.str_at(&path)?)));
     stored.filter(|(path, value)| !value.is_empty() && object.at(path).is_none()).collect()
@@ -62,7 +74,8 @@ pub(super) fn webhook(user: &str) -> Value {
     let omits = MARKS.map(|[_, field, key]| {
         format!("oldObject.metadata.?{field}[?'{key}'].hasValue() && !object.metadata.?{field}[?'{key}'].hasValue()")
     });
-    let conditions = vec![not_the_manager(user), condition("omits-a-mark", omits.join(" || "))];
+    let concerns = format!("object.metadata.?annotations[?'{SKIP_RESTORE}'].hasValue() || {}", omits.join(" || "));
+    let conditions = vec![not_the_manager(user), condition("skips-a-restore-or-omits-a-mark", concerns)];
     let rules = MARKED.map(|resource| rule(&resource.group, vec![resource.plural.to_string()], &["UPDATE"]));
     let mut webhook = runtime::admission::webhook("marks", Value::Null, conditions);
     webhook.set_at(&["rules"], rules.to_vec().into());

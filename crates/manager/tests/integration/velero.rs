@@ -169,7 +169,7 @@ async fn a_replaced_parent_keeps_waiting_until_a_user_skips_the_restore() {
         assert_eq!(replaced.annotation(mark), Some(stored.annotation(mark).unwrap()));
         outwait().await;
         assert!(new.find("PersistentVolumeClaim", "solar-b", "data").await.is_none(), "{kind}");
-        let consent = format!("tenancy.stanchion.dev/skip-restore: '{}'", stored.meta_str("creationTimestamp"));
+        let consent = format!("tenancy.stanchion.dev/skip-restore: '{} solar-b'", stored.meta_str("creationTimestamp"));
         new.merge(kind, namespace, "g", &format!("metadata: {{annotations: {{{consent}}}}}")).await;
         outwait().await;
         assert!(new.find("PersistentVolumeClaim", "solar-b", "data").await.is_some(), "{kind}");

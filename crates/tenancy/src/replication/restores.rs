@@ -30,6 +30,7 @@ pub(super) struct Data {
     objects: HashSet<ObjectKey>,
     /// The end of the replication's own restore.
     parent: Option<Timestamp>,
+    arrival: Arrival,
     /// The namespaces of the targets that are being restored, are missing, or have another tenant than in the backup.
     namespaces: BTreeMap<String, Restoring>,
 }
@@ -61,7 +62,7 @@ impl Data {
         let after_move = restore::pending_after_move(parent, GENERATED_AS, shared.now())
             .filter(|_| scope == Scope::Namespace)
             .map(|restore| restore.until);
-        let (mut namespaces, mut search) = (BTreeMap::new(), Search::new(arrival, shared.now()));
+        let (mut namespaces, mut search) = (BTreeMap::new(), Search::new(arrival.clone(), shared.now()));
         // A cluster-scoped target has no namespace, and the keeper reports an invalid name for the one target that has it.
         for name in names.into_iter().filter(|name| object::names::dns1123_label(name).is_empty()) {
             let is_declared = || {
@@ -72,6 +73,7 @@ impl Data {
             };
             let restoring = match current_namespace(shared, name).await?.filter(|it| !is_terminating(it)) {
                 Some(namespace) => {
+                    let [own, after_move] = [own, after_move].map(|end| end.filter(|_| !arrival.is_skipped(name)));
                     // A namespace that was restored too has its saved tenant.
                     let rejected =
                         after_move.filter(|_| moves::has_moved(&namespace) && restore::was_live(&namespace, parent));
@@ -88,7 +90,7 @@ impl Data {
             };
             namespaces.extend(restoring.map(|restoring| (name.to_owned(), restoring)));
         }
-        Ok(Data { objects, parent: own, namespaces })
+        Ok(Data { objects, parent: own, arrival, namespaces })
     }
 
     pub fn is_empty(&self) -> bool {
@@ -101,7 +103,8 @@ impl Data {
         let applies = |it: &Restoring| {
             !matches!(it, Restoring::Until(_) | Restoring::Incomplete(_)) || self.objects.contains(&id.object())
         };
-        namespace.or(self.parent.map(Restoring::Until)).filter(applies)
+        let own = self.parent.filter(|_| !self.arrival.is_skipped(&id.namespace));
+        namespace.or(own.map(Restoring::Until)).filter(applies)
     }
 
     /// Marks the namespaces that have data. An admission policy may forbid that, which must not stop the

@@ -16,7 +16,7 @@ const VOLATILE: [&str; 11] = [
     UNCONFINE,
     keeper::internal::moves::TARGET_TENANTS,
     keeper::internal::restore::GENERATED_AS,
-    keeper::internal::restore::SKIP_RESTORE,
+    keeper::internal::skip::SKIP_RESTORE,
     "app.oam.dev/restart-workflow",
     "app.stanchion.dev/last-revision",
     "app.stanchion.dev/records",
