@@ -15,6 +15,9 @@ pub const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
 /// The label of an object that a Tenant, a replication or a permit manages.
 pub const MANAGED_BY: &str = "projectcapsule.dev/managed-by";
 
+/// The label of a ServiceAccount that gets the roles of a Tenant's promotions.
+pub const PROMOTE: &str = "projectcapsule.dev/promote";
+
 /// The label that makes the kubelet of a node `ready`, `unready` or `silent`.
 pub const KUBELET: &str = "kubelet";
 

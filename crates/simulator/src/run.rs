@@ -125,7 +125,7 @@ async fn install(scenario: &Scenario, original: &mut Session) -> Result<Session,
             _ => {}
         }
         let stage = match id.kind.as_str() {
-            "Tenant" | "Node" => 0,
+            "CapsuleConfiguration" | "Tenant" | "Node" => 0,
             "Namespace" => 1,
             "GlobalResourcePermitTemplate" | "ResourcePool" | "GlobalCustomQuota" => 2,
             _ => 3,

@@ -106,7 +106,8 @@ impl Schedule<'_> {
             24..32 if has(FaultKind::FailRequest) => {
                 Some(Fault::FailRequest { nth: 1 + self.dice.below(40), code: 500 })
             }
-            32..42 if !self.faults.is_empty() => {
+            // An approval and the controller write the same status.
+            roll @ 32..75 if !self.faults.is_empty() && (roll < 42 || matches!(operation, Operation::Approve(..))) => {
                 return self.steps.push(Step::Race(Point::BeforeSending, user, operation));
             }
             _ => None,

@@ -247,7 +247,7 @@ fn placed(parent: &Id, manifest: &Value) -> Id {
     if is_placed { id } else { parent.sibling(&id.kind, &id.name) }
 }
 
-fn selects(selector: &Value, object: &Value) -> bool {
+pub fn selects(selector: &Value, object: &Value) -> bool {
     selector["matchLabels"].as_object().into_iter().flatten().all(|(key, value)| value == label(object, key))
 }
 

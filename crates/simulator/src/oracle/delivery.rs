@@ -4,7 +4,7 @@ use super::Facts;
 use super::declarations::{Cluster, Condition, Declaration, is_ready};
 use super::ledger::Ledger;
 use super::obstacles::Obstacle;
-use crate::id::{CRD, CUSTOM_GROUP, Id, MANAGED_BY, annotation, condition, is_terminating, label, marks, text};
+use crate::id::{CRD, CUSTOM_GROUP, Id, MANAGED_BY, annotation, condition, is_terminating, items, label, marks, text};
 use crate::state::State;
 use crate::user::is_listed_as_healthy;
 use serde_json::Value;
@@ -19,7 +19,12 @@ pub fn check(facts: &Facts, member: Option<&State>) {
         let claim = *claims.entry(&item.parent).or_insert_with(|| claim(facts, &item.parent));
         let cluster_state = if *cluster == Cluster::Local { Some(state) } else { member };
         let (Some(claim), Some(cluster_state)) = (claim, cluster_state) else { continue };
-        if claim == Claim::RolledBack && id.kind != "Deployment" || !is_due(facts, declaration) {
+        let is_covered = match claim {
+            Claim::Success => true,
+            Claim::RolledBack => id.kind == "Deployment",
+            Claim::Unhindered => cluster_state.get(id).is_none(),
+        };
+        if !is_covered || !is_due(facts, declaration) {
             continue;
         }
         report.count("checked delivery");
@@ -28,6 +33,7 @@ pub fn check(facts: &Facts, member: Option<&State>) {
             let (invariant, words) = match claim {
                 Claim::Success => ("false success", "reports success"),
                 Claim::RolledBack => ("rollback without effect", "was rolled back"),
+                Claim::Unhindered => ("no progress", "has nothing to wait for"),
             };
             let place = if *cluster == Cluster::Local { "" } else { " in a member cluster" };
             let signature = format!("{invariant}: {} {defect}{place} ({})", id.kind, item.parent.kind);
@@ -68,12 +74,20 @@ enum Claim {
     Success,
     /// An Application was rolled back, and neither a tenant nor an approval can hold that up.
     RolledBack,
+    /// A replication fails for some objects, but nothing keeps it from creating the others.
+    Unhindered,
 }
 
 fn claim(&Facts { state, ledger, .. }: &Facts, id: &Id) -> Option<Claim> {
     let parent = state.living(id)?;
     if is_ready(state, id) && (id.kind != "Application" || is_listed_as_healthy(parent)) {
         return Some(Claim::Success);
+    }
+    if id.kind.ends_with("TenantResource") {
+        let spec = &parent["spec"];
+        // After a restore, it can wait a day for its data.
+        let may_wait = spec["cordoned"] == true || !items(spec, "/dependsOn").is_empty() || ledger.was_restored;
+        return (!may_wait && spec["serviceAccount"].is_null()).then_some(Claim::Unhindered);
     }
     let is_unhindered = parent["spec"]["workflow"].is_null() && !state.is_or_was_in_tenant(&id.namespace);
     (ledger.is_rolled_back(id) && is_unhindered).then_some(Claim::RolledBack)

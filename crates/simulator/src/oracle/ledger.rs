@@ -5,7 +5,7 @@
 
 use super::declarations::{Cluster, Condition, Declaration, INPUT_KINDS, declarations, is_ready};
 use super::obstacles::{End, Obstacle, Record, Standing, obstacle};
-use crate::id::{CLAIM, Id, ROLLBACKS, TENANT, annotation, is_terminating, label, text, uid};
+use crate::id::{CLAIM, Id, ROLLBACKS, annotation, is_terminating, text, uid};
 use crate::scenario::{Cascade, Operation, Semantics};
 use crate::state::{Commit, State};
 use crate::user::{Accepted, FIELD_MANAGERS};
@@ -28,6 +28,9 @@ pub struct Ledger {
     /// Whether nothing has happened since the last calm moment.
     pub is_calm: bool,
     pub is_restoring: bool,
+    pub was_restored: bool,
+    /// The images that a ready Pod has had. Each version has its own.
+    pub started: BTreeSet<String>,
     entries: BTreeMap<Id, Entry>,
     /// The UIDs of the objects that users have deleted or approved for deletion, and of the namespaces of such Tenants.
     condemned: BTreeSet<String>,
@@ -58,6 +61,8 @@ impl Ledger {
             declarations: Vec::new(),
             is_calm: false,
             is_restoring: false,
+            was_restored: false,
+            started: BTreeSet::new(),
             entries: BTreeMap::new(),
             condemned: BTreeSet::new(),
             orphaned: BTreeSet::new(),
@@ -68,6 +73,17 @@ impl Ledger {
 
     pub fn entries(&self) -> impl Iterator<Item = (&Id, &Entry)> {
         self.entries.iter()
+    }
+
+    /// Returns what a parent declares in its own cluster.
+    pub fn declarations_of<'a>(&'a self, parent: &'a Id) -> impl Iterator<Item = &'a Declaration> {
+        self.declarations.iter().filter(move |it| it.item.parent == *parent && it.cluster == Cluster::Local)
+    }
+
+    /// Returns the images among those declarations.
+    pub fn images<'a>(&'a self, parent: &'a Id) -> impl Iterator<Item = &'a str> {
+        let fields = self.declarations_of(parent).flat_map(|it| &it.item.content);
+        fields.filter(|(pointer, _)| pointer.ends_with("/image")).filter_map(|(_, image)| image.as_str())
     }
 
     /// Returns the parents that have declared an object and may still manage it.
@@ -129,11 +145,15 @@ impl Ledger {
         self.condemn_members(state);
     }
 
-    pub fn commit(&mut self, state: &State, commit: &Commit) {
+    /// Notes a commit, and returns whether it may have changed the declarations.
+    pub fn commit(&mut self, state: &State, commit: &Commit) -> bool {
         let Commit { id, before, after } = commit;
         self.is_calm = false;
+        if let Some(pod) = after.as_deref().filter(|it| it["status"]["containerStatuses"][0]["ready"] == true) {
+            self.started.insert(text(pod, "/spec/containers/0/image").to_owned());
+        }
         if self.is_restoring {
-            return;
+            return false;
         }
         match (before, after) {
             (None, Some(object)) if [CLAIM, "ConfigMap"].contains(&id.kind.as_str()) && is_from_user(object) => {
@@ -150,9 +170,11 @@ impl Ledger {
             _ => {}
         }
         let is_input = INPUT_KINDS.contains(&id.kind.as_str()) || id.kind == "Secret" && id.namespace == "vela-system";
-        if is_input && INPUT_FIELDS.iter().any(|field| commit.changes(field)) {
+        let changes_input = is_input && INPUT_FIELDS.iter().any(|field| commit.changes(field));
+        if changes_input {
             self.note_input(state, commit);
         }
+        changes_input
     }
 
     /// Forgets the states on which no controller can act any more.
@@ -191,6 +213,7 @@ impl Ledger {
 
     pub fn end_restore(&mut self, state: &State) {
         self.is_restoring = false;
+        self.was_restored = true;
         self.update_records(state, End::Edit, None);
         // A backup has no inventory of a permit, or of the objects that a replication was about to delete.
         let is_forgotten = |(parent, record): (&Id, &Record)| parent.kind == "ResourcePermit" || record.end.is_some();
@@ -227,9 +250,10 @@ impl Ledger {
     }
 
     fn condemn_members(&mut self, state: &State) {
-        for (id, tenant) in state.of_kind("Tenant") {
+        for (_, tenant) in state.of_kind("Tenant") {
             if self.is_condemned(uid(tenant)) {
-                let members = state.of_kind("Namespace").filter(|(_, namespace)| label(namespace, TENANT) == id.name);
+                let is_owned = |it: &Value| text(it, "/metadata/ownerReferences/0/uid") == uid(tenant);
+                let members = state.of_kind("Namespace").filter(|(_, namespace)| is_owned(namespace));
                 self.condemned.extend(members.map(|(_, namespace)| uid(namespace).to_owned()));
             }
         }

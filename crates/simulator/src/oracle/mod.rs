@@ -6,6 +6,7 @@
 mod access;
 mod approvals;
 mod autoscalers;
+mod bindings;
 mod boundary;
 pub mod convergence;
 mod data;
@@ -21,8 +22,10 @@ mod limits;
 mod marks;
 mod nodes;
 mod obstacles;
+mod orphans;
 mod passwords;
 mod previews;
+mod pruning;
 mod replicas;
 mod reruns;
 mod rollbacks;
@@ -56,6 +59,9 @@ trait Invariant {
     /// Checks a commit. The state is that after it.
     fn commit(&mut self, _facts: &Facts, _commit: &Commit) {}
 
+    /// Notes that the last commit, which the ledger now includes, may have changed the declarations.
+    fn declared(&mut self, _facts: &Facts) {}
+
     /// Notes that no request is under way and every cache is current. An earlier state can then excuse no decision.
     fn calm(&mut self, _facts: &Facts) {}
 
@@ -76,7 +82,8 @@ impl Oracles {
         let invariants: Vec<Box<dyn Invariant>> = vec![
             Box::<data::Data>::default(),
             Box::<marks::Marks>::default(),
-            Box::<health::Health>::default(),
+            Box::new(health::Health),
+            Box::<pruning::Pruning>::default(),
             Box::<passwords::Passwords>::default(),
             Box::<boundary::Boundary>::default(),
             Box::<access::Access>::default(),
@@ -89,6 +96,8 @@ impl Oracles {
             Box::<replicas::Replicas>::default(),
             Box::<nodes::Nodes>::default(),
             Box::<rollbacks::Rollbacks>::default(),
+            Box::<orphans::Orphans>::default(),
+            Box::new(bindings::Bindings),
             Box::new(isolation::Isolation),
             Box::new(limits::Limits),
             Box::new(endings::Endings),
@@ -104,7 +113,9 @@ impl Oracles {
 
     pub fn commit(&mut self, state: &State, commit: &Commit) {
         self.notify(state, |invariant, facts| invariant.commit(facts, commit));
-        self.ledger.commit(state, commit);
+        if self.ledger.commit(state, commit) {
+            self.notify(state, |invariant, facts| invariant.declared(facts));
+        }
         self.waits.observe(&Facts { state, ledger: &self.ledger, report: &self.report });
     }
 

@@ -3,10 +3,11 @@
 use super::Group::{self, Applications};
 use super::charts;
 use super::stage::{Activity, HOME, PLATFORM, ROAMING, Stage, applied};
+use super::tenants::placed;
 use crate::generate::manifests::{
     annotated, claim, config_map, failing, job, member_cluster, namespace, object, stateful_set, workload,
 };
-use crate::id::{CLAIM, CONFIRM, CRD, CUSTOM_GROUP, EDITED, Id, PUBLISH_VERSION, annotation, items, marks};
+use crate::id::{CLAIM, CONFIRM, CRD, CUSTOM_GROUP, EDITED, Id, KEEP, PUBLISH_VERSION, annotation, items, marks};
 use crate::scenario::{Operation, Step, User, Wait};
 use serde_json::{Value, json};
 
@@ -175,8 +176,9 @@ fn lender() -> Value {
     object("Application", &format!("{HOME}/lender"), json!({"spec": spec}))
 }
 
-fn delete_loan(_: &mut Stage) -> Vec<Step> {
-    vec![Step::Do(User::Admin, Operation::Delete(Id::new("ConfigMap", &format!("{ROAMING}/loan"))))]
+fn delete_loan(stage: &mut Stage) -> Vec<Step> {
+    let deletion = Step::Do(User::Admin, Operation::Delete(Id::new("ConfigMap", &format!("{ROAMING}/loan"))));
+    vec![applied(placed(ROAMING, stage.dice.pick(&["solar", "wind", "wind"]))), Step::Wait(Wait::Idle), deletion]
 }
 
 /// A member declares an object in a namespace that may not be her tenant's.
@@ -195,7 +197,13 @@ fn edit_definition(stage: &mut Stage) -> Vec<Step> {
 
 fn use_containers(stage: &mut Stage) -> Vec<Step> {
     let database = object("Database", &format!("{PLATFORM}/manual"), json!({"spec": {"size": "1"}}));
-    vec![applied(if stage.dice.percent(50) { database } else { claim(&format!("{TEAM}/own-data")) })]
+    let data = if stage.dice.percent(50) { database } else { claim(&format!("{TEAM}/own-data")) };
+    let data = if stage.sometimes(Group::Marks, 60) { annotated(data, KEEP, "true") } else { data };
+    let mut steps = vec![applied(data)];
+    if stage.dice.percent(30) {
+        steps.extend([Step::Wait(Wait::Idle), stage.remove(web().sibling("Application", "shop"))]);
+    }
+    steps
 }
 
 fn edit_schema(stage: &mut Stage) -> Vec<Step> {
@@ -325,13 +333,17 @@ fn data_components(stage: &mut Stage, id: &Id) -> Vec<Value> {
     let mut components = Vec::new();
     if stage.dice.percent(65) {
         let key = object("Secret", &name("key"), json!({"stringData": {"key": "example"}}));
-        components
-            .push(component(&name("data"), vec![annotated(claim(&name("data")), marks::PASSWORD, &name("key")), key]));
+        let mut objects = vec![annotated(claim(&name("data")), marks::PASSWORD, &name("key")), key];
+        objects.extend(stage.has(Group::Holds).then(|| claim(&name("logs"))));
+        components.push(component(&name("data"), objects));
     }
     if id.name == "blog" && has_containers && stage.dice.percent(50) {
         components.push(component(&name("archive"), vec![claim(&format!("{TEAM}/{}", name("archive")))]));
     } else if stage.dice.percent(30) {
         components.push(component(&name("archive"), vec![claim(&name("archive"))]));
+    }
+    if id.name != "blog" && stage.sometimes(Group::Definitions, 85) {
+        components.push(json!({"name": name("store"), "type": "store"}));
     }
     if id.name == "mirror" {
         return components;
@@ -347,9 +359,6 @@ fn data_components(stage: &mut Stage, id: &Id) -> Vec<Value> {
         let secret = object("Secret", &password, json!({"stringData": {"password": "example"}}));
         let objects = vec![stateful_set(&name("db"), when_deleted, Some(&password)), secret];
         components.push(component(&name("db"), objects));
-    }
-    if stage.sometimes(Group::Definitions, 85) {
-        components.push(json!({"name": name("store"), "type": "store"}));
     }
     if id.name == "shop" && stage.sometimes(Group::Containers, 70) {
         components.push(component("kinds", vec![custom_kind("Database", &["size"])]));
@@ -370,6 +379,8 @@ fn workload_components(stage: &mut Stage, release: u32) -> Vec<Value> {
         if stage.sometimes(Group::Failures, 30) {
             let template = &mut objects[0]["spec"]["template"];
             *template = annotated(template.take(), "simulated.stanchion.dev/waiting", "ImagePullBackOff");
+            // The default would pass after the cluster counts as recovered.
+            objects[0]["spec"]["progressDeadlineSeconds"] = 45.into();
         }
         if stage.has(Group::Growth) {
             let mut cache = claim("shop-cache");
@@ -399,10 +410,13 @@ fn policy(name: &str, kind: &str, properties: Value) -> Value {
     json!({"name": name, "type": kind, "properties": properties})
 }
 
-/// Returns the definition of the type `store`, which renders the claim `COMPONENT-SUFFIX`.
+/// Returns the definition of the type `store`, which renders the claim `COMPONENT-SUFFIX`, and a ConfigMap that is named
+/// after its namespace.
 fn definition(namespace: &str, suffix: &str) -> Value {
     let output = claim(&format!("COMPONENT-{suffix}")).to_string().replace("COMPONENT", r"\(context.name)");
-    let schematic = json!({"cue": {"template": format!("output: {output}\nparameter: {{}}\n")}});
+    let index = config_map("NAME", json!({})).to_string().replace("NAME", r"\(context.name)-\(context.namespace)");
+    let template = format!("output: {output}\noutputs: index: {index}\nparameter: {{}}\n");
+    let schematic = json!({"cue": {"template": template}});
     let spec = json!({"workload": {"type": "autodetects.core.oam.dev"}, "schematic": schematic});
     annotated(
         object("ComponentDefinition", &format!("{namespace}/store"), json!({"spec": spec})),

@@ -69,7 +69,7 @@ pub enum Group {
     Pins,
     /// Grow a claim from version to version
     Growth,
-    /// Deploy images that never start and Jobs that fail or hang, obstruct permits, and remove data while volumes cannot be read
+    /// Deploy images that never start and Jobs that fail or hang, obstruct permits, and remove data or undo that during outages
     Failures,
     /// Pause Deployments
     Pauses,

@@ -4,6 +4,7 @@ mod applications;
 mod charts;
 mod groups;
 mod permits;
+mod regrets;
 mod replications;
 mod stage;
 mod tenants;
@@ -76,7 +77,13 @@ impl MixedUsers {
 
 impl Users for MixedUsers {
     fn next_turn(&mut self) -> Vec<Step> {
-        let all = [tenants::ACTIVITIES, replications::ACTIVITIES, applications::ACTIVITIES, permits::ACTIVITIES];
+        let all = [
+            tenants::ACTIVITIES,
+            replications::ACTIVITIES,
+            applications::ACTIVITIES,
+            permits::ACTIVITIES,
+            regrets::ACTIVITIES,
+        ];
         let enabled = all.into_iter().flatten().filter(|it| it.needs.iter().all(|group| self.stage.has(*group)));
         let weighted: Vec<&Activity> = enabled.flat_map(|it| std::iter::repeat_n(it, it.weight)).collect();
         loop {

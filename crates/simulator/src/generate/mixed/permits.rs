@@ -2,9 +2,10 @@
 
 use super::Group;
 use super::stage::{Activity, HOME, ROAMING, Stage, applied};
+use super::tenants::placed;
 use crate::generate::manifests::{annotated, claim, config_map, object, role_binding};
 use crate::id::{EDITED, Id, marks};
-use crate::scenario::{Choice, Operation, Step, User, Wait};
+use crate::scenario::{Choice, Fault, Operation, Step, User, Wait};
 use serde_json::{Value, json};
 
 const GLOBAL: &str = "GlobalResourcePermitTemplate";
@@ -20,6 +21,8 @@ pub const ACTIVITIES: &[Activity] = &[
     Activity { needs: &[Group::Permits], weight: 3, turn: end },
     Activity { needs: &[Group::Permits, Group::Drift], weight: 2, turn: drift },
     Activity { needs: &[Group::Permits, Group::Failures], weight: 1, turn: obstruct },
+    Activity { needs: &[Group::Permits, Group::Failures], weight: 2, turn: end_in_outage },
+    Activity { needs: &[Group::Permits, Group::Loans, Group::Moves], weight: 3, turn: move_loan },
 ];
 
 pub fn set_up(stage: &mut Stage) -> Vec<Step> {
@@ -63,12 +66,37 @@ fn end(stage: &mut Stage) -> Vec<Step> {
     vec![Step::Do(stage.dice.pick(&[User::Admin, User::Member]), operation)]
 }
 
+/// Returns the steps that replace the permit of a template with a new request.
+fn renewal(template: (&str, &str)) -> Vec<Step> {
+    let deletion = Step::Do(User::Admin, Operation::Delete(id(template)));
+    vec![deletion, Step::Wait(Wait::Idle), request(template), Step::Wait(Wait::Idle)]
+}
+
+/// Returns the steps after which the permit of a template is active.
+fn activation(template: (&str, &str)) -> Vec<Step> {
+    let approval = Step::Do(User::Admin, Operation::Approve(id(template), Choice::First));
+    [renewal(template), vec![approval, Step::Wait(Wait::Idle)]].concat()
+}
+
+fn end_in_outage(stage: &mut Stage) -> Vec<Step> {
+    let template = pick(stage);
+    let resource = if template == TEMPLATES[0] { "rolebindings" } else { "configmaps" };
+    let outage = Step::Inject(Fault::Outage { resource: resource.to_owned(), seconds: 4 });
+    [activation(template), vec![outage, Step::Do(User::Admin, Operation::Expire(id(template)))]].concat()
+}
+
+/// Moves a namespace in which an active permit has objects.
+fn move_loan(_: &mut Stage) -> Vec<Step> {
+    let [arrival, departure] = ["solar", "wind"].map(|tenant| applied(placed(ROAMING, tenant)));
+    [vec![arrival], activation(TEMPLATES[2]), vec![departure, Step::Wait(Wait::Recovery)]].concat()
+}
+
 /// Takes the name of a target between the request and the approval, so that the activation stops halfway.
 fn obstruct(_: &mut Stage) -> Vec<Step> {
     let log = config_map(&format!("{HOME}/glance-log"), json!({"version": "1"}));
     let approval = Step::Do(User::Admin, Operation::Approve(id(TEMPLATES[1]), Choice::First));
     let removal = Step::Do(User::Admin, Operation::Delete(Id::of(&log)));
-    vec![request(TEMPLATES[1]), Step::Wait(Wait::Idle), applied(log), approval, Step::Wait(Wait::Recovery), removal]
+    [renewal(TEMPLATES[1]), vec![applied(log), approval, Step::Wait(Wait::Recovery), removal]].concat()
 }
 
 fn drift(stage: &mut Stage) -> Vec<Step> {

@@ -18,8 +18,10 @@ pub const ACTIVITIES: &[Activity] = &[
     Activity { needs: &[Group::Replications], weight: 3, turn: retire },
     Activity { needs: &[Group::Replications, Group::Renames], weight: 4, turn: rename },
     Activity { needs: &[Group::Replications, Group::Renames, Group::Cordons], weight: 3, turn: abandon_successor },
+    Activity { needs: &[Group::Replications, Group::Renames], weight: 2, turn: share },
     Activity { needs: &[Group::Replications, Group::Holds], weight: 1, turn: |stage| stage.decide(KINDS) },
     Activity { needs: &[Group::Replications, Group::Drift], weight: 2, turn: drift },
+    Activity { needs: &[Group::Replications, Group::Drift], weight: 1, turn: delete_adopted },
 ];
 
 /// The replications that declare the same objects. They are named `SERIES-one` and `SERIES-two`.
@@ -129,6 +131,20 @@ fn rename(stage: &mut Stage) -> Vec<Step> {
     steps
 }
 
+/// Lets a second replication adopt all objects of a series with the policy Orphan, and then deletes both in any order.
+fn share(stage: &mut Stage) -> Vec<Step> {
+    let mut ids = Series::pick(stage).ids();
+    let Some(first) = stage.latest(&ids[0]).filter(|_| stage.is_present(&ids[0])) else { return Vec::new() };
+    let mut second = named(first.clone(), &ids[1]);
+    for block in second["spec"]["resources"].as_array_mut().into_iter().flatten() {
+        (block["policy"]["creation"], block["policy"]["deletion"]) = ("Merge".into(), "Orphan".into());
+    }
+    let mut steps = vec![stage.declare(second)];
+    stage.dice.shuffle(&mut ids);
+    steps.extend(ids.into_iter().flat_map(|id| [Step::Wait(Wait::Idle), stage.remove(id)]));
+    steps
+}
+
 fn retire(stage: &mut Stage) -> Vec<Step> {
     let Some(id) = stage.pick_present(KINDS) else { return Vec::new() };
     stage.retire(id, "/spec/resources", |block| block["rawItems"][0]["kind"] == CLAIM)
@@ -162,6 +178,15 @@ fn drift(stage: &mut Stage) -> Vec<Step> {
     let operation =
         if is_edit { Operation::Tamper(id, json!({"data": {"version": EDITED}})) } else { Operation::Delete(id) };
     vec![Step::Do(User::Member, operation)]
+}
+
+/// An owner deletes her own ConfigMap after a replication has merged a key into it.
+fn delete_adopted(_: &mut Stage) -> Vec<Step> {
+    let own = config_map(&format!("{HOME}/guest"), json!({"own": "1"}));
+    let spec = json!({"resyncPeriod": "24h", "resources": [adoption(config_map("guest", json!({"version": "1"})))]});
+    let host = applied(object("TenantResource", &format!("{HOME}/host"), json!({"spec": spec})));
+    let deletion = Step::Do(User::Member, Operation::Delete(Id::of(&own)));
+    vec![Step::Do(User::Member, Operation::Apply(own)), host, Step::Wait(Wait::Idle), deletion]
 }
 
 fn replication(stage: &mut Stage, series: Series, id: &Id) -> Value {
@@ -225,7 +250,7 @@ fn blocks(stage: &mut Stage, series: Series) -> Vec<Value> {
         blocks.push(json!({"rawItems": items, "namespaceSelector": selector, "policy": {"creation": "Merge", "protect": stage.dice.percent(40)}}));
     }
     if series == Series::Local && stage.has(Group::Applications) && stage.sometimes(Group::Adoptions, 70) {
-        blocks.push(adoption());
+        blocks.push(adoption(claim("site-data")));
     }
     if series == Series::Scoped && stage.sometimes(Group::Namespaces, 80) {
         blocks.push(json!({"rawItems": [tenant_namespace("{{tenant.name}}-tools", "{{tenant.name}}")]}));
@@ -240,14 +265,14 @@ fn blocks(stage: &mut Stage, series: Series) -> Vec<Value> {
 
 /// Returns a replication for a world that has no other, which only adopts the claim of an Application.
 pub fn adopter() -> Value {
-    let spec = json!({"resyncPeriod": "24h", "resources": [adoption()]});
+    let spec = json!({"resyncPeriod": "24h", "resources": [adoption(claim("site-data"))]});
     object("TenantResource", &format!("{HOME}/adopter"), json!({"spec": spec}))
 }
 
-fn adoption() -> Value {
+fn adoption(object: Value) -> Value {
     let selector = json!({"matchLabels": {"part": "a"}});
     let policy = json!({"creation": "Merge", "protect": false});
-    json!({"rawItems": [claim("site-data")], "namespaceSelector": selector, "policy": policy})
+    json!({"rawItems": [object], "namespaceSelector": selector, "policy": policy})
 }
 
 /// Returns a block with a claim. It can also have a StatefulSet, and a password that is generated once.

@@ -131,7 +131,7 @@ fn tenant(name: &str) -> Value {
 }
 
 /// Returns a namespace in a tenant, or in none if `tenant` is empty.
-fn placed(name: &str, tenant: &str) -> Value {
+pub fn placed(name: &str, tenant: &str) -> Value {
     let mut labels = json!({"part": if name == HOME { "a" } else { "b" }});
     if !tenant.is_empty() {
         labels[TENANT] = tenant.into();
