@@ -222,7 +222,11 @@ pub(crate) fn facts(live: &Value, target: Target<'_>, sharing: Sharing, known: F
         Heirs::Waiting => Heir::Awaited,
         Heirs::Holding => Heir::Ready,
     };
-    let is_kept = deletion(item, parent) == Deletion::Orphan;
+    // An earlier attempt may have orphaned the data without a record, and the reason for that may no longer show.
+    let is_orphan = (parent.family, known.content, ownership)
+        == (Family::Replications, Content::Data, Ownership::Created)
+        && [tracking::MANAGED_BY, tracking::CREATED_BY, tracking::LEGACY].iter().all(|key| live.label(key).is_none());
+    let is_kept = is_orphan || deletion(item, parent) == Deletion::Orphan;
     Facts { ownership, heir, is_kept, ..known }
 }
 

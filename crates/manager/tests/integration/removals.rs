@@ -145,6 +145,20 @@ async fn a_replication_leaves_a_claim_that_an_application_has_taken_over() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_claim_stays_if_the_manager_has_stopped_right_after_orphaning_it() {
+    let mut f = Fixture::new().await;
+    replicate(&f, "g", &format!("scope: None\n{}", block("protect: false", &in_second_namespace(CLAIM)))).await;
+    let (uid, _) = claim_state(&f).await.unwrap();
+    f.stop_manager().await;
+    f.delete(GTR, "", "g").await;
+    let labels = "{projectcapsule.dev/created-by: null, projectcapsule.dev/managed-by: null}";
+    f.merge("v1/PersistentVolumeClaim", "solar-b", "data", &format!("metadata: {{labels: {labels}}}")).await;
+    f.start_manager().await;
+    f.until(GTR, "", "g", |it| it.is_none()).await;
+    assert_eq!(claim_state(&f).await, Some((uid, false)));
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_application_leaves_its_claim_in_a_namespace_that_has_moved_to_another_tenant() {
     let f = Fixture::new().await;
     deploy(&f, &format!("{}, {}", in_second_namespace(CLAIM), in_second_namespace(NOTES)), "").await;
