@@ -50,8 +50,9 @@ pub fn protected(state: &State, ledger: &Ledger) -> Vec<Id> {
         let is_in_tenant = tenant.is_empty() || state.tenant_of(&id.namespace) == tenant;
         // A false condition leaves an existing object alone, unless the policy adopts it within its tenant.
         let is_adopted = |object| item.policy.adopts && ["", tenant].contains(&annotation(object, marks::TENANT));
+        let is_unmanaged = |object| label(object, MANAGED_BY).is_empty() || ledger.may_be_forgotten(id);
         let is_left_alone = item.policy.condition != Condition::None
-            && state.get(id).is_some_and(|object| label(object, MANAGED_BY).is_empty() && !is_adopted(object));
+            && state.get(id).is_some_and(|object| is_unmanaged(object) && !is_adopted(object));
         let is_protected = item.policy.protects && is_in_tenant && !is_left_alone && is_ready(state, &item.parent);
         *verdicts.entry(id).or_insert(true) &= is_protected && !is_across_tenants(state, id, &item.parent);
     }

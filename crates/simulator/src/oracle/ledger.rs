@@ -108,6 +108,11 @@ impl Ledger {
         records.any(|record| record.is_applied && record.end.is_none())
     }
 
+    /// Returns whether a restore may have lost the record of an object that still has the labels of its parent.
+    pub fn may_be_forgotten(&self, id: &Id) -> bool {
+        self.was_restored && self.entries.get(id).is_some_and(|entry| entry.was_kept)
+    }
+
     /// Returns whether a user has requested the deletion of the object with this UID.
     pub fn is_condemned(&self, uid: &str) -> bool {
         self.condemned.contains(uid)

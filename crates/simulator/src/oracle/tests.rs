@@ -2,7 +2,7 @@
 
 use super::Oracles;
 use crate::generate::manifests::{annotated, claim, config_map, object, role_binding, tenant, tenant_namespace};
-use crate::id::{Id, KEEP, marks};
+use crate::id::{Id, KEEP, MANAGED_BY, marks};
 use crate::outcome::Report;
 use crate::scenario::Semantics;
 use crate::state::State;
@@ -23,7 +23,7 @@ impl History {
     fn new(semantics: Semantics) -> Self {
         let report = Report::default();
         let mut history = History { state: State::default(), oracles: Oracles::new(semantics, report.clone()), report };
-        history.put(tenant("solar", json!({}))).put(tenant("wind", json!({})));
+        history.put(object("Tenant", "solar", json!({}))).put(object("Tenant", "wind", json!({})));
         history.put(tenant_namespace("site", "solar")).calm();
         history
     }
@@ -220,4 +220,19 @@ fn only_a_user_may_hold_up_a_deletion() {
         history.put(object("ConfigMap", "site/settings", json!({"metadata": metadata}))).recover();
         assert_eq!(history.violations(), expected);
     }
+}
+
+#[test]
+fn a_tenant_binds_exactly_its_owners() {
+    let bound_to = |user| {
+        let (mut history, solar) = (History::new(Semantics::V0_4), tenant("solar", json!({})));
+        for role in solar["spec"]["owners"][0]["clusterRoles"].as_array().unwrap().iter().filter_map(Value::as_str) {
+            let mut binding = role_binding(&format!("site/{role}"), role, user);
+            binding["metadata"]["labels"][MANAGED_BY] = "controller".into();
+            history.put(binding);
+        }
+        history.put(solar).recover().violations()
+    };
+    assert_eq!(bound_to("alice"), NONE);
+    assert_eq!(bound_to("bob"), ["missing access: Tenant", "undeclared access: Tenant"]);
 }
