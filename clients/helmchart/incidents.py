@@ -244,3 +244,13 @@ def test_a_failed_run_of_a_chart_is_repeated_by_an_unrelated_edit(e: Environment
     assert e.cluster.patch("Application", release.key, manifest).ok
     eventually(lambda: e.cluster.send("GET", path).ok)
     assert release.history() == ["deployed"]
+
+
+def test_a_deleted_namespace_of_a_tenant_is_left_to_its_owner(e: Environment) -> None:
+    c = e.cluster
+    c.tenant("lodger")
+    release = Release(c, "landlord", e.allowed.publish("landlord", "1.0.0"))
+    release.deploy(release={"namespace": "lodger-1"})
+    assert c.delete("Namespace", "lodger-1", "lodger").ok
+    eventually(lambda: any('"lodger-1" not found' in it.get("message", "") for it in release.application()["status"]["conditions"]))
+    c.namespace("lodger-1", "lodger")

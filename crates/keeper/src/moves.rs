@@ -4,6 +4,7 @@
 //! objects. A restored parent must not create them either: that would disclose them, and take the place of the saved values.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use object::{Value, map};
 
@@ -53,24 +54,40 @@ fn last_move(namespace: &Value) -> &str {
 
 /// Returns the merge patch that records the tenants of a parent's `namespaces`, if they have changed. A saved entry stays until
 /// the parent `is_complete` with objects in its namespace, because a parent whose Tenant is still missing succeeds without any.
-pub fn recording<'a>(parent: &Value, namespaces: impl Iterator<Item = &'a Value>, is_complete: bool) -> Option<Value> {
+/// So does the entry of a namespace that `find` no longer finds.
+pub fn recording(
+    parent: &Value,
+    namespaces: &[impl AsRef<str>],
+    find: impl Fn(&str) -> Option<Arc<Value>>,
+    is_complete: bool,
+) -> Option<Value> {
     let mut entries = BTreeMap::new();
     for Target { namespace, tenant, last_move } in SavedTenants::of(parent).into_iter().flat_map(|saved| saved.0) {
         entries.insert(namespace.clone(), format!("{SAVED}{namespace}:{tenant}:{last_move}"));
     }
-    for namespace in namespaces {
-        let name = namespace.name();
-        if is_complete {
+    for name in namespaces.iter().map(AsRef::as_ref) {
+        let namespace = find(name);
+        if is_complete && namespace.is_some() {
             entries.remove(name);
         }
-        if let Some(tenant) = namespace.label(TENANT_LABEL) {
-            entries.entry(name.to_owned()).or_insert_with(|| format!("{name}:{tenant}:{}", last_move(namespace)));
+        let entry = match namespace {
+            Some(it) => it.label(TENANT_LABEL).map(|tenant| format!("{name}:{tenant}:{}", last_move(&it))),
+            None => recorded(parent, name).map(str::to_owned),
+        };
+        if let Some(entry) = entry {
+            entries.entry(name.to_owned()).or_insert(entry);
         }
     }
     let entries = Vec::from_iter(entries.values().map(String::as_str).take(MOST_ENTRIES));
     let mark = (!entries.is_empty()).then(|| restore::mark(parent, &entries));
     let is_changed = parent.annotation(TARGET_TENANTS) != mark.as_deref();
     is_changed.then(|| map! { "metadata" => map! { "annotations" => map! { TARGET_TENANTS => mark } } }.into())
+}
+
+/// Returns a parent's entry for a namespace, if that was in a tenant when the parent last saw it.
+pub fn recorded<'a>(parent: &'a Value, namespace: &str) -> Option<&'a str> {
+    let mut entries = restore::records(parent, TARGET_TENANTS);
+    entries.find(|entry| entry.trim_start_matches(SAVED).split(':').next() == Some(namespace))
 }
 
 /// The tenants of a restored parent's namespaces at the time of the backup.
@@ -141,7 +158,9 @@ mod tests {
     fn a_stored_parent_creates_nothing_where_the_tenant_has_changed_since_its_backup() {
         let mut parent = object::json::parse(include_bytes!("moves.fixture.json")).unwrap();
         assert!(SavedTenants::of(&parent).is_none());
-        assert_eq!(recording(&parent, [&namespace("solar", "gas@1")].into_iter(), false), None);
+        for found in [Some(Arc::new(namespace("solar", "gas@1"))), None] {
+            assert_eq!(recording(&parent, &["shop"], |_| found.clone(), true), None);
+        }
         parent.set_at(&["metadata", "uid"], "restored".into());
         let saved = SavedTenants::of(&parent).unwrap();
         for (tenant, former, creates) in [
@@ -160,7 +179,7 @@ mod tests {
             (Some(&reused), false, "saved/shop:solar:1"),
             (Some(&reused), true, "shop:wind:"),
         ] {
-            if let Some(patch) = recording(&parent, target.into_iter(), is_complete) {
+            if let Some(patch) = recording(&parent, &["shop"], |_| target.cloned().map(Arc::new), is_complete) {
                 parent.set_at(&path, patch.at(&path).unwrap().clone());
             }
             assert_eq!(parent.str_at(&path).unwrap(), format!("platform/tokens restored {expected}"));

@@ -29,16 +29,12 @@ const REVISIONS: Resource =
 
 /// Returns the explanation for users if an object belongs to another tenant than that of a `namespace`.
 pub(crate) fn explain(shared: &Shared, kind: &str, object: &Value, namespace: &str, source: Source) -> Option<String> {
-    let saved = object.label(TENANT_LABEL)?;
     let Some(current) = shared.tenancy.tenant_of(namespace) else {
         // Nothing would confine the Applications and replications that its subjects create there.
-        let widens_access = kind == ROLE_BINDINGS.kind
-            && TENANT_LABELS.iter().all(|key| object.label(key) == Some(saved))
-            && !shared.trust.is_guarded(namespace)
-            && (source > Source::Unknown || shared.semantics >= Semantics::V0_5);
-        return widens_access
-            .then(|| format!("this object was made for tenant {saved:?}, but its namespace has no tenant"));
+        let widens_access = kind == ROLE_BINDINGS.kind && !shared.trust.is_guarded(namespace);
+        return widens_access.then(|| explain_binding(shared, object, namespace, source)).flatten();
     };
+    let saved = object.label(TENANT_LABEL)?;
     let namespace = shared.tenancy.namespace(namespace).filter(|_| current != saved)?;
     let is_data = kind == PERSISTENT_VOLUME_CLAIMS.kind || object.annotation(GENERATED) == Some("true");
     let is_misplaced = match moves::has_moved(&namespace) {
@@ -53,6 +49,21 @@ pub(crate) fn explain(shared: &Shared, kind: &str, object: &Value, namespace: &s
     };
     is_misplaced
         .then(|| format!("this object was made for tenant {saved:?}, but its namespace belongs to tenant {current:?}"))
+}
+
+/// Returns why a RoleBinding in an ordinary `namespace` may be a tenant's.
+fn explain_binding(shared: &Shared, binding: &Value, namespace: &str, source: Source) -> Option<String> {
+    if let Some(saved) = binding.label(TENANT_LABEL) {
+        let is_restored = TENANT_LABELS.iter().all(|key| binding.label(key) == Some(saved))
+            && (source > Source::Unknown || shared.semantics >= Semantics::V0_5);
+        return is_restored
+            .then(|| format!("this object was made for tenant {saved:?}, but its namespace has no tenant"));
+    }
+    // It has lost its labels when the namespace left. A namespace from the same backup shows whether it was released by then.
+    let is_live = |it: &Value| it.label(restore::RESTORE_NAME) != binding.label(restore::RESTORE_NAME);
+    let namespace = shared.tenancy.namespace(namespace).filter(|it| source > Source::Unknown && is_live(it))?;
+    let former = moves::former_tenants(&namespace).last()?;
+    Some(format!("this object may have been made for tenant {former:?}, but its namespace has been released since"))
 }
 
 /// Deletes the misplaced objects that were restored while no manager ran. Values that exist nowhere else stay, and so does a

@@ -91,6 +91,7 @@ impl Controller {
             }
         }
         let (api, rules) = (self.client.api(&TRACKERS), self.guard(application).rules);
+        let arrival = Arrival::of(application);
         for cached in trackers.iter().filter(|it| records.contains(&it.name())) {
             let tracker = match read.entry(cached.name().to_owned()) {
                 hash_map::Entry::Occupied(known) => known.into_mut(),
@@ -99,7 +100,9 @@ impl Controller {
                 }
             };
             let policies = tracker.policies().ok().flatten();
-            for entry in data(tracker, policies.as_ref(), &rules) {
+            for entry in
+                data(tracker, policies.as_ref(), &rules).filter(|it| !arrival.is_skipped(&it.identity.namespace))
+            {
                 // The tenant's permission to read it may still have to be restored too.
                 if !matches!(Cluster::get(&hub, &entry.identity).await, Ok(Some(_))) {
                     return Ok(Some(described(&entry.identity)));

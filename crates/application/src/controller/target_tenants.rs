@@ -1,7 +1,6 @@
 //! Keeps the record of the tenants in whose namespaces an Application has objects, which a restore compares with the present ones.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use keeper::internal::moves;
@@ -25,8 +24,10 @@ impl Controller {
         let mut names =
             BTreeSet::from_iter(entries.filter(|it| it.cluster.is_empty()).map(|it| it.identity.namespace.as_str()));
         names.remove(object.seen().namespace());
-        let namespaces = Vec::from_iter(names.into_iter().filter_map(|name| boundary.namespace(name)));
-        object.patch(|latest| moves::recording(latest, namespaces.iter().map(Arc::as_ref), has_succeeded)).await?;
+        let namespaces = Vec::from_iter(names.into_iter().filter(|name| !name.is_empty()));
+        object
+            .patch(|latest| moves::recording(latest, &namespaces, |name| boundary.namespace(name), has_succeeded))
+            .await?;
         Ok(!namespaces.is_empty())
     }
 

@@ -28,23 +28,23 @@ const MARKS: [Path; 7] = [
     ["metadata", "labels", RESTORE_NAME],
 ];
 
-/// Returns the stored object if a request updates a namespace or a parent.
-fn updated<'a>(request: &Request<'a>) -> Option<&'a Value> {
-    let is_written = |it: &Resource| it.group == request.group && it.plural == request.resource;
-    request.old.filter(|_| request.subresource.is_empty() && MARKED.iter().any(is_written))
+/// Returns whether a request writes a namespace or a parent.
+fn concerns(request: &Request<'_>) -> bool {
+    request.subresource.is_empty() && MARKED.iter().any(|it| it.group == request.group && it.plural == request.resource)
 }
 
 /// Checks a new consent to skip a restore.
 pub(super) fn check_skip(request: &Request<'_>, object: &Value) -> Result<(), Invalid> {
-    match updated(request).zip(object.annotation(SKIP_RESTORE)) {
-        Some((old, new)) if old.annotation(SKIP_RESTORE) != Some(new) => Skip::of(object).validate(request.now),
-        _ => Ok(()),
+    let is_new = |value| request.old.is_none_or(|old| old.annotation(SKIP_RESTORE) != Some(value));
+    match concerns(request) && object.annotation(SKIP_RESTORE).is_some_and(is_new) {
+        true => Skip::of(object).validate(request.now),
+        false => Ok(()),
     }
 }
 
 /// Returns the marks that an update has omitted from an `object`, with their stored values.
 fn omitted<'a>(request: &Request<'a>, object: &Value) -> Vec<(Path, &'a str)> {
-    let Some(old) = updated(request) else { return Vec::new() };
+    let Some(old) = request.old.filter(|_| concerns(request)) else { return Vec::new() };
     // The label is Velero's, so it stays only while a parent can wait for its Restore.
     let needs_label = request.kind != NAMESPACES.kind && Arrival::of(old).waits_until(request.now).is_some();
     let needed = MARKS.into_iter().filter(|[.., key]| *key != RESTORE_NAME || needs_label);
@@ -74,9 +74,12 @@ pub(super) fn webhook(user: &str) -> Value {
     let omits = MARKS.map(|[_, field, key]| {
         format!("oldObject.metadata.?{field}[?'{key}'].hasValue() && !object.metadata.?{field}[?'{key}'].hasValue()")
     });
-    let concerns = format!("object.metadata.?annotations[?'{SKIP_RESTORE}'].hasValue() || {}", omits.join(" || "));
-    let conditions = vec![not_the_manager(user), condition("skips-a-restore-or-omits-a-mark", concerns)];
-    let rules = MARKED.map(|resource| rule(&resource.group, vec![resource.plural.to_string()], &["UPDATE"]));
+    let selection = format!(
+        "object.metadata.?annotations[?'{SKIP_RESTORE}'].hasValue() || oldObject != null && ({})",
+        omits.join(" || ")
+    );
+    let conditions = vec![not_the_manager(user), condition("skips-a-restore-or-omits-a-mark", selection)];
+    let rules = MARKED.map(|resource| rule(&resource.group, vec![resource.plural.to_string()], &["CREATE", "UPDATE"]));
     let mut webhook = runtime::admission::webhook("marks", Value::Null, conditions);
     webhook.set_at(&["rules"], rules.to_vec().into());
     webhook.set_at(&["failurePolicy"], "Ignore".into());

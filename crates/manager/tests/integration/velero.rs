@@ -175,3 +175,17 @@ async fn a_replaced_parent_keeps_waiting_until_a_user_skips_the_restore() {
         assert!(new.find("PersistentVolumeClaim", "solar-b", "data").await.is_some(), "{kind}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_binding_returns_to_a_released_namespace_only_together_with_that() {
+    let f = Fixture::new().await;
+    let api = start(&f, "r", "spec: {}").await.api(&ROLE_BINDINGS);
+    for (name, labels, expected) in [("live", "", false), ("saved", "velero.io/restore-name: r", true)] {
+        let metadata =
+            format!("name: {name}, labels: {{{labels}}}, annotations: {{tenancy.stanchion.dev/moved: solar@1}}");
+        f.apply(&format!("{{apiVersion: v1, kind: Namespace, metadata: {{{metadata}}}}}")).await;
+        settle().await;
+        let saved = labelled(yaml::parse(binding("team", &["carol"]).as_bytes()).ok());
+        assert_eq!(is_accepted(api.create(name, &saved).await), expected, "{name}");
+    }
+}

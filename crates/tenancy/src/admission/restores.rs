@@ -17,8 +17,8 @@ use runtime::internal::controller::Error;
 
 /// Checks an object before its tenant labels are replaced. Velero can be told to update one whose name is taken.
 pub(super) async fn check(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), Rejection> {
-    let keeps_label = request.old.is_some_and(|old| old.label(TENANT_LABEL) == object.label(TENANT_LABEL));
-    if keeps_label || !request.subresource.is_empty() || is_exempt(shared, request) {
+    let keeps_labels = |old: &Value| [TENANT_LABEL, RESTORE_NAME].iter().all(|key| old.label(key) == object.label(key));
+    if request.old.is_some_and(keeps_labels) || !request.subresource.is_empty() || is_exempt(shared, request) {
         return Ok(());
     }
     let explain = |source| misplaced::explain(shared, request.kind, object, request.namespace, source);

@@ -15,6 +15,7 @@ use crate::tenant::provisioner::PROBE;
 use crate::tenant::roles::MARKER_PERMISSION;
 use crate::trust::content::holds_values;
 use client::Resource;
+use keeper::internal::restore::RESTORE_NAME;
 use kinds::read::list_mut;
 use object::go::quote;
 use object::{Value, map};
@@ -64,7 +65,7 @@ pub fn mutating(user: &str) -> Vec<Value> {
         namespaces("other-namespaces").when("outside-tenants", outside_tenants()).fail_open(),
         Hook::new("restored-bindings", RBAC, &["rolebindings"], WRITES)
             .for_users(user)
-            .set("objectSelector", selector(TENANT_LABEL, "Exists"))
+            .when("may-be-saved", [TENANT_LABEL, RESTORE_NAME].map(has_label).join(" || "))
             .set("namespaceSelector", selector(TENANT_LABEL, "DoesNotExist"))
             .fail_open(),
     ];

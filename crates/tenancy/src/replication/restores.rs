@@ -165,9 +165,9 @@ pub(super) async fn record_tenants(
 ) -> Result<(), Error> {
     let namespaces = match scope {
         Scope::Namespace => Vec::new(),
-        _ => store.inventory.lock().namespaces().filter_map(|name| shared.tenancy.namespace(name)).collect(),
+        _ => store.inventory.lock().namespaces().map(str::to_owned).collect(),
     };
-    parent.patch(|latest| moves::recording(latest, namespaces.iter().map(Arc::as_ref), is_ready)).await
+    parent.patch(|latest| moves::recording(latest, &namespaces, |name| shared.tenancy.namespace(name), is_ready)).await
 }
 
 /// Returns a namespace. It is read from the server if it may have been restored since the cache saw it leave.
