@@ -143,6 +143,13 @@ impl Item {
             ownership: if matches!(self.found, Found::Gone) { Ownership::None } else { Ownership::Created },
             // Nothing can stop a deletion that has begun.
             cause: if is_deleted(self.object()) { Cause::Requested } else { self.cause },
+            // The recorded state does not show why data may stay, so its Secrets and containers wait with it.
+            contents: match self.found {
+                Found::Failed(_) | Found::Unreachable(_) if self.is_data() => {
+                    self.facts.contents.max(Contents::Unknown)
+                }
+                _ => self.facts.contents,
+            },
             heir: if self.heir.is_some() { Heir::Awaited } else { self.facts.heir },
             ..self.facts
         };
