@@ -360,7 +360,9 @@ async fn a_permit_that_was_not_mutated_cannot_name_another_requester() {
     template(&f, "{resources: [{targets: [{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}]}]}").await;
     request(&f, "p", "").await;
     let permit = phase(&f, "p", "Requested").await;
-    for user in ["bob", "mallory"] {
+    let own: Vec<String> =
+        runtime::internal::typed::read(permit.at(&["spec", "requester", "groups"]).unwrap()).unwrap();
+    for (user, groups, is_forged) in [("bob", &own[..], false), ("bob", &[], true), ("mallory", &own[..], true)] {
         let create = runtime::admission::Request {
             operation: "CREATE",
             group: "capsule.clastix.io",
@@ -370,11 +372,11 @@ async fn a_permit_that_was_not_mutated_cannot_name_another_requester() {
             namespace: "solar-a",
             name: "p",
             user,
-            groups: &[],
+            groups,
             old: None,
             now: jiff::Timestamp::UNIX_EPOCH,
         };
         let names_field = f.admission.validate(&create, Some(&permit)).err().map(|why| why.contains("spec.requester"));
-        assert_eq!(names_field, (user != "bob").then_some(true));
+        assert_eq!(names_field, is_forged.then_some(true));
     }
 }
