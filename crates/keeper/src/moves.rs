@@ -71,8 +71,11 @@ pub fn recording(
             entries.remove(name);
         }
         let entry = match namespace {
-            Some(it) => it.label(TENANT_LABEL).map(|tenant| format!("{name}:{tenant}:{}", last_move(&it))),
-            None => recorded(parent, name).map(str::to_owned),
+            Some(it) => {
+                let tenant = it.label(TENANT_LABEL).or(former_tenants(&it).last());
+                tenant.map(|tenant| format!("{name}:{tenant}:{}", last_move(&it)))
+            }
+            None => recorded(parent).find(|(known, _)| *known == name).map(|(_, entry)| entry.to_owned()),
         };
         if let Some(entry) = entry {
             entries.entry(name.to_owned()).or_insert(entry);
@@ -84,10 +87,10 @@ pub fn recording(
     is_changed.then(|| map! { "metadata" => map! { "annotations" => map! { TARGET_TENANTS => mark } } }.into())
 }
 
-/// Returns a parent's entry for a namespace, if that was in a tenant when the parent last saw it.
-pub fn recorded<'a>(parent: &'a Value, namespace: &str) -> Option<&'a str> {
-    let mut entries = restore::records(parent, TARGET_TENANTS);
-    entries.find(|entry| entry.trim_start_matches(SAVED).split(':').next() == Some(namespace))
+/// Returns the namespaces that were or had been in a tenant when a parent last saw them, each with its entry.
+pub fn recorded(parent: &Value) -> impl Iterator<Item = (&str, &str)> {
+    let entries = restore::records(parent, TARGET_TENANTS);
+    entries.filter_map(|entry| Some((entry.trim_start_matches(SAVED).split_once(':')?.0, entry)))
 }
 
 /// The tenants of a restored parent's namespaces at the time of the backup.

@@ -5,7 +5,7 @@
 
 use crate::abandoned::{APPLICATION_NAME, APPLICATIONS, application_of};
 use crate::api::TENANT_RESOURCES;
-use crate::api::labels::{RELABEL, TENANT_LABELS};
+use crate::api::labels::{FORMER_TENANT, RELABEL, TENANT_LABELS};
 use crate::api::resources::Metadata;
 use crate::index::TENANT_LABEL;
 use crate::permit::strays::identity;
@@ -62,8 +62,8 @@ fn explain_binding(shared: &Shared, binding: &Value, namespace: &str, source: So
     // It has lost its labels when the namespace left. A namespace from the same backup shows whether it was released by then.
     let is_live = |it: &Value| it.label(restore::RESTORE_NAME) != binding.label(restore::RESTORE_NAME);
     let namespace = shared.tenancy.namespace(namespace).filter(|it| source > Source::Unknown && is_live(it))?;
-    let former = moves::former_tenants(&namespace).last()?;
-    Some(format!("this object may have been made for tenant {former:?}, but its namespace has been released since"))
+    (binding.label(FORMER_TENANT).is_some() || moves::has_moved(&namespace))
+        .then(|| "this object may have been made for tenant members, but its namespace has no tenant".to_owned())
 }
 
 /// Deletes the misplaced objects that were restored while no manager ran. Values that exist nowhere else stay, and so does a

@@ -6,7 +6,7 @@
 //! Admission annotates a namespace in the write that moves it, so no move is missed while no controller runs. For a move
 //! that admission has not seen, the label of the default ServiceAccount shows whether the work is done.
 
-use crate::api::labels::{self, CONTROLLER, MANAGED_BY, RELABEL, TENANT_LABELS, UNRECORDED};
+use crate::api::labels::{self, CONTROLLER, FORMER_TENANT, MANAGED_BY, RELABEL, TENANT_LABELS, UNRECORDED};
 use crate::api::metadata::Field;
 use crate::api::rule::NAMESPACE;
 use crate::api::tenant::Tenant;
@@ -169,7 +169,11 @@ impl Relabeler {
                 self.prune(resource, object, tenant).await?;
             }
         }
-        let labels: Map = TENANT_LABELS.into_iter().map(|label| (label, Value::from(tenant))).collect();
+        let mut labels: Map = TENANT_LABELS.into_iter().map(|label| (label, Value::from(tenant))).collect();
+        // A backup can bring a binding into a namespace that does not show its history.
+        if resource.kind == client::resources::ROLE_BINDINGS.kind {
+            labels.insert(FORMER_TENANT, tenant.is_none().then_some("true"));
+        }
         let patch = Value::from(map! { "metadata" => map! { "labels" => labels } });
         // The former Tenant finds its generated objects by their labels, and deletes them.
         let is_outdated = |it: &Value| it.label(SELECTED) != tenant && it.label(MANAGED_BY) != Some(CONTROLLER);

@@ -23,6 +23,8 @@ pub enum Error {
     Unrestored { what: String, cause: keeper::internal::moves::Reassigned },
     #[error("waiting for {what}, because {cause}")]
     IncompleteRestore { what: String, cause: keeper::internal::velero::Incomplete },
+    #[error("waiting for the namespace {0} to be restored or created, because it was a tenant's")]
+    MissingNamespace(String),
     #[error("{0}: another controller keeps reverting this object; backing off")]
     Contested(Box<Identity>),
     #[error("{}: the server has dropped the field {field}; its CRD may lack it", described(object))]
@@ -66,7 +68,10 @@ impl Error {
         match self {
             Error::Client(source) | Error::Request { source, .. } => is_transient(source),
             Error::Tracker { source, .. } => is_transient(source) || source.is_already_exists(),
-            Error::Restoring { .. } | Error::Unrestored { .. } | Error::IncompleteRestore { .. } => true,
+            Error::Restoring { .. }
+            | Error::Unrestored { .. }
+            | Error::IncompleteRestore { .. }
+            | Error::MissingNamespace(_) => true,
             Error::Within { source, .. } => source.is_transient(),
             Error::Several(errors) => errors.iter().all(Error::is_transient),
             _ => false,

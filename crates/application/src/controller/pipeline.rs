@@ -362,7 +362,7 @@ impl Controller {
         dispatcher.claim();
         let recorded = dispatcher.sync_runs().await.map_err(String::from);
         let mut kept = dispatcher.keep().await;
-        if kept.is_err() && Box::pin(helm::create_namespaces(application, dispatcher)).await {
+        if kept.is_err() && Box::pin(helm::create_namespaces(dispatcher)).await {
             kept = dispatcher.keep().await;
         }
         let spared = self.fleet.journal.kept_data(dispatcher.writer.owner);

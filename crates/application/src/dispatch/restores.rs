@@ -56,6 +56,15 @@ impl Writer<'_> {
         saved.check(&namespace).map_err(|cause| Error::Unrestored { what, cause })
     }
 
+    /// Checks that `createNamespace` may apply to a missing namespace. That of a tenant would come back as an ordinary one, which
+    /// its owners can neither use nor restore.
+    pub(crate) fn check_new_namespace(&self, cluster: &str, name: &str) -> Result<(), Error> {
+        match cluster.is_empty() && self.fleet.journal.had_tenant(self.owner, name) {
+            true => Err(Error::MissingNamespace(name.to_owned())),
+            false => Ok(()),
+        }
+    }
+
     /// Notes that someone else's data has the name of an object, so that the Application does not get that name in a restore.
     pub(super) fn note_taken(&self, entry: &Entry, live: Option<&Value>) {
         let is_data = |live| is_awaited(&self.fleet.prune_rules.lock(), entry, live, Edits::Keys);

@@ -293,7 +293,7 @@ impl Step<'_, '_, '_> {
             }
             self.warn(&format!("Helm has no revision to restore for {}, so the release is upgraded", wanted.version));
         }
-        let work = if action == Action::Keep { None } else { Some(self.deployment(action, chart, values).await) };
+        let work = if action == Action::Keep { None } else { Some(self.deployment(action, chart, values).await?) };
         Ok(Plan { action, wanted, work })
     }
 
@@ -642,7 +642,7 @@ impl Step<'_, '_, '_> {
     }
 
     /// Returns what Helm does for an installation or an upgrade.
-    async fn deployment(&self, action: Action, chart: Arc<Chart>, values: Value) -> (Command, Progress) {
+    async fn deployment(&self, action: Action, chart: Arc<Chart>, values: Value) -> Result<(Command, Progress)> {
         let options = self.request.options.clone();
         if chart.has_external_schema {
             self.warn(
@@ -661,10 +661,14 @@ impl Step<'_, '_, '_> {
         }
         // Asking to create a namespace needs a permission that tenants lack, even if it exists.
         let namespace = self.inventory.client.api(&NAMESPACES).get_metadata("", &self.request.namespace).await;
+        let creates_namespace = options.create_namespace && namespace.is_err_and(|error| error.is_not_found());
+        if creates_namespace {
+            self.inventory.writer.check_new_namespace(&self.inventory.target.cluster, &self.request.namespace)?;
+        }
         let command = Command::Deploy(Deployment {
             is_upgrade: action == Action::Upgrade,
             description: plan::description(&chart, &values),
-            creates_namespace: options.create_namespace && namespace.is_err_and(|error| error.is_not_found()),
+            creates_namespace,
             values: input::encode(&values),
             options,
             chart,
@@ -673,7 +677,7 @@ impl Step<'_, '_, '_> {
         let (component, declared) = (component.unwrap_or_default(), &self.terms.components);
         let handover = Handover::of(&dispatcher.lock().await.trackers, component, declared, target);
         let is_atomic = self.request.options.atomic;
-        (command, Progress { expected: Expected::Values(values), is_atomic, handover, ..Progress::default() })
+        Ok((command, Progress { expected: Expected::Values(values), is_atomic, handover, ..Progress::default() }))
     }
 
     fn warn(&self, message: &str) {

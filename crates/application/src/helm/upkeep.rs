@@ -171,16 +171,13 @@ pub(super) async fn stop_operations(dispatcher: &mut Dispatcher<'_>) {
 }
 
 /// Creates the missing namespaces of deployed releases with `createNamespace`. Returns whether it created any.
-pub(crate) async fn create_namespaces(application: &Value, dispatcher: &Dispatcher<'_>) -> bool {
+pub(crate) async fn create_namespaces(dispatcher: &Dispatcher<'_>) -> bool {
     let (writer, mut has_created) = (dispatcher.writer, false);
     for Release { target, .. } in releases(dispatcher).into_iter().filter(|release| release.creates_namespace) {
-        // It would come back without its tenant, who could then neither create nor restore it.
-        if target.cluster.is_empty() && keeper::internal::moves::recorded(application, &target.namespace).is_some() {
-            continue;
-        }
         let metadata = map! { "name" => target.namespace.as_str() };
         let namespace = Value::from(map! { "apiVersion" => "v1", "kind" => "Namespace", "metadata" => metadata });
-        let is_allowed = Identity::of(&namespace).is_some_and(|id| writer.check_restrictions(&id).is_ok());
+        let is_allowed = Identity::of(&namespace).is_some_and(|id| writer.check_restrictions(&id).is_ok())
+            && writer.check_new_namespace(&target.cluster, &target.namespace).is_ok();
         let Ok(client) = writer.fleet.client_as(&target.cluster, writer.actor) else { continue };
         let api = client.api(&NAMESPACES);
         // If this fails, the error of healing already says that the namespace is missing.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use compact_str::CompactString;
 use confidential::Redactor;
 use keeper::Identity;
-use keeper::internal::moves::SavedTenants;
+use keeper::internal::moves::{self, SavedTenants};
 use keeper::internal::restore::Arrival;
 use object::Value;
 use parking_lot::Mutex;
@@ -34,6 +34,8 @@ struct Observations {
     restored: Option<(String, Restored)>,
     saved_tenants: Option<Arc<SavedTenants>>,
     arrival: Arrival,
+    /// The other namespaces of the Application that it has seen in a tenant.
+    tenant_namespaces: Vec<String>,
     /// The declared objects that exist with someone else's data.
     taken: Vec<Identity>,
     /// The objects for which no tracker proves that the tenant may delete them.
@@ -57,9 +59,15 @@ impl Journal {
     /// Begins a reconciliation with the objects that were listed for it.
     pub fn open(&self, owner: &str, application: &Value, copies: Copies) {
         let (saved_tenants, arrival) = (SavedTenants::of(application).map(Arc::new), Arrival::of(application));
-        self.0
-            .lock()
-            .insert(owner.to_owned(), Observations { copies, saved_tenants, arrival, ..Observations::default() });
+        let tenant_namespaces = moves::recorded(application).map(|(name, _)| name.to_owned()).collect();
+        let observations =
+            Observations { copies, saved_tenants, arrival, tenant_namespaces, ..Observations::default() };
+        self.0.lock().insert(owner.to_owned(), observations);
+    }
+
+    /// Returns whether an Application has seen a namespace in a tenant.
+    pub fn had_tenant(&self, owner: &str, namespace: &str) -> bool {
+        self.0.lock().get(owner).is_some_and(|it| it.tenant_namespaces.iter().any(|name| name == namespace))
     }
 
     /// Returns when and how an Application was created.

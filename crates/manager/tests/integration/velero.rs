@@ -189,3 +189,18 @@ async fn a_binding_returns_to_a_released_namespace_only_together_with_that() {
         assert_eq!(is_accepted(api.create(name, &saved).await), expected, "{name}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_binding_of_a_former_tenant_is_not_restored_into_an_ordinary_namespace() {
+    let f = Fixture::new().await;
+    let velero = start(&f, "r", "spec: {namespaceMapping: {solar-b: default}}").await;
+    f.apply(&binding("team, namespace: solar-b", &["carol"])).await;
+    let released = yaml::parse(b"{apiVersion: v1, kind: Namespace, metadata: {name: solar-b}}").unwrap();
+    velero.api(&f.resource(&released).await).update(&released).await.unwrap();
+    outwait().await;
+    let api = velero.api(&ROLE_BINDINGS);
+    let mut saved = labelled(api.find("solar-b", "team").await.unwrap());
+    assert_eq!(saved.label("capsule.clastix.io/tenant"), None);
+    saved.remove_at(&["metadata", "namespace"]);
+    assert!(!is_accepted(api.create("default", &saved).await));
+}
