@@ -253,6 +253,7 @@ def test_a_deleted_namespace_of_a_tenant_is_left_to_its_owner(e: Environment) ->
     release.deploy(release={"namespace": "lodger-1"})
     assert c.delete("Namespace", "lodger-1", "lodger").ok
     eventually(lambda: any('"lodger-1" not found' in it.get("message", "") for it in release.application()["status"]["conditions"]))
-    release.deploy("it was a tenant's", chart=e.allowed.publish("landlord", "2.0.0"))
+    release.write(chart=e.allowed.publish("landlord", "2.0.0"))
+    eventually(lambda: "it was a tenant's" in release.application()["status"]["workflow"]["steps"][0].get("message", ""))
     c.namespace("lodger-1", "lodger")
     release.wait()
