@@ -1,4 +1,4 @@
-//! Links the functions that a server runs at start-up next to each other in the packaged binary.
+//! Links the functions that a server runs at start-up next to each other in an optimized binary.
 //!
 //! Linux maps code in blocks of 64 KiB. Scattered over the binary, these functions would make half of it resident.
 //! `scripts/code-layout` writes the list; an outdated list only costs memory.
@@ -16,7 +16,7 @@ fn main() -> io::Result<()> {
     let linker = variable("RUSTC_LINKER");
     let is_known_linker =
         (linker.is_empty() || linker.contains("zigcc")) && !flags.contains("linker") && !flags.contains("fuse-ld");
-    if variable("OPT_LEVEL") != "3" || variable("CARGO_CFG_TARGET_OS") != "linux" || !is_known_linker {
+    if variable("PROFILE") != "release" || variable("CARGO_CFG_TARGET_OS") != "linux" || !is_known_linker {
         return Ok(());
     }
     let sections = |name| format!(".text.{name}* .text.unlikely.{name}*\n");

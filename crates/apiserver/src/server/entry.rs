@@ -1,6 +1,6 @@
 //! The entry points of the request pipeline.
 
-use super::listener::Handler;
+use super::listener::{Handler, Listener};
 use super::{Server, debug, health, metrics, pages};
 use crate::admission::Pipeline;
 use crate::api::request::{Query, RequestInfo};
@@ -12,11 +12,28 @@ use futures_util::future::BoxFuture;
 use http::Request;
 use http::request::Parts;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
 
 impl Server {
     /// Handles a request whose body has been read.
     pub async fn handle(self: &Arc<Self>, request: Request<Bytes>, user: UserInfo) -> http::Response<Body> {
         self.handle_erased(request, user, Origin::Controller).await
+    }
+
+    /// Runs [`Listener::serve`] in a new task.
+    ///
+    /// It is not generic, so the HTTP stack is compiled in this crate, which is optimized for speed.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn spawn_on(
+        self: Arc<Self>,
+        listener: Listener,
+        stop: watch::Receiver<bool>,
+        drain: Duration,
+    ) -> JoinHandle<bool> {
+        tokio::spawn(listener.serve(self, stop, drain))
     }
 
     /// Erases the pipeline's type. Otherwise an optimized build compiles it again in every crate that awaits it.

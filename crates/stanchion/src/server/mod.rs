@@ -484,7 +484,7 @@ async fn serve(
         managed,
     };
     let mut working = work.start(args.storage.is_shared(), stopped.clone());
-    let serving = tokio::spawn(listener.serve(server.clone(), stopped, DRAIN));
+    let serving = server.clone().spawn_on(listener, stopped, DRAIN);
 
     let _registration = args.in_memory.then(|| registration::register(&url, &kubeconfig, testing.trace_directory()));
     let reload = Reload {
