@@ -3,6 +3,16 @@
 //!
 //! [`generate`] turns a seed into a [`scenario`]. A [`child`] process executes that in a [`session`] on a [`world`],
 //! while the [`oracle`] checks each commit.
+//!
+//! A seed repeats with the same build, because of these rules:
+//!
+//! - Wall time comes from the crate `clock`, and all other time from Tokio. `clippy.toml` rejects other sources.
+//! - The crate `test-kit` defines the C function `getrandom`, from which UIDs, jitter and the order of hash maps come.
+//! - The store's writer is a task, and requests and admission reviews pass through memory, with seeded latencies.
+//! - Every run is traced, because tracing creates hash maps, which consume random numbers and so change the schedule.
+//! - Each run has its own process.
+//!
+//! A trace contains the host's name, so it differs between machines.
 
 mod backup;
 mod child;

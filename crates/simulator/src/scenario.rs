@@ -21,7 +21,8 @@ pub struct Scenario {
     /// Whether the final state depends on history, so that a fresh installation must not be compared with it.
     #[serde(default)]
     pub has_history: bool,
-    /// How many steps may have no effect. With more, a replay no longer tests the saved scenario.
+    /// How many rejected operations, waits without a write and kinds of fault that never hit are expected.
+    /// With more, a replay no longer tests the saved scenario.
     #[serde(default)]
     pub ineffective: usize,
     pub steps: Vec<Step>,

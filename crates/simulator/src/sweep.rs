@@ -123,6 +123,8 @@ fn read_trace(directory: &Path) -> Result<Vec<u8>, Error> {
 }
 
 /// Returns the seeds of variants. Each varies a run that has reached the row which the fewest runs and earlier variants have.
+///
+/// A variant has the users of its seed, and a number that is greater by a multiple of 10¹².
 fn variants(runs: &[Run], count: usize) -> Vec<u64> {
     let reaching = |row: String| Vec::from_iter(runs.iter().filter(|it| it.outcome.counters.contains_key(&row)));
     let mut rows: Vec<_> =

@@ -1,4 +1,6 @@
 //! No data is deleted unless an explicit act of a user has named it.
+//!
+//! No Namespace or CRD takes other data with it, and the GitOps tool prunes only what it has applied.
 
 use super::{Facts, Invariant};
 use crate::id::{CLAIM, CRD, Id, annotation, is_terminating, items, marks, text, uid};
