@@ -19,7 +19,12 @@ const KEPT_LEVELS: usize = 64;
 ///
 /// The text is not JSON.
 pub fn envelope(text: &[u8], levels: usize) -> Result<Value, json::Error> {
-    json::parse(text).or_else(|_| {
+    envelope_without(text, levels, &[])
+}
+
+/// Like [`envelope`], but may omit the field at `unused`.
+pub(crate) fn envelope_without(text: &[u8], levels: usize, unused: &[&str]) -> Result<Value, json::Error> {
+    json::parse_without(text, unused).or_else(|_| {
         let (outer, objects) = split(text, levels);
         let mut message = json::parse(&outer)?;
         restore(&mut message, levels, &objects)?;

@@ -27,6 +27,8 @@ pub struct Watch {
     /// How much of the buffer is known to have no end of a line.
     searched: usize,
     identity: Option<Identity>,
+    /// The path of a field in each event that need not be decoded.
+    unused: &'static [&'static str],
 }
 
 impl std::fmt::Debug for Watch {
@@ -38,7 +40,12 @@ impl std::fmt::Debug for Watch {
 impl Watch {
     /// `identity` is the type to set on objects that arrive as metadata only.
     pub(crate) fn new(response: Response, identity: Option<Identity>) -> Self {
-        Watch { body: response.into_body(), buffer: BytesMut::new(), searched: 0, identity }
+        Watch { body: response.into_body(), buffer: BytesMut::new(), searched: 0, identity, unused: &[] }
+    }
+
+    /// Allows objects to lack their `managedFields`, which are about half the cost of decoding them.
+    pub(crate) fn skip_managed_fields(&mut self) {
+        self.unused = &["object", "metadata", "managedFields"];
     }
 
     /// The next event; nothing when the server has ended the watch. After an error the watch is over; a version that
@@ -61,7 +68,7 @@ impl Watch {
     }
 
     fn read(&self, line: &[u8]) -> Result<WatchEvent> {
-        let mut event = decode::envelope(line, 1).map_err(|e| Error::Content(e.to_string()))?;
+        let mut event = decode::envelope_without(line, 1, self.unused).map_err(|e| Error::Content(e.to_string()))?;
         let mut object = event.get_mut("object").map(std::mem::take).unwrap_or_default();
         let ty = event.str_at(&["type"]).unwrap_or_default();
         if let Some(identity) = self.identity.as_ref().filter(|_| ty != "ERROR") {

@@ -14,7 +14,7 @@ use object::selector::Labels;
 use objects::Objects;
 use parking_lot::{Mutex, RwLock};
 use progress::Progress;
-use reflector::Versions;
+use reflector::{Reduce, Versions};
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
@@ -146,24 +146,25 @@ fn tell(subscribers: &[Subscriber], change: &Change) {
 impl Cache {
     /// Opens a cache; it fills in the background. Must be called inside a runtime.
     pub fn open(api: Api, selection: Selection) -> Arc<Cache> {
-        Cache::open_reduced(api, selection, |_| {})
+        Cache::start(api, selection, None, Versions::Fixed)
     }
 
     /// Opens a cache like [`Cache::open`], but stores each object after applying `reduce`. Indexes also see the reduced
     /// object.
     pub fn open_reduced(api: Api, selection: Selection, reduce: fn(&mut Value)) -> Arc<Cache> {
-        let versions = if selection.metadata_only { Versions::Any } else { Versions::Fixed };
-        Cache::start(api, selection, reduce, versions)
+        Cache::start(api, selection, Some(reduce), Versions::Fixed)
     }
 
     /// Opens a cache like [`Cache::open`] that switches to another version when its own is no longer served. The reader
     /// must understand every version. A cache of metadata always does this.
     #[doc(hidden)]
     pub fn open_any_version(api: Api, selection: Selection) -> Arc<Cache> {
-        Cache::start(api, selection, |_| {}, Versions::Any)
+        Cache::start(api, selection, None, Versions::Any)
     }
 
-    fn start(api: Api, selection: Selection, reduce: fn(&mut Value), versions: Versions) -> Arc<Cache> {
+    fn start(api: Api, selection: Selection, reduce: Reduce, versions: Versions) -> Arc<Cache> {
+        // Metadata is the same in every version.
+        let versions = if selection.metadata_only { Versions::Any } else { versions };
         let shared = Shared::new(Some(api.clone()));
         api.client().followers().register(&api, &selection, &shared);
         if let Some(monitor) = api.client().monitor() {

@@ -23,7 +23,7 @@ const WATCH_SECONDS: u32 = 300;
 /// A monitored watch that is still open after this time has stalled.
 const STALLED: Duration = Duration::from_secs(330);
 /// Removes the parts of an object that need not be cached.
-type Reduce = fn(&mut Value);
+pub(super) type Reduce = Option<fn(&mut Value)>;
 
 /// The API versions that a cache can hold.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -112,6 +112,9 @@ impl Reflector {
             timeout_seconds: if self.monitor.is_some() { WATCH_SECONDS } else { 0 },
         };
         let mut watch = self.api.watch(&self.selection.namespace, &params).await?;
+        if self.reduce.is_none() {
+            watch.skip_managed_fields();
+        }
         loop {
             match within((self.wait > FIRST_WAIT).then_some(ESTABLISHED), watch.next()).await {
                 Some(Some(event)) => self.apply(event?, version),
@@ -222,7 +225,9 @@ async fn list(api: &Api, selection: &Selection, reduce: Reduce) -> Result<(Vec<V
 
 /// Drops `managedFields`, which is large and which no reader of a cache needs. Only `reduce` sees it.
 fn trimmed(mut object: Value, reduce: Reduce) -> Value {
-    reduce(&mut object);
+    if let Some(reduce) = reduce {
+        reduce(&mut object);
+    }
     object.remove_at(&["metadata", "managedFields"]);
     object
 }

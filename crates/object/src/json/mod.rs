@@ -4,7 +4,11 @@
 //! words its errors like Go's `encoding/json`. [`parse_strict`] also reports duplicate keys, and [`ordered`] preserves
 //! the order of the fields.
 
+mod omit;
 pub mod ordered;
+
+#[doc(hidden)]
+pub use omit::parse_without;
 
 use crate::scan::{self, below, equal, every};
 use crate::{Map, Value, go};
