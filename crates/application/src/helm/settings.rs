@@ -1,8 +1,7 @@
 //! The location of the `helm` program and the limits on its use. They belong to the process.
 
 use std::collections::BTreeMap;
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -54,13 +53,7 @@ impl Settings {
         if substitute::configured().is_some() {
             return Ok(self.program.clone());
         }
-        let candidates: Vec<PathBuf> = match self.program.components().count() {
-            1 => std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
-                .map(|directory| directory.join(&self.program))
-                .collect(),
-            _ => vec![self.program.clone()],
-        };
-        let found = candidates.iter().find(|path| is_executable(path)).and_then(|path| std::path::absolute(path).ok());
+        let found = which::which(&self.program).ok().and_then(|path| std::path::absolute(path).ok());
         found.ok_or_else(|| {
             format!(
                 "helmchart components need the helm program, and the manager cannot find {:?}; install Helm 3 or 4, or set --helm-binary",
@@ -84,10 +77,6 @@ impl Settings {
         };
         Some([own.acquire_owned().await.ok()?, all.acquire_owned().await.ok()?])
     }
-}
-
-fn is_executable(path: &Path) -> bool {
-    path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
 }
 
 #[cfg(test)]
