@@ -27,7 +27,7 @@ enum Command {
     )]
     Diff {
         /// The manager's --application-semantics, 0.2 or 0.3 [default: as recorded in each Application, or 0.3]
-        #[arg(long, value_name = "RELEASE", env = "STANCHION_APPLICATION_SEMANTICS")]
+        #[arg(long, value_name = "VERSION", env = "STANCHION_APPLICATION_SEMANTICS")]
         application_semantics: Option<ApplicationSemantics>,
         /// Output format [default: a table]
         #[arg(short, long, value_enum, value_name = "FORMAT")]

@@ -39,11 +39,11 @@ pub struct Args {
     cluster_namespace: String,
 
     /// The manager's --semantics, 0.4 or 0.5 [default: 0.4]
-    #[arg(long, value_name = "RELEASE", env = "STANCHION_SEMANTICS", global = true)]
+    #[arg(long, value_name = "VERSION", env = "STANCHION_SEMANTICS", global = true)]
     semantics: Option<Semantics>,
 
     /// The manager's --application-semantics, 0.2 or 0.3 [default: as recorded in the live Application, or 0.3]
-    #[arg(long, value_name = "RELEASE", env = "STANCHION_APPLICATION_SEMANTICS", global = true)]
+    #[arg(long, value_name = "VERSION", env = "STANCHION_APPLICATION_SEMANTICS", global = true)]
     application_semantics: Option<ApplicationSemantics>,
 }
 

@@ -43,12 +43,12 @@ pub struct Args {
     #[arg(long, value_name = "NAME=BOOL,...", value_delimiter = ',', value_parser = gates::parse)]
     feature_gates: Vec<gates::Switch>,
 
-    /// The release whose rules apply, 0.4 or 0.5; use the manager's value [default: 0.4]
-    #[arg(long, value_name = "RELEASE", env = "STANCHION_SEMANTICS")]
+    /// The version whose rules apply, 0.4 or 0.5; use the manager's value [default: 0.4]
+    #[arg(long, value_name = "VERSION", env = "STANCHION_SEMANTICS")]
     semantics: Option<Semantics>,
 
     /// The manager's --application-semantics, 0.2 or 0.3 [default: 0.3]
-    #[arg(long, value_name = "RELEASE", env = "STANCHION_APPLICATION_SEMANTICS")]
+    #[arg(long, value_name = "VERSION", env = "STANCHION_APPLICATION_SEMANTICS")]
     application_semantics: Option<ApplicationSemantics>,
 
     /// Validate the objects that a parent process sends, for one of its versions

@@ -16,8 +16,8 @@ use std::time::Duration;
 #[derive(Debug, ClapArgs)]
 #[group(id = "applications")]
 pub struct Args {
-    /// Release whose rules the manager follows, 0.4 or 0.5; 0.5 includes --application-semantics 0.3 [default: 0.4]
-    #[arg(long, value_name = "RELEASE", env = "STANCHION_SEMANTICS")]
+    /// Version whose rules the manager follows, 0.4 or 0.5; 0.5 includes --application-semantics 0.3 [default: 0.4]
+    #[arg(long, value_name = "VERSION", env = "STANCHION_SEMANTICS")]
     semantics: Option<Semantics>,
 
     /// Namespace of the Secrets that hold the credentials of managed clusters
@@ -61,7 +61,7 @@ pub struct Args {
     validate_required_parameters: bool,
 
     /// Meaning of Applications without the annotation app.stanchion.dev/semantics: 0.3, or 0.2 to wait for plain objects, match whole names in overrides and keep the metadata of objects [default: 0.3]
-    #[arg(long, value_name = "RELEASE", env = "STANCHION_APPLICATION_SEMANTICS")]
+    #[arg(long, value_name = "VERSION", env = "STANCHION_APPLICATION_SEMANTICS")]
     application_semantics: Option<ApplicationSemantics>,
 
     #[command(flatten)]

@@ -11,7 +11,7 @@ pub struct Args {
     #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set, env = "STANCHION_DELETION_GUARD")]
     deletion_guard: bool,
 
-    /// Data-bearing kinds in addition to PersistentVolumeClaim, PersistentVolume, Namespace and CustomResourceDefinition, as Kind or Kind.GROUP
+    /// Data-bearing kinds in addition to PersistentVolumeClaim, PersistentVolume, Namespace, CustomResourceDefinition and Tenant, as Kind or Kind.GROUP
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = kind, env = "STANCHION_DATA_BEARING_KINDS")]
     data_bearing_kinds: Vec<String>,
 
