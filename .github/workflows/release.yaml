@@ -43,10 +43,10 @@ jobs:
       with:
         persist-credentials: false
     - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
-    - name: Install Python and kubectl
+    - name: Install Python, Valgrind and kubectl
       run: |
         apt-get update -qq
-        apt-get install -y -qq --no-install-recommends python3-venv
+        apt-get install -y -qq --no-install-recommends python3-venv valgrind
         micromamba create -y -q -p "$RUNNER_TEMP/kubectl" --override-channels -c conda-forge kubernetes-client=1.33.4
     - run: packaging/build --arch "$ARCH" dist
     - run: KUBECTL=$RUNNER_TEMP/kubectl/bin/kubectl packaging/try dist/stanchion-*-linux-"$ARCH".tar.gz

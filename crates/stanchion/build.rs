@@ -1,7 +1,7 @@
 //! Links the functions that a server runs at start-up next to each other in an optimized binary.
 //!
-//! Linux maps code in blocks of 64 KiB. Scattered over the binary, these functions would make half of it resident.
-//! `scripts/code-layout` writes the list; an outdated list only costs memory.
+//! Linux maps code in blocks of 64 KiB to 2 MiB. Scattered over the binary, these functions would make most of it resident.
+//! `packaging/optimize` updates the list, and links its own binary with a more exact one. An outdated list only costs memory.
 
 use std::{env, fs, io, path::Path};
 
@@ -9,7 +9,9 @@ use std::{env, fs, io, path::Path};
 const LAYOUT: &str = "code-layout.txt";
 
 fn main() -> io::Result<()> {
-    println!("cargo::rerun-if-changed={LAYOUT}");
+    let list = env::var("STANCHION_CODE_LAYOUT").unwrap_or_else(|_| LAYOUT.to_owned());
+    println!("cargo::rerun-if-env-changed=STANCHION_CODE_LAYOUT");
+    println!("cargo::rerun-if-changed={list}");
     let variable = |name| env::var(name).unwrap_or_default();
     // The default linker and that of cargo-zigbuild support the script. Others may not.
     let flags = variable("CARGO_ENCODED_RUSTFLAGS");
@@ -19,12 +21,14 @@ fn main() -> io::Result<()> {
     if variable("PROFILE") != "release" || variable("CARGO_CFG_TARGET_OS") != "linux" || !is_known_linker {
         return Ok(());
     }
-    let sections = |name| format!(".text.{name}* .text.unlikely.{name}*\n");
-    let layout = fs::read_to_string(LAYOUT)?;
+    let sections = |name| format!(".text.{name}* .text.hot.{name}* .text.unlikely.{name}*\n");
+    let layout = fs::read_to_string(list)?;
     let groups: String =
         layout.split("\n\n").map(|group| format!("*({})\n", group.lines().map(sections).collect::<String>())).collect();
     let script = Path::new(&variable("OUT_DIR")).join("layout.ld");
-    fs::write(&script, format!("SECTIONS {{ .text.start : {{\n{groups}}} }} INSERT BEFORE .text;\n"))?;
+    // Assembly code has no section for each function. A profile marks the code of frequent requests as hot.
+    let contents = format!("*(.text)\n{groups}*(.text.hot.*)\n");
+    fs::write(&script, format!("SECTIONS {{ .text.start : {{\n{contents}}} }} INSERT BEFORE .text;\n"))?;
     println!("cargo::rustc-link-arg-bins=-T{}", script.display());
     Ok(())
 }

@@ -19,7 +19,7 @@ from .workspace import Crate, Workspace, closure
 UNTESTED = (
     *("*.md", "LICENSE", "justfile", ".dockerignore", ".gitignore", ".pre-commit-hooks.yaml", "clippy.toml", "deny.toml", "rustfmt.toml"),
     *("bench/*", "fuzz/*", "crates/*/examples/*", "docs/*.svg", "docs/*.png", "docs/book.toml"),
-    *(".github/*", "packaging/cross", "packaging/requirements.txt", "packaging/try", "packaging/try-image"),
+    *(".github/*", "packaging/cross", "packaging/optimize", "packaging/profiled-rustc", "packaging/requirements.txt", "packaging/try", "packaging/try-image"),
     *("scripts/check-features", "scripts/code-layout", "scripts/lint*", "scripts/record-api", "scripts/server", "scripts/unlinted"),
 )
 # A fenced or an indented example in a doc comment, or documentation from elsewhere.
