@@ -43,7 +43,7 @@ impl Watch {
         Watch { body: response.into_body(), buffer: BytesMut::new(), searched: 0, identity, unused: &[] }
     }
 
-    /// Allows objects to lack their `managedFields`, which are about half the cost of decoding them.
+    /// Allows objects to lack their `managedFields`, which are a large part of the cost of decoding them.
     pub(crate) fn skip_managed_fields(&mut self) {
         self.unused = &["object", "metadata", "managedFields"];
     }
