@@ -98,9 +98,6 @@ pub(crate) fn drop_repeated_owners(request: &mut Request<'_>, object: &mut Value
 
 /// Removes duplicate owner references and returns their distinct UIDs.
 fn take_repeated(owners: &mut Vec<Value>) -> Vec<String> {
-    if owners.len() < 2 {
-        return Vec::new();
-    }
     let (mut seen, mut reported, mut repeated) = (HashSet::new(), HashSet::new(), Vec::new());
     owners.retain(|owner| {
         let is_new = seen.insert(json::to_string(owner));
