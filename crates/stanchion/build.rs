@@ -1,4 +1,4 @@
-//! Links the functions that a server runs at start-up next to each other in an optimized binary.
+//! Links the functions that a server runs at start-up next to each other in the packaged binary.
 //!
 //! Linux maps code in blocks of 64 KiB to 2 MiB. Scattered over the binary, these functions would make most of it resident.
 //! `packaging/optimize` updates the list, and links its own binary with a more exact one. An outdated list only costs memory.
@@ -18,7 +18,9 @@ fn main() -> io::Result<()> {
     let linker = variable("RUSTC_LINKER");
     let is_known_linker =
         (linker.is_empty() || linker.contains("zigcc")) && !flags.contains("linker") && !flags.contains("fuse-ld");
-    if variable("PROFILE") != "release" || variable("CARGO_CFG_TARGET_OS") != "linux" || !is_known_linker {
+    // The script slows the linker down. Only this path has the name of a custom profile.
+    let is_packaged = Path::new(&variable("OUT_DIR")).iter().any(|name| name == "packaged" || name == "measure");
+    if !is_packaged || variable("CARGO_CFG_TARGET_OS") != "linux" || !is_known_linker {
         return Ok(());
     }
     let sections = |name| format!(".text.{name}* .text.hot.{name}* .text.unlikely.{name}*\n");
