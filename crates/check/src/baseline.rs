@@ -40,7 +40,7 @@ pub(crate) fn excuse_objects(
 }
 
 /// Combines the findings of building both revisions. In a review, those that both have become notes. Otherwise, the
-/// faults of the previous files are warnings. Unreadable input always remains, because nothing is known about it.
+/// faults of the previous files are warnings. Missing input always remains, because nothing is known about it.
 pub(crate) fn merge_findings(findings: &mut Vec<Finding>, before: &[Finding], settings: &Settings) {
     if !settings.reviews {
         let faults =
@@ -62,5 +62,5 @@ pub(crate) fn merge_findings(findings: &mut Vec<Finding>, before: &[Finding], se
             finding.message += &format!("; {REASON}");
         }
     }
-    findings.extend(before.iter().filter(|finding| finding.severity == Severity::Unreadable).cloned());
+    findings.extend(before.iter().filter(|finding| finding.is_missing_input()).cloned());
 }

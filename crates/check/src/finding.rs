@@ -119,12 +119,25 @@ pub struct Finding {
 }
 
 impl Finding {
+    const NO_OBJECTS: &str = "no objects found";
+
     /// Returns a finding about a file, or about one of its lines.
     #[doc(hidden)]
     pub fn in_file(severity: Severity, file: &str, line: usize, message: impl Into<String>) -> Self {
         let (file, message) = (file.to_owned(), message.into());
         let (excerpt, kind, name, field) = Default::default();
         Finding { severity, file, line, excerpt, manifest: None, kind, name, field, message }
+    }
+
+    /// Returns the warning about an input that the user has named, and that is empty.
+    pub(crate) fn no_objects(file: &str) -> Self {
+        Finding::in_file(Severity::Warning, file, 0, Self::NO_OBJECTS)
+    }
+
+    /// Returns whether an input could not be read, or is as empty as the output of a command that has failed.
+    #[doc(hidden)]
+    pub fn is_missing_input(&self) -> bool {
+        self.severity == Severity::Unreadable || self.message == Self::NO_OBJECTS
     }
 }
 

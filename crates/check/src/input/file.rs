@@ -47,7 +47,7 @@ fn read(file: &File, may_be_malformed: bool) -> Result<Vec<Manifest>, Finding> {
     })?;
     // A failed `helm template` leaves an empty pipe or file, even when other files have objects.
     if documents.is_empty() && !file.is_optional {
-        return Err(Finding::in_file(Severity::Warning, &name, 0, "no objects found"));
+        return Err(Finding::no_objects(&name));
     }
     let values = documents.iter().map(|(document, _)| &document.value);
     if let Some(reason) = file.is_optional.then(|| foreign::reason(&file.path, values)).flatten() {

@@ -93,7 +93,7 @@ impl Input {
     pub(crate) fn warn_if_empty(&mut self, paths: &[PathBuf]) {
         if self.manifests.is_empty() && self.findings.iter().all(|finding| finding.severity == Severity::Note) {
             let name = paths.first().map(|path| path.display().to_string()).unwrap_or_default();
-            self.findings.push(Finding::in_file(Severity::Warning, &name, 0, "no objects found"));
+            self.findings.push(Finding::no_objects(&name));
         }
     }
 }

@@ -246,8 +246,8 @@ fn read_previous(
     settings.path_prefixes = revision.prefixes();
     settings.path_prefixes.push("./".to_owned());
     let mut previous = revision.read(&sources, internal::read_repository)?;
-    // A change must be able to repair a file that cannot be read.
-    previous.input.findings.retain(|finding| finding.severity != Severity::Unreadable);
+    // A change must be able to repair a file that cannot be read, and to add the first objects.
+    previous.input.findings.retain(|finding| !finding.is_missing_input());
     note!("comparing with {}", revision.commit);
     let uncompared = revision.uncompared(configuration)?;
     let findings = uncompared.iter().map(|(path, reason)| not_compared(path, reason, &mut settings.accepted));

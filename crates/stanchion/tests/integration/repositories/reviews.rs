@@ -256,6 +256,20 @@ fn updates_are_checked_in_each_cluster() {
 }
 
 #[test]
+#[ignore = "needs git"]
+fn empty_previous_input_is_a_warning_unless_it_comes_from_git() {
+    let repository = Repository::new(&[("empty.yaml", ""), ("old/README.md", ""), ("new/README.md", "")]);
+    repository.commit();
+    repository.write("new/a.yaml", &claim("1Gi"));
+    for previous in ["empty.yaml", "old"] {
+        for semantics in ["0.4", "0.5"] {
+            repository.reports(&format!("new --previous {previous} --semantics {semantics}"), &["no objects found"]);
+        }
+    }
+    repository.reports("new --base HEAD", &[]);
+}
+
+#[test]
 #[ignore = "needs kubectl"]
 fn a_valid_change_can_still_lose_data() {
     let annotated = |annotation: &str| {
