@@ -54,6 +54,15 @@ pub struct Manifest {
     pub(crate) is_chart_crd: bool,
     /// Whether it is a Job whose name has the revision of its Helm release.
     pub(crate) is_named_after_revision: bool,
+    /// Set for Helm's output that is piped or named in a review with `--previous`.
+    pub(crate) helm_output: Option<HelmOutput>,
+}
+
+/// The action of `helm upgrade` on a rendered object once the chart no longer has it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum HelmOutput {
+    Pruned,
+    Retained,
 }
 
 /// Reads files, directories and `-` (standard input), except the paths that match `exclude`. It runs no program, so
@@ -143,6 +152,7 @@ impl Manifest {
             is_of_release: false,
             is_chart_crd: false,
             is_named_after_revision: false,
+            helm_output: None,
         }
     }
 

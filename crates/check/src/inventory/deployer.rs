@@ -148,6 +148,11 @@ pub(crate) fn has_flux_option(object: &Value, name: &str, value: &str) -> bool {
     object.annotation(&key).or(object.label(&key)).is_some_and(|found| found.eq_ignore_ascii_case(value))
 }
 
+/// Returns whether an object is marked so that Helm does not prune it.
+pub(crate) fn has_keep_policy(object: &Value) -> bool {
+    object.annotation("helm.sh/resource-policy") == Some("keep")
+}
+
 fn has_argo_option(object: &Value, option: &str) -> bool {
     let options = object.annotation("argocd.argoproj.io/sync-options").unwrap_or_default();
     options.split(',').any(|found| found.trim() == option)
@@ -459,7 +464,7 @@ impl Deployer {
 
     /// Returns whether it deletes one of its objects for a reason.
     pub fn deletes(&self, object: &Value, removal: Removal) -> bool {
-        let is_kept_by_helm = object.annotation("helm.sh/resource-policy") == Some("keep");
+        let is_kept_by_helm = has_keep_policy(object);
         // Only recent versions of Argo CD also read the sync options from the Application.
         match (self.tool, removal) {
             (Tool::User, _) | (Tool::ArgoSet, Removal::Cascade) => true,

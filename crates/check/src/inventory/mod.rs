@@ -8,14 +8,16 @@ pub(crate) mod phase;
 mod retained;
 pub(crate) mod servers;
 
-pub(crate) use deployer::{Deployer, Extent, Method, Removal, Request, Site, Tool, Update, has_flux_option};
+pub(crate) use deployer::{
+    Deployer, Extent, Method, Removal, Request, Site, Tool, Update, has_flux_option, has_keep_policy,
+};
 pub(crate) use opaque::{FileState, Opaque, Snapshot};
 pub(crate) use packaging::Packaging;
 pub(crate) use retained::Retained;
 
 use crate::coverage::Coverage;
 use crate::finding::Finding;
-use crate::input::{Input, Manifest, is_namespaced, type_of};
+use crate::input::{HelmOutput, Input, Manifest, is_namespaced, type_of};
 use crate::secrets::Secrets;
 use object::Value;
 use object::internal::version::Version;
@@ -93,6 +95,13 @@ pub(crate) struct Entry<'a> {
     pub index: usize,
     pub manifest: &'a Manifest,
     pub deployer: &'a Deployer,
+}
+
+impl Entry<'_> {
+    /// Returns `Some` if the object stands for a `helm upgrade` that the user runs. A known deployer takes precedence.
+    pub fn helm_output(&self) -> Option<HelmOutput> {
+        self.manifest.helm_output.filter(|_| self.deployer.tool == Tool::User)
+    }
 }
 
 /// Returns the entries of the objects that exist on a Kubernetes version, in input order.

@@ -132,7 +132,7 @@ impl<'a> Pairing<'a> {
             let is_changed = own.map(|position| &old.entries[position]).is_none_or(|before| {
                 before.manifest.value != entry.manifest.value || before.deployer.is_upgraded_to(entry.deployer)
             });
-            if is_changed {
+            if is_changed || entry.helm_output().is_some() {
                 self.synced.insert((&entry.deployer.site, &entry.deployer.name));
             }
         }

@@ -185,7 +185,7 @@ pub fn read(sources: &Sources) -> Inventory {
         custom_types: Default::default(),
     };
     let selection = select(&context);
-    let parsed = parallel::map(&selection.files, file::manifests);
+    let parsed = parallel::map(&selection.files, |file| parse(sources, file));
     let Built { mut build, mut deployers, mut read } = build(&mut context, &selection, &parsed);
     let mut input = Input { findings: selection.findings, ..Input::default() };
     for (file, mut parsed) in selection.files.iter().zip(parsed).filter(|(file, _)| !build.covers(file)) {
@@ -245,6 +245,16 @@ pub fn read(sources: &Sources) -> Inventory {
         files = snapshot::take(&context, &read);
     }
     Inventory { input, coverage, deployers, skipped, secrets: build.secrets, files }
+}
+
+/// Returns the objects of a selected file.
+fn parse(sources: &Sources, file: &File) -> Result<Vec<Manifest>, Finding> {
+    let mut manifests = file::manifests(file)?;
+    // Any tool may deploy rendered files that are in a directory or in a commit.
+    if sources.reviews && sources.work_tree.is_none() && sources.paths.contains(&file.path) {
+        manifests.iter_mut().for_each(helm::mark_output);
+    }
+    Ok(manifests)
 }
 
 /// Returns the root of the unknown objects that belong to no deployer, such as those of a helmfile.

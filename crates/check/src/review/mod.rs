@@ -15,7 +15,7 @@ pub(crate) use edits::Edits;
 pub(crate) use renderings::Renderings;
 
 use crate::finding::{Diagnostic, Finding, Severity};
-use crate::input::{Manifest, is_crd, is_namespaced, type_of};
+use crate::input::{HelmOutput, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::servers::defined_type;
 use crate::inventory::{Deployer, Entry, Extent, Identity, Site, Snapshot, Tool, Update, identity};
@@ -417,8 +417,12 @@ impl<'a> Comparison<'a, '_> {
     }
 
     fn fate(&self, old: &Entry<'a>, is_retained: bool) -> Fate {
+        let is_left_by_helm = || {
+            old.helm_output() == Some(HelmOutput::Retained)
+                && self.review.new.entries.iter().any(|new| new.helm_output().is_some())
+        };
         match self.successors.fate(old.deployer, &old.manifest.value, is_retained) {
-            Fate::Deleted(_) if !old.deployer.tracks(old.manifest) => Fate::Orphaned,
+            Fate::Deleted(_) if !old.deployer.tracks(old.manifest) || is_left_by_helm() => Fate::Orphaned,
             fate => fate,
         }
     }

@@ -5,7 +5,8 @@ use crate::Finding;
 use crate::input::files::is_excluded;
 use crate::input::origin::{Layers, Origin};
 use crate::input::place::{Fragment, Place, Source};
-use crate::input::{Manifest, file, is_crd};
+use crate::input::{HelmOutput, Manifest, file, is_crd};
+use crate::inventory::has_keep_policy;
 use crate::repository::{Build, Context, duplicates, paths};
 use object::internal::version::Version;
 use std::collections::HashMap;
@@ -115,6 +116,18 @@ fn source_comment(manifest: &Manifest) -> Option<&str> {
         .take_while(|line| !line.starts_with("---"))
         .find_map(|line| line.strip_prefix(SOURCE_COMMENT))
         .map(str::trim)
+}
+
+/// Marks an object of a piped or named file if it appears to be Helm's output.
+pub(in crate::repository) fn mark_output(manifest: &mut Manifest) {
+    // Helm does not look for hooks among the items of a list.
+    let is_hook = manifest.place.is_document() && manifest.value.annotation("helm.sh/hook").is_some();
+    manifest.helm_output = match source_comment(manifest) {
+        Some(_) if is_hook || has_keep_policy(&manifest.value) => Some(HelmOutput::Retained),
+        Some(_) => Some(HelmOutput::Pruned),
+        // The hooks of a dry run have no comment, but neither have those that another tool deploys and prunes.
+        None => is_hook.then_some(HelmOutput::Pruned),
+    };
 }
 
 fn template_place(path: &Path, name: String) -> Place {

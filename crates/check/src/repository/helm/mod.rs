@@ -9,7 +9,7 @@ mod render;
 mod stage;
 
 pub(super) use capabilities::custom_types;
-pub(super) use locate::locate_piped;
+pub(super) use locate::{locate_piped, mark_output};
 pub use remote::RemoteChart;
 pub(super) use remote::is_intact;
 pub(super) use render::{render, render_for_each_version};

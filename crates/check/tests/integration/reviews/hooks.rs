@@ -85,3 +85,47 @@ fn an_edit_can_disable_a_hook() {
         expect(&review(&files, &[("apps/a.yaml", &hook.replace("PreSync", phase))]), "never runs", is_unknown);
     }
 }
+
+fn rendered(object: &str) -> String {
+    format!("---\n# Source: shop/templates/a.yaml\n{object}")
+}
+
+/// Reviews two versions of `out.yaml`. `path` names the file or its directory.
+fn review_output(path: &str, old: &str, new: &str) -> String {
+    let [old, new] = [old, new].map(|text| repository(&[("out.yaml", text)]));
+    compare(&old.path().join(path), &new.path().join(path))
+}
+
+#[test]
+fn unchanged_helm_output_runs_its_hooks() {
+    let hook = annotated(CLAIM, "helm.sh/hook: pre-upgrade");
+    for (path, output, is_lost) in [
+        ("out.yaml", rendered(&hook), true),
+        ("out.yaml", hook.clone(), true),
+        ("out.yaml", rendered(&hook.replace("upgrade", "install")), false),
+        ("out.yaml", rendered(CLAIM), false),
+        ("", rendered(&hook), false),
+    ] {
+        expect(&review_output(path, &output, &output), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn only_helm_output_retains_removed_hooks_and_kept_objects() {
+    let rest = rendered(CONFIG_MAP);
+    for annotation in ["helm.sh/hook: pre-upgrade", "helm.sh/resource-policy: keep"] {
+        let claim = annotated(CLAIM, annotation);
+        let output = rendered(&claim) + &rest;
+        let report = review_output("out.yaml", &output, &rest);
+        expect(&report, "data loss", false);
+        expect(&report, "\"orphan\"", true);
+        expect(&review_output("", &output, &rest), "data loss", true);
+        expect(&review_output("out.yaml", &output, CONFIG_MAP), "data loss", true);
+        expect(&review_output("out.yaml", &format!("{rest}---\n{claim}"), &rest), "data loss", true);
+    }
+    let item = annotated(CLAIM, "helm.sh/hook: pre-upgrade").replace('\n', "\n  ");
+    let list = format!("apiVersion: v1\nkind: List\nitems:\n- {item}\n");
+    for pruned in [CLAIM, &list, &annotated(CLAIM, "argocd.argoproj.io/hook: PreSync")] {
+        expect(&review_output("out.yaml", &(rendered(pruned) + &rest), &rest), "data loss", true);
+    }
+}
