@@ -8,7 +8,7 @@ use crate::rest::apiservice;
 use crate::rest::crd::controller;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use store::{Event, ListOptions, Range, ReadError, Revision, Watch, WatchError};
+use store::{Event, Range, ReadError, Revision, Watch, WatchError};
 
 /// How long to wait when the store cannot be followed.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -94,17 +94,7 @@ impl Topic {
                 let configured = server.options.admission.configure(server).await;
                 configured.inspect_err(|failure| tracing::error!(?failure, "failed to configure admission")).is_ok()
             }
-            Topic::Definitions => {
-                let Ok(page) = server.store().list(&self.range(), ListOptions::default()).await else { return false };
-                let mut keys: Vec<String> = page.entries.iter().map(|entry| entry.key.to_string()).collect();
-                keys.extend(controller::known_keys(&server.rest.crds).await);
-                keys.sort_unstable();
-                keys.dedup();
-                for key in keys {
-                    controller::changed(&server.rest.crds, &key).await;
-                }
-                true
-            }
+            Topic::Definitions => controller::reload(&server.rest.crds).await.is_ok(),
         }
     }
 }

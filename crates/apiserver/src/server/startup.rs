@@ -58,7 +58,7 @@ impl Server {
             Self::assemble(store, options, settings, Loopback::new(server.clone()))
         });
         let after = server.store().revision();
-        crd::controller::start(&server.rest.crds).await?;
+        crd::controller::reload(&server.rest.crds).await?;
         server.bootstrap().await.map_err(|failure| StartError::Objects(describe(failure)))?;
         if server.store().out_of_space().is_some() {
             tokio::spawn(bootstrap_once_there_is_space(Arc::downgrade(&server)));

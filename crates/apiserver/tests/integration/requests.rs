@@ -133,6 +133,21 @@ async fn everything_is_there_after_a_restart() {
 }
 
 #[tokio::test]
+async fn a_restart_does_not_give_a_crd_the_name_of_another() {
+    let f = Fixture::new().await;
+    let first = definition("").replace(r#""plural""#, r#""shortNames":["f"],"plural""#);
+    let second = first.replace("foos", "bars").replace("Foo", "Bar");
+    for definition in [first, second] {
+        assert_eq!(f.send("POST", DEFINITIONS, &definition).await.0, 201);
+    }
+    let (_, before) = f.send("GET", DEFINITIONS, "").await;
+    assert!(json::to_string(&before).contains("ShortNamesConflict"));
+    let server = Server::new(f.store.clone(), Options::default()).await.unwrap();
+    let (_, after) = Fixture { store: f.store.clone(), server }.send("GET", DEFINITIONS, "").await;
+    assert_eq!(after.get("items"), before.get("items"));
+}
+
+#[tokio::test]
 async fn pages_are_of_one_moment() {
     let f = Fixture::new().await;
     for name in ["a", "b", "c"] {

@@ -123,8 +123,12 @@ impl<'s> CreateTransaction<'s> for Naming<'s> {
     }
 
     fn commit(mut self: Box<Self>, key: String) -> BoxFuture<'s, ()> {
-        Box::pin(async move { reconcile_or_log(self.controller, &mut self.known, &key).await })
+        Box::pin(async move { reconcile_one(self.controller, &mut self.known, &key).await })
     }
+}
+
+fn name_of(key: &str) -> &str {
+    key.strip_prefix(PREFIX).unwrap_or(key)
 }
 
 /// Returns the group of a CRD, whose name is `PLURAL.GROUP`.
@@ -144,18 +148,26 @@ fn named(controller: &Controller, definition: &Value, taken: &naming::ClaimedNam
     Some(ownership.updated(Part::Status, definition, new, "kube-apiserver", now.as_second(), None))
 }
 
-/// Loads all CRDs at start-up.
-pub(crate) async fn start(controller: &Arc<Controller>) -> Result<(), ReadError> {
+/// Loads all CRDs, at start-up or after changes were missed.
+pub(crate) async fn reload(controller: &Arc<Controller>) -> Result<(), ReadError> {
     let page = controller.registry.store.list(&Range::prefix(PREFIX), ListOptions::default()).await?;
-    for entry in page.entries {
-        changed(controller, &entry.key).await;
+    let mut known = controller.known.lock().await;
+    let stored = page.entries.iter().map(|entry| name_of(&entry.key).to_owned());
+    let loaded = known.groups.values().flat_map(|group| group.definitions.keys().cloned());
+    let names: BTreeSet<String> = stored.chain(loaded).collect();
+    let mut groups: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for name in &names {
+        groups.entry(group_of(name)).or_default().push(name);
+    }
+    for (group, names) in groups {
+        reconcile(controller, &mut known, group, &names).await;
     }
     Ok(())
 }
 
 /// Returns whether a CRD's write at a revision, or its deletion, has been reconciled.
 pub(crate) async fn is_current(controller: &Controller, key: &str, written: Option<Revision>) -> bool {
-    let name = key.strip_prefix(PREFIX).unwrap_or(key);
+    let name = name_of(key);
     let known = controller.known.lock().await;
     let held = known.groups.get(group_of(name)).and_then(|group| group.definitions.get(name));
     match (held, written) {
@@ -164,35 +176,33 @@ pub(crate) async fn is_current(controller: &Controller, key: &str, written: Opti
     }
 }
 
-/// Returns the keys of all loaded CRDs.
-pub(crate) async fn known_keys(controller: &Controller) -> Vec<String> {
-    let known = controller.known.lock().await;
-    let names = known.groups.values().flat_map(|group| group.definitions.keys());
-    names.map(|name| format!("{PREFIX}{name}")).collect()
-}
-
 /// Reconciles a CRD after a write: assigns the names in its group and updates the catalogue.
 pub(crate) async fn changed(controller: &Arc<Controller>, key: &str) {
     let mut known = controller.known.lock().await;
-    reconcile_or_log(controller, &mut known, key).await;
+    reconcile_one(controller, &mut known, key).await;
 }
 
-async fn reconcile_or_log(controller: &Arc<Controller>, known: &mut Groups, key: &str) {
-    if let Err(failure) = reconcile(controller, known, key).await {
-        tracing::error!(?failure, key, "failed to serve a CRD");
-    }
+async fn reconcile_one(controller: &Arc<Controller>, known: &mut Groups, key: &str) {
+    let name = name_of(key);
+    reconcile(controller, known, group_of(name), &[name]).await;
 }
 
-async fn reconcile(controller: &Arc<Controller>, known: &mut Groups, key: &str) -> Result<(), Failure> {
-    let name = key.strip_prefix(PREFIX).unwrap_or(key);
-    let group = group_of(name);
+/// Reconciles the changed CRDs of one group. A CRD that fails does not stop the others.
+async fn reconcile(controller: &Arc<Controller>, known: &mut Groups, group: &str, changed: &[&str]) {
+    let report = |name: &str, result: Result<(), Failure>| {
+        if let Err(failure) = result {
+            tracing::error!(?failure, name, "failed to serve a CRD");
+        }
+    };
     let held = known.groups.entry(group.to_owned()).or_default();
-    read(controller, held, name).await?;
+    // Every CRD is read before any is named. Otherwise one could take a name that an unread one has.
+    for name in changed {
+        report(name, read(controller, held, name).await);
+    }
     // A change to one CRD may release names that another is waiting for.
-    let mut open: Vec<String> = vec![name.to_owned()];
-    open.extend(held.waiting.iter().filter(|n| *n != name).cloned());
-    for name in open {
-        assign_names(controller, held, &name).await?;
+    let waiting: Vec<String> = held.waiting.iter().filter(|name| !changed.contains(&name.as_str())).cloned().collect();
+    for name in changed.iter().copied().chain(waiting.iter().map(String::as_str)) {
+        report(name, assign_names(controller, held, name).await);
     }
     let resources = held.definitions.values().flat_map(|s| s.resources.iter().cloned());
     controller.registry.serve_group(serving::group(group, resources));
@@ -203,7 +213,6 @@ async fn reconcile(controller: &Arc<Controller>, known: &mut Groups, key: &str) 
     if held.definitions.is_empty() {
         known.groups.remove(group);
     }
-    Ok(())
 }
 
 fn conditions(definition: &Value) -> &[Value] {
