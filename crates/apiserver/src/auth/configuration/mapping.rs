@@ -3,6 +3,7 @@
 use super::Invalid;
 use super::expression::Expression;
 use super::file::{self, Jwt};
+use super::variables::Variable;
 use crate::auth::{UserInfo, oidc};
 use cel::types::Type;
 use object::{Map, Value, map, names};
@@ -49,12 +50,12 @@ impl Mapping {
             }
             extra.push((
                 key.clone(),
-                Expression::compile(&format!("{field}.valueExpression"), value_expression, "claims", None)?,
+                Expression::compile(&format!("{field}.valueExpression"), value_expression, Variable::Claims, None)?,
             ));
         }
         let claim_rule = |(index, rule)| Rule::of_claims(&format!("claimValidationRules[{index}]"), rule);
         let user_rule = |(index, rule): (usize, &file::UserRule)| {
-            Rule::holds(&format!("userValidationRules[{index}]"), "user", &rule.expression, &rule.message)
+            Rule::holds(&format!("userValidationRules[{index}]"), Variable::User, &rule.expression, &rule.message)
         };
         Ok(Mapping {
             claim_rules: jwt.claim_validation_rules.iter().enumerate().map(claim_rule).collect::<Result<_, _>>()?,
@@ -68,7 +69,6 @@ impl Mapping {
 
     /// Returns the user of a token's claims, or why the token is rejected.
     pub fn user(&self, claims: &Value) -> Result<UserInfo, String> {
-        let claims = &with_floats(claims.clone());
         self.claim_rules.iter().try_for_each(|rule| rule.check(claims))?;
         let name = match &self.username {
             Source::Claim { name, prefix } => format!("{prefix}{}", oidc::username(claims, name)?),
@@ -122,7 +122,7 @@ impl Source {
             (false, true) => {
                 Ok(Some(Source::Claim { name: claim.clone(), prefix: prefix.clone().unwrap_or_default() }))
             }
-            (true, false) => Expression::compile(&format!("{field}.expression"), expression, "claims", None)
+            (true, false) => Expression::compile(&format!("{field}.expression"), expression, Variable::Claims, None)
                 .map(Source::Computed)
                 .map(Some),
             (true, true) => Ok(None),
@@ -134,7 +134,7 @@ impl Rule {
     fn of_claims(field: &str, rule: &file::ClaimRule) -> Result<Self, Invalid> {
         let file::ClaimRule { claim, required_value, expression, message } = rule;
         if claim.is_empty() && required_value.is_empty() && !expression.is_empty() {
-            Rule::holds(field, "claims", expression, message)
+            Rule::holds(field, Variable::Claims, expression, message)
         } else if !claim.is_empty() && expression.is_empty() && message.is_empty() {
             Ok(Rule::Required { claim: claim.clone(), value: required_value.clone() })
         } else {
@@ -142,7 +142,7 @@ impl Rule {
         }
     }
 
-    fn holds(field: &str, variable: &'static str, text: &str, message: &str) -> Result<Self, Invalid> {
+    fn holds(field: &str, variable: Variable, text: &str, message: &str) -> Result<Self, Invalid> {
         let expression = Expression::compile(&format!("{field}.expression"), text, variable, Some(Type::Bool))?;
         Ok(Rule::Holds { expression, message: format!("validation expression '{text}' failed: {message}") })
     }
@@ -171,18 +171,6 @@ fn texts(attribute: &str, value: Result<Value, String>) -> Result<Vec<String>, S
         Ok(texts.into_iter().filter(|text| !text.is_empty()).map(str::to_owned).collect())
     });
     texts.map_err(|why| format!("oidc: failed to map {attribute}: {why}"))
-}
-
-/// Converts every number to a double, which is its type in kube-apiserver's expressions.
-fn with_floats(mut value: Value) -> Value {
-    let convert = |inner: &mut Value| *inner = with_floats(std::mem::take(inner));
-    match &mut value {
-        Value::Int(number) => return Value::Float(*number as f64),
-        Value::Array(items) => items.iter_mut().for_each(convert),
-        Value::Object(fields) => fields.values_mut().for_each(convert),
-        _ => {}
-    }
-    value
 }
 
 /// Returns whether an expression selects a claim, as in `claims.email` or `claims.?email`.

@@ -3,6 +3,7 @@
 mod expression;
 pub(crate) mod file;
 mod mapping;
+mod variables;
 
 use super::jose::ALGORITHMS;
 use super::{Oidc, OidcOptions, UserInfo};
