@@ -12,6 +12,7 @@ use std::sync::atomic::AtomicBool;
 
 use parking_lot::RwLock;
 
+use super::anchor::Anchor;
 use super::directory::Lock;
 use super::disk::{Disk, DiskFile};
 use super::frame::{self, HEADER_LEN, LOG_MAGIC};
@@ -25,6 +26,7 @@ use crate::{Revision, Transformer, WriteError};
 pub(super) struct Journal {
     pub disk: Arc<dyn Disk>,
     pub dir: PathBuf,
+    pub anchor: Anchor,
     /// The size at which a new segment is started. Space is reclaimed in whole segments.
     pub segment_bytes: u64,
     /// The segments before the newest, oldest first.
@@ -169,7 +171,10 @@ impl Journal {
         if let Err(error) = self.append(&buffer, self.active.last) {
             tracing::warn!(%error, "failed to mark the log as closed");
         }
-        Mark::of(&self.active).write(&self.dir);
+        // The mark bypasses `disk`, and would make another store at this path unreadable.
+        if self.anchor.check().is_ok() {
+            Mark::of(&self.active).write(&self.dir);
+        }
     }
 
     /// Whether a snapshot at `revision` would shorten the log by as much as it costs.

@@ -1,5 +1,6 @@
 //! The embedded store: everything in memory, every write in a log on disk before it is acknowledged.
 
+mod anchor;
 mod directory;
 mod disk;
 mod frame;
@@ -97,6 +98,9 @@ struct Shared {
     writes: AtomicU64,
     sync: Mutex<Histogram>,
     out_of_space: Mutex<Option<String>>,
+    directory: Option<anchor::Anchor>,
+    /// Why and when the last commit failed, unless the disk was full.
+    failure: Mutex<Option<(String, std::time::Instant)>>,
 }
 
 impl Embedded {
@@ -193,6 +197,8 @@ impl Embedded {
             writes: AtomicU64::new(0),
             sync: Mutex::default(),
             out_of_space: Mutex::default(),
+            directory: journal.as_ref().map(|journal| journal.anchor.clone()),
+            failure: Mutex::default(),
         });
         let writer = Writer::new(shared.clone(), journal, sender.clone(), receiver);
         (Self { shared, sender, thread: Mutex::default(), task: None }, writer)
@@ -320,6 +326,16 @@ impl Store for Embedded {
             sync,
             ..self.shared.replica.stats()
         }
+    }
+
+    fn trouble(&self) -> Option<String> {
+        // A failure expires, because an unready server may receive no write that could prove its recovery.
+        const REPORTED_FOR: std::time::Duration = std::time::Duration::from_secs(30);
+        if let Some(Err(error)) = self.shared.directory.as_ref().map(anchor::Anchor::check) {
+            return Some(error.to_string());
+        }
+        let (cause, time) = self.shared.failure.lock().clone()?;
+        (crate::clock::monotonic_now() < time + REPORTED_FOR).then_some(cause)
     }
 
     fn out_of_space(&self) -> Option<String> {

@@ -14,6 +14,7 @@ use std::sync::atomic::AtomicBool;
 use bytes::Bytes;
 use parking_lot::RwLock;
 
+use super::anchor::{Anchor, AnchoredDisk};
 use super::directory::{Files, IMPORTING, Lock, MAX_REVISION, failed};
 use super::disk::Disk;
 use super::frame::{self, Body, FRAME_HEAD, HEADER_LEN, LOG_MAGIC, SNAPSHOT_MAGIC, split_head};
@@ -39,6 +40,8 @@ pub(super) fn open(
     transformer: Arc<dyn Transformer>,
 ) -> Result<Recovered, OpenError> {
     let lock = Lock::for_writing(dir)?;
+    let anchor = Anchor::new(dir).map_err(failed("open", dir))?;
+    let disk: Arc<dyn Disk> = Arc::new(AnchoredDisk { disk, directory: anchor.clone() });
     let Files { mut snapshots, segments, obsolete, importing } = Files::find(dir)?;
     if importing {
         return Err(OpenError::PartialImport { dir: dir.to_owned() });
@@ -96,8 +99,18 @@ pub(super) fn open(
         Mark::of(&active).write(dir);
     }
     let (stale, dir) = (decoder.stale, dir.to_owned());
-    let journal =
-        Journal { disk, dir, segment_bytes, closed, active, snapshot, transformer, abandoned: None, _lock: lock };
+    let journal = Journal {
+        disk,
+        dir,
+        anchor,
+        segment_bytes,
+        closed,
+        active,
+        snapshot,
+        transformer,
+        abandoned: None,
+        _lock: lock,
+    };
     Ok(Recovered { journal, space, stale })
 }
 

@@ -99,6 +99,37 @@ async fn keys(store: &Embedded) -> Vec<String> {
 }
 
 #[tokio::test]
+async fn a_moved_store_rejects_writes_until_it_is_moved_back() {
+    let parent = tempfile::tempdir().unwrap();
+    let [dir, aside] = ["store", "aside"].map(|name| parent.path().join(name));
+    let store = Embedded::open(&dir, Options::default()).unwrap();
+    fs::rename(&dir, &aside).unwrap();
+    assert!(store.trouble().is_some());
+    assert!(put(&store, "a").await.unwrap_err().to_string().contains("move it back"));
+    fs::rename(&aside, &dir).unwrap();
+    put(&store, "b").await.unwrap();
+    assert_eq!(store.trouble(), None);
+    drop(store);
+    assert_eq!(keys(&Embedded::open(&dir, Options::default()).unwrap()).await, ["b"]);
+}
+
+#[tokio::test]
+async fn a_deleted_store_rejects_writes_and_leaves_its_successor_unchanged() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = open(&dir).unwrap();
+    fs::remove_file(super::journal::segment_path(dir.path(), store.revision() + 1)).unwrap();
+    put(&store, "a").await.unwrap_err();
+    assert!(store.trouble().is_some());
+
+    fs::remove_dir_all(dir.path()).unwrap();
+    fs::create_dir(dir.path()).unwrap();
+    put(&store, "a").await.unwrap_err();
+    store.reencode().await.unwrap_err();
+    drop(store);
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
+}
+
+#[tokio::test]
 async fn a_full_disk_refuses_writes_until_there_is_space() {
     let (dir, faults, store) = faulty();
     put(&store, "a").await.unwrap();

@@ -303,6 +303,10 @@ impl Writer {
         }
         self.shared.disk_bytes.store(journal.bytes(), Ordering::Relaxed);
         self.shared.sync.lock().record(start.elapsed());
+        *self.shared.failure.lock() = match &stored {
+            Ok(()) | Err(WriteError::NoSpace { .. }) => None,
+            Err(error) => Some((error.to_string(), monotonic_now())),
+        };
         stored
     }
 
