@@ -45,6 +45,15 @@ impl Certificate {
         })
     }
 
+    /// Returns whether `other` names this CA as its issuer. The signature is not checked, because its algorithm may be
+    /// one that only other programs support.
+    pub fn is_named_by(&self, other: &Certificate) -> bool {
+        match (X509Certificate::from_der(&self.der), X509Certificate::from_der(&other.der)) {
+            (Ok((_, own)), Ok((_, other))) => own.subject().as_raw() == other.issuer().as_raw(),
+            _ => false,
+        }
+    }
+
     /// Returns the DNS names and IP addresses.
     pub fn names(&self) -> Vec<String> {
         X509Certificate::from_der(&self.der).map(|(_, own)| manager::certificates::names_of(&own)).unwrap_or_default()

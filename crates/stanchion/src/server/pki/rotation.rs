@@ -6,6 +6,7 @@ use crate::server::Error;
 use crate::server::identity::Marker;
 use crate::terminal::say;
 use manager::certificates::authority_params;
+use rcgen::KeyPair;
 use std::path::PathBuf;
 use time::OffsetDateTime;
 
@@ -175,7 +176,7 @@ impl Pki {
         write(&file, &bundle.iter().map(Certificate::pem).chain([next]).collect::<String>(), 0o644)
     }
 
-    /// Removes the previous keys from the bundles, retires them, and deletes them.
+    /// Removes the previous keys and their issuers from the bundles, retires them, and deletes them.
     fn finish(&self) -> Result<(), PkiError> {
         let mut ids = Vec::new();
         for name in KEYS {
@@ -184,8 +185,11 @@ impl Pki {
             let file = self.file(&format!("{name}.crt"));
             if file.exists() {
                 let bundle = Certificate::all(&read(&file)?);
-                let remaining: String = bundle.iter().filter(|it| !it.is_of(&old)).map(Certificate::pem).collect();
-                write(&file, &remaining, 0o644)?;
+                let current = read_key(&self.file(&format!("{name}.key")))?;
+                let anchors = trust_anchors(&bundle, &old);
+                let remaining = bundle.iter().filter(|ca| ca.is_of(&current) || !anchors.contains(ca));
+                write(&file, &remaining.map(Certificate::pem).collect::<String>(), 0o644)?;
+                ids.extend(anchors.into_iter().map(Certificate::key_id));
             }
             ids.push(key_id(old.public_key_raw()));
         }
@@ -202,6 +206,25 @@ impl Pki {
         write(&previous, &read(&current)?, 0o600)?;
         std::fs::rename(&next, &current).and_then(|()| store::durable::sync_dir(&self.folder)).map_err(io_at(&current))
     }
+}
+
+/// Returns the CAs in a bundle that can validate a certificate that `key` has signed, if a client sends its chain.
+fn trust_anchors<'b>(bundle: &'b [Certificate], key: &KeyPair) -> Vec<&'b Certificate> {
+    let mut pending: Vec<&Certificate> = bundle.iter().filter(|ca| ca.is_of(key)).collect();
+    let mut anchors = Vec::new();
+    while let Some(certificate) = pending.pop() {
+        if anchors.contains(&certificate) {
+            continue;
+        }
+        anchors.push(certificate);
+        let issuers: Vec<&Certificate> = bundle.iter().filter(|ca| ca.is_named_by(certificate)).collect();
+        if issuers.is_empty() {
+            // The chain continues outside the bundle, so it can end at any CA.
+            return bundle.iter().collect();
+        }
+        pending.extend(issuers);
+    }
+    anchors
 }
 
 #[cfg(test)]
@@ -246,6 +269,26 @@ pub mod tests {
         let copied = Pki { folder: second };
         copied.rotate(Step::Prepare).unwrap();
         assert_eq!(copied.other_token_keys().unwrap(), [copied.file("sa.next.key")]);
+    }
+
+    #[test]
+    fn a_rotation_retires_the_issuers_of_an_intermediate_ca() {
+        let params = |name: &str| authority_params(name, OffsetDateTime::now_utc(), AUTHORITY_LIFE);
+        let [root_key, middle_key, own_key, other_key] = [(); 4].map(|()| KeyPair::generate().unwrap());
+        let other = params("other").self_signed(&other_key).unwrap().pem();
+        let root = params("root").self_signed(&root_key).unwrap().pem();
+        let middle =
+            params("middle").signed_by(&middle_key, &rcgen::Issuer::new(params("root"), root_key)).unwrap().pem();
+        let own = params("own").signed_by(&own_key, &rcgen::Issuer::new(params("middle"), middle_key)).unwrap().pem();
+        for (chain, kept) in [(format!("{own}{middle}{root}"), &other[..]), (format!("{own}{root}"), "")] {
+            let dir = tempfile::tempdir().unwrap();
+            std::fs::create_dir(dir.path().join("pki")).unwrap();
+            std::fs::write(dir.path().join("pki/ca.crt"), format!("{chain}{other}")).unwrap();
+            std::fs::write(dir.path().join("pki/ca.key"), own_key.serialize_pem()).unwrap();
+            let pki = stages(dir.path()).pop().unwrap();
+            assert_eq!(read(&pki.file("ca.crt")).unwrap(), format!("{kept}{}", pki.ca().unwrap().certificate.pem()));
+            assert_eq!(pki.retired_in(&root).unwrap(), [root.trim()]);
+        }
     }
 
     #[test]
