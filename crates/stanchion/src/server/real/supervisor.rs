@@ -14,8 +14,10 @@ use std::time::{Duration, Instant};
 
 const FIRST_DELAY: Duration = Duration::from_secs(1);
 const LONGEST_DELAY: Duration = Duration::from_secs(30);
-/// The delay at which a program counts as failing. It is reached at the third early end in a row.
-const FAILING_DELAY: Duration = Duration::from_secs(4);
+/// A program that ends sooner has ended early. The kubelet uses the same time for a crash loop.
+const STABLE_RUN: Duration = Duration::from_secs(600);
+/// The number of early ends in a row at which a program counts as failing.
+const FAILING_ENDS: u32 = 3;
 /// How long a program may take to print its version.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// A controller that kube-controller-manager has from this minor version on, as it appears in the arguments.
@@ -30,7 +32,7 @@ pub struct Program {
     pub(super) path: PathBuf,
     pub(super) arguments: Vec<String>,
     pub(super) restarts: Arc<AtomicU64>,
-    /// Why the program keeps ending, and when it last did.
+    /// Why the program keeps ending, and when it counts as recovered.
     pub(super) failure: Arc<Mutex<Option<(String, Instant)>>>,
 }
 
@@ -45,6 +47,27 @@ enum Stopped {
     Silently(ExitStatus),
     #[error("ended with {0}: {1}")]
     WithMessage(ExitStatus, String),
+}
+
+/// The early ends of a program since its last stable run.
+#[derive(Default)]
+struct CrashLoop {
+    ends: u32,
+    longest_run: Duration,
+}
+
+impl CrashLoop {
+    /// Records the end of a run. Returns how long the program counts as failing, if it does.
+    fn record(&mut self, run: Duration) -> Option<Duration> {
+        if run >= STABLE_RUN {
+            *self = CrashLoop::default();
+            return None;
+        }
+        self.ends = self.ends.saturating_add(1);
+        self.longest_run = self.longest_run.max(run);
+        // By then the program has been restarted, and has clearly outlived its failed runs.
+        (self.ends >= FAILING_ENDS).then(|| (LONGEST_DELAY + self.longest_run) * 2)
+    }
 }
 
 impl Program {
@@ -65,14 +88,14 @@ impl Program {
         let failure = self.failure.clone();
         let probe = move || {
             let failure = failure.lock().unwrap_or_else(PoisonError::into_inner).clone();
-            // By then the program has been restarted, and has outlived an early end.
-            failure.filter(|(_, time)| time.elapsed() < LONGEST_DELAY * 2).map(|(why, _)| why)
+            failure.filter(|(_, until)| Instant::now() < *until).map(|(why, _)| why)
         };
         (self.name, probe)
     }
 
     async fn restart_forever(&self, access: &Access) {
         let mut delay = FIRST_DELAY;
+        let mut crashes = CrashLoop::default();
         loop {
             let started = Instant::now();
             let Err(stopped) = self.run(access).await;
@@ -81,8 +104,9 @@ impl Program {
                 delay = FIRST_DELAY;
             }
             // The check is public, so the program's message stays in the log.
-            let failure =
-                (delay >= FAILING_DELAY).then(|| (format!("{} keeps ending; see the log", self.name), Instant::now()));
+            let failure = crashes
+                .record(started.elapsed())
+                .map(|time| (format!("{} keeps ending; see the log", self.name), Instant::now() + time));
             *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = failure;
             tracing::error!(path = %self.path.display(), "{} {stopped}; restarting it in {delay:?}", self.name);
             tokio::time::sleep(delay).await;
@@ -197,5 +221,17 @@ fn log(program: &str, line: &str) {
     match (line.as_bytes(), line.split_once("] ")) {
         ([b'E' | b'F', b'0'..=b'9', ..], Some((_, message))) => tracing::warn!(program, "{message}"),
         _ => tracing::info!(program, "{line}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_crash_loop_fails_until_after_the_next_crash() {
+        let mut crashes = CrashLoop::default();
+        let failing = [32, 32, 32, 300, 600, 0].map(|run| Some(crashes.record(Duration::from_secs(run))?.as_secs()));
+        assert_eq!(failing, [None, None, Some(124), Some(660), None, None]);
     }
 }
