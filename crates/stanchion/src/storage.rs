@@ -33,7 +33,7 @@ const UPSTREAM: &[u8] = b"k8s\0";
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
 /// The flags that select and configure the backend.
-#[derive(Debug, ClapArgs)]
+#[derive(Clone, Debug, ClapArgs)]
 #[group(skip)]
 pub struct Args {
     /// Use etcd instead of the data directory: etcd://HOST:PORT,HOST:PORT,... or, with TLS, etcds://...

@@ -1,6 +1,11 @@
 //! Ties the keys in `pki` to the stored data, so that a server never serves a cluster with the wrong half of it.
 //!
 //! The data has a [`Record`] of the cluster's ID and of the keys that sign. `pki` has a [`Marker`] with the same ID.
+//! A [`Home`] distinguishes the copies of one cluster's data.
+
+mod home;
+
+pub use home::Home;
 
 use super::Error;
 use super::pki::{self, Certificate, Pki};
@@ -20,24 +25,12 @@ const MARKER: &str = "cluster.json";
 const ROOT_CA: &str = "/registry/configmaps/kube-system/kube-root-ca.crt";
 /// An empty file in `pki`, which exists if the last start had an encryption configuration.
 const ENCRYPTED: &str = "encrypted-at-rest";
-/// An empty file in the data directory, which exists if the last start used etcd instead of the store beside it.
-const MOVED: &str = "store/moved-to-etcd";
-
-/// Where the data is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Location {
-    #[default]
-    Directory,
-    Etcd,
-}
 
 /// The cluster identity in `pki`, as of the last start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Marker {
     pub id: String,
-    pub storage: Location,
     #[serde(rename = "signingCA")]
     pub signing_ca: String,
     #[serde(rename = "trustedCAs")]
@@ -56,22 +49,40 @@ struct Record {
 }
 
 /// The IDs of a server's keys. The first of each list signs.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Keys {
     cas: Vec<String>,
     token_keys: Vec<String>,
 }
 
+/// The data that the keys belong to.
+#[derive(Debug, Default)]
+struct Binding {
+    marker: Option<Marker>,
+    homes: Vec<Home>,
+    /// Whether the keys may serve only their current cluster even without a marker. Release 0.4.0 let them serve any.
+    is_exclusive: bool,
+}
+
+impl Binding {
+    fn read(pki: &Pki, is_required: bool) -> Result<Binding, Error> {
+        let homes = Home::all(pki)?;
+        Ok(Binding { marker: Marker::read(pki)?, is_exclusive: is_required && !homes.is_empty(), homes })
+    }
+}
+
 /// Why keys and data do not belong together.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 enum Mismatch {
     #[error(
         "pki belongs to an existing cluster, but the store is empty, and nodes would stop all their Pods: restore a backup, \
-        or check --data-dir, --storage and --etcd-prefix"
+        or check --data-dir, --in-memory, --storage and --etcd-prefix"
     )]
     NoData,
-    #[error("this cluster has moved to etcd, and the data directory is outdated: pass --storage")]
-    Moved,
+    #[error(
+        "this copy of the data is outdated, because the cluster was restored or moved to {0}: correct the storage flags"
+    )]
+    Outdated(Home),
     #[error(
         "pki belongs to another cluster than the data: check --storage and --etcd-prefix, or restore the right pki"
     )]
@@ -87,14 +98,22 @@ enum Mismatch {
     OtherTokenKey,
 }
 
-/// Decides whether a server may start. `record` is `None` if the store is empty.
-fn decide(marker: Option<&Marker>, record: Option<&Record>, location: Location, keys: &Keys) -> Result<(), Mismatch> {
-    if marker.is_some_and(|marker| (marker.storage, location) == (Location::Etcd, Location::Directory)) {
-        return Err(Mismatch::Moved);
+/// Decides whether keys may serve the copy `found`. `record` is `None` if the store is empty.
+fn decide(binding: &Binding, found: Option<&Home>, record: Option<&Record>, keys: &Keys) -> Result<(), Mismatch> {
+    let Binding { marker, homes, is_exclusive } = binding;
+    if let Some(home) = found.and_then(|found| homes.iter().find(|home| home.replaces(found))) {
+        return Err(Mismatch::Outdated(home.clone()));
     }
-    let Some(record) = record else { return if marker.is_some() { Err(Mismatch::NoData) } else { Ok(()) } };
+    let Some(record) = record else {
+        return if marker.is_some() || *is_exclusive { Err(Mismatch::NoData) } else { Ok(()) };
+    };
     let lacks = |known: &[String], id: &String| !id.is_empty() && !known.contains(id);
-    if marker.is_some_and(|marker| lacks(std::slice::from_ref(&marker.id), &record.id)) {
+    let is_other_cluster = match marker {
+        Some(marker) if !record.id.is_empty() => marker.id != record.id,
+        None if !is_exclusive => false,
+        _ => homes.last().zip(found).is_some_and(|(home, found)| home.cluster != found.cluster),
+    };
+    if is_other_cluster {
         Err(Mismatch::OtherCluster)
     } else if lacks(&keys.cas, &record.signing_ca) {
         Err(Mismatch::OtherCa)
@@ -110,6 +129,7 @@ fn decide(marker: Option<&Marker>, record: Option<&Record>, location: Location, 
 pub struct Evidence {
     record: Option<bytes::Bytes>,
     root_ca: Option<bytes::Bytes>,
+    home: Vec<Entry>,
 }
 
 impl Evidence {
@@ -118,15 +138,10 @@ impl Evidence {
         match &entry.key[..] {
             KEY => self.record = Some(entry.value),
             ROOT_CA => self.root_ca = Some(entry.value),
+            home::NAMESPACE | home::GENERATION => self.home.push(entry),
             _ => {}
         }
     }
-}
-
-/// Returns whether the server that owns `pki` last used etcd.
-pub fn has_moved(pki: &Pki) -> Result<bool, Error> {
-    let storage = Marker::read(pki)?.map(|marker| marker.storage);
-    Ok(storage == Some(Location::Etcd) || pki.folder.with_file_name(MOVED).exists())
 }
 
 /// Returns whether the server that owns `pki` last had an encryption configuration.
@@ -147,13 +162,15 @@ fn set_flag(file: &Path, is_set: bool) {
 }
 
 /// Fails if a server could not start with saved keys and saved data. Returns whether the keys include that of the tokens,
-/// which can also be in the file of a flag.
-pub fn check_saved(pki: &Pki, Evidence { record, root_ca }: Evidence) -> Result<bool, Error> {
+/// which can also be in the file of a flag. `origin` is the storage that the data has just been read from.
+pub fn check_saved(pki: &Pki, evidence: Evidence, origin: Option<&crate::storage::Args>) -> Result<bool, Error> {
+    let Evidence { record, root_ca, home } = evidence;
+    pki.check_replaceable_keys()?;
     let keys = Keys::read(pki, &super::service_accounts::key_set_of(pki)?)?;
     let record = record.map_or_else(|| Some(Record::of_root_ca(root_ca, &keys)), Record::decode);
     let record = record.ok_or(format!("{KEY} is damaged"))?;
-    let marker = Marker::read(pki)?;
-    match decide(marker.as_ref(), Some(&record), marker.as_ref().map(|it| it.storage).unwrap_or_default(), &keys) {
+    let found = origin.and_then(|storage| Home::of(home.iter(), storage));
+    match decide(&Binding::read(pki, true)?, found.as_ref(), Some(&record), &keys) {
         Ok(()) => Ok(true),
         Err(Mismatch::OtherTokenKey) => Ok(false),
         Err(mismatch) => Err(mismatch.into()),
@@ -163,7 +180,8 @@ pub fn check_saved(pki: &Pki, Evidence { record, root_ca }: Evidence) -> Result<
 /// The identity of a server that is starting.
 pub(super) struct Identity<'a> {
     pub pki: &'a Pki,
-    pub location: Location,
+    /// Whether the data ends with the server. The keys are never tied to such data.
+    pub is_temporary: bool,
     pub storage: &'a crate::storage::Args,
     /// Whether a cluster without a record gets one. One that has a record is always checked.
     pub is_required: bool,
@@ -182,7 +200,14 @@ struct Update {
 impl Identity<'_> {
     /// Fails if the server would create a store although its keys belong to a cluster. Nothing has been written yet.
     pub fn check_new_store(&self) -> Result<(), Error> {
-        self.confirm(Marker::read(self.pki)?.as_ref(), None, &Keys { cas: Vec::new(), token_keys: Vec::new() })
+        let has_store = self.pki.folder.with_file_name("store").exists();
+        if !self.is_temporary && (has_store || self.storage.is_etcd()) {
+            return Ok(());
+        }
+        let mut binding = Binding::read(self.pki, self.is_required)?;
+        // The store is the only sign of a cluster in a directory of release 0.4.0.
+        binding.is_exclusive |= self.is_required && has_store;
+        self.confirm(&binding, None, None, &Keys::default())
     }
 
     /// Fails if the keys and the data do not belong together.
@@ -192,8 +217,6 @@ impl Identity<'_> {
 
     /// Records the keys in the data, and then the cluster in `pki`. A full disk postpones that until the next start.
     pub async fn commit(&self, store: &dyn Store, tokens: &Tokens) -> Result<(), Error> {
-        set_flag(&self.pki.file(ENCRYPTED), self.storage.has_encryption());
-        set_flag(&self.pki.folder.with_file_name(MOVED), self.location == Location::Etcd);
         while let Some(Update { record, marker, expect }) = self.plan(store, tokens).await? {
             let written = match expect {
                 Some(expect) => store.write(Write::put(KEY, expect, record.encode())).await.map(drop),
@@ -213,6 +236,18 @@ impl Identity<'_> {
         Ok(())
     }
 
+    /// Records the storage in `pki`. Call it once the system namespaces exist, and before the first request.
+    pub async fn record_storage(&self, store: &dyn Store) -> Result<(), Error> {
+        if self.is_temporary {
+            return Ok(());
+        }
+        set_flag(&self.pki.file(ENCRYPTED), self.storage.has_encryption());
+        if let Some(Err(error)) = Home::of_store(store, self.storage).await?.map(|home| home.record(self.pki)) {
+            tracing::warn!(%error, "failed to record the storage in pki; an outdated copy of the data may be accepted");
+        }
+        Ok(())
+    }
+
     /// Writes the marker. The keys that have left `pki` since the last start are retired, also if a user has replaced them.
     fn replace_marker(&self, marker: &Marker) -> Result<(), Error> {
         self.pki.retire(Marker::read(self.pki)?.unwrap_or_default().keys)?;
@@ -220,8 +255,16 @@ impl Identity<'_> {
     }
 
     async fn plan(&self, store: &dyn Store, tokens: &Tokens) -> Result<Option<Update>, Error> {
-        let (marker, entry) = (Marker::read(self.pki)?, store.get(KEY, None).await?);
+        if self.is_temporary {
+            return Ok(None);
+        }
+        let binding = Binding::read(self.pki, self.is_required)?;
+        let marker = &binding.marker;
+        let found = Home::of_store(store, self.storage).await?;
+        let entry = store.get(KEY, None).await?;
         if !(self.is_required || marker.is_some() || entry.is_some() || self.pki.is_rotating()?) {
+            // Such a cluster accepts any keys, which an empty record expresses.
+            self.confirm(&binding, found.as_ref(), Some(&Record::default()), &Keys::default())?;
             return Ok(None);
         }
         let key_set = tokens.accounts.as_ref().map(|accounts| accounts.key_set()).unwrap_or_default();
@@ -233,7 +276,7 @@ impl Identity<'_> {
             ),
             None => Record::of_earlier_release(store, &keys).await,
         };
-        self.confirm(marker.as_ref(), stored.as_ref(), &keys)?;
+        self.confirm(&binding, found.as_ref(), stored.as_ref(), &keys)?;
         let mut known =
             stored.iter().map(|it| &it.id).chain(marker.iter().filter(|_| stored.is_some()).map(|it| &it.id));
         let id = match known.find(|id| !id.is_empty()) {
@@ -243,24 +286,25 @@ impl Identity<'_> {
         let first = |ids: &[String]| ids.first().cloned().unwrap_or_default();
         let record = Record { id: id.clone(), signing_ca: first(&keys.cas), token_key: first(&keys.token_keys) };
         let expect = entry.map_or(Expect::Absent, |entry| Expect::Revision(entry.mod_revision));
-        let marker = Marker {
-            id,
-            storage: self.location,
-            signing_ca: first(&keys.cas),
-            trusted_cas: keys.cas,
-            keys: self.pki.trusted(),
-        };
+        let marker = Marker { id, signing_ca: first(&keys.cas), trusted_cas: keys.cas, keys: self.pki.trusted() };
         Ok(Some(Update { expect: (stored.as_ref() != Some(&record)).then_some(expect), record, marker }))
     }
 
     /// Returns the mismatch unless the user has accepted it. The code names one mismatch, so it cannot cover a later one.
-    fn confirm(&self, marker: Option<&Marker>, record: Option<&Record>, keys: &Keys) -> Result<(), Error> {
-        let Err(mismatch) = decide(marker, record, self.location, keys) else { return Ok(()) };
+    fn confirm(
+        &self,
+        binding: &Binding,
+        found: Option<&Home>,
+        record: Option<&Record>,
+        keys: &Keys,
+    ) -> Result<(), Error> {
+        let Err(mismatch) = decide(binding, found, record, keys) else { return Ok(()) };
         let subject = match mismatch {
-            Mismatch::NoData | Mismatch::Moved => format!("{marker:?}"),
-            _ => format!("{marker:?} {record:?} {keys:?}"),
+            Mismatch::NoData => self.is_temporary.to_string(),
+            _ => format!("{found:?} {record:?} {keys:?}"),
         };
-        let change = format!("{mismatch:?} {:?} {subject}", self.storage.etcd_address());
+        let Binding { marker, homes, .. } = binding;
+        let change = format!("{mismatch:?} {marker:?} {homes:?} {:?} {subject}", self.storage.etcd_address());
         let code = format!("{:08x}", crc32fast::hash(change.as_bytes()));
         if self.accepted == Some(&code) {
             return Ok(());
@@ -296,7 +340,7 @@ impl Record {
 
     /// Derives a record from the bundle that Pods trust. Returns `None` if the store has no cluster yet.
     async fn of_earlier_release(store: &dyn Store, keys: &Keys) -> Option<Record> {
-        store.get("/registry/namespaces/kube-system", None).await.ok()??;
+        store.get(home::NAMESPACE, None).await.ok()??;
         let root_ca = store.get(ROOT_CA, None).await.ok().flatten();
         Some(Record::of_root_ca(root_ca.map(|entry| entry.value), keys))
     }
@@ -330,31 +374,52 @@ impl Marker {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use Location::{Directory, Etcd};
     use object::json;
 
     #[test]
     fn a_server_starts_only_with_the_keys_of_its_data() {
-        let marker = |id: &str, storage| Some(Marker { id: id.to_owned(), storage, ..Marker::default() });
+        let marker = |id: &str| Some(Marker { id: id.to_owned(), ..Marker::default() });
         let record = |id: &str, ca: &str, key: &str| {
             Some(Record { id: id.into(), signing_ca: ca.into(), token_key: key.into() })
         };
         let keys = Keys { cas: vec!["new".into(), "old".into()], token_keys: vec!["new".into(), "old".into()] };
-        for (marker, record, location, expected) in [
-            (None, None, Directory, Ok(())),
-            (None, record("a", "new", "new"), Etcd, Ok(())),
-            (marker("a", Directory), record("a", "old", "old"), Directory, Ok(())),
-            (marker("a", Directory), record("a", "new", "new"), Etcd, Ok(())),
-            (marker("a", Directory), record("", "old", ""), Directory, Ok(())),
-            (marker("a", Directory), None, Directory, Err(Mismatch::NoData)),
-            (marker("a", Etcd), None, Etcd, Err(Mismatch::NoData)),
-            (marker("a", Etcd), record("a", "new", "new"), Directory, Err(Mismatch::Moved)),
-            (marker("a", Etcd), record("b", "new", "new"), Etcd, Err(Mismatch::OtherCluster)),
-            (None, record("a", "other", "new"), Etcd, Err(Mismatch::OtherCa)),
-            (None, record("", "other", ""), Etcd, Err(Mismatch::OtherCa)),
-            (None, record("a", "new", "other"), Etcd, Err(Mismatch::OtherTokenKey)),
+        for (marker, record, expected) in [
+            (None, None, Ok(())),
+            (None, record("a", "new", "new"), Ok(())),
+            (marker("a"), record("a", "old", "old"), Ok(())),
+            (marker("a"), record("", "old", ""), Ok(())),
+            (marker("a"), None, Err(Mismatch::NoData)),
+            (marker("a"), record("b", "new", "new"), Err(Mismatch::OtherCluster)),
+            (None, record("a", "other", "new"), Err(Mismatch::OtherCa)),
+            (None, record("", "other", ""), Err(Mismatch::OtherCa)),
+            (None, record("a", "new", "other"), Err(Mismatch::OtherTokenKey)),
         ] {
-            assert_eq!(decide(marker.as_ref(), record.as_ref(), location, &keys), expected, "{marker:?} {record:?}");
+            let binding = Binding { marker, ..Binding::default() };
+            assert_eq!(decide(&binding, None, record.as_ref(), &keys), expected, "{binding:?} {record:?}");
+        }
+    }
+
+    #[test]
+    fn only_an_earlier_copy_of_the_same_cluster_is_outdated() {
+        let dir = tempfile::tempdir().unwrap();
+        let pki = Pki { folder: dir.path().to_owned() };
+        let local = |generation| Home { cluster: "a".into(), generation, etcd: None };
+        let etcd = |generation, flags: &str| Home { etcd: Some(flags.into()), ..local(generation) };
+        let unrelated = Home { cluster: "b".into(), ..local(0) };
+        for (home, found, is_accepted) in [
+            (etcd(1, "one"), etcd(0, "one"), false),
+            (etcd(1, "one"), etcd(1, "another member"), true),
+            (etcd(1, "one"), etcd(2, "restored elsewhere"), true),
+            (etcd(0, "one"), local(0), false),
+            (etcd(1, "one"), unrelated.clone(), true),
+            (local(1), etcd(0, "one"), false),
+            (local(1), local(0), true),
+        ] {
+            home.record(&pki).unwrap();
+            unrelated.record(&pki).unwrap();
+            let binding = Binding::read(&pki, false).unwrap();
+            let decision = decide(&binding, Some(&found), Some(&Record::default()), &Keys::default());
+            assert_eq!(decision.is_ok(), is_accepted, "{home:?} {found:?}");
         }
     }
 
@@ -367,8 +432,12 @@ mod tests {
             cas: marker.trusted_cas.clone(),
             token_keys: vec![fixture.sub("record").text("tokenKey").to_owned()],
         };
-        assert_eq!(decide(Some(&marker), Some(&record), Etcd, &keys), Ok(()));
-        assert_eq!((marker.storage, &marker.signing_ca), (Etcd, &record.signing_ca));
+        let homes: Vec<Home> = serde_json::from_str(&json::to_string(fixture.sub("homes"))).unwrap();
+        assert_eq!(homes[1].encode(), Stored::new(fixture.sub("generation"), 1).raw());
+        assert!(homes[1].to_string().contains("/restored"));
+        let binding = Binding { marker: Some(marker.clone()), homes, is_exclusive: true };
+        assert_eq!(decide(&binding, binding.homes.last(), Some(&record), &keys), Ok(()));
+        assert_eq!(marker.signing_ca, record.signing_ca);
         assert_eq!(marker.keys.len(), 2);
         assert_eq!(record.encode(), Stored::new(fixture.sub("record"), 1).raw());
     }
@@ -382,20 +451,21 @@ mod tests {
     #[test]
     fn each_change_has_its_own_code() {
         let pki = Pki { folder: "unused".into() };
-        let marker = Marker { storage: Etcd, ..Marker::default() };
+        let binding = Binding { is_exclusive: true, ..Binding::default() };
         let keys = Keys { cas: Vec::new(), token_keys: Vec::new() };
-        let code = |location, flags: &[&str]| {
+        let code = |is_temporary, flags: &[&str]| {
             let storage = storage(flags);
-            let identity = Identity { pki: &pki, location, storage: &storage, is_required: true, accepted: None };
-            let error = identity.confirm(Some(&marker), None, &keys).unwrap_err().to_string();
+            let identity = Identity { pki: &pki, is_temporary, storage: &storage, is_required: true, accepted: None };
+            let error = identity.confirm(&binding, None, None, &keys).unwrap_err().to_string();
             error.rsplit('=').next().unwrap().to_owned()
         };
         let codes = std::collections::HashSet::from([
-            code(Directory, &[]),
-            code(Etcd, &["--storage=etcd://a"]),
-            code(Etcd, &["--storage=etcd://a", "--etcd-prefix=/new"]),
+            code(true, &[]),
+            code(false, &[]),
+            code(false, &["--storage=etcd://a"]),
+            code(false, &["--storage=etcd://a", "--etcd-prefix=/new"]),
         ]);
-        assert_eq!(codes.len(), 3);
+        assert_eq!(codes.len(), 4);
     }
 
     #[tokio::test]
@@ -403,15 +473,13 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let pki = Pki { folder: dir.path().join("pki") };
         pki.ensure(&[]).unwrap();
-        std::fs::create_dir(dir.path().join("store")).unwrap();
         let store = store::Embedded::in_memory(store::Options::default());
-        for (location, flags) in [(Etcd, vec!["--encryption-provider-config=file"]), (Directory, vec![])] {
+        for flags in [vec!["--encryption-provider-config=file"], vec![]] {
             let storage = storage(&flags);
-            let identity = Identity { pki: &pki, location, storage: &storage, is_required: false, accepted: None };
-            identity.commit(&store, &Tokens::default()).await.unwrap();
-            let files = ["store/moved-to-etcd", "pki/encrypted-at-rest"].map(|name| dir.path().join(name).exists());
-            assert_eq!(files, [location == Etcd; 2]);
-            assert_eq!([has_moved(&pki).unwrap(), is_encrypted(&pki)], files);
+            let identity =
+                Identity { pki: &pki, is_temporary: false, storage: &storage, is_required: false, accepted: None };
+            identity.record_storage(&store).await.unwrap();
+            assert_eq!(dir.path().join("pki/encrypted-at-rest").exists(), storage.has_encryption());
         }
     }
 
@@ -426,7 +494,7 @@ mod tests {
         let store = store::Embedded::in_memory(store::Options::default());
         let storage = storage(&[]);
         let identity =
-            Identity { pki: &pki, location: Directory, storage: &storage, is_required: true, accepted: None };
+            Identity { pki: &pki, is_temporary: false, storage: &storage, is_required: true, accepted: None };
         identity.commit(&store, &Tokens::default()).await.unwrap();
         assert!(!pki.supersedes(&saved).unwrap());
 
@@ -447,8 +515,8 @@ mod tests {
             "data" => map! { "ca.crt" => bundle },
         };
         let stored = Stored::new(&published.into(), 1).raw().clone();
-        let evidence = || Evidence { record: None, root_ca: Some(stored.clone()) };
-        assert!(check_saved(&own, evidence()).unwrap());
-        assert!(check_saved(&foreign, evidence()).unwrap_err().to_string().contains("lacks the CA"));
+        let evidence = || Evidence { root_ca: Some(stored.clone()), ..Evidence::default() };
+        assert!(check_saved(&own, evidence(), None).unwrap());
+        assert!(check_saved(&foreign, evidence(), None).unwrap_err().to_string().contains("lacks the CA"));
     }
 }

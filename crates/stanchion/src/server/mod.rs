@@ -30,15 +30,17 @@ mod reload;
 mod restart;
 mod runtime_config;
 mod service_accounts;
+mod serving_certificate;
 mod testing;
 mod work;
 
 pub(crate) use gates::Gates;
 
 use self::ending::Ending;
-use self::identity::{Identity, Location};
+use self::identity::Identity;
 use self::reload::Reload;
 use self::restart::Restart;
+use self::serving_certificate::ServingCertificate;
 use crate::storage;
 use crate::terminal::say;
 use ::controllers::internal::SIMULATED_METRICS;
@@ -279,12 +281,11 @@ impl Args {
         self.workloads == controllers::Workloads::Real || self.effective.semantics() >= Semantics::V0_5
     }
 
-    /// Returns the identity that ties the keys to the data, unless the data is temporary.
-    fn identity<'a>(&'a self, pki: &'a pki::Pki) -> Option<Identity<'a>> {
-        let location = if self.storage.is_shared() { Location::Etcd } else { Location::Directory };
+    /// Returns the identity that ties the keys to the data.
+    fn identity<'a>(&'a self, pki: &'a pki::Pki) -> Identity<'a> {
         let accepted = self.accept_identity_change.as_deref();
         let storage = self.storage.common();
-        (!self.in_memory).then(|| Identity { pki, location, storage, is_required: self.owns_cluster(), accepted })
+        Identity { pki, is_temporary: self.in_memory, storage, is_required: self.owns_cluster(), accepted }
     }
 }
 
@@ -351,11 +352,7 @@ async fn serve(
     let _lock = (!args.is_rehearsal).then(|| storage::lock(&folder.path)).transpose()?;
     let pki = pki::Pki { folder: folder.path.join("pki") };
     let identity = args.identity(&pki);
-    if let Some(identity) =
-        identity.as_ref().filter(|it| it.location == Location::Directory && !folder.path.join("store").exists())
-    {
-        identity.check_new_store()?;
-    }
+    identity.check_new_store()?;
     pki.ensure(&names(&args))?;
     let ca = pki.ca()?.certificate;
     args.node_access.apply(&mut cluster, &pki)?;
@@ -366,6 +363,8 @@ async fn serve(
     let files = tls_files(&args, &pki);
     let loaded = reload::Digests::read(&pki, &files, args.token_auth_file.as_ref());
     let tls = Arc::new(Tls::new(server_config(&files)?));
+    let certificate = ServingCertificate::default();
+    certificate.loaded(&files.certificate);
     let controllers = controllers::Controllers::new(&args.controllers, args.workloads)?
         .with_semantics(args.effective.semantics())
         .with_manager(args.manager)
@@ -379,9 +378,7 @@ async fn serve(
     let tokens = Tokens { oidc: args.oidc.open(&webhooks)?, ..tokens(&args, &store, &pki)? };
     let tokens = Arc::new(tokens);
     let authentication = args.configure_authentication(&tokens, &webhooks)?;
-    if let Some(identity) = &identity {
-        identity.check(&*store, &tokens).await?;
-    }
+    identity.check(&*store, &tokens).await?;
     if args.owns_cluster() {
         args.front_proxy.generate(&mut cluster.front_proxy, &pki, &*store).await?;
     }
@@ -439,9 +436,7 @@ async fn serve(
     kubeconfig::write_admin_eventually(&kubeconfig, &url, &pki, &files.certificate)?;
     // This changes the data for good, so every check of a flag or a file must precede it.
     storage.commit().await?;
-    if let Some(identity) = &identity {
-        identity.commit(&*store, &tokens).await?;
-    }
+    identity.commit(&*store, &tokens).await?;
     cluster.retired_cas = front_proxy::retired_cas(&pki, &*store).await?;
     let server = match apiserver::Server::with_settings(store, options, cluster).await {
         Ok(server) => server,
@@ -451,8 +446,9 @@ async fn serve(
             _ => return Err(error.into()),
         },
     };
+    identity.record_storage(&*storage.store()).await?;
     storage.publish_servers(&server);
-    add_checks(&server, &ca, &settings, &programs);
+    add_checks(&server, &ca, certificate.clone(), &settings, &programs);
     if args.workloads == controllers::Workloads::Simulated {
         server.limit_pods(args.simulated_pod_limit);
     }
@@ -494,6 +490,7 @@ async fn serve(
         pki,
         files,
         tls,
+        certificate,
         token_file: args.token_auth_file.clone(),
         tokens,
         kubeconfig: (kubeconfig.clone(), url.clone()),
@@ -561,13 +558,20 @@ fn cluster_settings(args: &Args) -> Result<(Plugins, apiserver::settings::Settin
     Ok((plugins, settings))
 }
 
-/// Adds the readiness checks for signing and for the supervised programs.
-fn add_checks(server: &apiserver::Server, ca: &pki::Certificate, settings: &Settings, programs: &[real::Program]) {
+/// Adds the readiness checks for the certificates and for the supervised programs.
+fn add_checks(
+    server: &apiserver::Server,
+    ca: &pki::Certificate,
+    serving: ServingCertificate,
+    settings: &Settings,
+    programs: &[real::Program],
+) {
     let (ca, cannot_sign) = (ca.clone(), settings.authority.is_none());
     server.add_check("signing", move || {
         let unusable = || cannot_sign.then(|| "the CA cannot sign CertificateSigningRequests; see the log".to_owned());
         pki::invalidity(&ca, time::OffsetDateTime::now_utc()).or_else(unusable)
     });
+    server.add_check("serving-certificate", move || serving.invalidity(time::OffsetDateTime::now_utc()));
     programs.iter().map(real::Program::check).for_each(|(name, probe)| server.add_check(name, probe));
 }
 

@@ -11,7 +11,7 @@ use apiserver::internal::Route;
 use manager::certificates::{authority_params, names_of, params, server_params};
 use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyPair, KeyUsagePurpose};
 use rustls::sign::CertifiedKey;
-use rustls_pki_types::PrivateKeyDer;
+use rustls_pki_types::{PrivateKeyDer, pem::PemObject};
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -122,6 +122,9 @@ pub enum PkiError {
         /// The key.
         key: PathBuf,
     },
+    /// A key that the server can create again is unreadable.
+    #[error("failed to read the key in {}: restore the file, or delete it so that the server creates a new key", .0.display())]
+    Replaceable(PathBuf),
     /// Only one of the CA's certificate and key exists.
     #[error("{} is missing: restore it, or also delete {} to create a new CA, which invalidates all kubeconfigs", missing.display(), present.display())]
     Incomplete {
@@ -247,6 +250,19 @@ impl Pki {
         let others = kept.iter().filter(|other| !other.is_of(&key)).map(Certificate::pem);
         write(&file, &others.chain([signed.pem()]).collect::<String>(), 0o644)?;
         Ca::read(file, key_file)
+    }
+
+    /// Fails if a key that a start would create exists, but is unusable. Changes nothing.
+    pub fn check_replaceable_keys(&self) -> Result<(), PkiError> {
+        let [proxy, proxy_key] = ["front-proxy-ca.crt", "front-proxy-ca.key"].map(|name| self.file(name));
+        let leaf_keys = LEAVES.map(|name| self.file(name).with_extension("key"));
+        for file in leaf_keys.iter().chain([&proxy_key]).filter(|file| file.exists()) {
+            PrivateKeyDer::from_pem_slice(read(file)?.as_bytes()).map_err(|_| PkiError::Replaceable(file.clone()))?;
+        }
+        if proxy.exists() && proxy_key.exists() {
+            Ca::read(proxy, proxy_key)?;
+        }
+        self.is_rotating().map(drop)
     }
 
     fn authority(&self) -> Result<Issuer<'static, KeyPair>, PkiError> {

@@ -4,6 +4,7 @@
 use super::authentication::ConfigFile;
 use super::kubeconfig;
 use super::pki::{self, Pki};
+use super::serving_certificate::ServingCertificate;
 use apiserver::auth::{StaticTokens, Tokens};
 use apiserver::http::{Tls, TlsFiles, server_config};
 use apiserver::internal::Route;
@@ -35,6 +36,8 @@ pub struct Reload {
     pub files: TlsFiles,
     /// The TLS side.
     pub tls: Arc<Tls>,
+    /// The certificate that `tls` presents.
+    pub certificate: ServingCertificate,
     /// The file of static tokens.
     pub token_file: Option<PathBuf>,
     /// The tokens that are accepted.
@@ -102,6 +105,7 @@ impl Reload {
             match server_config(&self.files) {
                 Ok(config) => {
                     self.tls.replace(config);
+                    self.certificate.loaded(&self.files.certificate);
                     loaded.tls = now.tls;
                     tracing::info!("reloaded the TLS certificates");
                 }

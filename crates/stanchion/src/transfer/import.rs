@@ -1,6 +1,8 @@
 //! `stanchion import` and `stanchion store restore`.
 
+use super::destination::Destination;
 use super::{Counter, Error, Location, backup, block_on};
+use crate::server::identity::Home;
 use crate::storage::{Backend, expiry, inherit_owner};
 use crate::terminal::note;
 use apiserver::export::Reader;
@@ -47,18 +49,30 @@ pub(super) fn restore(args: &ImportArgs) -> Result<(), Error> {
 
 async fn load(args: &ImportArgs, default_revision: impl Fn(Revision) -> Revision) -> Result<(), Error> {
     let backend = args.location.backend()?;
-    backup::check_keys(&args.file)?;
+    backup::check_keys(&args.file, None)?;
     backup::check_encryption(&args.file, &args.location)?;
     let mut entries = Vec::new();
-    let exported = read(&args.file, |entry| {
-        let expires = expiry(&entry.key);
-        entries.push((entry, expires));
-    })?;
+    let exported = read(&args.file, |entry| entries.push(entry))?;
     let revision = args.bump_revision.map_or_else(|| default_revision(exported), |bump| exported.saturating_add(bump));
     if revision > MAX_REVISION {
         return Err(format!("revision {revision} exceeds the limit of {MAX_REVISION}").into());
     }
     let objects = entries.len();
+    let destination = Destination::lock(&args.file, &args.location)?;
+    // A damaged `pki` must not prevent the restore that replaces it.
+    let known = destination.as_ref().and_then(|destination| Home::all(&destination.pki).ok()).unwrap_or_default();
+    let mut home = Home::of(entries.iter(), &args.location.storage);
+    // An import into a new directory replaces nothing, and stays identical to its export.
+    let is_plain_copy =
+        revision == exported && known.is_empty() && !args.location.storage.is_etcd() && !args.file.is_dir();
+    if let Some(home) = home.as_mut().filter(|_| !is_plain_copy) {
+        home.advance(&known, &mut entries);
+    }
+    let with_expiry = |entry: Entry| {
+        let expires = expiry(&entry.key);
+        (entry, expires)
+    };
+    let entries = entries.into_iter().map(with_expiry).collect();
     match backend {
         Backend::Directory(dir, transformer) => {
             Embedded::restore_with(&dir, revision, entries, &*transformer)?;
@@ -74,7 +88,7 @@ async fn load(args: &ImportArgs, default_revision: impl Fn(Revision) -> Revision
             note!("imported {objects} objects with new versions from {first}; clients will relist");
         }
     }
-    backup::restore_keys(&args.file, &args.location)
+    destination.map_or(Ok(()), |destination| destination.complete(&args.file, home.as_ref()))
 }
 
 /// Passes each entry of an export to `each`, and returns its revision if the whole export is valid.

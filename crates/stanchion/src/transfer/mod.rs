@@ -1,6 +1,7 @@
 //! Backup and repair: `stanchion export`, `stanchion import` and `stanchion store`.
 
 mod backup;
+mod destination;
 mod export;
 mod import;
 mod output;
@@ -47,7 +48,7 @@ pub fn store(args: StoreArgs) -> Result<(), Error> {
 }
 
 /// The flags that select a store.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 #[group(skip)]
 struct Location {
     /// Data directory of the server [default: stanchion in the user's data directory]

@@ -41,7 +41,7 @@ pub(super) fn verify(args: &VerifyArgs) -> Result<(), Error> {
     let mut objects = 0;
     let revision = match &args.file {
         Some(file) => {
-            block_on(async { backup::check_keys(file) })?;
+            block_on(async { backup::check_keys(file, None) })?;
             import::read(file, |_| objects += 1)?
         }
         None => {

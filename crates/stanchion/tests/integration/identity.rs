@@ -12,15 +12,22 @@ const FLAGS: [&str; 1] = ["--semantics=0.5"];
 
 /// Runs a command in a directory, and returns whether it succeeded and its diagnostics.
 fn run(directory: &Path, program: &str, arguments: &str) -> (bool, String) {
-    let output = Command::new(program).args(arguments.split(' ')).current_dir(directory).output().unwrap();
+    let output = Command::new(program).args(arguments.split_whitespace()).current_dir(directory).output().unwrap();
     (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
 }
 
 /// Returns the error of a start in a data directory.
 fn refusal(directory: &Path) -> String {
+    refusal_with(directory, "")
+}
+
+fn refusal_with(directory: &Path, flags: &str) -> String {
     // The invalid flag is checked after the identity, so the server ends in any case.
-    let (has_started, log) =
-        run(directory, PROGRAM, "server --data-dir . --listen 127.0.0.1:0 --node-monitor-grace-period 0s");
+    let (has_started, log) = run(
+        directory,
+        PROGRAM,
+        &format!("server --data-dir . --listen 127.0.0.1:0 --node-monitor-grace-period 0s {flags}"),
+    );
     assert!(!has_started);
     log
 }
@@ -79,6 +86,69 @@ fn a_backup_repairs_the_loss_of_either_half() {
 }
 
 #[test]
+#[ignore = "needs etcd"]
+fn servers_and_backups_reject_the_copies_that_a_restore_has_replaced() {
+    for semantics in [&[][..], &FLAGS] {
+        let etcd = compat::etcd::Etcd::require(&[]);
+        let mut server = Server::start_durable(Path::new(PROGRAM), semantics).unwrap();
+        let data = server.folder().to_owned();
+        let works = |command: &str| {
+            let (succeeded, log) = run(&data, PROGRAM, command);
+            assert!(succeeded, "{command}: {log}");
+        };
+        let [first, second, drill] = ["first", "second", "drill"]
+            .map(|prefix| format!("--storage=etcd://{} --etcd-prefix=/{prefix}", etcd.endpoint));
+        works("store backup --data-dir . saved");
+        works(&format!("store restore --data-dir drill {drill} saved"));
+        works("store backup --data-dir . after-drill");
+        for (old, new) in [("", &first[..]), (&first[..], &second[..]), (&second[..], "")] {
+            server.kill();
+            works(&format!("store restore --data-dir . {new} saved"));
+            assert!(refusal_with(&data, old).contains("is outdated"), "{old}");
+            let flags: Vec<&str> = new.split_whitespace().collect();
+            server.restart_with(&flags).unwrap();
+            let (succeeded, log) = run(&data, PROGRAM, &format!("store backup --data-dir . {old} nightly"));
+            assert!(!succeeded && log.contains("is outdated"), "{log}");
+            works(&format!("store backup --data-dir . {new} nightly"));
+            fs::remove_dir_all(data.join("nightly")).unwrap();
+            if old.is_empty() {
+                fs::remove_dir_all(data.join("store")).unwrap();
+            }
+        }
+        server.kill();
+        let log = refusal_with(&data, &first);
+        let flags: Vec<&str> = first.split_whitespace().chain(log.split_whitespace().last()).collect();
+        server.restart_with(&flags).unwrap();
+        works(&format!("store backup --data-dir . {first} accepted"));
+    }
+}
+
+#[test]
+fn an_in_memory_server_does_not_take_the_keys_of_a_cluster() {
+    let mut server = Server::start_durable(Path::new(PROGRAM), &[]).unwrap();
+    let data = server.folder().to_owned();
+    let is_rejected = |flags| refusal_with(&data, flags).contains("the store is empty");
+    server.kill();
+    assert!(!is_rejected("--in-memory"), "release 0.4.0 allows this");
+    fs::remove_file(data.join("pki/storage.json")).unwrap();
+    assert!(is_rejected("--in-memory --semantics=0.5"));
+    server.restart_with(&FLAGS).unwrap();
+    server.kill();
+    assert!(is_rejected("--in-memory"));
+}
+
+#[tokio::test]
+async fn a_server_whose_store_was_moved_is_unready_and_blocks_a_restore() {
+    let server = Server::start_durable(Path::new(PROGRAM), &[]).unwrap();
+    let data = server.folder();
+    assert!(run(data, PROGRAM, "store backup --data-dir . saved").0);
+    fs::rename(data.join("store"), data.join("aside")).unwrap();
+    let (succeeded, log) = run(data, PROGRAM, "store restore --data-dir . saved");
+    assert!(!succeeded && log.contains("stop the server") && !data.join("store").exists(), "{log}");
+    assert!(get(&server, "/readyz").await.starts_with("500"));
+}
+
+#[test]
 fn keys_in_traditional_formats_are_read() {
     for generate in [
         "genrsa -traditional -out KEY 2048",
@@ -110,6 +180,7 @@ async fn the_server_reports_on_itself() {
             "requestheader-client-ca-file:-----BEGIN",
         ),
         ("/readyz?verbose", "[+]signing ok"),
+        ("/readyz/serving-certificate", "ok"),
         ("/readyz/informer-sync", "ok"),
         ("/healthz/poststarthook/rbac/bootstrap-roles", "ok"),
         ("/metrics", "stanchion_ca_expiration_timestamp_seconds "),
