@@ -81,6 +81,13 @@ impl Server {
         self.restart()
     }
 
+    /// Makes the target trust the CAs that the server has now, such as after a rotation.
+    #[doc(hidden)]
+    pub fn reload_cas(&mut self) -> Result<(), String> {
+        self.target.tls = client_config(&self.folder().join("pki/ca.crt"))?;
+        Ok(())
+    }
+
     /// Waits up to `patience` for the server to exit, and returns whether it succeeded.
     pub fn ended_within(&mut self, patience: Duration) -> Result<bool, String> {
         let start = Instant::now();
@@ -167,8 +174,10 @@ fn address(url: &str) -> Result<SocketAddr, String> {
 /// A TLS configuration that trusts one authority.
 fn client_config(authority: &Path) -> Result<Arc<rustls::ClientConfig>, String> {
     let mut roots = RootCertStore::empty();
-    let certificate = CertificateDer::from_pem_file(authority).map_err(|e| format!("{}: {e}", authority.display()))?;
-    roots.add(certificate).map_err(|e| e.to_string())?;
+    let unreadable = |error| format!("{}: {error}", authority.display());
+    for certificate in CertificateDer::pem_file_iter(authority).map_err(unreadable)? {
+        roots.add(certificate.map_err(unreadable)?).map_err(|e| e.to_string())?;
+    }
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

@@ -84,6 +84,11 @@ enum Mismatch {
     )]
     Outdated(Home),
     #[error(
+        "this copy of the data was restored with another data directory, for example in a drill, and pki belongs to {0}: \
+        correct the storage flags, or copy pki from that directory"
+    )]
+    RestoredElsewhere(Home),
+    #[error(
         "pki belongs to another cluster than the data: check --storage and --etcd-prefix, or restore the right pki"
     )]
     OtherCluster,
@@ -103,6 +108,9 @@ fn decide(binding: &Binding, found: Option<&Home>, record: Option<&Record>, keys
     let Binding { marker, homes, is_exclusive } = binding;
     if let Some(home) = found.and_then(|found| homes.iter().find(|home| home.replaces(found))) {
         return Err(Mismatch::Outdated(home.clone()));
+    }
+    if let Some(home) = found.and_then(|found| homes.iter().find(|home| home.has_missed(found))) {
+        return Err(Mismatch::RestoredElsewhere(home.clone()));
     }
     let Some(record) = record else {
         return if marker.is_some() || *is_exclusive { Err(Mismatch::NoData) } else { Ok(()) };
@@ -175,6 +183,12 @@ pub fn check_saved(pki: &Pki, evidence: Evidence, origin: Option<&crate::storage
         Err(Mismatch::OtherTokenKey) => Ok(false),
         Err(mismatch) => Err(mismatch.into()),
     }
+}
+
+/// Fails if `entries` are another copy of a cluster's data than the one that `pki` belongs to.
+pub fn check_copy(pki: &Pki, entries: &[Entry], storage: &crate::storage::Args) -> Result<(), Error> {
+    let binding = Binding { homes: Home::all(pki)?, ..Binding::default() };
+    Ok(decide(&binding, Home::of(entries.iter(), storage).as_ref(), None, &Keys::default())?)
 }
 
 /// The identity of a server that is starting.
@@ -250,7 +264,7 @@ impl Identity<'_> {
 
     /// Writes the marker. The keys that have left `pki` since the last start are retired, also if a user has replaced them.
     fn replace_marker(&self, marker: &Marker) -> Result<(), Error> {
-        self.pki.retire(Marker::read(self.pki)?.unwrap_or_default().keys)?;
+        self.pki.retire(&Marker::read(self.pki)?.unwrap_or_default().keys - &marker.keys)?;
         marker.write(self.pki)
     }
 
@@ -286,7 +300,7 @@ impl Identity<'_> {
         let first = |ids: &[String]| ids.first().cloned().unwrap_or_default();
         let record = Record { id: id.clone(), signing_ca: first(&keys.cas), token_key: first(&keys.token_keys) };
         let expect = entry.map_or(Expect::Absent, |entry| Expect::Revision(entry.mod_revision));
-        let marker = Marker { id, signing_ca: first(&keys.cas), trusted_cas: keys.cas, keys: self.pki.trusted() };
+        let marker = Marker { id, signing_ca: first(&keys.cas), trusted_cas: keys.cas, keys: self.pki.accepted()? };
         Ok(Some(Update { expect: (stored.as_ref() != Some(&record)).then_some(expect), record, marker }))
     }
 
@@ -372,151 +386,4 @@ impl Marker {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use object::json;
-
-    #[test]
-    fn a_server_starts_only_with_the_keys_of_its_data() {
-        let marker = |id: &str| Some(Marker { id: id.to_owned(), ..Marker::default() });
-        let record = |id: &str, ca: &str, key: &str| {
-            Some(Record { id: id.into(), signing_ca: ca.into(), token_key: key.into() })
-        };
-        let keys = Keys { cas: vec!["new".into(), "old".into()], token_keys: vec!["new".into(), "old".into()] };
-        for (marker, record, expected) in [
-            (None, None, Ok(())),
-            (None, record("a", "new", "new"), Ok(())),
-            (marker("a"), record("a", "old", "old"), Ok(())),
-            (marker("a"), record("", "old", ""), Ok(())),
-            (marker("a"), None, Err(Mismatch::NoData)),
-            (marker("a"), record("b", "new", "new"), Err(Mismatch::OtherCluster)),
-            (None, record("a", "other", "new"), Err(Mismatch::OtherCa)),
-            (None, record("", "other", ""), Err(Mismatch::OtherCa)),
-            (None, record("a", "new", "other"), Err(Mismatch::OtherTokenKey)),
-        ] {
-            let binding = Binding { marker, ..Binding::default() };
-            assert_eq!(decide(&binding, None, record.as_ref(), &keys), expected, "{binding:?} {record:?}");
-        }
-    }
-
-    #[test]
-    fn only_an_earlier_copy_of_the_same_cluster_is_outdated() {
-        let dir = tempfile::tempdir().unwrap();
-        let pki = Pki { folder: dir.path().to_owned() };
-        let local = |generation| Home { cluster: "a".into(), generation, etcd: None };
-        let etcd = |generation, flags: &str| Home { etcd: Some(flags.into()), ..local(generation) };
-        let unrelated = Home { cluster: "b".into(), ..local(0) };
-        for (home, found, is_accepted) in [
-            (etcd(1, "one"), etcd(0, "one"), false),
-            (etcd(1, "one"), etcd(1, "another member"), true),
-            (etcd(1, "one"), etcd(2, "restored elsewhere"), true),
-            (etcd(0, "one"), local(0), false),
-            (etcd(1, "one"), unrelated.clone(), true),
-            (local(1), etcd(0, "one"), false),
-            (local(1), local(0), true),
-        ] {
-            home.record(&pki).unwrap();
-            unrelated.record(&pki).unwrap();
-            let binding = Binding::read(&pki, false).unwrap();
-            let decision = decide(&binding, Some(&found), Some(&Record::default()), &Keys::default());
-            assert_eq!(decision.is_ok(), is_accepted, "{home:?} {found:?}");
-        }
-    }
-
-    #[test]
-    fn the_formats_of_release_0_5_stay_readable() {
-        let fixture = json::parse(include_bytes!("identity.fixture.json")).unwrap();
-        let marker: Marker = serde_json::from_str(&json::to_string(fixture.sub("marker"))).unwrap();
-        let record = Record::decode(Stored::new(fixture.sub("record"), 1).raw().clone()).unwrap();
-        let keys = Keys {
-            cas: marker.trusted_cas.clone(),
-            token_keys: vec![fixture.sub("record").text("tokenKey").to_owned()],
-        };
-        let homes: Vec<Home> = serde_json::from_str(&json::to_string(fixture.sub("homes"))).unwrap();
-        assert_eq!(homes[1].encode(), Stored::new(fixture.sub("generation"), 1).raw());
-        assert!(homes[1].to_string().contains("/restored"));
-        let binding = Binding { marker: Some(marker.clone()), homes, is_exclusive: true };
-        assert_eq!(decide(&binding, binding.homes.last(), Some(&record), &keys), Ok(()));
-        assert_eq!(marker.signing_ca, record.signing_ca);
-        assert_eq!(marker.keys.len(), 2);
-        assert_eq!(record.encode(), Stored::new(fixture.sub("record"), 1).raw());
-    }
-
-    fn storage(flags: &[&str]) -> crate::storage::Args {
-        use clap::{Args, FromArgMatches};
-        let command = crate::storage::Args::augment_args(clap::Command::new("test").no_binary_name(true));
-        crate::storage::Args::from_arg_matches(&command.get_matches_from(flags)).unwrap()
-    }
-
-    #[test]
-    fn each_change_has_its_own_code() {
-        let pki = Pki { folder: "unused".into() };
-        let binding = Binding { is_exclusive: true, ..Binding::default() };
-        let keys = Keys { cas: Vec::new(), token_keys: Vec::new() };
-        let code = |is_temporary, flags: &[&str]| {
-            let storage = storage(flags);
-            let identity = Identity { pki: &pki, is_temporary, storage: &storage, is_required: true, accepted: None };
-            let error = identity.confirm(&binding, None, None, &keys).unwrap_err().to_string();
-            error.rsplit('=').next().unwrap().to_owned()
-        };
-        let codes = std::collections::HashSet::from([
-            code(true, &[]),
-            code(false, &[]),
-            code(false, &["--storage=etcd://a"]),
-            code(false, &["--storage=etcd://a", "--etcd-prefix=/new"]),
-        ]);
-        assert_eq!(codes.len(), 4);
-    }
-
-    #[tokio::test]
-    async fn a_start_without_a_record_still_notes_its_storage() {
-        let dir = tempfile::tempdir().unwrap();
-        let pki = Pki { folder: dir.path().join("pki") };
-        pki.ensure(&[]).unwrap();
-        let store = store::Embedded::in_memory(store::Options::default());
-        for flags in [vec!["--encryption-provider-config=file"], vec![]] {
-            let storage = storage(&flags);
-            let identity =
-                Identity { pki: &pki, is_temporary: false, storage: &storage, is_required: false, accepted: None };
-            identity.record_storage(&store).await.unwrap();
-            assert_eq!(dir.path().join("pki/encrypted-at-rest").exists(), storage.has_encryption());
-        }
-    }
-
-    #[tokio::test]
-    async fn a_key_that_is_replaced_by_hand_is_retired() {
-        let dir = tempfile::tempdir().unwrap();
-        let [pki, saved, other] = ["pki", "saved", "other"].map(|name| Pki { folder: dir.path().join(name) });
-        pki.ensure(&[]).unwrap();
-        other.ensure(&[]).unwrap();
-        std::fs::create_dir(&saved.folder).unwrap();
-        std::fs::copy(pki.file("sa.key"), saved.file("sa.key")).unwrap();
-        let store = store::Embedded::in_memory(store::Options::default());
-        let storage = storage(&[]);
-        let identity =
-            Identity { pki: &pki, is_temporary: false, storage: &storage, is_required: true, accepted: None };
-        identity.commit(&store, &Tokens::default()).await.unwrap();
-        assert!(!pki.supersedes(&saved).unwrap());
-
-        std::fs::copy(other.file("sa.key"), pki.file("sa.key")).unwrap();
-        identity.commit(&store, &Tokens::default()).await.unwrap();
-        assert!(pki.supersedes(&saved).unwrap());
-    }
-
-    #[tokio::test]
-    async fn saved_data_without_a_record_rejects_foreign_keys() {
-        let dir = tempfile::tempdir().unwrap();
-        let [own, foreign] = ["own", "foreign"].map(|name| Pki { folder: dir.path().join(name) });
-        own.ensure(&[]).unwrap();
-        foreign.ensure(&[]).unwrap();
-        let bundle = pki::read(&own.file("ca.crt")).unwrap();
-        let published = map! {
-            "apiVersion" => "v1", "kind" => "ConfigMap", "metadata" => map! { "name" => "kube-root-ca.crt" },
-            "data" => map! { "ca.crt" => bundle },
-        };
-        let stored = Stored::new(&published.into(), 1).raw().clone();
-        let evidence = || Evidence { root_ca: Some(stored.clone()), ..Evidence::default() };
-        assert!(check_saved(&own, evidence(), None).unwrap());
-        assert!(check_saved(&foreign, evidence(), None).unwrap_err().to_string().contains("lacks the CA"));
-    }
-}
+mod tests;

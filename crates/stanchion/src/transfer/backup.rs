@@ -1,6 +1,6 @@
 //! A backup of a whole cluster: a directory with an export of the objects and a copy of `pki`.
 
-use super::{Error, ExportArgs, Location, block_on, export, import};
+use super::{Error, ExportArgs, Location, PKI, block_on, export, import};
 use crate::server::identity::{self, Evidence, Home};
 use crate::server::pki::Pki;
 use crate::terminal::note;
@@ -12,7 +12,6 @@ use std::path::{Path, PathBuf};
 use store::durable::{self, AtomicFile};
 
 const OBJECTS: &str = "objects.jsonl";
-pub(super) const PKI: &str = "pki";
 
 /// The flags of `stanchion store backup`.
 #[derive(Debug, Args)]

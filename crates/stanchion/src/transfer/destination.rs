@@ -1,7 +1,7 @@
 //! The data directory that an import or a restore changes: its lock and its keys.
 
-use super::backup::{PKI, copy, publish};
-use super::{Error, Location};
+use super::backup::{copy, publish};
+use super::{Error, Location, PKI};
 use crate::server::identity::{self, Evidence, Home};
 use crate::server::pki::Pki;
 use crate::storage::{self, inherit_owner};

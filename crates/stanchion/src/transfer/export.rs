@@ -1,8 +1,10 @@
 //! `stanchion export`.
 
 use super::output::{self, Output};
-use super::{Error, Location, block_on, repair};
+use super::{Error, Location, PKI, block_on, repair};
 use crate::cluster::{Connection, Kubeconfig};
+use crate::server::identity;
+use crate::server::pki::Pki;
 use crate::storage::{self, Backend, ROOT};
 use crate::terminal::note;
 use apiserver::export::{OBJECTS_HEADER, PATH};
@@ -86,6 +88,9 @@ pub fn export(args: &ExportArgs) -> Result<(), Error> {
         if entries.is_empty() {
             return Err(format!("found no objects in {source}").into());
         }
+        let pki = Pki { folder: args.location.data_dir()?.join(PKI) };
+        identity::check_copy(&pki, &entries, &args.location.storage)
+            .map_err(|error| format!("{error}. To export this copy anyway, use a --data-dir without pki"))?;
         note!("exporting from {source}");
         output::write(file, revision, entries)
     })

@@ -16,6 +16,9 @@ use clap::{Args, Subcommand};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+/// The directory of the keys, in a data directory and in a backup.
+const PKI: &str = "pki";
+
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
 /// The arguments of `stanchion store`.

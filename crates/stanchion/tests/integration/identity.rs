@@ -101,14 +101,21 @@ fn servers_and_backups_reject_the_copies_that_a_restore_has_replaced() {
         works("store backup --data-dir . saved");
         works(&format!("store restore --data-dir drill {drill} saved"));
         works("store backup --data-dir . after-drill");
+        server.kill();
+        works(&format!("store restore --data-dir export {drill}-of-export saved/objects.jsonl"));
+        for flags in [&drill, &format!("{drill}-of-export")] {
+            assert!(refusal_with(&data, flags).contains("was restored with another data directory"), "{flags}");
+        }
         for (old, new) in [("", &first[..]), (&first[..], &second[..]), (&second[..], "")] {
             server.kill();
             works(&format!("store restore --data-dir . {new} saved"));
             assert!(refusal_with(&data, old).contains("is outdated"), "{old}");
             let flags: Vec<&str> = new.split_whitespace().collect();
             server.restart_with(&flags).unwrap();
-            let (succeeded, log) = run(&data, PROGRAM, &format!("store backup --data-dir . {old} nightly"));
-            assert!(!succeeded && log.contains("is outdated"), "{log}");
+            for command in ["store backup", "export -o"] {
+                let (succeeded, log) = run(&data, PROGRAM, &format!("{command} nightly --data-dir . {old}"));
+                assert!(!succeeded && log.contains("is outdated"), "{log}");
+            }
             works(&format!("store backup --data-dir . {new} nightly"));
             fs::remove_dir_all(data.join("nightly")).unwrap();
             if old.is_empty() {
@@ -120,6 +127,20 @@ fn servers_and_backups_reject_the_copies_that_a_restore_has_replaced() {
         let flags: Vec<&str> = first.split_whitespace().chain(log.split_whitespace().last()).collect();
         server.restart_with(&flags).unwrap();
         works(&format!("store backup --data-dir . {first} accepted"));
+    }
+}
+
+#[tokio::test]
+async fn both_token_keys_survive_restarts_until_a_rotation_finishes() {
+    let mut server = Server::start_durable(Path::new(PROGRAM), &FLAGS).unwrap();
+    for (step, keys) in [("prepare", 2), ("switch", 2), ("finish", 1)] {
+        let (succeeded, log) = run(server.folder(), PROGRAM, &format!("pki rotate {step} --data-dir ."));
+        assert!(succeeded, "{log}");
+        server.reload_cas().unwrap();
+        for _ in 0..2 {
+            server.restart().unwrap();
+            assert_eq!(get(&server, "/openid/v1/jwks").await.matches("kid:").count(), keys, "after {step}");
+        }
     }
 }
 

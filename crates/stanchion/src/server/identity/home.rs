@@ -7,6 +7,7 @@
 use crate::server::pki::{self, Pki, PkiError};
 use apiserver::registry::Stored;
 use bytes::Bytes;
+use kinds::read::Read;
 use object::map;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
@@ -28,12 +29,15 @@ pub enum HomeError {
 
 /// One copy of a cluster's data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Home {
     /// The UID of the namespace `kube-system`.
     pub(super) cluster: String,
     pub(super) generation: u64,
     /// The flags that select the copy, or `None` for the data directory. Their text only serves messages.
     pub(super) etcd: Option<String>,
+    /// Whether it was restored for one data directory. An export can be loaded into etcd for all servers instead.
+    pub(super) is_reserved: bool,
 }
 
 impl std::fmt::Display for Home {
@@ -52,10 +56,11 @@ impl Home {
             let entry = entries.clone().find(|entry| entry.key[..] == *key)?;
             Some(Stored::read(entry.value.clone())?.value(0))
         };
-        let generation = object(GENERATION).and_then(|stored| stored.str_at(&["generation"])?.parse().ok());
+        let restore = object(GENERATION).unwrap_or_default();
         Some(Home {
             cluster: object(NAMESPACE)?.meta_str("uid").to_owned(),
-            generation: generation.unwrap_or(0),
+            generation: restore.text("generation").parse().unwrap_or(0),
+            is_reserved: restore.flag("isReserved"),
             etcd: storage.etcd_address().map(|(url, prefix)| format!("--storage {url} --etcd-prefix {prefix}")),
         })
     }
@@ -94,13 +99,24 @@ impl Home {
         self.cluster == other.cluster && can_coexist && self.rank() > other.rank()
     }
 
+    /// Returns whether `other` is a later copy of the same cluster that belongs to the keys in another directory.
+    pub(super) fn has_missed(&self, other: &Home) -> bool {
+        other.is_reserved && other.replaces(self)
+    }
+
+    /// Returns whether one of `homes` is a copy of the same cluster.
+    pub fn is_among(&self, homes: &[Home]) -> bool {
+        homes.iter().any(|home| home.cluster == self.cluster)
+    }
+
     /// Orders copies. Release 0.4.0 migrated to etcd without raising the generation.
     fn rank(&self) -> (u64, bool) {
         (self.generation, self.etcd.is_some())
     }
 
     /// Raises the generation above those in `known`, and stores it in `entries`.
-    pub fn advance(&mut self, known: &[Home], entries: &mut Vec<Entry>) {
+    pub fn advance(&mut self, known: &[Home], entries: &mut Vec<Entry>, is_reserved: bool) {
+        self.is_reserved = is_reserved;
         let highest = known.iter().map(|home| home.generation).fold(self.generation, u64::max);
         // The clock orders the restores of one backup on machines that share no `pki`.
         let now = u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or(0);
@@ -115,6 +131,7 @@ impl Home {
         let object = map! {
             "apiVersion" => "stanchion.dev/v1", "kind" => "ClusterIdentity",
             "metadata" => map! { "name" => "generation" }, "generation" => self.generation.to_string(),
+            "isReserved" => self.is_reserved,
         };
         Stored::new(&object.into(), 1).raw().clone()
     }

@@ -43,6 +43,15 @@ impl Pki {
         Ok(text.split_whitespace().map(str::to_owned).collect())
     }
 
+    /// Returns the [trusted](Self::trusted) keys, and those that verify tokens during a rotation.
+    pub fn accepted(&self) -> Result<BTreeSet<String>, PkiError> {
+        let mut ids = self.trusted();
+        for file in self.other_token_keys()? {
+            ids.insert(key_id(read_key(&file)?.public_key_raw()));
+        }
+        Ok(ids)
+    }
+
     /// Returns the IDs of the CAs in the bundles, and of the key that signs tokens.
     pub fn trusted(&self) -> BTreeSet<String> {
         let bundles = ["ca.crt", "front-proxy-ca.crt"].map(|name| read(&self.file(name)).unwrap_or_default());
