@@ -60,6 +60,9 @@ works "kube-proxy's old address is reported" is_logged 'kube-proxy connects to a
 says "the join command follows the server's address" 'join second.invalid:6443' "$STANCHION" node join-command
 prints "an edit survives a restart" 'maxPods: 7' document kube-system kubelet-config
 refused "so does a revoked permission" NotFound k get clusterrolebinding kubeadm:node-autoapprove-bootstrap
+says "a working join command has no warning" 'sha256:[0-9a-f]{64}.$' "$STANCHION" node join-command
+k delete rolebinding -n kube-public kubeadm:bootstrap-signer-clusterinfo >/dev/null
+says "blocked discovery is reported" 'fails unless anonymous users' "$STANCHION" node join-command
 stop_server
 
 "$STANCHION" server --data-dir "$work/durable" --listen 127.0.0.1:0 &>"$work/server.err" &

@@ -1,14 +1,15 @@
 //! `stanchion node`: joining real nodes.
 
-use crate::cluster::{ClusterArgs, Failure};
+use crate::cluster::{ClusterArgs, Connection, Failure, Kubeconfig};
 use crate::server::shell_word;
-use crate::terminal::print;
+use crate::terminal::{note, print};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use client::resources::{CONFIG_MAPS, SECRETS};
 use client::{Client, DeleteParams};
 use kinds::read::Read;
 use object::{Value, map};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// How long the server may take to sign cluster-info with a new token.
@@ -58,8 +59,23 @@ pub fn run(args: Args) -> Result<(), Failure> {
     if !ttl.is_zero() && ttl < SIGNING_TIMEOUT {
         return Err(JoinError::ShortTtl.into());
     }
-    print(&runtime.block_on(join_command(&args.cluster.client()?, ttl))?);
+    let (client, config) = args.cluster.configured_client()?;
+    print(&runtime.block_on(join_command(&client, ttl))?);
+    // This is no error, because the token still works with a file, and nodes may take another route than this command.
+    if let Err(error) = runtime.block_on(try_discovery(config)) {
+        note!(
+            "warning: this command fails unless anonymous users can read /api/v1/namespaces/kube-public/configmaps/cluster-info \
+            ({error}); allow that, or join with --discovery-file and --tls-bootstrap-token"
+        );
+    }
     Ok(())
+}
+
+/// Reads cluster-info without credentials, as kubeadm does.
+async fn try_discovery(config: Kubeconfig) -> Result<Value, Failure> {
+    let Kubeconfig { server, authority, insecure, tls_server_name, proxy_url, .. } = config;
+    let anonymous = Kubeconfig { server, authority, insecure, tls_server_name, proxy_url, ..Kubeconfig::default() };
+    cluster_info(&Client::new(Arc::new(Connection::new(&anonymous)?))).await
 }
 
 async fn join_command(client: &Client, ttl: Duration) -> Result<String, Failure> {
