@@ -30,11 +30,10 @@ run_block() {
     script=$(awk -v RS='```' -v text="$2" 'sub(/^sh\n/, "") && index($0, text)' "$docs/$1.md" | grep .) && on_guest "$script"
 }
 
-# Adds the parts of Debian that the minimal disk lacks. BusyBox's sh and kill change their user ID, which the unit forbids.
+# Adds the parts of Debian that the minimal disk lacks. BusyBox's sh changes its user ID, which the unit forbids.
 complete_system() {
     "$guest" feed 1 'cat >/bin/dash' </bin/dash &&
-        printf '#!/bin/sh\nkill "$@"\n' | "$guest" feed 1 'rm /bin/kill && cat >/bin/kill' &&
-        on_guest 'chmod 755 /bin/dash /bin/kill; ln -sf dash /bin/sh; mkdir -p -m 1777 /var/tmp'
+        on_guest 'chmod 755 /bin/dash; ln -sf dash /bin/sh; mkdir -p -m 1777 /var/tmp'
 }
 
 install_archive() {
@@ -151,7 +150,7 @@ save_journal
 prints "neither the server nor a supervised program has failed" '' awk '/Failed with result|ended with|command failed/' "$work/server.err"
 
 stage "root restores the backup from before the rotation" restore
-on_guest 'systemctl start stanchion'
+refused "the start fails" 'stanchion.service failed' on_guest 'systemctl start stanchion'
 stage "the server demands a confirmation" eventually identity_code
 on_guest "echo 'accept-identity-change: \"$(identity_code)\"' >>/etc/stanchion/server.yaml"
 # The failed starts may have reached systemd's limit.

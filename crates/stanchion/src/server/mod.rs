@@ -715,6 +715,9 @@ fn announce(url: &str, kubeconfig: &Path, took: Duration, in_memory: bool) {
     let kept = if in_memory { ", nothing is kept" } else { "" };
     say!("Stanchion {} is ready on {url} after {} ms{kept}", env!("CARGO_PKG_VERSION"), took.as_millis());
     say!("export KUBECONFIG={}", shell_word(&kubeconfig.display().to_string()));
+    if let Err(error) = sd_notify::notify(&[sd_notify::NotifyState::Ready]) {
+        tracing::warn!(%error, "failed to tell systemd that the server is ready");
+    }
 }
 
 /// A word that a shell reads back as it is.

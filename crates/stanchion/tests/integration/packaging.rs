@@ -1,8 +1,10 @@
 //! Checks that the files in `packaging/` match the binary.
 
 use regex::Regex;
+use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Stdio};
+use std::time::Duration;
 
 fn packaged(name: &str) -> (PathBuf, String) {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../packaging").join(name);
@@ -49,6 +51,22 @@ fn the_unit_reads_its_configuration_file_if_there_is_one() {
 }
 
 #[test]
+fn the_server_tells_systemd_when_it_is_ready() {
+    let dir = tempfile::tempdir().unwrap();
+    let socket = UnixDatagram::bind(dir.path().join("notify")).unwrap();
+    socket.set_read_timeout(Some(Duration::from_secs(120))).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_stanchion"));
+    command.args(["server", "--listen", "127.0.0.1:0", "--data-dir"]).arg(dir.path().join("data"));
+    let mut server = command.env("NOTIFY_SOCKET", dir.path().join("notify")).stdout(Stdio::null()).spawn().unwrap();
+    let mut message = [0; 64];
+    let length = socket.recv(&mut message);
+    server.kill().unwrap();
+    server.wait().unwrap();
+    assert_eq!(&message[..length.unwrap()], b"READY=1\n");
+    assert!(dir.path().join("data/admin.kubeconfig").exists());
+}
+
+#[test]
 fn the_version_command_prints_the_version() {
     let output = Command::new(env!("CARGO_BIN_EXE_stanchion")).arg("version").output().unwrap();
     assert_eq!(String::from_utf8(output.stdout).unwrap(), concat!("stanchion ", env!("CARGO_PKG_VERSION"), "\n"));
@@ -58,7 +76,7 @@ fn the_version_command_prints_the_version() {
 #[ignore = "needs systemd-analyze"]
 fn the_unit_is_one_that_systemd_takes() {
     let (unit, text) = packaged("stanchion.service");
-    assert!(text.contains("\nExecReload=/bin/kill -HUP $MAINPID\n"));
+    assert!(text.contains("\nExecReload=/bin/sh -c 'kill -HUP $$MAINPID'\n"));
     let folder = tempfile::tempdir().unwrap();
     let copy = folder.path().join("stanchion.service");
     std::fs::write(&copy, text.replace("/usr/local/bin/stanchion", env!("CARGO_BIN_EXE_stanchion"))).unwrap();
