@@ -46,7 +46,7 @@ start_control_plane() {
 has_field() { [ "$(field "$1" "$2")" = "$3" ]; }
 pod_subnet() { field "node/guest-$1" .spec.podCIDR | grep /; }
 
-# join_node NUMBER: joins a machine, and connects its Pods as docs/real-nodes.md describes.
+# join_node NUMBER: joins a machine, and connects its Pods with a bridge and a route, which needs no image.
 join_node() {
     local command subnet
     command=$("$STANCHION" node join-command) && "$guest" sh "$1" "$command" && subnet=$(eventually pod_subnet "$1") || return

@@ -189,6 +189,7 @@ class Catalog:
                 yield self.client(f"kubectl-{minor}/{name}", f"clients/install/with kubectl {minor} {script}", files, SERVER, f"{CLIENTS} curl openssl")
         kubelet = f"clients/kubelet {SHELL_FIXTURE}"
         yield self.client("real-nodes/programs", "clients/kubelet/programs.sh", kubelet, SERVER, f"{CLIENTS} ps")
+        yield self.client("real-nodes/add-ons", "clients/kubelet/add-ons.sh", kubelet, SERVER, CLIENTS)
         # An emulated machine needs a core to itself.
         yield self.client("real-nodes/node", "clients/kubelet/node.sh", kubelet, needs="emulated-node jq curl", is_exclusive=True)
 

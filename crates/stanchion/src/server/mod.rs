@@ -421,6 +421,7 @@ async fn serve(
     let start = real::Start { args: &args, address, settings: &cluster, nodes: &nodes, plugins };
     start.check(store.as_ref()).await?;
     let kubeadm = real::kubeadm::Cluster::of(&start, &settings.root_ca)?;
+    let add_ons = real::AddOns::read(&args.real.add_ons, kubeadm.as_ref().filter(|_| args.manager))?;
     if args.is_rehearsal {
         return Ok(None);
     }
@@ -475,6 +476,7 @@ async fn serve(
         nodes,
         autoscaler,
         programs,
+        add_ons,
         lease,
         access,
         managed,

@@ -28,7 +28,7 @@ pub struct Args {
 
     /// PEM bundle of the CAs of the kubelets' serving certificates [default: kubelets are not verified]
     #[arg(long, value_name = "FILE", env = "STANCHION_KUBELET_CERTIFICATE_AUTHORITY")]
-    kubelet_certificate_authority: Option<PathBuf>,
+    pub(super) kubelet_certificate_authority: Option<PathBuf>,
 
     /// PEM client certificate for requests to kubelets [default: one from the server's CA]
     #[arg(long, value_name = "FILE", env = "STANCHION_KUBELET_CLIENT_CERTIFICATE")]

@@ -30,6 +30,7 @@ pub(super) struct Work {
     pub(super) nodes: NodeSettings,
     pub(super) autoscaler: AutoscalerSettings,
     pub(super) programs: Vec<real::Program>,
+    pub(super) add_ons: real::AddOns,
     /// The name of the Lease for the election.
     pub(super) lease: &'static str,
     pub(super) access: real::Access,
@@ -126,7 +127,7 @@ impl Work {
             None => self.open().await,
         };
         if let Some(opened) = opened {
-            opened.run().await;
+            tokio::join!(opened.run(), self.add_ons.apply(&self.server));
         }
         pending().await
     }

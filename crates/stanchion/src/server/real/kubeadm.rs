@@ -20,14 +20,15 @@ use std::time::Duration;
 
 const RETRY: Duration = Duration::from_secs(5);
 
-/// The cluster information for a joining node.
+/// The cluster information for a joining node, and for the add-ons.
 pub struct Cluster {
     /// `HOST:PORT`.
-    endpoint: String,
+    pub(super) endpoint: String,
     ca: String,
     service_ranges: Vec<String>,
-    pod_ranges: Vec<PodRange>,
-    dns: IpAddr,
+    pub(super) pod_ranges: Vec<PodRange>,
+    pub(super) dns: IpAddr,
+    pub(super) verifies_kubelets: bool,
 }
 
 /// A YAML document in a ConfigMap.
@@ -57,6 +58,7 @@ impl Cluster {
             dns: service_ranges.first().and_then(|range| dns_address(range.parse().ok()?)).ok_or_else(too_small)?,
             service_ranges,
             pod_ranges: nodes.pod_ranges.clone(),
+            verifies_kubelets: args.node_access.kubelet_certificate_authority.is_some(),
         }))
     }
 

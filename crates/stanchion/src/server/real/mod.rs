@@ -1,9 +1,11 @@
-//! `--workloads real`: upstream's programs that run beside the server, and the objects that `kubeadm join` reads.
+//! `--workloads real`: upstream's programs that run beside the server or on the nodes, and the objects that `kubeadm join` reads.
 
+mod add_ons;
 pub(super) mod kubeadm;
 mod preflight;
 mod supervisor;
 
+pub(super) use add_ons::AddOns;
 pub(super) use preflight::{Start, read};
 pub(super) use supervisor::{Program, write_metrics};
 
@@ -28,6 +30,10 @@ const MISSING_CONTROLLERS: [&str; 7] = [
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub struct Args {
+    /// Components to run on real nodes: `all` or NAME installs and updates them, and -NAME removes one
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',', allow_hyphen_values = true, env = "STANCHION_ADD_ONS")]
+    pub(super) add_ons: Vec<String>,
+
     /// Scheduler to run with --workloads real, or none to run your own [default: kube-scheduler in PATH]
     #[arg(long, value_name = "PROGRAM", env = "STANCHION_KUBE_SCHEDULER")]
     kube_scheduler: Option<PathBuf>,

@@ -43,7 +43,7 @@ impl Start<'_> {
             self.check_service_ranges(&stored)?;
         }
         if let Some(published) = published {
-            self.warn_of_new_pod_ranges(&published);
+            self.check_pod_ranges(&published)?;
         }
         let proxy = read(store, "configmaps/kube-system/kube-proxy").await.unwrap_or_default();
         if proxy.str_at(&["data", "kubeconfig.conf"]).is_some_and(|text| !text.contains(&format!("//{endpoint}"))) {
@@ -72,15 +72,22 @@ impl Start<'_> {
         Err(FlagError::Value("service-cluster-ip-range", message))
     }
 
-    fn warn_of_new_pod_ranges(&self, published: &Value) {
+    /// The add-ons would disconnect the Pods outside the new ranges.
+    fn check_pod_ranges(&self, published: &Value) -> Result<(), FlagError> {
         let config =
             object::yaml::parse(published.sub("data").text("ClusterConfiguration").as_bytes()).unwrap_or_default();
         let ranges = &self.nodes.pod_ranges;
         for old in config.sub("networking").text("podSubnet").split(',').flat_map(str::parse::<ipnet::IpNet>) {
             if !ranges.is_empty() && !ranges.iter().any(|range| range.network().contains(&old)) {
-                tracing::warn!("--cluster-cidr no longer contains {old}, but existing nodes keep their subnets");
+                let change = format!("no longer contains {old}, but existing nodes keep their subnets");
+                if !self.args.real.add_ons.is_empty() {
+                    let remedy = "if that is intended, start once without --add-ons";
+                    return Err(FlagError::Value("cluster-cidr", format!("{change}; {remedy}")));
+                }
+                tracing::warn!("--cluster-cidr {change}");
             }
         }
+        Ok(())
     }
 
     fn warn_of_flags(&self) {
