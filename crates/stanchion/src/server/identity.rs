@@ -62,12 +62,19 @@ struct Binding {
     homes: Vec<Home>,
     /// Whether the keys may serve only their current cluster even without a marker. Release 0.4.0 let them serve any.
     is_exclusive: bool,
+    /// Whether even a restored export must be recorded in `pki`. Release 0.4.0 let any machine restore one for all servers.
+    is_strict: bool,
 }
 
 impl Binding {
     fn read(pki: &Pki, is_required: bool) -> Result<Binding, Error> {
         let homes = Home::all(pki)?;
-        Ok(Binding { marker: Marker::read(pki)?, is_exclusive: is_required && !homes.is_empty(), homes })
+        Ok(Binding {
+            marker: Marker::read(pki)?,
+            is_exclusive: is_required && !homes.is_empty(),
+            homes,
+            is_strict: false,
+        })
     }
 }
 
@@ -105,11 +112,12 @@ enum Mismatch {
 
 /// Decides whether keys may serve the copy `found`. `record` is `None` if the store is empty.
 fn decide(binding: &Binding, found: Option<&Home>, record: Option<&Record>, keys: &Keys) -> Result<(), Mismatch> {
-    let Binding { marker, homes, is_exclusive } = binding;
+    let Binding { marker, homes, is_exclusive, is_strict } = binding;
     if let Some(home) = found.and_then(|found| homes.iter().find(|home| home.replaces(found))) {
         return Err(Mismatch::Outdated(home.clone()));
     }
-    if let Some(home) = found.and_then(|found| homes.iter().find(|home| home.has_missed(found))) {
+    let needs_record = found.filter(|found| found.is_reserved || *is_strict);
+    if let Some(home) = needs_record.and_then(|found| homes.iter().find(|home| found.replaces(home))) {
         return Err(Mismatch::RestoredElsewhere(home.clone()));
     }
     let Some(record) = record else {
@@ -178,7 +186,8 @@ pub fn check_saved(pki: &Pki, evidence: Evidence, origin: Option<&crate::storage
     let record = record.map_or_else(|| Some(Record::of_root_ca(root_ca, &keys)), Record::decode);
     let record = record.ok_or(format!("{KEY} is damaged"))?;
     let found = origin.and_then(|storage| Home::of(home.iter(), storage));
-    match decide(&Binding::read(pki, true)?, found.as_ref(), Some(&record), &keys) {
+    let binding = Binding { is_strict: true, ..Binding::read(pki, true)? };
+    match decide(&binding, found.as_ref(), Some(&record), &keys) {
         Ok(()) => Ok(true),
         Err(Mismatch::OtherTokenKey) => Ok(false),
         Err(mismatch) => Err(mismatch.into()),
@@ -199,6 +208,8 @@ pub(super) struct Identity<'a> {
     pub storage: &'a crate::storage::Args,
     /// Whether a cluster without a record gets one. One that has a record is always checked.
     pub is_required: bool,
+    /// Whether a copy that was restored from an export needs a confirmation, unless `pki` has recorded it.
+    pub is_strict: bool,
     /// The value of `--accept-identity-change`.
     pub accepted: Option<&'a str>,
 }
@@ -272,7 +283,7 @@ impl Identity<'_> {
         if self.is_temporary {
             return Ok(None);
         }
-        let binding = Binding::read(self.pki, self.is_required)?;
+        let binding = Binding { is_strict: self.is_strict, ..Binding::read(self.pki, self.is_required)? };
         let marker = &binding.marker;
         let found = Home::of_store(store, self.storage).await?;
         let entry = store.get(KEY, None).await?;

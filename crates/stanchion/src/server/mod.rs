@@ -285,7 +285,8 @@ impl Args {
     fn identity<'a>(&'a self, pki: &'a pki::Pki) -> Identity<'a> {
         let accepted = self.accept_identity_change.as_deref();
         let storage = self.storage.common();
-        Identity { pki, is_temporary: self.in_memory, storage, is_required: self.owns_cluster(), accepted }
+        let is_strict = self.effective.semantics() >= Semantics::V0_5;
+        Identity { pki, is_temporary: self.in_memory, storage, is_required: self.owns_cluster(), is_strict, accepted }
     }
 }
 

@@ -66,8 +66,7 @@ async fn load(args: &ImportArgs, default_revision: impl Fn(Revision) -> Revision
     let is_plain_copy =
         revision == exported && known.is_empty() && !args.location.storage.is_etcd() && !args.file.is_dir();
     if let Some(home) = home.as_mut().filter(|_| !is_plain_copy) {
-        let is_drill = args.location.storage.is_etcd() && args.location.data_dir.is_some() && !home.is_among(&known);
-        home.advance(&known, &mut entries, args.file.is_dir() || is_drill);
+        home.advance(&known, &mut entries, args.file.is_dir());
     }
     let with_expiry = |entry: Entry| {
         let expires = expiry(&entry.key);

@@ -103,9 +103,11 @@ fn servers_and_backups_reject_the_copies_that_a_restore_has_replaced() {
         works("store backup --data-dir . after-drill");
         server.kill();
         works(&format!("store restore --data-dir export {drill}-of-export saved/objects.jsonl"));
-        for flags in [&drill, &format!("{drill}-of-export")] {
+        for flags in [&drill, &format!("{drill}-of-export --semantics=0.5")] {
             assert!(refusal_with(&data, flags).contains("was restored with another data directory"), "{flags}");
         }
+        let (succeeded, log) = run(&data, PROGRAM, &format!("store backup --data-dir . {drill}-of-export stale"));
+        assert!(!succeeded && log.contains("was restored with another data directory"), "{log}");
         for (old, new) in [("", &first[..]), (&first[..], &second[..]), (&second[..], "")] {
             server.kill();
             works(&format!("store restore --data-dir . {new} saved"));

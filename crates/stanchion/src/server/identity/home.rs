@@ -36,7 +36,7 @@ pub struct Home {
     pub(super) generation: u64,
     /// The flags that select the copy, or `None` for the data directory. Their text only serves messages.
     pub(super) etcd: Option<String>,
-    /// Whether it was restored for one data directory. An export can be loaded into etcd for all servers instead.
+    /// Whether it was restored together with keys, and so for one data directory. An export is not.
     pub(super) is_reserved: bool,
 }
 
@@ -97,16 +97,6 @@ impl Home {
         // A data directory has one store, so a user who moves an earlier one back has chosen it.
         let can_coexist = self.etcd.is_some() || other.etcd.is_some();
         self.cluster == other.cluster && can_coexist && self.rank() > other.rank()
-    }
-
-    /// Returns whether `other` is a later copy of the same cluster that belongs to the keys in another directory.
-    pub(super) fn has_missed(&self, other: &Home) -> bool {
-        other.is_reserved && other.replaces(self)
-    }
-
-    /// Returns whether one of `homes` is a copy of the same cluster.
-    pub fn is_among(&self, homes: &[Home]) -> bool {
-        homes.iter().any(|home| home.cluster == self.cluster)
     }
 
     /// Orders copies. Release 0.4.0 migrated to etcd without raising the generation.

@@ -59,7 +59,7 @@ fn the_formats_of_release_0_5_stay_readable() {
     let homes: Vec<Home> = serde_json::from_str(&json::to_string(fixture.sub("homes"))).unwrap();
     assert_eq!(homes[1].encode(), Stored::new(fixture.sub("generation"), 1).raw());
     assert!(homes[1].to_string().contains("/restored"));
-    let binding = Binding { marker: Some(marker.clone()), homes, is_exclusive: true };
+    let binding = Binding { marker: Some(marker.clone()), homes, is_exclusive: true, is_strict: true };
     assert_eq!(decide(&binding, binding.homes.last(), Some(&record), &keys), Ok(()));
     assert_eq!(marker.signing_ca, record.signing_ca);
     assert_eq!(marker.keys.len(), 2);
@@ -79,7 +79,14 @@ fn each_change_has_its_own_code() {
     let keys = Keys { cas: Vec::new(), token_keys: Vec::new() };
     let code = |is_temporary, flags: &[&str]| {
         let storage = storage(flags);
-        let identity = Identity { pki: &pki, is_temporary, storage: &storage, is_required: true, accepted: None };
+        let identity = Identity {
+            pki: &pki,
+            is_temporary,
+            storage: &storage,
+            is_required: true,
+            is_strict: false,
+            accepted: None,
+        };
         let error = identity.confirm(&binding, None, None, &keys).unwrap_err().to_string();
         error.rsplit('=').next().unwrap().to_owned()
     };
@@ -100,8 +107,14 @@ async fn a_start_without_a_record_still_notes_its_storage() {
     let store = store::Embedded::in_memory(store::Options::default());
     for flags in [vec!["--encryption-provider-config=file"], vec![]] {
         let storage = storage(&flags);
-        let identity =
-            Identity { pki: &pki, is_temporary: false, storage: &storage, is_required: false, accepted: None };
+        let identity = Identity {
+            pki: &pki,
+            is_temporary: false,
+            storage: &storage,
+            is_required: false,
+            is_strict: false,
+            accepted: None,
+        };
         identity.record_storage(&store).await.unwrap();
         assert_eq!(dir.path().join("pki/encrypted-at-rest").exists(), storage.has_encryption());
     }
@@ -117,7 +130,14 @@ async fn a_key_that_is_replaced_by_hand_is_retired() {
     std::fs::copy(pki.file("sa.key"), saved.file("sa.key")).unwrap();
     let store = store::Embedded::in_memory(store::Options::default());
     let storage = storage(&[]);
-    let identity = Identity { pki: &pki, is_temporary: false, storage: &storage, is_required: true, accepted: None };
+    let identity = Identity {
+        pki: &pki,
+        is_temporary: false,
+        storage: &storage,
+        is_required: true,
+        is_strict: false,
+        accepted: None,
+    };
     identity.commit(&store, &Tokens::default()).await.unwrap();
     assert!(!pki.supersedes(&saved).unwrap());
 
