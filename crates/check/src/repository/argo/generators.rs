@@ -12,6 +12,7 @@ use crate::unknown::{Unknowns, has_placeholder};
 use object::selector::Labels;
 use object::{Map, Value, map, yaml};
 use std::collections::{BTreeSet, HashSet};
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use template::MissingKey;
 
@@ -154,9 +155,9 @@ impl Generators<'_> {
             GitSource::new(text(options, &["repoURL"]), &scalar(options, &["revision"]), self.file, self.names);
         self.revisions.insert(format!("{} {}", source.url, source.revision));
         let is_visible = |path: &PathBuf| !path.iter().any(|name| name.as_encoded_bytes().starts_with(b"."));
-        let directories = self
-            .select(&top, list(options, &["directories"]), |pattern| paths::expand(&top, &pattern.replace("**", "*")));
-        for directory in directories.iter().filter(|it| top.join(it).is_dir() && is_visible(it)) {
+        let directories =
+            self.select(&top, list(options, &["directories"]), |pattern| matching_directories(&top, pattern));
+        for directory in directories.iter().filter(|it| is_visible(it)) {
             all.push(self.path_parameters(options, directory, None));
         }
         let rules = list(options, &["files"]);
@@ -228,19 +229,69 @@ fn depends_on_cluster([base, overlay]: [&Value; 2], keys: [&[Option<Value>]; 2])
     may_match && (selects_fewer || keys[0] != keys[1])
 }
 
-/// Returns the files that a pattern matches. By default, Argo CD lists them with Git, whose `*` also matches a slash.
-fn matching_files(top: &Path, pattern: &str) -> Vec<PathBuf> {
-    let mut files = paths::expand(top, pattern);
-    if let Some((start, _)) = pattern.split_once('*') {
-        let directory = start.rsplit_once('/').map_or("", |(directory, _)| directory);
-        let nested = paths::expand(top, &format!("{directory}/**/*")).into_iter();
-        files.extend(nested.filter(|file| wildcard::matches(pattern, &paths::relative(top, file).to_string_lossy())));
-    }
-    files.retain(|file| file.is_file());
+/// Returns the directories that a pattern matches. Argo CD compares the text of their paths, so `./a` and `a/` match nothing.
+fn matching_directories(top: &Path, pattern: &str) -> Vec<PathBuf> {
+    pattern.split('/').fold(vec![top.to_owned()], |parents, step| {
+        let children = parents.iter().flat_map(std::fs::read_dir).flatten().flatten().map(|entry| entry.path());
+        children.filter(|child| wildcard::matches(step, files::name(child)) && child.is_dir()).collect()
+    })
+}
+
+/// Returns the files that a pattern matches. By default, Argo CD lists them with Git, whose wildcards also match a slash,
+/// and for which a directory stands for all files below it.
+fn matching_files(top: &Path, written: &str) -> Vec<PathBuf> {
+    let path = paths::within(written);
+    let is_literal = |name: &&OsStr| !name.to_string_lossy().contains(['*', '?', '[', '\\']);
+    let start = top.join(path.iter().take_while(is_literal).collect::<PathBuf>());
+    let pattern = path.to_string_lossy().replace("[!", "[^");
+    let mut files = [paths::expand(&start, "**/*"), vec![start]].concat();
+    files.retain(|file| {
+        let name = paths::relative(top, file);
+        name.starts_with(&path) || wildcard::matches(&pattern, &name.to_string_lossy())
+    });
+    // With the optional globbing, `a/**/b` also matches `a/b`.
+    files.extend(paths::expand(top, written));
+    files.retain(|file| file.is_file() && !written.is_empty());
     files
 }
 
 fn flatten(parameters: &Value) -> Map {
     let leaves = field::leaves("", parameters).into_iter();
     leaves.map(|(path, value)| (field::dotted(&path).trim_start_matches('.').to_owned(), scalar(value, &[]))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the matches among the directories `apps/web` and `apps/_new`, which each have the file `a.json`.
+    fn matches(find: fn(&Path, &str) -> Vec<PathBuf>, pattern: &str) -> String {
+        let top = tempfile::tempdir().unwrap();
+        let apps = top.path().join("apps");
+        for directory in ["web", "_new"].map(|name| apps.join(name)) {
+            std::fs::create_dir_all(&directory).unwrap();
+            std::fs::write(directory.join("a.json"), "{}").unwrap();
+        }
+        let found = BTreeSet::from_iter(find(top.path(), pattern));
+        found.iter().map(|path| paths::relative(&apps, path).display().to_string()).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn directories_match_as_in_go() {
+        for (pattern, found) in [("apps/**", "_new web"), ("apps/[^_]*", "web"), ("apps/[!_]*", "_new")] {
+            assert_eq!(matches(matching_directories, pattern), found, "{pattern}");
+        }
+        for pattern in ["apps/*/", "./apps/*", "/apps/*", "apps//web", "apps/*/*", "apps/["] {
+            assert_eq!(matches(matching_directories, pattern), "", "{pattern}");
+        }
+    }
+
+    #[test]
+    fn files_match_as_in_git() {
+        for pattern in
+            ["apps/[^_]*/a.json", "apps/[!_]*.json", "./apps/w*.json", "apps/web", "apps?web/a.json", "apps/web/a.json"]
+        {
+            assert_eq!(matches(matching_files, pattern), "web/a.json", "{pattern}");
+        }
+    }
 }
