@@ -32,6 +32,8 @@ works "DNS has the address that the kubelets use" has_text configmap/kubelet-con
 works "kube-proxy has the server's address" has_text daemonset/kube-proxy '"first.invalid"'
 works "flannel has the Pod range" has_text daemonset/flannel 10.244.0.0/16
 works "local volumes are the default" soon has_text storageclass/local-path 'is-default-class": "true"'
+k label storageclass local-path app.oam.dev/component- >/dev/null
+works "an edit of the class is reverted" soon has_text storageclass/local-path '"app.oam.dev/component": "local-path"'
 system delete configmap coredns >/dev/null
 works "a deleted object returns" soon system get configmap coredns
 system patch application coredns --type json \

@@ -32,6 +32,7 @@ apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata: {name: local-path}
 provisioner: rancher.io/local-path
+reclaimPolicy: Delete
 volumeBindingMode: WaitForFirstConsumer
 ---
 apiVersion: v1

@@ -13,14 +13,14 @@ pub const NAMESPACE: &str = "kube-system";
 pub const LABEL: &str = "stanchion.dev/add-on";
 /// The name of the add-on for volumes, and of its StorageClass.
 pub const LOCAL_PATH: &str = "local-path";
-/// Allows edits to the immutable fields of a StorageClass. Replacing one does not affect its volumes.
+/// Allows edits to the immutable fields of a StorageClass, which must declare them. Replacing one does not affect its volumes.
 const POLICIES: &str = "
 - name: replace-classes
   type: resource-update
   properties:
     rules:
     - selector: {resourceTypes: [StorageClass]}
-      strategy: {recreateFields: [reclaimPolicy, volumeBindingMode, parameters]}";
+      strategy: {recreateFields: [reclaimPolicy, volumeBindingMode]}";
 
 /// An upstream component that runs on the nodes.
 #[derive(Debug, PartialEq)]
