@@ -162,7 +162,8 @@ impl Generators<'_> {
         }
         let rules = list(options, &["files"]);
         let selected = self.select(&top, rules, |pattern| matching_files(&top, pattern));
-        // With the optional globbing of Argo CD, `*` matches no slash. It cannot be in use if it finds nothing.
+        // With the optional globbing of Argo CD, `*` matches no slash, and `a/**/b` matches `a/b`. It cannot be in use if
+        // it finds nothing.
         let mut strict = self.select(&top, rules, |pattern| paths::expand(&top, pattern));
         strict.retain(|file| top.join(file).is_file());
         self.assumes_globbing |= !strict.is_empty() && strict != selected;
@@ -189,7 +190,12 @@ impl Generators<'_> {
             rules.flat_map(|rule| expand(text(rule, &["path"]))).collect::<BTreeSet<_>>()
         });
         let paths = included.difference(&excluded).filter_map(|path| path.strip_prefix(top).ok());
-        paths.filter(|path| self.work_trees.has(top, path)).map(Path::to_owned).collect()
+        // Neither Git nor Argo CD enters a link to a directory.
+        let is_linked = |path: &Path| {
+            let steps = path.ancestors().filter(|step| step.file_name().is_some());
+            steps.map(|step| top.join(step)).any(|step| step.is_symlink() && step.is_dir())
+        };
+        paths.filter(|path| !is_linked(path) && self.work_trees.has(top, path)).map(Path::to_owned).collect()
     }
 
     fn path_parameters(&self, options: &Value, directory: &Path, file: Option<&str>) -> Value {
@@ -249,8 +255,6 @@ fn matching_files(top: &Path, written: &str) -> Vec<PathBuf> {
         let name = paths::relative(top, file);
         name.starts_with(&path) || wildcard::matches(&pattern, &name.to_string_lossy())
     });
-    // With the optional globbing, `a/**/b` also matches `a/b`.
-    files.extend(paths::expand(top, written));
     files.retain(|file| file.is_file() && !written.is_empty());
     files
 }
@@ -293,5 +297,6 @@ mod tests {
         {
             assert_eq!(matches(matching_files, pattern), "web/a.json", "{pattern}");
         }
+        assert_eq!(matches(matching_files, "apps/*/**/a.json"), "");
     }
 }

@@ -15,6 +15,9 @@ spec:
     let files = [("set.yaml", set), ("apps/web/a.yaml", CONFIG_MAP), (".gitignore", "*.log")];
     let old = repository(&[&files[..], &[("apps/db/a.yaml", CLAIM)]].concat());
     let new = repository(&files);
+    let linked = repository(&[&files[..], &[("shared/db/a.yaml", CLAIM)]].concat());
+    std::os::unix::fs::symlink("../shared/db", linked.path().join("apps/db")).unwrap();
+    expect(&compare(old.path(), linked.path()), "data loss", true);
     std::fs::create_dir_all(new.path().join("apps/db/empty")).unwrap();
     expect(&compare(old.path(), new.path()), "data loss", true);
     assert!(Command::new("git").args(["init", "-q"]).current_dir(new.path()).status().unwrap().success());
