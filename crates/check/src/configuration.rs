@@ -71,8 +71,9 @@ pub struct ConfigurationError {
     message: String,
 }
 
-/// Parses a pattern of `--exclude`.
+/// Parses a pattern of `--exclude`. As in a shell, `[^` and `[!` both negate a class.
 pub fn exclusion(text: &str) -> Result<Pattern, String> {
+    let text = text.replace("[^", "[!");
     Pattern::new(text.trim_start_matches("./").trim_end_matches('/')).map_err(|error| error.to_string())
 }
 
@@ -253,6 +254,12 @@ mod tests {
         let file = directory.path().join("c.yaml");
         std::fs::write(&file, bytes).unwrap();
         Configuration::read(&file).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn a_caret_negates_a_class() {
+        let pattern = exclusion("envs/[^p]*").unwrap();
+        assert!(pattern.matches("envs/dev") && !pattern.matches("envs/prod"));
     }
 
     #[test]
