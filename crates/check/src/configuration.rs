@@ -71,10 +71,9 @@ pub struct ConfigurationError {
     message: String,
 }
 
-/// Parses a pattern of `--exclude`. As in a shell, `[^` and `[!` both negate a class.
+/// Parses a pattern of `--exclude`.
 pub fn exclusion(text: &str) -> Result<Pattern, String> {
-    let text = text.replace("[^", "[!");
-    Pattern::new(text.trim_start_matches("./").trim_end_matches('/')).map_err(|error| error.to_string())
+    pattern::parse(text.trim_start_matches("./").trim_end_matches('/')).map_err(|error| error.to_string())
 }
 
 impl Configuration {

@@ -83,7 +83,7 @@ impl Finding {
 /// Selects the steps and faults, the request that met the fault, and the requests for the worst-affected object.
 fn excerpt(run: &Recording, has_trigger: bool) -> Vec<String> {
     let affected = run.symptoms.first().and_then(Symptom::object);
-    let name = affected.and_then(|id| glob::Pattern::new(&id.name).ok());
+    let name = affected.and_then(|id| pattern::parse(&id.name).ok());
     let is_affected = |id: &Id| {
         affected.iter().all(|it| it.kind == id.kind) && name.iter().all(|it| id.name.is_empty() || it.matches(&id.name))
     };

@@ -1,8 +1,8 @@
 //! Selects the files to read.
 
 use crate::{Finding, Severity};
-use glob::{MatchOptions, Pattern};
 use object::{Value, yaml};
+use pattern::{MatchOptions, Pattern};
 use std::collections::{HashSet, VecDeque};
 use std::path::{Path, PathBuf};
 

@@ -7,7 +7,7 @@ pub(crate) mod origin;
 pub(crate) mod path;
 pub(crate) mod place;
 
-pub use glob::Pattern;
+pub use pattern::Pattern;
 
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::inventory::Deployer;

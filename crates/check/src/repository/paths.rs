@@ -129,9 +129,9 @@ pub(super) fn within(written: &str) -> PathBuf {
     clean(Path::new(written.trim_start_matches('/')))
 }
 
-/// Returns the existing paths that a glob pattern matches below a directory, in name order. `[^` and `[!` both negate.
+/// Returns the existing paths that a glob pattern matches below a directory, in name order.
 pub(super) fn expand(directory: &Path, pattern: &str) -> Vec<PathBuf> {
-    let escaped = PathBuf::from(glob::Pattern::escape(&directory.to_string_lossy()));
-    let pattern = clean(&escaped.join(pattern.trim_start_matches('/').replace("[^", "[!")));
-    glob::glob(&pattern.to_string_lossy()).into_iter().flatten().flatten().collect()
+    let escaped = PathBuf::from(pattern::Pattern::escape(&directory.to_string_lossy()));
+    let pattern = clean(&escaped.join(pattern.trim_start_matches('/')));
+    pattern::paths(&pattern.to_string_lossy())
 }

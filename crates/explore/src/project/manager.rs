@@ -30,10 +30,7 @@ pub(super) fn build(container: &mut Container, directory: &Path) -> Result<Strin
 }
 
 fn main_file() -> Option<PathBuf> {
-    MAIN_FILES.iter().find_map(|pattern| {
-        let matches: Vec<PathBuf> = glob::glob(pattern).ok()?.flatten().collect();
-        <[PathBuf; 1]>::try_from(matches).ok().map(|[file]| file)
-    })
+    MAIN_FILES.iter().find_map(|text| <[PathBuf; 1]>::try_from(pattern::paths(text)).ok().map(|[file]| file))
 }
 
 /// Builds a package with an overlay, which changes no file of the project.

@@ -2,7 +2,7 @@
 
 use super::Id;
 use crate::Error;
-use glob::Pattern;
+use pattern::Pattern;
 use serde::{Deserialize, Serialize};
 use std::str::FromStr;
 
@@ -41,7 +41,7 @@ impl FromStr for Ignore {
     fn from_str(text: &str) -> Result<Ignore, Error> {
         let invalid =
             || Error::Expected("KIND[/[NAMESPACE/]NAME][:FIELD], such as Secret/tls-* or '*:status.attempts'");
-        let pattern = |text: &str| Pattern::new(text).ok().filter(|_| !matches!(text, "" | ".")).ok_or_else(invalid);
+        let pattern = |text: &str| pattern::parse(text).ok().filter(|_| !matches!(text, "" | ".")).ok_or_else(invalid);
         let (object, field) = text.split_once(':').map_or((text, None), |(object, field)| (object, Some(field)));
         let (kind, namespace, name) = match object.split('/').collect::<Vec<_>>()[..] {
             [kind, ..] if kind.contains('.') => return Err(invalid()),
@@ -83,6 +83,12 @@ mod tests {
         let ignore: Ignore = "*:status.count".parse().unwrap();
         let paths = [".status.count", ".status.count.a", ".status.counter", ".status"];
         assert_eq!(paths.map(|path| ignore.covers_field(path)), [true, true, false, false]);
+    }
+
+    #[test]
+    fn a_negated_class_keeps_what_it_names() {
+        let ignore: Ignore = "*:status.[^c]*".parse().unwrap();
+        assert_eq!([".status.count", ".status.time"].map(|path| ignore.covers_field(path)), [false, true]);
     }
 
     #[test]

@@ -61,11 +61,11 @@ enum Output {
 #[derive(Debug, ClapArgs)]
 struct Selection {
     /// Select the clients with this user or user agent; * is a wildcard; can be repeated
-    #[arg(long, value_name = "PATTERN", value_parser = Pattern::new)]
+    #[arg(long, value_name = "PATTERN", value_parser = pattern::parse)]
     client: Vec<Pattern>,
 
     /// Leave out the clients with this user or user agent; can be repeated
-    #[arg(long, value_name = "PATTERN", value_parser = Pattern::new)]
+    #[arg(long, value_name = "PATTERN", value_parser = pattern::parse)]
     ignore_client: Vec<Pattern>,
 }
 

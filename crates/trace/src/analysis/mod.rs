@@ -15,8 +15,8 @@ pub mod unresolved;
 
 pub use client::{Client, ClientFilter};
 pub use faults::FaultActivity;
-pub use glob::Pattern;
 pub use object::{ObjectQuery, ObjectRef};
+pub use pattern::Pattern;
 
 use crate::record::{Request, Run};
 use crate::remarks::{Remarks, Source};

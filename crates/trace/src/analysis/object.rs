@@ -94,7 +94,7 @@ impl ObjectQuery {
             [resource, name] => (Some(resource), namespace, name),
             _ => (None, namespace, text),
         };
-        let pattern = |text: &str| Pattern::new(text).map_err(|error| format!("invalid pattern \"{text}\": {error}"));
+        let pattern = |text: &str| pattern::parse(text).map_err(|error| format!("invalid pattern \"{text}\": {error}"));
         let namespace = namespace.map(pattern).transpose()?;
         Ok(ObjectQuery { resource: resource.map(str::to_lowercase), namespace, name: pattern(name)? })
     }

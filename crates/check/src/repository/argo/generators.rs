@@ -249,7 +249,7 @@ fn matching_files(top: &Path, written: &str) -> Vec<PathBuf> {
     let path = paths::within(written);
     let is_literal = |name: &&OsStr| !name.to_string_lossy().contains(['*', '?', '[', '\\']);
     let start = top.join(path.iter().take_while(is_literal).collect::<PathBuf>());
-    let pattern = path.to_string_lossy().replace("[!", "[^");
+    let pattern = pattern::negating_with('^', &path.to_string_lossy());
     let mut files = [paths::expand(&start, "**/*"), vec![start]].concat();
     files.retain(|file| {
         let name = paths::relative(top, file);

@@ -111,7 +111,7 @@ impl FromStr for Ignore {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let pattern = |text: &str| Pattern::new(text).map_err(|error| error.to_string());
+        let pattern = |text: &str| pattern::parse(text).map_err(|error| error.to_string());
         let (kind, object) = text.split_once(':').map_or((text, None), |(kind, object)| (kind, Some(object)));
         let query = object.and_then(|object| ObjectQuery::parse(object, None).ok());
         let ignore =
