@@ -67,6 +67,9 @@ class Handler(BaseHTTPRequestHandler):
                 self.wfile.write(self.rfile.read(4).upper())
         elif self.headers["Upgrade"]:
             self.websocket(query)
+        elif last.endswith(".html"):
+            page = b'<a href="/next">'
+            self.reply(200, page, **{"Content-Type": "text/html", "Content-Length": str(len(page) + (last == "broken.html"))})
         elif "follow" in query or last == "broken":
             self.head(200, {"Transfer-Encoding": "chunked"})
             self.wfile.write(b"6\r\nfirst\n\r\n")

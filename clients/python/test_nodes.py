@@ -284,6 +284,20 @@ class Proxy(Case):
         self.assertEqual(self.send("GET", f"{proxy}/302?to=/login"), (302, f"{proxy}/login"))
         self.fails(f"{proxy}/302?to=https://{self.address}/api", 502, "redirect")
 
+    def test_links_are_unchanged_by_default(self) -> None:
+        self.assertEqual(self.send("GET", "/api/v1/nodes/p/proxy/a.html"), (200, '<a href="/next">'))
+
+
+class RewrittenLinks(Case):
+    flags = (*Proxy.flags, "--semantics=0.5")
+
+    def test_a_link_leads_through_the_proxy(self) -> None:
+        self.assertEqual(self.send("GET", "/api/v1/nodes/p/proxy/a.html"), (200, '<a href="/api/v1/nodes/p/proxy/next">'))
+
+    def test_a_truncated_page_is_an_error(self) -> None:
+        with self.assertRaises((http.client.HTTPException, OSError)):
+            self.send("GET", "/api/v1/nodes/p/proxy/broken.html")
+
 
 class PodCertificates(Case):
     flags = ("--kubernetes-version=1.37", "--authorization-mode=Node", "--enable-admission-plugins=NodeRestriction")

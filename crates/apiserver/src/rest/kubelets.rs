@@ -34,6 +34,8 @@ pub struct KubeletOptions {
     pub timeout: Duration,
     /// Whether the `proxy` subresources may connect to loopback addresses.
     pub proxies_to_loopback: bool,
+    /// Whether they rewrite the links in HTML pages.
+    pub rewrites_links: bool,
 }
 
 /// The client for kubelets and Pods. Each request has its own connection.

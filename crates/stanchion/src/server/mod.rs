@@ -356,7 +356,7 @@ async fn serve(
     identity.check_new_store()?;
     pki.ensure(&names(&args))?;
     let ca = pki.ca()?.certificate;
-    args.node_access.apply(&mut cluster, &pki)?;
+    args.node_access.apply(&mut cluster, &pki, args.effective.semantics())?;
     let (scratch, requested) = (args.scratch_store.as_deref(), args.kubernetes_version);
     let (mut storage, is_encrypted) =
         storage::Opened::open(&args.storage, &folder.path, args.in_memory, scratch, requested).await?;

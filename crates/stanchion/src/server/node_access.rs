@@ -6,6 +6,7 @@ use super::pki::Pki;
 use apiserver::admission::plugins::Plugin;
 use apiserver::internal::{KubeletOptions, Kubelets};
 use apiserver::settings::Settings;
+use runtime::internal::Semantics;
 use std::path::PathBuf;
 use std::time::Duration;
 use tls_trust::Trust;
@@ -63,7 +64,7 @@ impl super::Args {
 
 impl Args {
     /// Loads the certificates, and applies the flags to a server's settings.
-    pub fn apply(&self, settings: &mut Settings, pki: &Pki) -> Result<(), Error> {
+    pub fn apply(&self, settings: &mut Settings, pki: &Pki, semantics: Semantics) -> Result<(), Error> {
         settings.bootstrap_tokens = self.enable_bootstrap_token_auth == Some(true);
         if self.enable_kubelet_access != Some(true) {
             self.warn_of_unused_flags();
@@ -88,6 +89,7 @@ impl Args {
             address_types: self.address_types()?,
             timeout: self.kubelet_timeout.unwrap_or(TIMEOUT),
             proxies_to_loopback: self.allow_loopback_proxy,
+            rewrites_links: semantics >= Semantics::V0_5,
         })?);
         Ok(())
     }

@@ -1,5 +1,8 @@
 //! The `proxy` subresource of Pods, Services and Nodes.
 
+mod links;
+
+use self::links::Links;
 use super::hooks::Handler;
 use super::kubelets::{Channel, Target};
 use super::{Request, connect};
@@ -55,12 +58,16 @@ async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
     let is_redirect = response.status().is_redirection();
     if let Some(location) = response.headers().get(header::LOCATION) {
         match location.to_str().ok().and_then(|location| path_on_target(&target, path, location)) {
-            Some(path) => drop(response.headers_mut().insert(header::LOCATION, header_value(prefix + &path)?)),
+            Some(path) => {
+                drop(response.headers_mut().insert(header::LOCATION, header_value(format!("{prefix}{path}"))?))
+            }
             None if is_redirect => return Err(relay::forbidden_redirect()),
             None => {}
         }
     }
-    target.respond(request, response)
+    let response = target.respond(request, response)?;
+    let links = Links { authority: target.to_string(), prefix: prefix.into() };
+    Ok(if kubelets.options.rewrites_links { links.rewrite(response) } else { response })
 }
 
 /// `NAME`, `NAME:PORT` or `SCHEME:NAME:PORT`.
