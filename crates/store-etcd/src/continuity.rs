@@ -13,7 +13,7 @@ use crate::writes::{TXN, replacement};
 /// How far revisions jump after a restore: well past anything that another server may have seen.
 const BUMP: u64 = 1_000_000_000;
 
-/// Reloads the replica unless etcd continues its history.
+/// Reloads the replica unless etcd continues its history. A store with an anchor does not adopt another history.
 pub(crate) async fn verify(inner: &Inner) -> Result<(), Error> {
     let at = inner.etcd_revision();
     let is_restored = match compare(inner, at).await {
@@ -33,7 +33,12 @@ pub(crate) async fn verify(inner: &Inner) -> Result<(), Error> {
         }
         result => result?,
     }
-    reload(inner, "etcd was restored from a backup or replaced").await
+    let reason = "etcd was restored from a backup or replaced";
+    if inner.anchor.get().is_some() {
+        inner.restored.notify_one();
+        return Err(Error::Refused { code: 0, message: reason.to_owned() });
+    }
+    reload(inner, reason).await
 }
 
 /// Replaces the replica with etcd's latest state, which ends all watches.

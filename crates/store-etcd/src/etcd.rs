@@ -1,5 +1,6 @@
 //! The store: options, opening, and the interface.
 
+use crate::anchor::Anchor;
 use crate::decoding::Unreadable;
 use crate::fence::Fence;
 use crate::grpc::{Channel, Error};
@@ -9,8 +10,8 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, HashSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use store::{
     BoxFuture, Change, Claim, Clock, Entry, Expect, Histogram, Identity, Key, ListOptions, Page, Range, ReadError,
@@ -144,6 +145,9 @@ pub(crate) struct Inner {
     pub(crate) progress_wanted: Notify,
     /// Whether etcd is out of space.
     pub(crate) full: AtomicBool,
+    pub(crate) anchor: OnceLock<Anchor>,
+    /// Notified when a store with an anchor detects a restore.
+    pub(crate) restored: Notify,
     pub(crate) fence: Mutex<Option<Fence>>,
     /// Why nothing is heard of etcd, if that is so.
     pub(crate) trouble: Mutex<Option<Error>>,
@@ -191,6 +195,8 @@ impl Etcd {
             verified: watch::Sender::new(0),
             progress_wanted: Notify::new(),
             full: AtomicBool::new(false),
+            anchor: OnceLock::new(),
+            restored: Notify::new(),
             fence: Mutex::default(),
             trouble: Mutex::default(),
             writes: AtomicU64::new(0),

@@ -37,8 +37,10 @@ pub(crate) async fn run(inner: Arc<Inner>) {
     loop {
         if let Err(error) = follow(&inner, &mut reload).await {
             inner.channel.lose_contact();
-            let pause = if matches!(error, Error::Unsent(_) | Error::Broken(_)) { RECONNECT } else { RETRY };
-            if inner.trouble.lock().replace(error.clone()).is_none() {
+            let is_transient = |error: &Error| matches!(error, Error::Unsent(_) | Error::Broken(_));
+            let pause = if is_transient(&error) { RECONNECT } else { RETRY };
+            let previous = inner.trouble.lock().replace(error.clone());
+            if previous.is_none_or(|previous| is_transient(&previous) && !is_transient(&error)) {
                 tracing::warn!(%error, "failed to watch etcd");
             }
             sleep(pause).await;
@@ -52,6 +54,7 @@ async fn follow(inner: &Inner, reload: &mut Option<Reload>) -> Result<(), Error>
     inner.channel.connect(inner.options.patience).await?;
     let mut epochs = inner.channel.epoch.subscribe();
     let epoch = *epochs.borrow_and_update();
+    inner.check_anchor().await?;
     if *inner.verified.borrow() != epoch {
         continuity::verify(inner).await?;
     }
@@ -112,6 +115,7 @@ fn apply(inner: &Inner, message: WatchResponse) -> Result<(), Reload> {
         match inner.names.ours(&kv.key) {
             // A read found etcd's content unchanged and advanced the replica past a key that was created and deleted.
             Some(_) if last <= inner.replica.revision() => return Err("an event arrived late"),
+            Some(key) if event.kind == DELETE && inner.is_anchor(&key) => return Err("the prefix was emptied"),
             Some(key) if event.kind == DELETE => applied.push(Applied { revision: last, key, value: None }),
             Some(key) => {
                 let decoded = inner.unreadable.decode(&*inner.transformer, &key, kv.value);

@@ -139,6 +139,13 @@ impl Channel {
         self.sender(Instant::now() + patience).await.map(drop)
     }
 
+    /// Leaves the current endpoint for the next one.
+    pub(crate) async fn fail_over(&self, patience: Duration, cause: &Error) {
+        if let Ok((_, number)) = self.sender(Instant::now() + patience).await {
+            self.leave(number, cause).await;
+        }
+    }
+
     /// Starts a new epoch.
     pub(crate) fn lose_contact(&self) {
         self.epoch.send_modify(|epoch| *epoch += 1);

@@ -17,6 +17,7 @@
 //! # }).unwrap();
 //! ```
 
+mod anchor;
 mod bulk;
 mod compactor;
 mod continuity;
@@ -40,6 +41,7 @@ pub use etcd::{Etcd, Hooks, OpenError, Options, TlsSource};
 /// Items that only the other crates of Stanchion use. They can change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::anchor::Anchor;
     pub use crate::fence::Fence;
     pub use crate::peers::{PROBE, Registration};
 }

@@ -99,7 +99,12 @@ pub(crate) async fn all(inner: &Inner, at: u64) -> Result<Loaded, Error> {
 
 /// Reads an internal key at an etcd revision; 0 means the latest.
 pub(crate) async fn internal(inner: &Inner, name: &str, at: u64) -> Result<Option<KeyValue>, Error> {
-    let request = RangeRequest { key: inner.names.own(name), revision: signed(at), ..RangeRequest::default() };
+    one(inner, inner.names.own(name), at).await
+}
+
+/// Reads a key by its name in etcd.
+pub(crate) async fn one(inner: &Inner, key: Bytes, at: u64) -> Result<Option<KeyValue>, Error> {
+    let request = RangeRequest { key, revision: signed(at), ..RangeRequest::default() };
     let response: RangeResponse = inner.channel.call(RANGE, &request, PAGE_TIMEOUT, Repeat::Freely).await?;
     Ok(response.kvs.into_iter().next())
 }

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::Path;
 use store::{Entry, Expect, Store, Write, WriteError};
+use store_etcd::internal::Anchor;
 
 /// No built-in resource has this name, and the key of a custom resource starts with a group that contains a dot.
 pub const KEY: &str = "/registry/clusteridentity/data";
@@ -95,6 +96,8 @@ enum Mismatch {
         correct the storage flags, or copy pki from that directory"
     )]
     RestoredElsewhere(Home),
+    #[error("this is another copy of the data than that in {0}, which pki last served: check --etcd-prefix")]
+    OtherPrefix(Home),
     #[error(
         "pki belongs to another cluster than the data: check --storage and --etcd-prefix, or restore the right pki"
     )]
@@ -119,6 +122,10 @@ fn decide(binding: &Binding, found: Option<&Home>, record: Option<&Record>, keys
     let needs_record = found.filter(|found| found.is_reserved || *is_strict);
     if let Some(home) = needs_record.and_then(|found| homes.iter().find(|home| found.replaces(home))) {
         return Err(Mismatch::RestoredElsewhere(home.clone()));
+    }
+    if let Some(home) = found.filter(|_| *is_exclusive).and_then(|found| homes.iter().find(|home| home.is_twin(found)))
+    {
+        return Err(Mismatch::OtherPrefix(home.clone()));
     }
     let Some(record) = record else {
         return if marker.is_some() || *is_exclusive { Err(Mismatch::NoData) } else { Ok(()) };
@@ -177,17 +184,27 @@ fn set_flag(file: &Path, is_set: bool) {
     }
 }
 
+/// Fails if a server could not read saved keys.
+pub fn check_keys(pki: &Pki) -> Result<(), Error> {
+    read_saved(pki).map(drop)
+}
+
+fn read_saved(pki: &Pki) -> Result<(Binding, Keys), Error> {
+    pki.check_replaceable_keys()?;
+    let keys = Keys::read(pki, &super::service_accounts::key_set_of(pki)?)?;
+    Ok((Binding { is_strict: true, ..Binding::read(pki, true)? }, keys))
+}
+
 /// Fails if a server could not start with saved keys and saved data. Returns whether the keys include that of the tokens,
 /// which can also be in the file of a flag. `origin` is the storage that the data has just been read from.
 pub fn check_saved(pki: &Pki, evidence: Evidence, origin: Option<&crate::storage::Args>) -> Result<bool, Error> {
     let Evidence { record, root_ca, home } = evidence;
-    pki.check_replaceable_keys()?;
-    let keys = Keys::read(pki, &super::service_accounts::key_set_of(pki)?)?;
+    let (binding, keys) = read_saved(pki)?;
+    let has_cluster = record.is_some() || root_ca.is_some() || !home.is_empty();
     let record = record.map_or_else(|| Some(Record::of_root_ca(root_ca, &keys)), Record::decode);
     let record = record.ok_or(format!("{KEY} is damaged"))?;
     let found = origin.and_then(|storage| Home::of(home.iter(), storage));
-    let binding = Binding { is_strict: true, ..Binding::read(pki, true)? };
-    match decide(&binding, found.as_ref(), Some(&record), &keys) {
+    match decide(&binding, found.as_ref(), has_cluster.then_some(&record), &keys) {
         Ok(()) => Ok(true),
         Err(Mismatch::OtherTokenKey) => Ok(false),
         Err(mismatch) => Err(mismatch.into()),
@@ -225,7 +242,10 @@ struct Update {
 impl Identity<'_> {
     /// Fails if the server would create a store although its keys belong to a cluster. Nothing has been written yet.
     pub fn check_new_store(&self) -> Result<(), Error> {
-        let has_store = self.pki.folder.with_file_name("store").exists();
+        let has_store = match self.pki.folder.with_file_name("store").read_dir() {
+            Ok(files) => files.flatten().any(|file| file.file_name() != "lost+found"),
+            Err(error) => error.kind() != std::io::ErrorKind::NotFound,
+        };
         if !self.is_temporary && (has_store || self.storage.is_etcd()) {
             return Ok(());
         }
@@ -267,10 +287,20 @@ impl Identity<'_> {
             return Ok(());
         }
         set_flag(&self.pki.file(ENCRYPTED), self.storage.has_encryption());
-        if let Some(Err(error)) = Home::of_store(store, self.storage).await?.map(|home| home.record(self.pki)) {
+        let Some(home) = Home::of_store(store, self.storage).await? else { return Ok(()) };
+        if let Some(previous) = Home::all(self.pki)?.iter().find(|previous| home.replaces(previous)) {
+            tracing::warn!("serving the restored copy in {home} instead of that in {previous}");
+        }
+        if let Err(error) = home.record(self.pki) {
             tracing::warn!(%error, "failed to record the storage in pki; an outdated copy of the data may be accepted");
         }
         Ok(())
+    }
+
+    /// Returns what the data must keep while the server runs, if the keys are tied to it.
+    pub async fn anchor(&self, store: &dyn Store) -> Result<Option<Anchor>, Error> {
+        let is_tied = Marker::read(self.pki)?.is_some();
+        Ok(Home::of_store(store, self.storage).await?.filter(|_| is_tied).map(Home::into_anchor))
     }
 
     /// Writes the marker. The keys that have left `pki` since the last start are retired, also if a user has replaced them.

@@ -449,6 +449,11 @@ async fn serve(
         },
     };
     identity.record_storage(&*storage.store()).await?;
+    if let Some(etcd) = storage.etcd()
+        && let Some(anchor) = identity.anchor(etcd).await?
+    {
+        etcd.set_anchor(anchor);
+    }
     storage.publish_servers(&server);
     add_checks(&server, &ca, certificate.clone(), &settings, &programs);
     if args.workloads == controllers::Workloads::Simulated {
@@ -509,12 +514,15 @@ async fn serve(
     let next = tokio::select! {
         () = ending.signalled() => Ok(None),
         next = storage.next_version(restart::rehearse) => next.map(Some),
+        // A start checks the keys against the data, and publishes the current CAs.
+        () = storage.restored() => Ok(Some(version)),
     };
     let mut restart = next.map(move |version| version.map(|version| Restart { version, socket: spare_socket }));
     server.announce_end();
     storage.withdraw(&server).await;
     match &restart {
         Ok(None) => drop(tokio::time::timeout(args.shutdown_delay_duration, ending.signalled()).await),
+        Ok(Some(next)) if next.version == version => tracing::warn!("restarting, because etcd was restored"),
         Ok(Some(Restart { version, .. })) => {
             tracing::warn!("restarting, because the stored data is now Kubernetes {version}")
         }

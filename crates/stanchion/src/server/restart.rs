@@ -1,4 +1,4 @@
-//! Restarts the server in place as another Kubernetes version, because the version is fixed for a process.
+//! Restarts the server in place: after a restore of etcd, or as another Kubernetes version, which is fixed for a process.
 //!
 //! The listening socket stays open, so clients wait instead of being refused. It is passed as standard input.
 

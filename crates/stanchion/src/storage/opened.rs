@@ -78,6 +78,11 @@ impl Opened {
         Ok((opened, is_encrypted))
     }
 
+    /// Returns the store if it is in etcd.
+    pub fn etcd(&self) -> Option<&Etcd> {
+        self.etcd.as_deref()
+    }
+
     pub fn store(&self) -> Arc<dyn Store> {
         self.upgrade.store.clone()
     }
@@ -149,6 +154,14 @@ impl Opened {
     /// Waits until the server has to restart as another Kubernetes version, and returns that.
     pub async fn next_version(&self, rehearse: impl Rehearsal) -> Result<Version, VersionError> {
         self.upgrade.next_version(rehearse).await
+    }
+
+    /// Waits until the server has to restart because etcd was restored.
+    pub async fn restored(&self) {
+        match &self.etcd {
+            Some(etcd) => etcd.restored().await,
+            None => std::future::pending().await,
+        }
     }
 
     /// Closes the store. A server that `will_restart` stays registered.

@@ -2,7 +2,7 @@
 
 use super::backup::{copy, publish};
 use super::{Error, Location, PKI};
-use crate::server::identity::{self, Evidence, Home};
+use crate::server::identity::{self, Home};
 use crate::server::pki::Pki;
 use crate::storage::{self, inherit_owner};
 use crate::terminal::note;
@@ -61,7 +61,7 @@ impl Destination {
         }
         inherit_owner(&self.pki.folder)?;
         if source.is_dir() {
-            identity::check_saved(&self.pki, Evidence::default(), None).map_err(DestinationError::UnusableKeys)?;
+            identity::check_keys(&self.pki).map_err(DestinationError::UnusableKeys)?;
         }
         Ok(())
     }
@@ -92,7 +92,7 @@ fn restore_keys(saved: Pki, own: &Pki) -> Result<(), Error> {
 }
 
 fn is_usable(pki: &Pki) -> bool {
-    identity::check_saved(pki, Evidence::default(), None).is_ok()
+    identity::check_keys(pki).is_ok()
 }
 
 /// Returns whether the keys in `pki` have replaced those in `other`.

@@ -136,3 +136,43 @@ async fn reencoding_makes_the_old_key_unnecessary() {
     assert_eq!(raw.get("a", None).await.unwrap().unwrap().value, "2x");
     assert_eq!(with(b"2").await.unwrap().get("a", None).await.unwrap().unwrap().value, "x");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_store_waits_for_an_etcd_that_has_its_anchor() {
+    let anchor = || store_etcd::internal::Anchor {
+        key: "id".into(),
+        accepts: Box::new(|id| id == "own"),
+        message: "other data",
+    };
+    let refused = async |store: &suite::Shared| {
+        tokio::time::timeout(Duration::from_secs(120), async {
+            while store.trouble().as_deref() != Some("other data") {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        })
+        .await
+        .unwrap();
+        assert_eq!(store.replica().get("id", None).unwrap().unwrap().value, "own");
+    };
+    let mut server = etcd::Etcd::require(&[]);
+    let patient = Options { patience: Duration::from_secs(60), ..options(&server) };
+    let anchored = Arc::new(Etcd::open(patient.clone()).await.unwrap());
+    let (store, other): (suite::Shared, _) = (anchored.clone(), open(patient).await);
+    put(&store, "id", "own").await;
+    anchored.set_anchor(anchor());
+
+    other.write(Write::delete("id", Expect::Any)).await.unwrap();
+    refused(&store).await;
+    put(&other, "id", "own").await;
+    put(&store, "a", "resumed").await;
+
+    server.kill();
+    std::fs::remove_dir_all(server.data_dir()).unwrap();
+    assert!(server.restart());
+    refused(&store).await;
+    let other = open(options(&server)).await;
+    put(&other, "id", "own").await;
+    tokio::time::timeout(Duration::from_secs(120), anchored.restored()).await.unwrap();
+    assert!(store.replica().get("a", None).unwrap().is_some());
+    assert!(open(options(&server)).await.revision() > store.revision());
+}

@@ -12,6 +12,7 @@ use object::map;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use store::{Entry, ReadError, Store};
+use store_etcd::internal::Anchor;
 
 /// The key of the generation. Data that was never restored has none.
 pub(super) const GENERATION: &str = "/registry/clusteridentity/generation";
@@ -34,7 +35,7 @@ pub struct Home {
     /// The UID of the namespace `kube-system`.
     pub(super) cluster: String,
     pub(super) generation: u64,
-    /// The flags that select the copy, or `None` for the data directory. Their text only serves messages.
+    /// The flags that select the copy, or `None` for the data directory. The endpoints only serve messages.
     pub(super) etcd: Option<String>,
     /// Whether it was restored together with keys, and so for one data directory. An export is not.
     pub(super) is_reserved: bool,
@@ -97,6 +98,22 @@ impl Home {
         // A data directory has one store, so a user who moves an earlier one back has chosen it.
         let can_coexist = self.etcd.is_some() || other.etcd.is_some();
         self.cluster == other.cluster && can_coexist && self.rank() > other.rank()
+    }
+
+    /// Returns whether `other` is a second copy whose age is unknown, because release 0.4.0 or another tool made it.
+    pub(super) fn is_twin(&self, other: &Home) -> bool {
+        self.cluster == other.cluster && self.rank() == other.rank() && self.prefix() != other.prefix()
+    }
+
+    fn prefix(&self) -> Option<&str> {
+        Some(self.etcd.as_ref()?.split_once(" --etcd-prefix ")?.1.trim_matches('/'))
+    }
+
+    /// Returns an anchor that accepts any state of this cluster, so that etcd can be restored from its own snapshots.
+    pub(super) fn into_anchor(self) -> Anchor {
+        let accepts = move |value| Stored::read(value).is_some_and(|it| it.value(0).meta_str("uid") == self.cluster);
+        let message = "etcd no longer has this cluster's data: check every endpoint of --storage, and restore a backup if it is lost";
+        Anchor { key: NAMESPACE.into(), accepts: Box::new(accepts), message }
     }
 
     /// Orders copies. Release 0.4.0 migrated to etcd without raising the generation.

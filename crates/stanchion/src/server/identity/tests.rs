@@ -162,3 +162,32 @@ async fn saved_data_without_a_record_rejects_foreign_keys() {
     assert!(check_saved(&own, evidence(), None).unwrap());
     assert!(check_saved(&foreign, evidence(), None).unwrap_err().to_string().contains("lacks the CA"));
 }
+
+fn under(prefix: &str) -> Home {
+    let etcd = Some(format!("--storage etcd://a --etcd-prefix {prefix}"));
+    Home { cluster: "a".into(), generation: 0, etcd, is_reserved: false }
+}
+
+#[test]
+fn a_copy_without_a_generation_is_known_by_its_prefix() {
+    let binding = Binding { homes: vec![under("/new")], is_exclusive: true, ..Binding::default() };
+    let decide = |prefix| decide(&binding, Some(&under(prefix)), Some(&Record::default()), &Keys::default());
+    assert_eq!(["new/", "/old"].map(decide), [Ok(()), Err(Mismatch::OtherPrefix(under("/new")))]);
+}
+
+#[test]
+fn the_anchor_accepts_only_the_same_cluster() {
+    let namespace =
+        |uid: &str| map! { "kind" => "Namespace", "metadata" => map! { "name" => "kube-system", "uid" => uid } };
+    let values = ["a", "b"].map(|uid| Stored::new(&namespace(uid).into(), 1).raw().clone());
+    assert_eq!(values.map(under("/").into_anchor().accepts), [true, false]);
+}
+
+#[test]
+fn an_emptied_store_is_no_backup() {
+    let dir = tempfile::tempdir().unwrap();
+    let pki = Pki { folder: dir.path().join("pki") };
+    pki.ensure(&[]).unwrap();
+    under("/").record(&pki).unwrap();
+    assert!(check_saved(&pki, Evidence::default(), None).unwrap_err().to_string().contains("the store is empty"));
+}
