@@ -282,6 +282,7 @@ class Proxy(Case):
         proxy = "/api/v1/nodes/p/proxy"
         self.assertEqual(self.send("GET", f"{proxy}?a"), (301, f"{proxy}/?a"))
         self.assertEqual(self.send("GET", f"{proxy}/302?to=/login"), (302, f"{proxy}/login"))
+        self.assertEqual(self.send("GET", f"{proxy}/302?to={proxy}/login"), (302, f"{proxy}/login"))
         self.fails(f"{proxy}/302?to=https://{self.address}/api", 502, "redirect")
 
     def test_links_are_unchanged_by_default(self) -> None:

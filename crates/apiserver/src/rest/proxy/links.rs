@@ -65,7 +65,10 @@ impl Links {
     /// Returns a link from its path on, unless it is relative or leads to another server.
     fn own_path<'a>(&self, link: &'a [u8]) -> Option<&'a [u8]> {
         let path = match ["//", "http://", "https://"].iter().find_map(|start| link.strip_prefix(start.as_bytes())) {
-            Some(rest) => rest.strip_prefix(self.authority.as_bytes())?,
+            Some(rest) => {
+                let short = [":80", ":443"].iter().find_map(|port| self.authority.strip_suffix(port));
+                rest.strip_prefix(self.authority.as_bytes()).or_else(|| rest.strip_prefix(short?.as_bytes()))?
+            }
             None => link,
         };
         path.starts_with(b"/").then_some(path)
@@ -131,7 +134,7 @@ mod tests {
                 "é\r\n<IMG alt=/a\r\nSRC=/b><form action = '/'>",
                 "é\r\n<IMG alt=/a\r\nSRC=/proxy/b><form action = '/proxy/'>",
             ),
-            ("<a href=http://pod:80/a><a href=//pod:80/proxy/b>", "<a href=/proxy/a><a href=/proxy/b>"),
+            ("<a href=http://pod/a><a href=//pod:80/proxy/b>", "<a href=/proxy/a><a href=/proxy/b>"),
         ] {
             assert_eq!(relayed("text/html; charset=utf-8", page, 3).await, wanted);
             assert_eq!(relayed("text/plain", page, 3).await, page);

@@ -59,7 +59,8 @@ async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
     if let Some(location) = response.headers().get(header::LOCATION) {
         match location.to_str().ok().and_then(|location| path_on_target(&target, path, location)) {
             Some(path) => {
-                drop(response.headers_mut().insert(header::LOCATION, header_value(format!("{prefix}{path}"))?))
+                let path = if path.starts_with(&format!("{prefix}/")) { path } else { format!("{prefix}{path}") };
+                response.headers_mut().insert(header::LOCATION, header_value(path)?);
             }
             None if is_redirect => return Err(relay::forbidden_redirect()),
             None => {}
