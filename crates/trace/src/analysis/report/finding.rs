@@ -127,10 +127,12 @@ impl FromStr for Ignore {
 impl Ignore {
     pub(super) fn matches(&self, kind: &str, object: &ObjectRef, aliases: &Aliases) -> bool {
         let matches_object = |pattern: &Pattern| {
-            let without_group = ObjectRef { group: String::new(), ..object.clone() };
-            [object, &without_group]
-                .iter()
-                .any(|o| pattern.matches(&o.to_string()) || pattern.matches(&o.qualified_resource()))
+            // A wildcard for a name must not match a namespace.
+            let options = pattern::MatchOptions { require_literal_separator: true, ..pattern::MatchOptions::new() };
+            let ObjectRef { namespace, name, .. } = object;
+            let spellings = [object.qualified_resource(), object.resource.clone()]
+                .map(|resource| [format!("{resource}/{namespace}/{name}"), format!("{resource}/{name}"), resource]);
+            spellings.iter().flatten().any(|spelling| pattern.matches_with(spelling, options))
         };
         let matches_query = |query: &ObjectQuery| {
             let is_named = query.name.matches(&object.name) && query.matches_namespace(&object.namespace);
