@@ -71,11 +71,6 @@ pub struct ConfigurationError {
     message: String,
 }
 
-/// Parses a pattern of `--exclude`.
-pub fn exclusion(text: &str) -> Result<Pattern, String> {
-    pattern::parse(text.trim_start_matches("./").trim_end_matches('/')).map_err(|error| error.to_string())
-}
-
 impl Configuration {
     /// Returns the configuration file of a directory.
     pub fn find(directory: &Path) -> Option<PathBuf> {
@@ -103,7 +98,8 @@ impl Configuration {
         let get = |key| root.get(key);
         Ok(Configuration {
             paths: get("paths").list(Node::existing_path)?,
-            exclude: get("exclude").list(|node| exclusion(&node.text()?).map_err(|error| node.error(error)))?,
+            exclude: get("exclude")
+                .list(|node| pattern::parse(&node.text()?).map_err(|error| node.error(error.to_string())))?,
             skip_kinds: get("skip-kinds").list(Node::parse)?,
             variables: get("variables").entries()?.map(variable).collect::<Result<_, _>>()?,
             values: get("values").list(Node::existing_path)?,
@@ -253,12 +249,6 @@ mod tests {
         let file = directory.path().join("c.yaml");
         std::fs::write(&file, bytes).unwrap();
         Configuration::read(&file).map_err(|error| error.to_string())
-    }
-
-    #[test]
-    fn a_caret_negates_a_class() {
-        let pattern = exclusion("envs/[^p]*").unwrap();
-        assert!(pattern.matches("envs/dev") && !pattern.matches("envs/prod"));
     }
 
     #[test]

@@ -47,7 +47,7 @@ pub use validate::{Options, validate};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::applications::validate_applications;
-    pub use crate::configuration::{Configuration, ConfigurationError, exclusion};
+    pub use crate::configuration::{Configuration, ConfigurationError};
     pub use crate::coverage::Coverage;
     pub use crate::inventory::{Inventory, Listing};
     pub use crate::parallel::STACK;

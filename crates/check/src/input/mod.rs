@@ -1,5 +1,6 @@
 //! Reads manifests as kubectl does, and retains their positions.
 
+mod exclusions;
 pub(crate) mod file;
 pub(crate) mod files;
 mod foreign;
@@ -7,6 +8,7 @@ pub(crate) mod origin;
 pub(crate) mod path;
 pub(crate) mod place;
 
+pub(crate) use exclusions::Exclusions;
 pub use pattern::Pattern;
 
 use crate::finding::{Diagnostic, Finding, Severity};

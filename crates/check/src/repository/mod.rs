@@ -7,6 +7,7 @@ mod clusters;
 mod deployments;
 mod duplicates;
 mod envsubst;
+mod expansion;
 pub(crate) mod fields;
 mod flux;
 mod helm;
@@ -132,8 +133,13 @@ struct Built {
 impl Context<'_> {
     /// Returns whether a canonical path is left out, by the user or by Git.
     fn excludes(&self, path: &Path) -> bool {
-        let patterns = &self.sources.exclude;
-        !patterns.is_empty() && files::is_excluded(Path::new(&self.names.of(path)), patterns) || self.is_ignored(path)
+        !self.sources.exclude.is_empty() && self.excludes_name(&self.names.of(path)) || self.is_ignored(path)
+    }
+
+    /// Returns whether the user leaves out a file, as findings name it.
+    fn excludes_name(&self, file: &str) -> bool {
+        crate::input::Exclusions { patterns: &self.sources.exclude, named: &self.sources.paths }
+            .contains(Path::new(file))
     }
 
     /// Returns whether a review leaves out a canonical path, because no commit will have it. That does not hold for the

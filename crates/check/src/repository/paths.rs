@@ -1,5 +1,6 @@
 //! Path arithmetic. Builds work with canonical paths, and findings name files as the user does.
 
+pub(super) use super::expansion::{expand, is_pattern};
 use std::path::{Component, Path, PathBuf};
 
 /// Translates canonical paths into the names that findings use.
@@ -127,11 +128,4 @@ pub(super) fn is_hidden_directory(path: &Path) -> bool {
 /// Returns a path of a source, relative to its root.
 pub(super) fn within(written: &str) -> PathBuf {
     clean(Path::new(written.trim_start_matches('/')))
-}
-
-/// Returns the existing paths that a glob pattern matches below a directory, in name order.
-pub(super) fn expand(directory: &Path, pattern: &str) -> Vec<PathBuf> {
-    let escaped = PathBuf::from(pattern::Pattern::escape(&directory.to_string_lossy()));
-    let pattern = clean(&escaped.join(pattern.trim_start_matches('/')));
-    pattern::paths(&pattern.to_string_lossy())
 }

@@ -393,7 +393,8 @@ impl<'a> Declared<'a> {
         let label = format!("built for Kustomization {} in {}", flux.manifest.name(), flux.manifest.file());
         let undecodable =
             "failed to decode Kubernetes YAML: Flux reads every YAML file in its path; list this one in .sourceignore";
-        let left_out = "the build needs this file, but .sourceignore or spec.ignore leaves it out of the source";
+        let left_out =
+            "the build needs this file, but .sourceignore, spec.ignore or Flux's default leaves it out of the source";
         let ignored = overlay.plan.files.iter().find(|file| ignore.excludes(file));
         let faults =
             scan.undecodable.iter().map(|file| (file, undecodable)).chain(ignored.map(|file| (file, left_out)));

@@ -24,7 +24,7 @@ pub struct SourceArgs {
     configuration: Option<PathBuf>,
 
     /// Skip files and directories that match this glob pattern; can be repeated
-    #[arg(long, value_name = "PATTERN", value_parser = internal::exclusion)]
+    #[arg(long, value_name = "PATTERN", value_parser = pattern::parse)]
     exclude: Vec<Pattern>,
 
     /// Skip objects of these kinds, each given as Kind or apiVersion/Kind, separated by commas

@@ -7,6 +7,7 @@ use crate::repository::helm::{Location, Release, Values};
 use crate::repository::{Build, paths};
 use crate::unknown;
 use object::{Map, Value};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 impl Source<'_> {
@@ -19,10 +20,7 @@ impl Source<'_> {
         let namespace = given(options, &["namespace"]).or(given(application, &["spec", "destination", "namespace"]));
         let mut release = Release::declared(&self.owner, chart, name, namespace.filter(known).unwrap_or_default());
         build.configured_charts.extend(release.directory().cloned());
-        for (index, name) in list(options, &["valueFiles"]).iter().filter_map(Value::as_str).enumerate() {
-            let name = self.substitute(name, &mut release);
-            self.add_file(&name, &format!("helm.valueFiles[{index}]"), root, &mut release, build)?;
-        }
+        self.add_files(list(options, &["valueFiles"]), root, &mut release, build)?;
         match options.get("valuesObject").filter(|values| !values.is_null()) {
             Some(values) => release.add_values(Some(values), self.owner.place("helm.valuesObject")),
             None if release.add_text(text(options, &["values"]), &self.owner.place("helm.values")) => {}
@@ -67,8 +65,38 @@ impl Source<'_> {
         Some(Target::Release(Box::new(release)))
     }
 
-    /// Adds an entry of `valueFiles`. Returns `None` if the release cannot be rendered without it.
-    fn add_file(&self, name: &str, field: &str, root: &Path, release: &mut Release, build: &mut Build) -> Option<()> {
+    /// Adds `valueFiles`. Each file is read once: where it is named, or else where a pattern first matches it.
+    fn add_files(&self, names: &[Value], root: &Path, release: &mut Release, build: &mut Build) -> Option<()> {
+        let (mut entries, mut named, mut added) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+        for (index, name) in names.iter().filter_map(Value::as_str).enumerate() {
+            let (name, field) = (self.substitute(name, release), format!("helm.valueFiles[{index}]"));
+            let is_named = !paths::is_pattern(&name);
+            for values in self.resolve(&name, &field, root, release, build)? {
+                if is_named && let Values::File(file) = &values {
+                    named.insert(file.clone());
+                }
+                entries.push((values, field.clone(), is_named));
+            }
+        }
+        for (values, field, is_named) in entries {
+            match values {
+                Values::File(file) if !is_named && named.contains(&file) || !added.insert(file.clone()) => {}
+                Values::File(file) => release.add_file(file, &field, build),
+                other => release.values.push(other),
+            }
+        }
+        Some(())
+    }
+
+    /// Returns the values of an entry of `valueFiles`, or `None` if the release cannot be rendered without it.
+    fn resolve(
+        &self,
+        name: &str,
+        field: &str,
+        root: &Path,
+        release: &Release,
+        build: &mut Build,
+    ) -> Option<Vec<Values>> {
         let is_optional = is_true(self.value, &["helm", "ignoreMissingValueFiles"]);
         let is_known = !name.contains("://") && !unknown::has_placeholder(name);
         let files = match (name.strip_prefix('$').and_then(|rest| rest.split_once('/')), release.directory()) {
@@ -84,29 +112,26 @@ impl Source<'_> {
                     return None;
                 }
                 let top = self.context.names.top(self.owner.manifest.file()).unwrap_or_default();
+                let is_foreign = || paths::expand(&top, path.split('/').next().unwrap_or_default()).is_empty();
                 match paths::expand(&top, path) {
-                    files if is_optional || path.contains('*') && !files.is_empty() => {
-                        // The source is probably another repository.
-                        let is_foreign = !top.join(path.split('/').next().unwrap_or_default()).exists();
-                        release.values.extend(is_foreign.then_some(Values::Unknown));
-                        files
-                    }
+                    // The source is probably another repository.
+                    _ if is_optional && is_foreign() => return Some(vec![Values::Unknown]),
+                    files if is_optional || paths::is_pattern(path) && !files.is_empty() => files,
                     _ => vec![self.find(source, path, field, Path::is_file, build)?.1],
                 }
             }
             (None, Some(chart)) => paths::expand(if name.starts_with('/') { root } else { chart }, name),
-            (None, None) => {
-                release.values.push(Values::Packed { name: name.to_owned(), is_optional });
-                return Some(());
+            (None, None) if paths::is_pattern(name) => {
+                self.skip(Gap::PartialValues, field, &format!("the pattern {name} in a remote chart"), build);
+                return Some(vec![Values::Unknown]);
             }
+            (None, None) => return Some(vec![Values::Packed { name: name.to_owned(), is_optional }]),
         };
         if !is_known || files.is_empty() && !is_optional {
             self.owner.lacks_file(field, name, build);
-            release.values.push(Values::Unknown);
-            return (!is_known).then_some(());
+            return (!is_known).then(|| vec![Values::Unknown]);
         }
-        files.into_iter().for_each(|file| release.add_file(file, field, build));
-        Some(())
+        Some(files.into_iter().map(Values::File).collect())
     }
 
     /// Replaces the variables of Argo CD's build environment.

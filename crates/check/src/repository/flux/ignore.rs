@@ -6,11 +6,14 @@ use crate::repository::fields::{list, text};
 use crate::repository::{paths, wildcard};
 use object::Value;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
-/// The built-in rules that can match YAML files.
-const BUILT_IN: &str =
-    ".git/\n.github/\n.circleci/\n.travis.yml\n.gitlab-ci.yml\nappveyor.yml\n.drone.yml\ncloudbuild.yaml
-codeship-services.yml\ncodeship-steps.yml\n.goreleaser.yml\n.sops.yaml\n.flux.yaml";
+/// The built-in rules of every source.
+const OF_GIT: &str = ".git/\n.gitignore\n.gitmodules\n.gitattributes";
+/// The rules of a source that has none of its own.
+const DEFAULTS: &str = ".github/\n.circleci/\n.travis.yml\n.gitlab-ci.yml\nappveyor.yml\n.drone.yml\ncloudbuild.yaml
+codeship-services.yml\ncodeship-steps.yml\n.goreleaser.yml\n.sops.yaml\n.flux.yaml
+*.flv\n*.gif\n*.jpeg\n*.jpg\n*.png\n*.tar.gz\n*.wmv\n*.zip";
 
 /// The rules of one source.
 pub(in crate::repository) struct Ignore {
@@ -20,6 +23,7 @@ pub(in crate::repository) struct Ignore {
     pub rules: String,
     /// The directories of a sparse checkout. Empty for a whole one.
     pub checked_out: Vec<PathBuf>,
+    has_rules: OnceLock<bool>,
 }
 
 impl Ignore {
@@ -27,7 +31,7 @@ impl Ignore {
     pub fn new(root: PathBuf, spec: &Value) -> Self {
         let checked_out = list(spec, &["sparseCheckout"]).iter().filter_map(Value::as_str);
         let checked_out = checked_out.map(|path| root.join(paths::within(path))).collect();
-        Ignore { root, rules: text(spec, &["ignore"]).to_owned(), checked_out }
+        Ignore { root, rules: text(spec, &["ignore"]).to_owned(), checked_out, has_rules: OnceLock::new() }
     }
 
     /// Returns whether a file is left out.
@@ -45,14 +49,26 @@ impl Ignore {
         let mut directories = file.ancestors().skip(1).take_while(|directory| directory.starts_with(&self.root));
         decide(&self.root, &self.rules)
             .or_else(|| directories.find_map(in_file))
-            .or_else(|| decide(&self.root, BUILT_IN))
+            .or_else(|| decide(&self.root, OF_GIT))
+            .or_else(|| decide(&self.root, DEFAULTS).filter(|_| !self.has_rules()))
             == Some(true)
     }
+
+    fn has_rules(&self) -> bool {
+        *self.has_rules.get_or_init(|| {
+            let files = || paths::expand(&self.root, "**/.sourceignore").into_iter().flat_map(std::fs::read);
+            self.rules.lines().any(is_rule) || files().any(|text| String::from_utf8_lossy(&text).lines().any(is_rule))
+        })
+    }
+}
+
+fn is_rule(line: &str) -> bool {
+    !line.starts_with('#') && !line.trim().is_empty()
 }
 
 /// Returns whether a rule excludes or includes a file, if it matches.
 fn verdict(rule: &str, path: &[&str]) -> Option<bool> {
-    if rule.starts_with('#') || rule.trim().is_empty() {
+    if !is_rule(rule) {
         return None;
     }
     let pattern = rule.strip_prefix('!').unwrap_or(rule);
@@ -94,8 +110,10 @@ mod tests {
             ("web/*.yaml", "apps/web/a.yaml", false),
             ("apps/**/values*", "apps/web/values.yaml", true),
             ("", "apps/.sops.yaml", true),
+            ("# none", "apps/logo.png", true),
+            ("*.md", "apps/logo.png", false),
         ] {
-            let ignore = Ignore { root: "/source".into(), rules: rules.to_owned(), checked_out: Vec::new() };
+            let ignore = Ignore { rules: rules.to_owned(), ..Ignore::new("/source".into(), &Value::Null) };
             assert_eq!(ignore.excludes(&ignore.root.join(file)), expected, "{rules} {file}");
         }
     }

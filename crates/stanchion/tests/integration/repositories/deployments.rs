@@ -68,11 +68,14 @@ pub(super) fn settings(data: &str) -> String {
 fn argo_cd_values_apply_in_their_order() {
     let repository = Repository::new(&SHOP);
     repository.write("env/a.yaml", "name: FILE\n");
+    repository.write("env/b.yaml", "name: good\n");
     for (options, expected) in [
         ("valuesObject: {name: good}, values: 'name: TEXT'", &[][..]),
         ("valueFiles: [../env/a.yaml]", &["./env/a.yaml:1: error: ConfigMap FILE"]),
         ("valueFiles: [$own/env/a.yaml], values: 'name: TEXT'", &["./app.yaml:5: error: ConfigMap TEXT"]),
         ("values: 'name: good', parameters: [{name: name, value: '$ARGOCD_APP_NAME,B'}]", &["ConfigMap web,B"]),
+        ("valueFiles: [../env/b.yaml, ../env/*.yaml]", &["ConfigMap FILE"]),
+        ("valueFiles: [../env/*.yaml, $own/env/a.yaml]", &["ConfigMap FILE"]),
         ("valueFiles: [gone.yaml]", &["the values file gone.yaml does not exist"]),
         ("valueFiles: [gone.yaml], ignoreMissingValueFiles: true", &["values.yaml:1: error: ConfigMap DEFAULT"]),
         ("values: '[a'", &["not a valid YAML mapping"]),
