@@ -3,7 +3,6 @@
 use super::Exclusions;
 use crate::{Finding, Severity};
 use object::{Value, yaml};
-use pattern::Pattern;
 use std::collections::{HashSet, VecDeque};
 use std::path::{Path, PathBuf};
 
@@ -67,9 +66,8 @@ pub(crate) fn unrendered(chart_file: &Path) -> Option<Finding> {
 }
 
 /// Expands directories in name order. Links to directories come last, so that a file is read under its own name.
-pub(crate) fn select(paths: &[PathBuf], exclude: &[Pattern]) -> Selection {
-    let exclude = Exclusions { patterns: exclude, named: paths };
-    let mut walk = Walk { exclude, ..Walk::default() };
+pub(crate) fn select(paths: &[PathBuf], exclude: &Exclusions) -> Selection {
+    let mut walk = Walk { exclude: exclude.clone(), ..Walk::default() };
     for path in paths.iter().filter(|path| !exclude.contains(path)) {
         if path.is_dir() {
             walk.directory(path);
@@ -91,8 +89,8 @@ pub(crate) fn select(paths: &[PathBuf], exclude: &[Pattern]) -> Selection {
 }
 
 #[derive(Default)]
-struct Walk<'a> {
-    exclude: Exclusions<'a>,
+struct Walk {
+    exclude: Exclusions,
     found: Selection,
     /// Patches and generator inputs of kustomizations.
     fragments: HashSet<PathBuf>,
@@ -103,7 +101,7 @@ struct Walk<'a> {
     is_following: bool,
 }
 
-impl Walk<'_> {
+impl Walk {
     /// Searches the target of a link, unless another search includes it.
     fn follow(&mut self, link: &Path) {
         let Ok(target) = link.canonicalize() else { return };

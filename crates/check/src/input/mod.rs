@@ -1,6 +1,6 @@
 //! Reads manifests as kubectl does, and retains their positions.
 
-mod exclusions;
+pub(crate) mod exclusions;
 pub(crate) mod file;
 pub(crate) mod files;
 mod foreign;
@@ -79,7 +79,7 @@ pub(crate) fn read_with(
     exclude: &[Pattern],
     read_file: fn(&files::File) -> Result<Vec<Manifest>, Finding>,
 ) -> Input {
-    let selection = files::select(paths, exclude);
+    let selection = files::select(paths, &exclude.to_vec().into());
     let mut input = Input { findings: selection.findings, ..Input::default() };
     input.findings.extend(selection.charts.iter().filter_map(|chart| files::unrendered(chart)));
     let (fragments, files): (Vec<_>, Vec<_>) = selection.files.into_iter().partition(|file| file.is_fragment);

@@ -41,7 +41,7 @@ use crate::coverage::{Coverage, Gap};
 use crate::finding::{Finding, Severity};
 use crate::input::files::{self, File, Selection};
 use crate::input::origin::Origin;
-use crate::input::{Input, Manifest, Pattern, file};
+use crate::input::{Exclusions, Input, Manifest, file};
 use crate::inventory::{Deployer, Inventory, Opaque, Snapshot};
 use crate::parallel;
 use build::Build;
@@ -61,7 +61,7 @@ pub struct Sources {
     /// Files, directories, and `-` for standard input.
     pub paths: Vec<PathBuf>,
     /// Patterns of the paths to leave out.
-    pub exclude: Vec<Pattern>,
+    pub exclude: Exclusions,
     /// Directories to leave out, such as those with schemas or with another revision.
     pub reserved: Vec<PathBuf>,
     /// The kinds to leave out, each as `Kind` or `apiVersion/Kind`.
@@ -138,8 +138,7 @@ impl Context<'_> {
 
     /// Returns whether the user leaves out a file, as findings name it.
     fn excludes_name(&self, file: &str) -> bool {
-        crate::input::Exclusions { patterns: &self.sources.exclude, named: &self.sources.paths }
-            .contains(Path::new(file))
+        self.sources.exclude.contains(Path::new(file))
     }
 
     /// Returns whether a review leaves out a canonical path, because no commit will have it. That does not hold for the
@@ -274,8 +273,14 @@ fn opaque_root(context: &Context<'_>, kind: Opaque, inputs: &[PathBuf]) -> Arc<D
 pub fn read_previous(current: &Sources, paths: &[PathBuf]) -> Inventory {
     let reserved = [&current.reserved[..], &current.paths].concat();
     let mut sources = Sources { paths: paths.to_vec(), reserved, ..current.clone() };
+    // Unless the paths correspond one by one, each is a copy of the working directory.
+    let original = |index| current.paths.get(index).filter(|_| paths.len() == current.paths.len());
+    let counterpart = |(index, copy): (usize, &PathBuf)| {
+        copy.canonicalize().ok().zip(original(index).map_or(Path::new("."), PathBuf::as_path).canonicalize().ok())
+    };
+    sources.exclude.counterparts = paths.iter().enumerate().filter_map(counterpart).collect();
     if !current.charts.is_empty() {
-        let found = files::select(paths, &current.exclude).charts;
+        let found = files::select(paths, &sources.exclude).charts;
         sources.charts = current.charts.iter().filter_map(|chart| chart.moved_to_one_of(&found)).collect();
     }
     read(&sources)

@@ -24,7 +24,7 @@ pub struct SourceArgs {
     configuration: Option<PathBuf>,
 
     /// Skip files and directories that match this glob pattern; can be repeated
-    #[arg(long, value_name = "PATTERN", value_parser = pattern::parse)]
+    #[arg(long, value_name = "PATTERN", value_parser = internal::exclusion)]
     exclude: Vec<Pattern>,
 
     /// Skip objects of these kinds, each given as Kind or apiVersion/Kind, separated by commas
@@ -99,9 +99,11 @@ impl SourceArgs {
     pub fn merge(self, file: Configuration, settings: &internal::Settings) -> Sources {
         let seconds = self.build_timeout.or(file.build_timeout).map_or(DEFAULT_BUILD_TIMEOUT, NonZeroU32::get);
         let paths = self.paths();
+        let paths = if paths.is_empty() { file.paths } else { paths };
+        let flags = self.exclude.iter().flat_map(|pattern| internal::anchored_flag(pattern, &paths)).collect();
         Sources {
-            paths: if paths.is_empty() { file.paths } else { paths },
-            exclude: [file.exclude, self.exclude].concat(),
+            paths,
+            exclude: [file.exclude, flags].concat().into(),
             reserved: settings.schemas.clone(),
             skip_kinds: [file.skip_kinds, self.skip_kinds].concat(),
             variables: file.variables.into_iter().chain(self.variable).collect(),

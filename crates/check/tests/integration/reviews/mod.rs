@@ -73,7 +73,7 @@ fn compare_without(kinds: &[&str], old: &Path, new: &Path) -> String {
 fn sources(root: &Path) -> Sources {
     Sources {
         paths: vec![root.to_owned()],
-        exclude: Vec::new(),
+        exclude: Default::default(),
         reserved: Vec::new(),
         skip_kinds: Vec::new(),
         variables: Default::default(),
