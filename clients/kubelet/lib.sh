@@ -58,7 +58,8 @@ configure_network() {
     ip route add "$2" via "10.99.0.1$1"
     "$guest" feed "$1" 'cat >/etc/cni/net.d/10-pods.conflist' <<JSON
 {"cniVersion": "1.0.0", "name": "pods", "plugins": [
-  {"type": "bridge", "isDefaultGateway": true, "hairpinMode": true, "ipam": {"type": "host-local", "subnet": "$2"}}]}
+  {"type": "bridge", "isDefaultGateway": true, "hairpinMode": true, "ipam": {"type": "host-local", "subnet": "$2"}},
+  {"type": "portmap", "capabilities": {"portMappings": true}}]}
 JSON
 }
 
