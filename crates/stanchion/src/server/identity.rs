@@ -54,6 +54,8 @@ struct Record {
 struct Keys {
     cas: Vec<String>,
     token_keys: Vec<String>,
+    retired: BTreeSet<String>,
+    reinstalled: BTreeSet<String>,
 }
 
 /// The data that the keys belong to.
@@ -88,7 +90,8 @@ enum Mismatch {
     )]
     NoData,
     #[error(
-        "this copy of the data is outdated, because the cluster was restored or moved to {0}: correct the storage flags"
+        "this copy of the data is outdated, because the cluster was restored or moved to {0}: correct the storage flags, \
+        or check whether etcd has an older snapshot"
     )]
     Outdated(Home),
     #[error(
@@ -102,6 +105,10 @@ enum Mismatch {
         "pki belongs to another cluster than the data: check --storage and --etcd-prefix, or restore the right pki"
     )]
     OtherCluster,
+    #[error("pki has keys that were retired, so old credentials would work again: copy the current pki back")]
+    RetiredKeys,
+    #[error("the data is from before a rotation of the keys: keep this pki, because an older one has retired keys")]
+    BeforeRotation,
     #[error(
         "pki/ca.crt lacks the CA that signs for this cluster: replace pki with a copy from another server or a backup"
     )]
@@ -138,6 +145,10 @@ fn decide(binding: &Binding, found: Option<&Home>, record: Option<&Record>, keys
     };
     if is_other_cluster {
         Err(Mismatch::OtherCluster)
+    } else if !keys.reinstalled.is_empty() {
+        Err(Mismatch::RetiredKeys)
+    } else if keys.retired.contains(&record.signing_ca) {
+        Err(Mismatch::BeforeRotation)
     } else if lacks(&keys.cas, &record.signing_ca) {
         Err(Mismatch::OtherCa)
     } else if lacks(&keys.token_keys, &record.token_key) {
@@ -374,7 +385,12 @@ impl Keys {
         let mut cas: Vec<String> =
             Certificate::all(&pki::read(&pki.file("ca.crt"))?).iter().map(Certificate::key_id).collect();
         cas.sort_by_key(|id| *id != signer);
-        Ok(Keys { cas, token_keys: set.list("keys").iter().map(|key| key.text("kid").to_owned()).collect() })
+        Ok(Keys {
+            cas,
+            token_keys: set.list("keys").iter().map(|key| key.text("kid").to_owned()).collect(),
+            retired: pki.retired()?,
+            reinstalled: pki.reinstalled()?,
+        })
     }
 }
 

@@ -6,7 +6,12 @@ fn a_server_starts_only_with_the_keys_of_its_data() {
     let marker = |id: &str| Some(Marker { id: id.to_owned(), ..Marker::default() });
     let record =
         |id: &str, ca: &str, key: &str| Some(Record { id: id.into(), signing_ca: ca.into(), token_key: key.into() });
-    let keys = Keys { cas: vec!["new".into(), "old".into()], token_keys: vec!["new".into(), "old".into()] };
+    let keys = Keys {
+        cas: vec!["new".into(), "old".into()],
+        token_keys: vec!["new".into(), "old".into()],
+        retired: ["retired".into()].into(),
+        ..Keys::default()
+    };
     for (marker, record, expected) in [
         (None, None, Ok(())),
         (None, record("a", "new", "new"), Ok(())),
@@ -15,6 +20,7 @@ fn a_server_starts_only_with_the_keys_of_its_data() {
         (marker("a"), None, Err(Mismatch::NoData)),
         (marker("a"), record("b", "new", "new"), Err(Mismatch::OtherCluster)),
         (None, record("a", "other", "new"), Err(Mismatch::OtherCa)),
+        (None, record("a", "retired", "other"), Err(Mismatch::BeforeRotation)),
         (None, record("", "other", ""), Err(Mismatch::OtherCa)),
         (None, record("a", "new", "other"), Err(Mismatch::OtherTokenKey)),
     ] {
@@ -54,8 +60,11 @@ fn the_formats_of_release_0_5_stay_readable() {
     let fixture = json::parse(include_bytes!("../identity.fixture.json")).unwrap();
     let marker: Marker = serde_json::from_str(&json::to_string(fixture.sub("marker"))).unwrap();
     let record = Record::decode(Stored::new(fixture.sub("record"), 1).raw().clone()).unwrap();
-    let keys =
-        Keys { cas: marker.trusted_cas.clone(), token_keys: vec![fixture.sub("record").text("tokenKey").to_owned()] };
+    let keys = Keys {
+        cas: marker.trusted_cas.clone(),
+        token_keys: vec![fixture.sub("record").text("tokenKey").to_owned()],
+        ..Keys::default()
+    };
     let homes: Vec<Home> = serde_json::from_str(&json::to_string(fixture.sub("homes"))).unwrap();
     assert_eq!(homes[1].encode(), Stored::new(fixture.sub("generation"), 1).raw());
     assert!(homes[1].to_string().contains("/restored"));
@@ -76,7 +85,7 @@ fn storage(flags: &[&str]) -> crate::storage::Args {
 fn each_change_has_its_own_code() {
     let pki = Pki { folder: "unused".into() };
     let binding = Binding { is_exclusive: true, ..Binding::default() };
-    let keys = Keys { cas: Vec::new(), token_keys: Vec::new() };
+    let keys = Keys::default();
     let code = |is_temporary, flags: &[&str]| {
         let storage = storage(flags);
         let identity = Identity {
@@ -144,6 +153,12 @@ async fn a_key_that_is_replaced_by_hand_is_retired() {
     std::fs::copy(other.file("sa.key"), pki.file("sa.key")).unwrap();
     identity.commit(&store, &Tokens::default()).await.unwrap();
     assert!(pki.supersedes(&saved).unwrap());
+
+    std::fs::copy(saved.file("sa.key"), pki.file("sa.key")).unwrap();
+    let error = identity.commit(&store, &Tokens::default()).await.unwrap_err().to_string();
+    assert!(error.contains("were retired"), "{error}");
+    Identity { accepted: error.rsplit('=').next(), ..identity }.commit(&store, &Tokens::default()).await.unwrap();
+    identity.commit(&store, &Tokens::default()).await.unwrap();
 }
 
 #[tokio::test]

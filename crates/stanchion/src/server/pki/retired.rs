@@ -14,6 +14,11 @@ impl Pki {
         Ok(&self.listed()? - &self.trusted())
     }
 
+    /// Returns the IDs of the retired keys that have returned to the files since the last start.
+    pub fn reinstalled(&self) -> Result<BTreeSet<String>, PkiError> {
+        Ok(&self.listed()? & &self.trusted())
+    }
+
     /// Adds keys to the list, unless they are still trusted.
     pub fn retire(&self, ids: impl IntoIterator<Item = String>) -> Result<(), PkiError> {
         let (listed, trusted) = (self.listed()?, self.trusted());
