@@ -13,13 +13,20 @@ const RETAINED: [&str; 6] =
 pub(crate) fn fresh(actions: &[Action]) -> Vec<Action> {
     let mut fresh: Vec<Action> = Vec::new();
     for action in actions {
+        let mut action = action.clone();
+        if matches!(action.step, Step::Apply(_)) {
+            // A repeated manifest, such as a Namespace, stays with the earlier objects that may need it.
+            let kept = fresh.iter().filter(|earlier| !earlier.manifests.iter().all(|it| action.declares(&it.id)));
+            let kept: Vec<_> = kept.flat_map(|earlier| &earlier.manifests).collect();
+            action.manifests.retain(|manifest| kept.iter().all(|it| it.object != manifest.object));
+        }
         // A new version takes the place of the old one, which keeps the order of dependencies.
-        let place = fresh.iter().rposition(|earlier| earlier.overlaps(action)).map_or(fresh.len(), |index| index + 1);
+        let place = fresh.iter().rposition(|earlier| earlier.overlaps(&action)).map_or(fresh.len(), |index| index + 1);
         for earlier in &mut fresh {
             earlier.manifests.retain(|manifest| !action.declares(&manifest.id));
         }
         if matches!(action.step, Step::Apply(_)) {
-            fresh.insert(place, action.clone());
+            fresh.insert(place, action);
         }
         fresh.retain(|it| !it.manifests.is_empty());
     }
@@ -140,6 +147,8 @@ mod tests {
             ("a1 a2 a1", "a1"),
             ("a1 b1 a2", "a2 b1"),
             ("a1+b1 b2", "a1 b2"),
+            ("n1+a1 n1+b1 n1+a2", "n1+a2 b1"),
+            ("n1+a1 n1+b1", "n1+a1 b1"),
             ("a1 -a1", ""),
             ("a1 -a1 a1", "a1"),
             ("a1+b1 -a2", "b1"),
