@@ -57,7 +57,8 @@ impl Exclusions {
             let matches = |run: &Path| pattern.matches_with(&format!("{}{slash}", run.display()), options);
             path.ancestors().filter(|end| end.file_name().is_some()).any(|end| {
                 let is_match = if pattern.as_str().starts_with('/') {
-                    self.location(end).is_some_and(|it| matches(&it)) || self.counterparts.is_empty() && matches(end)
+                    self.location(end, pattern).is_some_and(|it| matches(&it))
+                        || self.counterparts.is_empty() && matches(end)
                 } else {
                     matches(end) || end.ancestors().skip(1).flat_map(|start| end.strip_prefix(start)).any(matches)
                 };
@@ -66,10 +67,13 @@ impl Exclusions {
         })
     }
 
-    /// Returns where a path is in the current revision. If it is a link, that is not followed.
-    fn location(&self, path: &Path) -> Option<PathBuf> {
+    /// Returns where a path is in the current revision, unless the pattern is for a part of a copy. A link is not followed.
+    fn location(&self, path: &Path, pattern: &Pattern) -> Option<PathBuf> {
         let own = Path::new(".").join(path.parent()?).canonicalize().ok()?.join(path.file_name()?);
-        if self.counterparts.is_empty() {
+        let is_for = |copy: &PathBuf| Path::new(pattern.as_str()).parent().is_some_and(|it| it.starts_with(copy));
+        if self.counterparts.is_empty()
+            || self.counterparts.iter().any(|(copy, current)| is_for(copy) && !current.starts_with(copy))
+        {
             return Some(own);
         }
         let mut counterparts = self.counterparts.iter();

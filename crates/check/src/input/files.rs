@@ -68,7 +68,7 @@ pub(crate) fn unrendered(chart_file: &Path) -> Option<Finding> {
 /// Expands directories in name order. Links to directories come last, so that a file is read under its own name.
 pub(crate) fn select(paths: &[PathBuf], exclude: &Exclusions) -> Selection {
     let mut walk = Walk { exclude: exclude.clone(), ..Walk::default() };
-    for path in paths.iter().filter(|path| !exclude.contains(path)) {
+    for path in paths.iter().filter(|path| path.as_os_str() == "-" || !exclude.contains(path)) {
         if path.is_dir() {
             walk.directory(path);
             walk.roots.extend(path.canonicalize());

@@ -4,6 +4,7 @@ mod argo;
 mod build;
 mod cache;
 mod clusters;
+mod counterparts;
 mod deployments;
 mod duplicates;
 mod envsubst;
@@ -273,12 +274,7 @@ fn opaque_root(context: &Context<'_>, kind: Opaque, inputs: &[PathBuf]) -> Arc<D
 pub fn read_previous(current: &Sources, paths: &[PathBuf]) -> Inventory {
     let reserved = [&current.reserved[..], &current.paths].concat();
     let mut sources = Sources { paths: paths.to_vec(), reserved, ..current.clone() };
-    // Unless the paths correspond one by one, each is a copy of the working directory.
-    let original = |index| current.paths.get(index).filter(|_| paths.len() == current.paths.len());
-    let counterpart = |(index, copy): (usize, &PathBuf)| {
-        copy.canonicalize().ok().zip(original(index).map_or(Path::new("."), PathBuf::as_path).canonicalize().ok())
-    };
-    sources.exclude.counterparts = paths.iter().enumerate().filter_map(counterpart).collect();
+    sources.exclude.counterparts = counterparts::find(paths, current);
     if !current.charts.is_empty() {
         let found = files::select(paths, &sources.exclude).charts;
         sources.charts = current.charts.iter().filter_map(|chart| chart.moved_to_one_of(&found)).collect();
