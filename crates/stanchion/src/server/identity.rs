@@ -47,6 +47,8 @@ struct Record {
     id: String,
     signing_ca: String,
     token_key: String,
+    /// The keys that any server has retired, so that one with an outdated `pki` does not trust them.
+    retired: BTreeSet<String>,
 }
 
 /// The IDs of a server's keys. The first of each list signs.
@@ -55,7 +57,7 @@ struct Keys {
     cas: Vec<String>,
     token_keys: Vec<String>,
     retired: BTreeSet<String>,
-    reinstalled: BTreeSet<String>,
+    trusted: BTreeSet<String>,
 }
 
 /// The data that the keys belong to.
@@ -105,7 +107,9 @@ enum Mismatch {
         "pki belongs to another cluster than the data: check --storage and --etcd-prefix, or restore the right pki"
     )]
     OtherCluster,
-    #[error("pki has keys that were retired, so old credentials would work again: copy the current pki back")]
+    #[error(
+        "pki has keys that were retired, so old credentials would work again: copy the current pki, or finish the rotation"
+    )]
     RetiredKeys,
     #[error("the data is from before a rotation of the keys: keep this pki, because an older one has retired keys")]
     BeforeRotation,
@@ -145,7 +149,7 @@ fn decide(binding: &Binding, found: Option<&Home>, record: Option<&Record>, keys
     };
     if is_other_cluster {
         Err(Mismatch::OtherCluster)
-    } else if !keys.reinstalled.is_empty() {
+    } else if keys.retired.union(&record.retired).any(|id| keys.trusted.contains(id)) {
         Err(Mismatch::RetiredKeys)
     } else if keys.retired.contains(&record.signing_ca) {
         Err(Mismatch::BeforeRotation)
@@ -350,9 +354,13 @@ impl Identity<'_> {
             None => format!("{:016x}{:016x}", getrandom::u64()?, getrandom::u64()?),
         };
         let first = |ids: &[String]| ids.first().cloned().unwrap_or_default();
-        let record = Record { id: id.clone(), signing_ca: first(&keys.cas), token_key: first(&keys.token_keys) };
+        let accepted = self.pki.accepted()?;
+        let earlier = stored.iter().flat_map(|it| &it.retired).chain(marker.iter().flat_map(|it| &it.keys));
+        let retired = earlier.chain(&keys.retired).filter(|id| !accepted.contains(*id)).cloned().collect();
+        let record =
+            Record { id: id.clone(), signing_ca: first(&keys.cas), token_key: first(&keys.token_keys), retired };
         let expect = entry.map_or(Expect::Absent, |entry| Expect::Revision(entry.mod_revision));
-        let marker = Marker { id, signing_ca: first(&keys.cas), trusted_cas: keys.cas, keys: self.pki.accepted()? };
+        let marker = Marker { id, signing_ca: first(&keys.cas), trusted_cas: keys.cas, keys: accepted };
         Ok(Some(Update { expect: (stored.as_ref() != Some(&record)).then_some(expect), record, marker }))
     }
 
@@ -388,8 +396,8 @@ impl Keys {
         Ok(Keys {
             cas,
             token_keys: set.list("keys").iter().map(|key| key.text("kid").to_owned()).collect(),
-            retired: pki.retired()?,
-            reinstalled: pki.reinstalled()?,
+            retired: pki.listed()?,
+            trusted: pki.trusted(),
         })
     }
 }
@@ -398,13 +406,15 @@ impl Record {
     fn decode(value: bytes::Bytes) -> Option<Record> {
         let record = Stored::read(value)?.value(0);
         let field = |name: &str| record.str_at(&[name]).map(str::to_owned);
-        Some(Record { id: field("id")?, signing_ca: field("signingCA")?, token_key: field("tokenKey")? })
+        let retired = record.list("retiredKeys").iter().filter_map(|id| id.as_str()).map(str::to_owned).collect();
+        Some(Record { id: field("id")?, signing_ca: field("signingCA")?, token_key: field("tokenKey")?, retired })
     }
 
     fn encode(&self) -> bytes::Bytes {
         let record = map! {
             "apiVersion" => "stanchion.dev/v1", "kind" => "ClusterIdentity", "metadata" => map! { "name" => "data" },
             "id" => self.id.as_str(), "signingCA" => self.signing_ca.as_str(), "tokenKey" => self.token_key.as_str(),
+            "retiredKeys" => Vec::from_iter(self.retired.iter().cloned()),
         };
         Stored::new(&record.into(), 1).raw().clone()
     }

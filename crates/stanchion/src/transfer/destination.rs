@@ -110,8 +110,8 @@ fn keeps_own_keys(saved: &Pki, own: &Pki) -> Result<bool, Error> {
             && fs::read(own.file("sa.key"))? == fs::read(saved.file("sa.key"))?);
     }
     note!(
-        "kept the keys in {}, which are newer than the backup; if the server reports that it lacks the cluster's \
-        CA, start it once with the --accept-identity-change code that it shows",
+        "kept the keys in {}, which are newer than the backup; if the server reports that the data is from before \
+        a rotation, start it once with the --accept-identity-change code that it shows",
         own.folder.display()
     );
     Ok(true)

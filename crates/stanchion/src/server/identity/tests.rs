@@ -4,8 +4,9 @@ use object::json;
 #[test]
 fn a_server_starts_only_with_the_keys_of_its_data() {
     let marker = |id: &str| Some(Marker { id: id.to_owned(), ..Marker::default() });
-    let record =
-        |id: &str, ca: &str, key: &str| Some(Record { id: id.into(), signing_ca: ca.into(), token_key: key.into() });
+    let record = |id: &str, ca: &str, key: &str| {
+        Some(Record { id: id.into(), signing_ca: ca.into(), token_key: key.into(), ..Record::default() })
+    };
     let keys = Keys {
         cas: vec!["new".into(), "old".into()],
         token_keys: vec!["new".into(), "old".into()],
@@ -155,6 +156,9 @@ async fn a_key_that_is_replaced_by_hand_is_retired() {
     assert!(pki.supersedes(&saved).unwrap());
 
     std::fs::copy(saved.file("sa.key"), pki.file("sa.key")).unwrap();
+    assert!(identity.commit(&store, &Tokens::default()).await.is_err());
+    // A server that has missed the change lacks the list.
+    std::fs::remove_file(pki.file("retired-keys.1")).unwrap();
     let error = identity.commit(&store, &Tokens::default()).await.unwrap_err().to_string();
     assert!(error.contains("were retired"), "{error}");
     Identity { accepted: error.rsplit('=').next(), ..identity }.commit(&store, &Tokens::default()).await.unwrap();

@@ -2,21 +2,17 @@
 //! `pki`, and unlike the dates of certificates, it orders two copies regardless of the clock.
 
 use super::formats::key_id;
-use super::{Certificate, Pki, PkiError, read, read_key, write};
+use super::{Certificate, Pki, PkiError, io_at, read, read_key, write};
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
-/// The file, with the ID of one key on each line.
+/// The name of the list, which has the ID of one key on each line. Its length is appended as an extension.
 const RETIRED: &str = "retired-keys";
 
 impl Pki {
     /// Returns the IDs of the retired keys. A key that the user has reinstalled is not retired.
     pub fn retired(&self) -> Result<BTreeSet<String>, PkiError> {
         Ok(&self.listed()? - &self.trusted())
-    }
-
-    /// Returns the IDs of the retired keys that have returned to the files since the last start.
-    pub fn reinstalled(&self) -> Result<BTreeSet<String>, PkiError> {
-        Ok(&self.listed()? & &self.trusted())
     }
 
     /// Adds keys to the list, unless they are still trusted.
@@ -26,7 +22,11 @@ impl Pki {
         if retired == listed {
             return Ok(());
         }
-        write(&self.file(RETIRED), &retired.into_iter().map(|id| id + "\n").collect::<String>(), 0o644)
+        // A copy of an older `pki` overwrites only the lists that it has itself.
+        let current = self.file(&format!("{RETIRED}.{}", retired.len()));
+        write(&current, &retired.into_iter().map(|id| id + "\n").collect::<String>(), 0o644)?;
+        let mut others = self.lists()?.into_iter().filter(|file| *file != current);
+        others.try_for_each(|file| std::fs::remove_file(&file).map_err(io_at(&file)))
     }
 
     /// Returns whether `other` trusts a key that is retired here.
@@ -42,10 +42,18 @@ impl Pki {
         Ok(blocks.filter(is_retired).map(str::to_owned).collect())
     }
 
-    fn listed(&self) -> Result<BTreeSet<String>, PkiError> {
-        let file = self.file(RETIRED);
-        let text = if file.exists() { read(&file)? } else { String::new() };
-        Ok(text.split_whitespace().map(str::to_owned).collect())
+    /// Returns the IDs in the list, including those of keys that have returned since the last start.
+    pub fn listed(&self) -> Result<BTreeSet<String>, PkiError> {
+        let texts = self.lists()?.iter().map(|file| read(file)).collect::<Result<Vec<_>, _>>()?;
+        Ok(texts.iter().flat_map(|text| text.split_whitespace()).map(str::to_owned).collect())
+    }
+
+    fn lists(&self) -> Result<Vec<PathBuf>, PkiError> {
+        if !self.folder.exists() {
+            return Ok(Vec::new());
+        }
+        let files = self.folder.read_dir().map_err(io_at(&self.folder))?.flatten().map(|entry| entry.path());
+        Ok(files.filter(|file| file.file_stem().is_some_and(|stem| stem == RETIRED)).collect())
     }
 
     /// Returns the [trusted](Self::trusted) keys, and those that verify tokens during a rotation.
@@ -76,5 +84,16 @@ mod tests {
         std::fs::write(dir.path().join("retired-keys"), stored).unwrap();
         let retired = Pki { folder: dir.path().to_owned() }.retired().unwrap();
         assert_eq!(retired, BTreeSet::from([key_id(b""), key_id(b"a")]));
+    }
+
+    #[test]
+    fn an_older_list_does_not_replace_a_newer_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let pki = Pki { folder: dir.path().to_owned() };
+        pki.retire(["a".to_owned()]).unwrap();
+        let older = read(&pki.file("retired-keys.1")).unwrap();
+        pki.retire(["b".to_owned()]).unwrap();
+        std::fs::write(pki.file("retired-keys.1"), older).unwrap();
+        assert_eq!(Vec::from_iter(pki.retired().unwrap()), ["a", "b"]);
     }
 }
