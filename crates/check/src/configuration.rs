@@ -1,7 +1,6 @@
 //! The configuration file of `stanchion check`. Its keys are the names of the flags.
 
 use crate::input::Pattern;
-use crate::input::exclusions::{anchored, exclusion};
 use crate::repository::{CONFIGURATION_FILES, Chart, is_variable_name};
 use crate::settings::FieldValidation;
 use apiserver::settings::{PortRange, ServiceCidrs};
@@ -96,14 +95,11 @@ impl Configuration {
             false => Err(node.error("a variable's name consists of letters, digits and underscores")),
         };
         let gate = |(name, node): (&str, Node<'_>)| Ok((name.to_owned(), node.switch()?));
-        let excluded = |node: &Node<'_>| match exclusion(&node.text()?) {
-            Ok(pattern) => Ok(anchored(&pattern, node.file.parent().unwrap_or(node.file))),
-            Err(error) => Err(node.error(error)),
-        };
         let get = |key| root.get(key);
         Ok(Configuration {
             paths: get("paths").list(Node::existing_path)?,
-            exclude: get("exclude").list(excluded)?,
+            exclude: get("exclude")
+                .list(|node| pattern::parse(&node.text()?).map_err(|error| node.error(error.to_string())))?,
             skip_kinds: get("skip-kinds").list(Node::parse)?,
             variables: get("variables").entries()?.map(variable).collect::<Result<_, _>>()?,
             values: get("values").list(Node::existing_path)?,

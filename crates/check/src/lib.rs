@@ -49,7 +49,6 @@ pub mod internal {
     pub use crate::applications::validate_applications;
     pub use crate::configuration::{Configuration, ConfigurationError};
     pub use crate::coverage::Coverage;
-    pub use crate::input::exclusions::{Exclusions, anchored_flag, exclusion};
     pub use crate::inventory::{Inventory, Listing};
     pub use crate::parallel::STACK;
     pub use crate::repository::{Chart, Sources, is_variable_name, read as read_repository, read_previous};

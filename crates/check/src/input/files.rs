@@ -1,8 +1,8 @@
 //! Selects the files to read.
 
-use super::Exclusions;
 use crate::{Finding, Severity};
 use object::{Value, yaml};
+use pattern::{MatchOptions, Pattern};
 use std::collections::{HashSet, VecDeque};
 use std::path::{Path, PathBuf};
 
@@ -66,9 +66,9 @@ pub(crate) fn unrendered(chart_file: &Path) -> Option<Finding> {
 }
 
 /// Expands directories in name order. Links to directories come last, so that a file is read under its own name.
-pub(crate) fn select(paths: &[PathBuf], exclude: &Exclusions) -> Selection {
-    let mut walk = Walk { exclude: exclude.clone(), ..Walk::default() };
-    for path in paths.iter().filter(|path| path.as_os_str() == "-" || !exclude.contains(path)) {
+pub(crate) fn select(paths: &[PathBuf], exclude: &[Pattern]) -> Selection {
+    let mut walk = Walk { exclude, ..Walk::default() };
+    for path in paths.iter().filter(|path| !is_excluded(path, exclude)) {
         if path.is_dir() {
             walk.directory(path);
             walk.roots.extend(path.canonicalize());
@@ -84,13 +84,13 @@ pub(crate) fn select(paths: &[PathBuf], exclude: &Exclusions) -> Selection {
         file.is_fragment = file.path.canonicalize().is_ok_and(|path| fragments.contains(&path));
     }
     // Excluding the templates excludes the chart.
-    found.charts.retain(|chart| !exclude.contains(&chart.with_file_name("templates")));
+    found.charts.retain(|chart| !is_excluded(&chart.with_file_name("templates"), exclude));
     found
 }
 
 #[derive(Default)]
-struct Walk {
-    exclude: Exclusions,
+struct Walk<'a> {
+    exclude: &'a [Pattern],
     found: Selection,
     /// Patches and generator inputs of kustomizations.
     fragments: HashSet<PathBuf>,
@@ -101,7 +101,7 @@ struct Walk {
     is_following: bool,
 }
 
-impl Walk {
+impl Walk<'_> {
     /// Searches the target of a link, unless another search includes it.
     fn follow(&mut self, link: &Path) {
         let Ok(target) = link.canonicalize() else { return };
@@ -140,7 +140,7 @@ impl Walk {
             let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
             let is_data = ["yaml", "yml", "json"].iter().any(|known| extension == *known);
             match name(&path) {
-                _ if self.exclude.contains(&path) => {}
+                _ if is_excluded(&path, self.exclude) => {}
                 ".git" => {}
                 "templates" if is_chart && is_directory => {}
                 _ if is_directory && file_type.is_symlink() => self.links.push_back(path),
@@ -192,6 +192,17 @@ fn is_tool_input(content: &Value) -> bool {
     let version = content.str_at(&["apiVersion"]).unwrap_or_default();
     content.get("spec").is_none() && (content.get("metadata").is_none() || version.is_empty())
         || version.starts_with("kustomize.config.k8s.io/")
+}
+
+/// Returns whether a pattern matches any run of consecutive path components.
+pub(crate) fn is_excluded(path: &Path, exclude: &[Pattern]) -> bool {
+    let options = MatchOptions { require_literal_separator: true, ..MatchOptions::new() };
+    exclude.iter().any(|pattern| {
+        path.ancestors().any(|prefix| {
+            let mut suffixes = (0..prefix.iter().count()).map(|skip| prefix.iter().skip(skip).collect::<PathBuf>());
+            suffixes.any(|suffix| suffix.file_name().is_some() && pattern.matches_path_with(&suffix, options))
+        })
+    })
 }
 
 pub(crate) fn name(path: &Path) -> &str {

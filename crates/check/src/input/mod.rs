@@ -1,6 +1,5 @@
 //! Reads manifests as kubectl does, and retains their positions.
 
-pub(crate) mod exclusions;
 pub(crate) mod file;
 pub(crate) mod files;
 mod foreign;
@@ -8,7 +7,6 @@ pub(crate) mod origin;
 pub(crate) mod path;
 pub(crate) mod place;
 
-pub(crate) use exclusions::Exclusions;
 pub use pattern::Pattern;
 
 use crate::finding::{Diagnostic, Finding, Severity};
@@ -79,7 +77,7 @@ pub(crate) fn read_with(
     exclude: &[Pattern],
     read_file: fn(&files::File) -> Result<Vec<Manifest>, Finding>,
 ) -> Input {
-    let selection = files::select(paths, &exclude.to_vec().into());
+    let selection = files::select(paths, exclude);
     let mut input = Input { findings: selection.findings, ..Input::default() };
     input.findings.extend(selection.charts.iter().filter_map(|chart| files::unrendered(chart)));
     let (fragments, files): (Vec<_>, Vec<_>) = selection.files.into_iter().partition(|file| file.is_fragment);

@@ -6,7 +6,7 @@ use super::plan::{Plan, kustomization_file};
 use super::process::{self, RunError};
 use super::{Build, Context};
 use crate::finding::{Finding, Severity};
-use crate::input::files;
+use crate::input::files::{self, is_excluded};
 use crate::input::origin::Origin;
 use crate::input::place::{Fragment, Place};
 use crate::input::{Manifest, file};
@@ -66,7 +66,7 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
                     .findings
                     .push(encrypted.place.finding(Severity::Note, "skipped: SOPS has encrypted the whole file"));
             }
-            build.manifests.retain(|manifest| !context.excludes_name(manifest.file()));
+            build.manifests.retain(|manifest| !is_excluded(Path::new(manifest.file()), &context.sources.exclude));
         }
         Ok(Err(finding)) => build.findings.push(failure(Severity::Unreadable, &finding.message)),
         Err(RunError::Failed(cause)) if is_partial => {

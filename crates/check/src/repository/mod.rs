@@ -4,7 +4,6 @@ mod argo;
 mod build;
 mod cache;
 mod clusters;
-mod counterparts;
 mod deployments;
 mod duplicates;
 mod envsubst;
@@ -42,7 +41,7 @@ use crate::coverage::{Coverage, Gap};
 use crate::finding::{Finding, Severity};
 use crate::input::files::{self, File, Selection};
 use crate::input::origin::Origin;
-use crate::input::{Exclusions, Input, Manifest, file};
+use crate::input::{Input, Manifest, Pattern, file};
 use crate::inventory::{Deployer, Inventory, Opaque, Snapshot};
 use crate::parallel;
 use build::Build;
@@ -62,7 +61,7 @@ pub struct Sources {
     /// Files, directories, and `-` for standard input.
     pub paths: Vec<PathBuf>,
     /// Patterns of the paths to leave out.
-    pub exclude: Exclusions,
+    pub exclude: Vec<Pattern>,
     /// Directories to leave out, such as those with schemas or with another revision.
     pub reserved: Vec<PathBuf>,
     /// The kinds to leave out, each as `Kind` or `apiVersion/Kind`.
@@ -134,12 +133,8 @@ struct Built {
 impl Context<'_> {
     /// Returns whether a canonical path is left out, by the user or by Git.
     fn excludes(&self, path: &Path) -> bool {
-        !self.sources.exclude.is_empty() && self.excludes_name(&self.names.of(path)) || self.is_ignored(path)
-    }
-
-    /// Returns whether the user leaves out a file, as findings name it.
-    fn excludes_name(&self, file: &str) -> bool {
-        self.sources.exclude.contains(Path::new(file))
+        let patterns = &self.sources.exclude;
+        !patterns.is_empty() && files::is_excluded(Path::new(&self.names.of(path)), patterns) || self.is_ignored(path)
     }
 
     /// Returns whether a review leaves out a canonical path, because no commit will have it. That does not hold for the
@@ -274,9 +269,8 @@ fn opaque_root(context: &Context<'_>, kind: Opaque, inputs: &[PathBuf]) -> Arc<D
 pub fn read_previous(current: &Sources, paths: &[PathBuf]) -> Inventory {
     let reserved = [&current.reserved[..], &current.paths].concat();
     let mut sources = Sources { paths: paths.to_vec(), reserved, ..current.clone() };
-    sources.exclude.counterparts = counterparts::find(paths, current);
     if !current.charts.is_empty() {
-        let found = files::select(paths, &sources.exclude).charts;
+        let found = files::select(paths, &current.exclude).charts;
         sources.charts = current.charts.iter().filter_map(|chart| chart.moved_to_one_of(&found)).collect();
     }
     read(&sources)

@@ -115,7 +115,6 @@ impl Revision {
             work_tree: Some(self.copy.clone()),
             ..current.clone()
         };
-        sources.exclude.counterparts = vec![(self.copy.clone(), self.top.clone())];
         sources.charts.retain_mut(|chart| {
             chart.values = all(&chart.values);
             moved(&chart.path).map(|path| chart.path = path).is_some()

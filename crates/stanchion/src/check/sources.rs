@@ -24,7 +24,7 @@ pub struct SourceArgs {
     configuration: Option<PathBuf>,
 
     /// Skip files and directories that match this glob pattern; can be repeated
-    #[arg(long, value_name = "PATTERN", value_parser = internal::exclusion)]
+    #[arg(long, value_name = "PATTERN", value_parser = pattern::parse)]
     exclude: Vec<Pattern>,
 
     /// Skip objects of these kinds, each given as Kind or apiVersion/Kind, separated by commas
@@ -71,6 +71,19 @@ fn variable(text: &str) -> Result<(String, String), &'static str> {
         .ok_or("must be NAME=VALUE, with a name of letters, digits and underscores")
 }
 
+/// Removes a leading `./` and a trailing slash, as release 0.4.0 does, and warns if a shell would select less with them.
+fn exclusion(written: Pattern) -> Pattern {
+    let text = written.as_str();
+    let plain = text.trim_start_matches("./").trim_end_matches('/');
+    if text.starts_with("./") || text.ends_with("*/") {
+        crate::terminal::note!(
+            "warning: the exclusion {text} is read as {plain}, which matches files and directories at every depth; \
+            to skip less, name the paths to check"
+        );
+    }
+    pattern::parse(plain).unwrap_or(written)
+}
+
 fn existing_file(text: &str) -> std::io::Result<PathBuf> {
     std::fs::metadata(text).map(|_| text.into())
 }
@@ -99,11 +112,9 @@ impl SourceArgs {
     pub fn merge(self, file: Configuration, settings: &internal::Settings) -> Sources {
         let seconds = self.build_timeout.or(file.build_timeout).map_or(DEFAULT_BUILD_TIMEOUT, NonZeroU32::get);
         let paths = self.paths();
-        let paths = if paths.is_empty() { file.paths } else { paths };
-        let flags = self.exclude.iter().flat_map(|pattern| internal::anchored_flag(pattern, &paths)).collect();
         Sources {
-            paths,
-            exclude: [file.exclude, flags].concat().into(),
+            paths: if paths.is_empty() { file.paths } else { paths },
+            exclude: file.exclude.into_iter().chain(self.exclude).map(exclusion).collect(),
             reserved: settings.schemas.clone(),
             skip_kinds: [file.skip_kinds, self.skip_kinds].concat(),
             variables: file.variables.into_iter().chain(self.variable).collect(),

@@ -37,7 +37,7 @@ impl Installation {
         let is_all_checked = top.as_ref().is_some_and(is_checked) && context.sources.exclude.is_empty();
         let top = top.filter(|top| !is_all_checked && (top.join(".git").exists() || is_checked(top)));
         let is_whole = is_all_checked || top.is_some();
-        let mut others = files::select(top.as_slice(), &Default::default()).files;
+        let mut others = files::select(top.as_slice(), &[]).files;
         others.retain(|file| !file.is_fragment && !is_checked(&file.path));
         let read = |file| file::manifests(file).into_iter().flatten().filter(is_flux).collect::<Vec<_>>();
         let outside: Vec<_> = parallel::map(&others, read).into_iter().flatten().collect();

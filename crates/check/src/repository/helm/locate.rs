@@ -2,6 +2,7 @@
 
 use super::{Release, Values};
 use crate::Finding;
+use crate::input::files::is_excluded;
 use crate::input::origin::{Layers, Origin};
 use crate::input::place::{Fragment, Place, Source};
 use crate::input::{HelmOutput, Manifest, file, is_crd};
@@ -56,7 +57,7 @@ pub(super) fn add(
         }
         !is_plain
     });
-    manifests.retain(|manifest| !context.excludes_name(manifest.file()));
+    manifests.retain(|manifest| !is_excluded(Path::new(manifest.file()), &context.sources.exclude));
     let repeated = duplicates::in_release(&manifests).into_iter();
     // A review excuses those that the previous revision has too.
     let severity = |finding: &Finding| if context.sources.reviews { finding.severity } else { release.gap_severity() };

@@ -73,7 +73,7 @@ fn compare_without(kinds: &[&str], old: &Path, new: &Path) -> String {
 fn sources(root: &Path) -> Sources {
     Sources {
         paths: vec![root.to_owned()],
-        exclude: Default::default(),
+        exclude: Vec::new(),
         reserved: Vec::new(),
         skip_kinds: Vec::new(),
         variables: Default::default(),

@@ -405,3 +405,13 @@ fn a_failed_pull_names_its_proxy_without_the_credentials() {
         assert!(!errors.contains("reader") && !errors.contains("secret"), "{url}: {errors}");
     }
 }
+
+#[test]
+fn an_exclusion_warns_that_its_dot_is_ignored() {
+    let repository = Repository::new(&[("clusters/test/a.yaml", "[")]);
+    repository.write("a.yaml", "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}");
+    for (text, warns) in [("./test", true), ("test/", false), ("clusters/[^p]*", false)] {
+        let output = repository.reports(&format!(". --exclude {text}"), &[]);
+        assert_eq!(output.contains("at every depth"), warns, "{output}");
+    }
+}
