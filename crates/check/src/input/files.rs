@@ -68,7 +68,7 @@ pub(crate) fn unrendered(chart_file: &Path) -> Option<Finding> {
 /// Expands directories in name order. Links to directories come last, so that a file is read under its own name.
 pub(crate) fn select(paths: &[PathBuf], exclude: &[Pattern]) -> Selection {
     let mut walk = Walk { exclude, ..Walk::default() };
-    for path in paths.iter().filter(|path| !is_excluded(path, exclude)) {
+    for path in paths.iter().filter(|path| path.as_os_str() == "-" || !is_excluded(path, exclude)) {
         if path.is_dir() {
             walk.directory(path);
             walk.roots.extend(path.canonicalize());
@@ -211,4 +211,15 @@ pub(crate) fn name(path: &Path) -> &str {
 
 fn finding(severity: Severity, path: &Path, message: &str) -> Finding {
     Finding::in_file(severity, &path.display().to_string(), 0, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn standard_input_is_never_excluded() {
+        let found = select(&["-".into(), "a-b.yaml".into()], &[pattern::parse("*-*").unwrap()]);
+        assert_eq!(found.paths(), [Path::new("-")]);
+    }
 }
