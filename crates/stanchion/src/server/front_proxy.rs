@@ -7,6 +7,7 @@ use apiserver::settings::FrontProxy;
 use kinds::read::Read;
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use store::Store;
@@ -113,6 +114,10 @@ impl Args {
         let published = super::real::read(store, PUBLISHED).await;
         let mut bundle =
             Certificate::all(published.unwrap_or_default().sub("data").text("requestheader-client-ca-file"));
+        let replaced = replaced(&bundle, &ca.certificate, &pki.retired()?);
+        if !replaced.is_empty() {
+            pki.retire(replaced)?;
+        }
         // During a rotation, the file also has the next or the previous CA.
         let mut own = Certificate::all(&pki::read(&pki.file("front-proxy-ca.crt"))?);
         own.retain(|certificate| !bundle.contains(certificate));
@@ -161,4 +166,29 @@ fn publishable_bundle(pem: &[u8]) -> Result<String, Error> {
         return Err("the file contains no PEM certificate".into());
     }
     Ok(bundle)
+}
+
+/// Returns the published CAs that a finished rotation has replaced. Each server may have generated one of the same name,
+/// which the copy of `pki` has since overwritten. Only a rotation publishes the `current` CA before it retires another.
+fn replaced(published: &[Certificate], current: &Certificate, retired: &BTreeSet<String>) -> Vec<String> {
+    let old = || published.iter().filter(|ca| published.contains(current) && retired.contains(&ca.key_id()));
+    let others = published.iter().filter(|ca| *ca != current);
+    others.filter(|ca| old().any(|old| ca.is_named_by(old))).map(Certificate::key_id).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rotation_also_replaces_the_cas_of_other_servers() {
+        let published = [(); 3].map(|()| {
+            let directory = tempfile::tempdir().unwrap();
+            Pki { folder: directory.path().to_owned() }.front_proxy_ca().unwrap().certificate
+        });
+        let [old, other, current] = &published;
+        assert_eq!(replaced(&published, current, &[old.key_id()].into()), [old.key_id(), other.key_id()]);
+        assert!(replaced(&published, current, &BTreeSet::new()).is_empty());
+        assert!(replaced(&published[..2], current, &[old.key_id()].into()).is_empty());
+    }
 }

@@ -354,13 +354,12 @@ impl Identity<'_> {
             None => format!("{:016x}{:016x}", getrandom::u64()?, getrandom::u64()?),
         };
         let first = |ids: &[String]| ids.first().cloned().unwrap_or_default();
-        let accepted = self.pki.accepted()?;
         let earlier = stored.iter().flat_map(|it| &it.retired).chain(marker.iter().flat_map(|it| &it.keys));
-        let retired = earlier.chain(&keys.retired).filter(|id| !accepted.contains(*id)).cloned().collect();
+        let retired = earlier.chain(&keys.retired).filter(|id| !keys.trusted.contains(*id)).cloned().collect();
         let record =
             Record { id: id.clone(), signing_ca: first(&keys.cas), token_key: first(&keys.token_keys), retired };
         let expect = entry.map_or(Expect::Absent, |entry| Expect::Revision(entry.mod_revision));
-        let marker = Marker { id, signing_ca: first(&keys.cas), trusted_cas: keys.cas, keys: accepted };
+        let marker = Marker { id, signing_ca: first(&keys.cas), trusted_cas: keys.cas, keys: keys.trusted };
         Ok(Some(Update { expect: (stored.as_ref() != Some(&record)).then_some(expect), record, marker }))
     }
 
@@ -397,7 +396,7 @@ impl Keys {
             cas,
             token_keys: set.list("keys").iter().map(|key| key.text("kid").to_owned()).collect(),
             retired: pki.listed()?,
-            trusted: pki.trusted(),
+            trusted: pki.accepted()?,
         })
     }
 }
