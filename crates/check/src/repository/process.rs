@@ -59,6 +59,10 @@ pub(super) fn run(command: &mut Command, timeout: Duration) -> Result<Vec<u8>, R
     if status.success() {
         return Ok(content(stdout)?);
     }
+    if status.code().is_none() {
+        // A signal says nothing about the input.
+        return Err(io::Error::other(status.to_string()).into());
+    }
     let message = message(&String::from_utf8_lossy(&content(stderr)?));
     Err(RunError::Failed(if message.is_empty() { status.to_string() } else { message }))
 }
@@ -105,6 +109,7 @@ mod tests {
         assert_eq!(shell("echo a", long).unwrap(), b"a\n");
         let failed = shell("printf '# Warning: old\\nError: bad\\n  input\\n' >&2; exit 1", long);
         assert_eq!(failed.unwrap_err().to_string(), "bad input");
+        assert!(matches!(shell("kill -9 $$", Duration::MAX), Err(RunError::Io(_))));
         assert!(matches!(shell("exec sleep 600", Duration::ZERO), Err(RunError::Timeout(_))));
         assert!(matches!(shell("exec cat /dev/zero", long), Err(RunError::TooLarge)));
     }
