@@ -297,25 +297,21 @@ impl Identity<'_> {
     }
 
     /// Records the storage in `pki`. Call it once the system namespaces exist, and before the first request.
-    pub async fn record_storage(&self, store: &dyn Store) -> Result<(), Error> {
+    /// Returns what etcd must keep while the server runs, if the keys are tied to its data.
+    pub async fn record_storage(&self, store: &dyn Store) -> Result<Option<Anchor>, Error> {
         if self.is_temporary {
-            return Ok(());
+            return Ok(None);
         }
         set_flag(&self.pki.file(ENCRYPTED), self.storage.has_encryption());
-        let Some(home) = Home::of_store(store, self.storage).await? else { return Ok(()) };
+        let Some(home) = Home::of_store(store, self.storage).await? else { return Ok(None) };
         if let Some(previous) = Home::all(self.pki)?.iter().find(|previous| home.replaces(previous)) {
             tracing::warn!("serving the restored copy in {home} instead of that in {previous}");
         }
         if let Err(error) = home.record(self.pki) {
             tracing::warn!(%error, "failed to record the storage in pki; an outdated copy of the data may be accepted");
         }
-        Ok(())
-    }
-
-    /// Returns what the data must keep while the server runs, if the keys are tied to it.
-    pub async fn anchor(&self, store: &dyn Store) -> Result<Option<Anchor>, Error> {
-        let is_tied = Marker::read(self.pki)?.is_some();
-        Ok(Home::of_store(store, self.storage).await?.filter(|_| is_tied).map(Home::into_anchor))
+        let is_tied = self.storage.is_etcd() && Marker::read(self.pki)?.is_some();
+        Ok(is_tied.then(|| home.into_anchor()))
     }
 
     /// Writes the marker. The keys that have left `pki` since the last start are retired, also if a user has replaced them.

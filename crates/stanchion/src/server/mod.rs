@@ -448,10 +448,8 @@ async fn serve(
             _ => return Err(error.into()),
         },
     };
-    identity.record_storage(&*storage.store()).await?;
-    if let Some(etcd) = storage.etcd()
-        && let Some(anchor) = identity.anchor(etcd).await?
-    {
+    let anchor = identity.record_storage(&*storage.store()).await?;
+    if let Some((etcd, anchor)) = storage.etcd().zip(anchor) {
         etcd.set_anchor(anchor);
     }
     storage.publish_servers(&server);
