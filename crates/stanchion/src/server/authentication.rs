@@ -65,7 +65,7 @@ impl super::Args {
             ));
         }
         let Some(path) = own.authentication_config.clone() else { return Ok(None) };
-        if self.oidc.has_issuer() {
+        if self.effective.has_any::<super::oidc::Args>() {
             return Err(FlagError::Value(CONFIG_FLAG, "it cannot be combined with the --oidc-* flags".into()));
         }
         let (reserved, has_anonymous_flag) =

@@ -19,6 +19,11 @@ impl Effective {
         self.0.value_source(id).is_some_and(|source| source != clap::parser::ValueSource::DefaultValue)
     }
 
+    /// Returns whether any flag of `A` is given.
+    pub fn has_any<A: Args>(&self) -> bool {
+        A::augment_args(Command::new("")).get_arguments().any(|flag| self.is_given(flag.get_id().as_str()))
+    }
+
     /// Returns the value of each flag of `A`, whether it is a default or comes from a flag, a variable or a file.
     pub fn values<A: Args>(&self) -> BTreeMap<String, String> {
         let value = |id: &str| {

@@ -74,10 +74,6 @@ pub struct Args {
 }
 
 impl Args {
-    pub fn has_issuer(&self) -> bool {
-        self.oidc_issuer_url.is_some()
-    }
-
     /// Returns the authenticator for the issuer's tokens, if an issuer is set.
     pub fn open(&self, client: &Arc<WebhookClient>) -> Result<Option<Oidc>, Error> {
         let Some(issuer) = self.oidc_issuer_url.clone() else { return Ok(None) };
