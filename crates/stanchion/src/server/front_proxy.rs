@@ -11,10 +11,11 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use store::Store;
-use time::OffsetDateTime;
 
 /// The ConfigMap from which extension API servers read their CAs.
 const PUBLISHED: &str = "configmaps/kube-system/extension-apiserver-authentication";
+const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+const END: &str = "-----END CERTIFICATE-----";
 
 /// The front proxy flags.
 #[derive(Debug, clap::Args)]
@@ -96,7 +97,7 @@ impl Args {
     }
 
     /// Issues the proxy's identity from the server's own files, unless a flag names other files.
-    pub async fn generate(&self, proxy: &mut FrontProxy, pki: &Pki, store: &dyn Store) -> Result<(), Error> {
+    pub fn generate(&self, proxy: &mut FrontProxy, pki: &Pki) -> Result<(), Error> {
         if [&self.proxy_client_cert_file, &self.proxy_client_key_file, &self.requestheader_client_ca_file]
             .iter()
             .any(|it| it.is_some())
@@ -110,27 +111,8 @@ impl Args {
             }
             ca => ca?,
         };
-        // Other servers on the same store may have CAs of their own.
-        let published = super::real::read(store, PUBLISHED).await;
-        let mut bundle =
-            Certificate::all(published.unwrap_or_default().sub("data").text("requestheader-client-ca-file"));
-        let replaced = replaced(&bundle, &ca.certificate, &pki.retired()?);
-        if !replaced.is_empty() {
-            pki.retire(replaced)?;
-        }
         // During a rotation, the file also has the next or the previous CA.
-        let mut own = Certificate::all(&pki::read(&pki.file("front-proxy-ca.crt"))?);
-        own.retain(|certificate| !bundle.contains(certificate));
-        bundle.extend(own);
-        let retired = pki.retired()?;
-        bundle.retain(|other| !retired.contains(&other.key_id()));
-        bundle.retain(|other| {
-            other.not_after > OffsetDateTime::now_utc() && (*other == ca.certificate || !other.is_of(&ca.key))
-        });
-        if !bundle.contains(&ca.certificate) {
-            bundle.push(ca.certificate.clone());
-        }
-        proxy.client_ca = bundle.iter().map(Certificate::pem).collect();
+        proxy.client_ca = publishable_bundle(pki::read(&pki.file("front-proxy-ca.crt"))?.as_bytes())?;
         if proxy.allowed_names.is_empty() {
             proxy.allowed_names.push("front-proxy-client".to_owned());
         }
@@ -149,17 +131,30 @@ impl Args {
     }
 }
 
-/// Returns the retired CAs that extension API servers still trust.
-pub async fn retired_cas(pki: &Pki, store: &dyn Store) -> Result<Vec<String>, Error> {
+/// Returns the CAs that extension API servers must stop trusting, unless this server uses them.
+pub async fn outdated_cas(pki: &Pki, store: &dyn Store) -> Result<Vec<String>, Error> {
     let published = super::real::read(store, PUBLISHED).await.unwrap_or_default();
-    let bundles = ["client-ca-file", "requestheader-client-ca-file"].map(|key| published.sub("data").text(key));
-    Ok(pki.retired_in(&bundles.join("\n"))?)
+    let [clients, proxies] =
+        ["client-ca-file", "requestheader-client-ca-file"].map(|key| published.sub("data").text(key));
+    Ok(outdated(clients, proxies, &pki.retired()?))
+}
+
+/// Selects PEM blocks of the published bundles, exactly as they are written.
+///
+/// Any server may have published CAs that this `pki` never had. So nothing survives from before the cluster's CA was
+/// replaced. Every server restarts after that, and publishes its own CAs again.
+fn outdated(clients: &str, proxies: &str, retired: &BTreeSet<String>) -> Vec<String> {
+    let has_retired = |pem: &str| Certificate::all(pem).iter().any(|ca| retired.contains(&ca.key_id()));
+    let is_before_rotation = has_retired(clients);
+    let blocks = [clients, proxies].into_iter().flat_map(|bundle| bundle.split_inclusive(END)).map(str::trim);
+    blocks
+        .filter(|block| block.ends_with(END) && (is_before_rotation || has_retired(block)))
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Returns only the certificates of a PEM file, which may also contain the CA's private key.
-fn publishable_bundle(pem: &[u8]) -> Result<String, Error> {
-    const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
-    const END: &str = "-----END CERTIFICATE-----";
+pub fn publishable_bundle(pem: &[u8]) -> Result<String, Error> {
     let blocks = std::str::from_utf8(pem)?.split(BEGIN).skip(1).filter_map(|block| block.split_once(END));
     let bundle: String = blocks.map(|(content, _)| format!("{BEGIN}{content}{END}\n")).collect();
     if CertificateDer::pem_slice_iter(bundle.as_bytes()).collect::<Result<Vec<_>, _>>()?.is_empty() {
@@ -168,27 +163,20 @@ fn publishable_bundle(pem: &[u8]) -> Result<String, Error> {
     Ok(bundle)
 }
 
-/// Returns the published CAs that a finished rotation has replaced. Each server may have generated one of the same name,
-/// which the copy of `pki` has since overwritten. Only a rotation publishes the `current` CA before it retires another.
-fn replaced(published: &[Certificate], current: &Certificate, retired: &BTreeSet<String>) -> Vec<String> {
-    let old = || published.iter().filter(|ca| published.contains(current) && retired.contains(&ca.key_id()));
-    let others = published.iter().filter(|ca| *ca != current);
-    others.filter(|ca| old().any(|old| ca.is_named_by(old))).map(Certificate::key_id).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_rotation_also_replaces_the_cas_of_other_servers() {
-        let published = [(); 3].map(|()| {
+    fn only_a_rotation_withdraws_the_cas_of_other_servers() {
+        let [cluster, own, other] = [(); 3].map(|()| {
             let directory = tempfile::tempdir().unwrap();
             Pki { folder: directory.path().to_owned() }.front_proxy_ca().unwrap().certificate
         });
-        let [old, other, current] = &published;
-        assert_eq!(replaced(&published, current, &[old.key_id()].into()), [old.key_id(), other.key_id()]);
-        assert!(replaced(&published, current, &BTreeSet::new()).is_empty());
-        assert!(replaced(&published[..2], current, &[old.key_id()].into()).is_empty());
+        let (clients, proxies) = (cluster.pem(), own.pem() + &other.pem());
+        let withdrawn = |id: String| Certificate::all(&outdated(&clients, &proxies, &[id].into()).join("\n"));
+        assert_eq!(withdrawn("unpublished".into()), []);
+        assert_eq!(withdrawn(own.key_id()), std::slice::from_ref(&own));
+        assert_eq!(withdrawn(cluster.key_id()), [cluster, own, other]);
     }
 }

@@ -283,7 +283,7 @@ impl Identity<'_> {
                 None => Ok(()),
             };
             let failure = match written {
-                Ok(()) => self.replace_marker(&marker).err().map(|error| error.to_string()),
+                Ok(()) => self.update_pki(record, &marker).err().map(|error| error.to_string()),
                 // Another server was faster, so its keys decide.
                 Err(WriteError::Conflict { .. }) => continue,
                 Err(error) => Some(error.to_string()),
@@ -314,9 +314,9 @@ impl Identity<'_> {
         Ok(is_tied.then(|| home.into_anchor()))
     }
 
-    /// Writes the marker. The keys that have left `pki` since the last start are retired, also if a user has replaced them.
-    fn replace_marker(&self, marker: &Marker) -> Result<(), Error> {
-        self.pki.retire(&Marker::read(self.pki)?.unwrap_or_default().keys - &marker.keys)?;
+    /// Copies the decision to `pki`, where it survives a restore of older data.
+    fn update_pki(&self, record: Record, marker: &Marker) -> Result<(), Error> {
+        self.pki.retire(record.retired)?;
         marker.write(self.pki)
     }
 
@@ -350,6 +350,7 @@ impl Identity<'_> {
             None => format!("{:016x}{:016x}", getrandom::u64()?, getrandom::u64()?),
         };
         let first = |ids: &[String]| ids.first().cloned().unwrap_or_default();
+        // A key that has left `pki` since the last start is retired, also if a user has replaced it.
         let earlier = stored.iter().flat_map(|it| &it.retired).chain(marker.iter().flat_map(|it| &it.keys));
         let retired = earlier.chain(&keys.retired).filter(|id| !keys.trusted.contains(*id)).cloned().collect();
         let record =

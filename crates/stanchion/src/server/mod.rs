@@ -381,7 +381,7 @@ async fn serve(
     let authentication = args.configure_authentication(&tokens, &webhooks)?;
     identity.check(&*store, &tokens).await?;
     if args.owns_cluster() {
-        args.front_proxy.generate(&mut cluster.front_proxy, &pki, &*store).await?;
+        args.front_proxy.generate(&mut cluster.front_proxy, &pki)?;
     }
     let authorizers = args.authorization.read()?;
     let anonymous = args.anonymous_auth && authorization::allows_anonymous(&authorizers);
@@ -439,7 +439,7 @@ async fn serve(
     // This changes the data for good, so every check of a flag or a file must precede it.
     storage.commit().await?;
     identity.commit(&*store, &tokens).await?;
-    cluster.retired_cas = front_proxy::retired_cas(&pki, &*store).await?;
+    cluster.retired_cas = front_proxy::outdated_cas(&pki, &*store).await?;
     let server = match apiserver::Server::with_settings(store, options, cluster).await {
         Ok(server) => server,
         Err(error) => match storage.stored_version().await {
@@ -696,7 +696,8 @@ fn tls_files(args: &Args, pki: &pki::Pki) -> TlsFiles {
 
 /// The authorities of clients' certificates, in PEM form.
 fn client_authorities(files: &TlsFiles) -> Result<String, Error> {
-    Ok(files.client_authorities.iter().map(std::fs::read_to_string).collect::<Result<String, _>>()?)
+    let texts = files.client_authorities.iter().map(std::fs::read_to_string).collect::<Result<String, _>>()?;
+    front_proxy::publishable_bundle(texts.as_bytes())
 }
 
 /// The tokens that are accepted: those of the file, and those that the server signs for service accounts.

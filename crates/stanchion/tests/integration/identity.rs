@@ -146,6 +146,43 @@ async fn both_token_keys_survive_restarts_until_a_rotation_finishes() {
     }
 }
 
+#[tokio::test]
+async fn extension_servers_get_no_private_key_and_no_ca_from_before_a_rotation() {
+    const PUBLISHED: &str = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
+    let outside = tempfile::tempdir().unwrap();
+    assert!(run(outside.path(), "openssl", "req -x509 -newkey rsa:2048 -nodes -subj /CN=other -keyout ca -out ca").0);
+    let [clients, proxies] = ["client-ca-file", "requestheader-client-ca-file"]
+        .map(|flag| format!("--{flag}={}", outside.path().join("ca").display()));
+    let mut server = Server::start_durable(Path::new(PROGRAM), &[FLAGS[0]]).unwrap();
+    let data = server.folder().to_owned();
+    server.restart_with(&[FLAGS[0], &clients, &proxies]).unwrap();
+    assert!(!get(&server, PUBLISHED).await.contains("PRIVATE KEY"));
+    assert!(run(&data, PROGRAM, "store backup --data-dir . saved").0);
+    for step in ["prepare", "switch", "finish"] {
+        assert!(run(&data, PROGRAM, &format!("pki rotate {step} --data-dir .")).0);
+        server.reload_cas().unwrap();
+        server.restart_with(&FLAGS).unwrap();
+    }
+    server.kill();
+    fs::remove_dir_all(data.join("store")).unwrap();
+    assert!(run(&data, PROGRAM, "store restore --data-dir . saved").0);
+    server.restart_with(&[FLAGS[0], refusal(&data).split_whitespace().last().unwrap()]).unwrap();
+
+    let published = get(&server, PUBLISHED).await;
+    let is_published = |file: &Path| published.contains(fs::read_to_string(file).unwrap().lines().nth_back(2).unwrap());
+    for name in ["pki/ca.crt", "pki/front-proxy-ca.crt"] {
+        assert!(is_published(&data.join(name)) && !is_published(&data.join("saved").join(name)), "{name}");
+    }
+    assert!(!is_published(&outside.path().join("ca")));
+}
+
+#[test]
+fn no_oidc_flag_is_ignored_beside_an_authentication_configuration() {
+    let data = tempfile::tempdir().unwrap();
+    let log = refusal_with(data.path(), "--authentication-config=file --oidc-required-claim=team=a");
+    assert!(log.contains("cannot be combined with the --oidc-* flags"), "{log}");
+}
+
 #[test]
 fn an_in_memory_server_does_not_take_the_keys_of_a_cluster() {
     let mut server = Server::start_durable(Path::new(PROGRAM), &[]).unwrap();

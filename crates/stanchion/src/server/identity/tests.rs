@@ -155,6 +155,11 @@ async fn a_key_that_is_replaced_by_hand_is_retired() {
     identity.commit(&store, &Tokens::default()).await.unwrap();
     assert!(pki.supersedes(&saved).unwrap());
 
+    // A server that has received only the new key learns the list from the data.
+    std::fs::remove_file(pki.file("retired-keys.1")).unwrap();
+    identity.commit(&store, &Tokens::default()).await.unwrap();
+    assert!(pki.supersedes(&saved).unwrap());
+
     std::fs::copy(saved.file("sa.key"), pki.file("sa.key")).unwrap();
     assert!(identity.commit(&store, &Tokens::default()).await.is_err());
     // A server that has missed the change lacks the list.

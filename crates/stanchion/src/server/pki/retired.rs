@@ -34,14 +34,6 @@ impl Pki {
         Ok(!self.retired()?.is_disjoint(&other.trusted()))
     }
 
-    /// Returns the PEM blocks of a bundle that belong to retired CAs, exactly as they are written.
-    pub fn retired_in(&self, bundle: &str) -> Result<Vec<String>, PkiError> {
-        let retired = self.retired()?;
-        let is_retired = |block: &&str| Certificate::all(block).iter().any(|ca| retired.contains(&ca.key_id()));
-        let blocks = bundle.split_inclusive("-----END CERTIFICATE-----").map(str::trim);
-        Ok(blocks.filter(is_retired).map(str::to_owned).collect())
-    }
-
     /// Returns the IDs in the list, including those of keys that have returned since the last start.
     pub fn listed(&self) -> Result<BTreeSet<String>, PkiError> {
         let texts = self.lists()?.iter().map(|file| read(file)).collect::<Result<Vec<_>, _>>()?;

@@ -153,8 +153,6 @@ impl Pki {
     }
 
     fn prepare(&self) -> Result<(), PkiError> {
-        // A key that was reinstalled must leave the list, or it would count as retired as soon as it stops signing.
-        self.retire([])?;
         read_or_create_key(&self.file("sa.next.key"))?;
         if self.file("front-proxy-ca.key").exists() && self.file("front-proxy-ca.crt").exists() {
             self.prepare_ca("front-proxy-ca", "front-proxy-ca")?;
@@ -249,6 +247,11 @@ pub mod tests {
         stages
     }
 
+    fn retired_in(pki: &Pki, bundle: &str) -> String {
+        let retired = pki.retired().unwrap();
+        Certificate::all(bundle).iter().filter(|ca| retired.contains(&ca.key_id())).map(Certificate::pem).collect()
+    }
+
     fn copy(from: &Pki, to: &Path) -> Pki {
         std::fs::create_dir_all(to).unwrap();
         for entry in from.folder.read_dir().unwrap().map(Result::unwrap) {
@@ -287,7 +290,7 @@ pub mod tests {
             std::fs::write(dir.path().join("pki/ca.key"), own_key.serialize_pem()).unwrap();
             let pki = stages(dir.path()).pop().unwrap();
             assert_eq!(read(&pki.file("ca.crt")).unwrap(), format!("{kept}{}", pki.ca().unwrap().certificate.pem()));
-            assert_eq!(pki.retired_in(&root).unwrap(), [root.trim()]);
+            assert_eq!(retired_in(&pki, &root), root);
         }
     }
 
@@ -298,8 +301,8 @@ pub mod tests {
         for name in ["ca.crt", "front-proxy-ca.crt"] {
             let [old, both, new] = [0, 1, 3].map(|index| read(&stages[index].file(name)).unwrap());
             assert_eq!(both, format!("{old}{new}"));
-            assert!(stages[2].retired_in(&both).unwrap().is_empty());
-            assert_eq!(stages[3].retired_in(&both).unwrap(), [old.trim()]);
+            assert!(retired_in(&stages[2], &both).is_empty());
+            assert_eq!(retired_in(&stages[3], &both), old);
         }
     }
 }
