@@ -132,11 +132,12 @@ impl Args {
 }
 
 /// Returns the CAs that extension API servers must stop trusting, unless this server uses them.
-pub async fn outdated_cas(pki: &Pki, store: &dyn Store) -> Result<Vec<String>, Error> {
+pub async fn outdated_cas(pki: &Pki, store: &dyn Store, client_cas: &str) -> Result<Vec<String>, Error> {
     let published = super::real::read(store, PUBLISHED).await.unwrap_or_default();
     let [clients, proxies] =
         ["client-ca-file", "requestheader-client-ca-file"].map(|key| published.sub("data").text(key));
-    Ok(outdated(clients, proxies, &pki.retired()?))
+    let used = Certificate::all(client_cas).iter().map(Certificate::key_id).collect();
+    Ok(outdated(clients, proxies, &(&pki.retired()? - &used)))
 }
 
 /// Selects PEM blocks of the published bundles, exactly as they are written.

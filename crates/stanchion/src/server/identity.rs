@@ -47,6 +47,8 @@ struct Record {
     id: String,
     signing_ca: String,
     token_key: String,
+    /// All keys that the server of the latest start trusted.
+    keys: BTreeSet<String>,
     /// The keys that any server has retired, so that one with an outdated `pki` does not trust them.
     retired: BTreeSet<String>,
 }
@@ -118,8 +120,8 @@ enum Mismatch {
     )]
     OtherCa,
     #[error(
-        "this server would reject the cluster's service account tokens: replace pki with a copy from another server or a \
-        backup, or pass the previous key in --service-account-key-file"
+        "this server would reject the cluster's service account tokens: unless their key was replaced on purpose, copy pki \
+        from another server or a backup, or pass the previous key in --service-account-key-file"
     )]
     OtherTokenKey,
 }
@@ -141,7 +143,6 @@ fn decide(binding: &Binding, found: Option<&Home>, record: Option<&Record>, keys
     let Some(record) = record else {
         return if marker.is_some() || *is_exclusive { Err(Mismatch::NoData) } else { Ok(()) };
     };
-    let lacks = |known: &[String], id: &String| !id.is_empty() && !known.contains(id);
     let is_other_cluster = match marker {
         Some(marker) if !record.id.is_empty() => marker.id != record.id,
         None if !is_exclusive => false,
@@ -160,6 +161,21 @@ fn decide(binding: &Binding, found: Option<&Home>, record: Option<&Record>, keys
     } else {
         Ok(())
     }
+}
+
+fn lacks(known: &[String], id: &String) -> bool {
+    !id.is_empty() && !known.contains(id)
+}
+
+/// Returns the keys that are retired once a server has started with `keys`.
+fn retired(marker: Option<&Marker>, record: Option<&Record>, keys: &Keys) -> BTreeSet<String> {
+    let listed = keys.retired.iter().chain(record.iter().flat_map(|it| &it.retired));
+    let removed = marker.iter().flat_map(|it| &it.keys);
+    // The keys of another server only count if the user has replaced one that signs. Otherwise, that server may be a
+    // step ahead in a rotation.
+    let replaced = record.filter(|it| lacks(&keys.cas, &it.signing_ca) || lacks(&keys.token_keys, &it.token_key));
+    let replaced = replaced.iter().flat_map(|it| it.keys.iter().chain([&it.signing_ca]));
+    listed.chain(removed).chain(replaced).filter(|id| !keys.trusted.contains(*id)).cloned().collect()
 }
 
 /// The saved objects that name the keys of their cluster.
@@ -316,6 +332,11 @@ impl Identity<'_> {
 
     /// Copies the decision to `pki`, where it survives a restore of older data.
     fn update_pki(&self, record: Record, marker: &Marker) -> Result<(), Error> {
+        if !record.retired.is_subset(&self.pki.listed()?) {
+            tracing::warn!(
+                "retiring keys that have been replaced: copy pki to any other servers, and take a new backup"
+            );
+        }
         self.pki.retire(record.retired)?;
         marker.write(self.pki)
     }
@@ -350,11 +371,13 @@ impl Identity<'_> {
             None => format!("{:016x}{:016x}", getrandom::u64()?, getrandom::u64()?),
         };
         let first = |ids: &[String]| ids.first().cloned().unwrap_or_default();
-        // A key that has left `pki` since the last start is retired, also if a user has replaced it.
-        let earlier = stored.iter().flat_map(|it| &it.retired).chain(marker.iter().flat_map(|it| &it.keys));
-        let retired = earlier.chain(&keys.retired).filter(|id| !keys.trusted.contains(*id)).cloned().collect();
-        let record =
-            Record { id: id.clone(), signing_ca: first(&keys.cas), token_key: first(&keys.token_keys), retired };
+        let record = Record {
+            id: id.clone(),
+            signing_ca: first(&keys.cas),
+            token_key: first(&keys.token_keys),
+            keys: keys.trusted.clone(),
+            retired: retired(marker.as_ref(), stored.as_ref(), &keys),
+        };
         let expect = entry.map_or(Expect::Absent, |entry| Expect::Revision(entry.mod_revision));
         let marker = Marker { id, signing_ca: first(&keys.cas), trusted_cas: keys.cas, keys: keys.trusted };
         Ok(Some(Update { expect: (stored.as_ref() != Some(&record)).then_some(expect), record, marker }))
@@ -402,14 +425,16 @@ impl Record {
     fn decode(value: bytes::Bytes) -> Option<Record> {
         let record = Stored::read(value)?.value(0);
         let field = |name: &str| record.str_at(&[name]).map(str::to_owned);
-        let retired = record.list("retiredKeys").iter().filter_map(|id| id.as_str()).map(str::to_owned).collect();
-        Some(Record { id: field("id")?, signing_ca: field("signingCA")?, token_key: field("tokenKey")?, retired })
+        let [keys, retired] = ["keys", "retiredKeys"]
+            .map(|name| record.list(name).iter().filter_map(|id| id.as_str()).map(str::to_owned).collect());
+        Some(Record { id: field("id")?, signing_ca: field("signingCA")?, token_key: field("tokenKey")?, keys, retired })
     }
 
     fn encode(&self) -> bytes::Bytes {
         let record = map! {
             "apiVersion" => "stanchion.dev/v1", "kind" => "ClusterIdentity", "metadata" => map! { "name" => "data" },
             "id" => self.id.as_str(), "signingCA" => self.signing_ca.as_str(), "tokenKey" => self.token_key.as_str(),
+            "keys" => Vec::from_iter(self.keys.iter().cloned()),
             "retiredKeys" => Vec::from_iter(self.retired.iter().cloned()),
         };
         Stored::new(&record.into(), 1).raw().clone()

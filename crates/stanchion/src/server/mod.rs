@@ -355,6 +355,9 @@ async fn serve(
     let identity = args.identity(&pki);
     identity.check_new_store()?;
     pki.ensure(&names(&args))?;
+    if args.owns_cluster() {
+        args.front_proxy.generate(&mut cluster.front_proxy, &pki)?;
+    }
     let ca = pki.ca()?.certificate;
     args.node_access.apply(&mut cluster, &pki, args.effective.semantics())?;
     let (scratch, requested) = (args.scratch_store.as_deref(), args.kubernetes_version);
@@ -380,9 +383,6 @@ async fn serve(
     let tokens = Arc::new(tokens);
     let authentication = args.configure_authentication(&tokens, &webhooks)?;
     identity.check(&*store, &tokens).await?;
-    if args.owns_cluster() {
-        args.front_proxy.generate(&mut cluster.front_proxy, &pki)?;
-    }
     let authorizers = args.authorization.read()?;
     let anonymous = args.anonymous_auth && authorization::allows_anonymous(&authorizers);
     let authenticator = Authenticator { tokens: tokens.clone(), anonymous };
@@ -439,7 +439,7 @@ async fn serve(
     // This changes the data for good, so every check of a flag or a file must precede it.
     storage.commit().await?;
     identity.commit(&*store, &tokens).await?;
-    cluster.retired_cas = front_proxy::outdated_cas(&pki, &*store).await?;
+    cluster.retired_cas = front_proxy::outdated_cas(&pki, &*store, &options.client_ca).await?;
     let server = match apiserver::Server::with_settings(store, options, cluster).await {
         Ok(server) => server,
         Err(error) => match storage.stored_version().await {

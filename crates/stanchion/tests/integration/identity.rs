@@ -177,6 +177,30 @@ async fn extension_servers_get_no_private_key_and_no_ca_from_before_a_rotation()
 }
 
 #[test]
+fn a_restore_does_not_undo_an_accepted_replacement_of_keys() {
+    for has_same_ca in [false, true] {
+        let mut server = Server::start_durable(Path::new(PROGRAM), &FLAGS).unwrap();
+        let data = server.folder().to_owned();
+        assert!(run(&data, PROGRAM, "store backup --data-dir . saved").0);
+        server.kill();
+        let files = data.join("pki").read_dir().unwrap().map(|entry| entry.unwrap().path());
+        for file in files.filter(|file| !has_same_ca || file.file_stem().unwrap() != "ca") {
+            fs::remove_file(file).unwrap();
+        }
+        let log = refusal_with(&data, FLAGS[0]);
+        server.reload_cas().unwrap();
+        server.restart_with(&[FLAGS[0], log.split_whitespace().last().unwrap()]).unwrap();
+        server.kill();
+
+        let token_key = fs::read(data.join("pki/sa.key")).unwrap();
+        fs::remove_dir_all(data.join("store")).unwrap();
+        assert!(run(&data, PROGRAM, "store restore --data-dir . saved").0);
+        assert_eq!(fs::read(data.join("pki/sa.key")).unwrap(), token_key);
+        assert!(refusal(&data).contains("--accept-identity-change"));
+    }
+}
+
+#[test]
 fn no_oidc_flag_is_ignored_beside_an_authentication_configuration() {
     let data = tempfile::tempdir().unwrap();
     let log = refusal_with(data.path(), "--authentication-config=file --oidc-required-claim=team=a");
