@@ -68,7 +68,7 @@ pub(crate) fn unrendered(chart_file: &Path) -> Option<Finding> {
 /// Expands directories in name order. Links to directories come last, so that a file is read under its own name.
 pub(crate) fn select(paths: &[PathBuf], exclude: &[Pattern]) -> Selection {
     let mut walk = Walk { exclude, ..Walk::default() };
-    for path in paths.iter().filter(|path| path.as_os_str() == "-" || !is_excluded(path, exclude)) {
+    for path in paths.iter().filter(|path| is_stream(path) || !is_excluded(path, exclude)) {
         if path.is_dir() {
             walk.directory(path);
             walk.roots.extend(path.canonicalize());
@@ -86,6 +86,11 @@ pub(crate) fn select(paths: &[PathBuf], exclude: &[Pattern]) -> Selection {
     // Excluding the templates excludes the chart.
     found.charts.retain(|chart| !is_excluded(&chart.with_file_name("templates"), exclude));
     found
+}
+
+/// Returns whether a path stands for standard input or another open descriptor, as that of `<(command)` does.
+fn is_stream(path: &Path) -> bool {
+    path.as_os_str() == "-" || ["/dev/stdin", "/dev/fd", "/proc/self/fd"].iter().any(|name| path.starts_with(name))
 }
 
 #[derive(Default)]
@@ -221,5 +226,7 @@ mod tests {
     fn standard_input_is_never_excluded() {
         let found = select(&["-".into(), "a-b.yaml".into()], &[pattern::parse("*-*").unwrap()]);
         assert_eq!(found.paths(), [Path::new("-")]);
+        let streams = ["/dev/stdin", "/dev/fd/963"].map(PathBuf::from);
+        assert_eq!(select(&streams, &[pattern::parse("dev").unwrap()]).paths(), streams);
     }
 }
