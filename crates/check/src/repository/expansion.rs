@@ -17,29 +17,36 @@ pub(super) fn expand(directory: &Path, text: &str) -> Vec<PathBuf> {
     });
     let mut steps = steps.filter(|step| !matches!(*step, "" | ".")).peekable();
     let mut found = vec![directory.to_owned()];
+    let is_wild = |step: &str| is_pattern(step) || step.contains('{') && is_pattern(&text);
     while let Some(step) = steps.next() {
+        // The walk for `**` also lists the candidates of the next step.
+        let name = steps.next_if(|next| step == "**" && *next != "**" && is_wild(next) && !next.contains('/'));
         let is_last = steps.peek().is_none();
-        let below = |parent: &PathBuf| match step {
-            ".." => vec![parent.parent().unwrap_or(parent).to_owned()],
-            "**" if is_last => descendants(parent),
-            "**" => directories(parent, &[]),
-            _ if is_pattern(step) || step.contains('{') && is_pattern(&text) => matching(parent, step),
-            _ => vec![parent.join(step)],
+        let below = |parent: &PathBuf| match (step, name) {
+            (_, Some(name)) => {
+                walk(parent, &[]).into_iter().flat_map(|(it, entries)| matching(&it, entries, name)).collect()
+            }
+            ("..", _) => vec![parent.parent().unwrap_or(parent).to_owned()],
+            ("**", _) if is_last => descendants(parent),
+            ("**", _) => walk(parent, &[]).into_iter().map(|(directory, _)| directory).collect(),
+            _ if !is_wild(step) => vec![parent.join(step)],
+            // A step has slashes only within braces.
+            _ if step.contains('/') => matching(parent, descendants(parent), step),
+            _ => matching(parent, children(parent), step),
         };
         found = found.iter().flat_map(below).filter(|path| path.symlink_metadata().is_ok()).collect();
     }
     found
 }
 
-/// A step has slashes only within braces.
-fn matching(parent: &Path, step: &str) -> Vec<PathBuf> {
-    let mut found = if step.contains('/') { descendants(parent) } else { children(parent) };
+fn matching(parent: &Path, mut paths: Vec<PathBuf>, step: &str) -> Vec<PathBuf> {
     let matches = |name: &Path| matches_with_separator(step, &name.to_string_lossy(), Some('/'));
-    found.retain(|path| path.strip_prefix(parent).is_ok_and(matches));
-    found
+    paths.retain(|path| path.strip_prefix(parent).is_ok_and(matches));
+    paths
 }
 
-fn children(directory: &Path) -> Vec<PathBuf> {
+/// Returns the entries of a directory in name order, without `.git`.
+pub(super) fn children(directory: &Path) -> Vec<PathBuf> {
     let mut found: Vec<_> = directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()).collect();
     found.retain(|path| !path.ends_with(".git"));
     found.sort();
@@ -47,17 +54,19 @@ fn children(directory: &Path) -> Vec<PathBuf> {
 }
 
 fn descendants(top: &Path) -> Vec<PathBuf> {
-    directories(top, &[]).iter().flat_map(|directory| children(directory)).collect()
+    walk(top, &[]).into_iter().flat_map(|(_, entries)| entries).collect()
 }
 
-/// Returns a directory and all below it, without links that lead back above one that has been `entered`.
-fn directories(top: &Path, entered: &[PathBuf]) -> Vec<PathBuf> {
+/// Returns a directory and all below it with their entries, except links that lead back above an `entered` one.
+fn walk(top: &Path, entered: &[PathBuf]) -> Vec<(PathBuf, Vec<PathBuf>)> {
     let Some(Ok(target)) = top.is_dir().then(|| top.canonicalize()) else { return Vec::new() };
     if entered.iter().any(|earlier| earlier.starts_with(&target)) {
         return Vec::new();
     }
     let entered = [entered, &[target]].concat();
-    std::iter::once(top.to_owned()).chain(children(top).iter().flat_map(|child| directories(child, &entered))).collect()
+    let entries = children(top);
+    let below: Vec<_> = entries.iter().flat_map(|child| walk(child, &entered)).collect();
+    std::iter::once((top.to_owned(), entries)).chain(below).collect()
 }
 
 #[cfg(test)]

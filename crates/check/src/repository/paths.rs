@@ -1,6 +1,6 @@
 //! Path arithmetic. Builds work with canonical paths, and findings name files as the user does.
 
-pub(super) use super::expansion::{expand, is_pattern};
+pub(super) use super::expansion::{children, expand, is_pattern};
 use std::path::{Component, Path, PathBuf};
 
 /// Translates canonical paths into the names that findings use.

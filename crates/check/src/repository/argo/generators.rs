@@ -238,7 +238,7 @@ fn depends_on_cluster([base, overlay]: [&Value; 2], keys: [&[Option<Value>]; 2])
 /// Returns the directories that a pattern matches. Argo CD compares the text of their paths, so `./a` and `a/` match nothing.
 fn matching_directories(top: &Path, pattern: &str) -> Vec<PathBuf> {
     pattern.split('/').fold(vec![top.to_owned()], |parents, step| {
-        let children = parents.iter().flat_map(std::fs::read_dir).flatten().flatten().map(|entry| entry.path());
+        let children = parents.iter().flat_map(|parent| paths::children(parent));
         children.filter(|child| wildcard::matches(step, files::name(child)) && child.is_dir()).collect()
     })
 }
