@@ -90,6 +90,11 @@ pub(super) fn assemble(
             deployer.paths = needed;
             deployer.root_file = node.parent.is_none().then(|| snapshot::key(context, &node.file));
             deployer.files = node.build.read().map(|path| snapshot::key(context, path)).collect();
+            if context.sources.require_coverage
+                && node.unset.as_ref().is_some_and(|(it, _)| !flux::missing_sources(it, &declared).is_empty())
+            {
+                node.build.opaque(Opaque::Values, Vec::new());
+            }
             describe_unknown_parts(context, &mut deployer, &mut node.build);
             if !deployer.is_unused() {
                 read.extend(node.build.read().cloned());
@@ -136,7 +141,7 @@ fn describe_unknown_parts(context: &Context<'_>, deployer: &mut Deployer, build:
     }
     deployer.opaque = build.unknown_parts(deployer.extent);
     if !deployer.opaque.is_empty() {
-        deployer.inputs = build.opaque_inputs().into_iter().map(|path| snapshot::key(context, path)).collect();
+        deployer.inputs = snapshot::inputs(context, build.opaque_inputs().into_iter().cloned().collect());
     }
 }
 

@@ -116,7 +116,10 @@ struct Context<'a> {
     variables: envsubst::Variables,
     cache: cache::Cache,
     work_trees: work_tree::WorkTrees,
+    rule_files: flux::RuleFiles,
     kustomize: Option<PathBuf>,
+    /// The first file that needs kustomize. One warning there stands for all builds.
+    first_kustomization: String,
     /// The API versions that the files define, and those that they use.
     custom_types: [BTreeSet<String>; 2],
 }
@@ -153,10 +156,9 @@ impl Context<'_> {
 
     /// Returns the result of any kustomization if no program can build it.
     fn lacks_kustomize(&self) -> Build {
-        let name = self.sources.paths.first().map(|path| path.display().to_string()).unwrap_or_default();
         let message = "not checked: neither kustomize nor kubectl is on PATH, so no kustomization is built";
         let mut build = Build::default();
-        build.gap(Gap::NotBuilt, Finding::in_file(Severity::Warning, &name, 0, message));
+        build.gap(Gap::NotBuilt, Finding::in_file(Severity::Warning, &self.first_kustomization, 0, message));
         build
     }
 
@@ -182,7 +184,9 @@ pub fn read(sources: &Sources) -> Inventory {
         variables: sources.variables.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect(),
         cache: cache::Cache::new(builds.clone(), sources.timeout),
         work_trees: work_tree::WorkTrees::new(sources.timeout),
+        rule_files: Default::default(),
         kustomize: kustomize::program(),
+        first_kustomization: String::new(),
         custom_types: Default::default(),
     };
     let selection = select(&context);
@@ -261,8 +265,8 @@ fn parse(sources: &Sources, file: &File) -> Result<Vec<Manifest>, Finding> {
 /// Returns the root of the unknown objects that belong to no deployer, such as those of a helmfile.
 fn opaque_root(context: &Context<'_>, kind: Opaque, inputs: &[PathBuf]) -> Arc<Deployer> {
     let name = inputs.first().map(|file| file.display().to_string()).unwrap_or_default();
-    let inputs = inputs.iter().flat_map(|path| path.canonicalize()).map(|path| snapshot::key(context, &path));
-    Arc::new(Deployer { opaque: [kind].into(), inputs: inputs.collect(), ..Deployer::root(&name) })
+    let inputs = snapshot::inputs(context, inputs.iter().flat_map(|path| path.canonicalize()).collect());
+    Arc::new(Deployer { opaque: [kind].into(), inputs, ..Deployer::root(&name) })
 }
 
 /// Like [`read`], for another copy of the repository at `paths`.
@@ -345,6 +349,10 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
         }
         return Built { build, ..Built::default() };
     }
+    let name = |path: &PathBuf| path.display().to_string();
+    let deployer = || written.iter().find(|it| tool_of(it).is_some_and(|tool| tool.of_cluster().is_some()));
+    let first = selection.kustomizations.first().map(name).or_else(|| Some(deployer()?.file().to_owned()));
+    context.first_kustomization = first.or_else(|| selection.charts.first().map(name)).unwrap_or_default();
     context.custom_types = helm::custom_types(&written);
     let files = selection.files.iter().zip(parsed).map(|(file, content)| Written::new(file, content));
     roots::follow(context, selection, &files.collect::<Vec<_>>(), build)

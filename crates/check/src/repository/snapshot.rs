@@ -1,6 +1,6 @@
 //! Lists every file of a revision, so that a review can account for those that differ.
 
-use super::{Context, cache, paths};
+use super::{Context, cache, helm, paths};
 use crate::input::files;
 use crate::inventory::{FileState, Snapshot};
 use crate::parallel;
@@ -35,6 +35,17 @@ pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>) -> Snapshot {
         (key(context, path), state)
     });
     states.into_iter().collect()
+}
+
+/// Returns the keys of the paths that an unknown part names, and of all that the charts among them can read.
+pub(super) fn inputs(context: &Context<'_>, mut pending: Vec<PathBuf>) -> BTreeSet<PathBuf> {
+    let mut found = BTreeSet::new();
+    while let Some(path) = pending.pop() {
+        if found.insert(key(context, &path)) && path.join("Chart.yaml").is_file() {
+            pending.extend(helm::indirect_inputs(&path).into_iter().filter(|input| !context.is_ignored(input)));
+        }
+    }
+    found
 }
 
 /// Returns the form that a canonical path has in every copy of the repository.

@@ -39,6 +39,15 @@ impl<'a> Written<'a> {
     pub fn manifests(&self) -> &'a [Manifest] {
         self.content.as_deref().unwrap_or_default()
     }
+
+    /// Returns the error about a template in a plain directory. Argo CD skips a malformed file unless it has three keys.
+    fn rejection_as_template(&self) -> Option<Finding> {
+        let finding = self.content.as_ref().err().filter(|it| it.message == crate::input::file::TEMPLATE)?;
+        let text = std::fs::read_to_string(&self.path).ok()?;
+        let is_manifest = ["apiVersion:", "kind:", "metadata:"].iter().all(|key| text.contains(key));
+        let message = "Argo CD cannot parse this template, because its directory is not a chart";
+        is_manifest.then(|| Finding::in_file(Severity::Error, &finding.file, 0, message))
+    }
 }
 
 /// Something that yields objects.
@@ -306,8 +315,11 @@ impl<'a> Declared<'a> {
                     if context.sources.reviews {
                         source.programs().into_iter().for_each(|file| self.build.opaque(Opaque::OtherTool, vec![file]));
                     }
-                    let applied =
+                    let applied: Vec<_> =
                         files.iter().filter(|file| source.applies(file.link.as_ref().unwrap_or(&file.path))).collect();
+                    if context.sources.reviews {
+                        self.build.findings.extend(applied.iter().filter_map(|file| file.rejection_as_template()));
+                    }
                     self.sources.push(Source::Files(applied, namespace.to_owned()));
                 }
                 Target::Directory(source) if context.excludes(&source.path) => {}
@@ -327,7 +339,7 @@ impl<'a> Declared<'a> {
     fn read_kustomization(&mut self, context: &Context<'_>, references: &References, flux: Kustomization) {
         let owner = Owner::new(&flux.manifest, "spec");
         if context.names.is_named_file(flux.manifest.file()) {
-            let inputs = flux.directory(&context.names, references).map(|(path, _)| context.inputs_of(&path));
+            let inputs = flux.directory(context, references).map(|(path, _)| context.inputs_of(&path));
             self.build.opaque(Opaque::Source, inputs.into_iter().flatten().collect());
             let reason = "only the Kustomizations in a directory are followed";
             return owner.skip(Gap::OutsidePaths, "path", reason, &mut self.build);
@@ -337,7 +349,7 @@ impl<'a> Declared<'a> {
             return self.build.gap(Gap::OtherRepository, owner.finding(Severity::Note, "path", message));
         }
         let source = flux.source(references, &context.names);
-        let Some((directory, ignore)) = flux.directory(&context.names, references) else {
+        let Some((directory, ignore)) = flux.directory(context, references) else {
             self.build.uses_repository = source.is_own || has_placeholder(flux.path());
             if has_placeholder(flux.path()) {
                 let known: PathBuf = flux.path().split('/').take_while(|step| !has_placeholder(step)).collect();

@@ -74,7 +74,7 @@ pub(super) fn report_unused_values(context: &Context<'_>, chart: &Path, build: &
         if !context.excludes(&file) && build.covered.insert(paths::canonical(&file)) {
             let message = "not checked: no release in the repository uses this values file";
             build.gap(Gap::UnusedValues, Finding::in_file(Severity::Note, &context.names.of(&file), 0, message));
-            build.opaque(Opaque::Build, vec![context.names.of(&file).into()]);
+            build.opaque(Opaque::Build, vec![context.names.of(&file).into(), chart.to_owned()]);
         }
     }
     // A chart's own settings are not manifests, even if it fails to render.

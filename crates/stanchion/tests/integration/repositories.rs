@@ -278,7 +278,8 @@ fn charts_are_rendered_with_their_values() {
 #[test]
 fn a_missing_program_is_reported_and_the_files_are_still_validated() {
     let repository = Repository::isolated(&[BASE[0], BASE[1], CHART, SERVICE_TEMPLATE]);
-    let expected = ["warning: not checked: neither kustomize nor kubectl", "warning: not checked: helm is not on PATH"];
+    let expected =
+        ["kustomization.yaml: warning: not checked: neither kustomize", "warning: not checked: helm is not on PATH"];
     assert!(repository.expect(".", 0, &expected).contains("1 object:"));
     repository.expect("--strict .", 1, &expected);
     repository.expect("--strict --no-build base", 0, &[]);

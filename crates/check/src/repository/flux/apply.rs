@@ -102,10 +102,8 @@ pub(in crate::repository) fn report_variables(
     build: &mut Build,
 ) {
     let manifest = &flux.manifest;
-    for source in list(&manifest.value, &["spec", "postBuild", "substituteFrom"]) {
-        let wanted @ [kind, _, name] = reference(source, manifest.value.namespace());
-        let is_missing = !is_true(source, &["optional"]) && references.closest(wanted, manifest).is_empty();
-        if is_missing && reported.insert([kind, name].map(str::to_owned)) {
+    for wanted @ [kind, _, name] in missing_sources(flux, references) {
+        if reported.insert([kind, name].map(str::to_owned)) {
             let (severity, hint) = references.suggest(wanted);
             let message = format!("not checked: the variables of {kind} {name}, which is not among the files{hint}");
             build.gap(
@@ -123,6 +121,17 @@ pub(in crate::repository) fn report_variables(
         let message = format!("variable not set: {name}; {consequence}{}", finding.message);
         build.findings.push(Finding { severity: severity.at_most(finding.severity), message, ..finding });
     }
+}
+
+/// Returns the kind, the namespace and the name of each required source of variables that is not among the files.
+pub(in crate::repository) fn missing_sources<'a>(
+    Kustomization { manifest }: &'a Kustomization,
+    references: &References,
+) -> Vec<[&'a str; 3]> {
+    let sources = list(&manifest.value, &["spec", "postBuild", "substituteFrom"]).iter();
+    let required = sources.filter(|source| !is_true(source, &["optional"]));
+    let named = required.map(|source| reference(source, manifest.value.namespace()));
+    named.filter(|wanted| references.closest(*wanted, manifest).is_empty()).collect()
 }
 
 fn is_encrypted_secret(Manifest { value, .. }: &Manifest) -> bool {

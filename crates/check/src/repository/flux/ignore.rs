@@ -5,8 +5,9 @@
 use crate::repository::fields::{list, text};
 use crate::repository::{paths, wildcard};
 use object::Value;
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// The built-in rules of every source.
 const OF_GIT: &str = ".git/\n.gitignore\n.gitmodules\n.gitattributes";
@@ -23,15 +24,20 @@ pub(in crate::repository) struct Ignore {
     pub rules: String,
     /// The directories of a sparse checkout. Empty for a whole one.
     pub checked_out: Vec<PathBuf>,
-    has_rules: OnceLock<bool>,
+    has_rule_file: Arc<OnceLock<bool>>,
 }
+
+/// Whether each root has a `.sourceignore` with a rule. Finding out walks the repository, so all sources share the answer.
+pub(in crate::repository) type RuleFiles = Mutex<HashMap<PathBuf, Arc<OnceLock<bool>>>>;
 
 impl Ignore {
     /// Returns the rules of a source with this `spec`.
-    pub fn new(root: PathBuf, spec: &Value) -> Self {
+    pub fn new(root: PathBuf, spec: &Value, known: &RuleFiles) -> Self {
+        let has_rule_file =
+            known.lock().unwrap_or_else(PoisonError::into_inner).entry(root.clone()).or_default().clone();
         let checked_out = list(spec, &["sparseCheckout"]).iter().filter_map(Value::as_str);
         let checked_out = checked_out.map(|path| root.join(paths::within(path))).collect();
-        Ignore { root, rules: text(spec, &["ignore"]).to_owned(), checked_out, has_rules: OnceLock::new() }
+        Ignore { root, rules: text(spec, &["ignore"]).to_owned(), checked_out, has_rule_file }
     }
 
     /// Returns whether a file is left out.
@@ -55,10 +61,11 @@ impl Ignore {
     }
 
     fn has_rules(&self) -> bool {
-        *self.has_rules.get_or_init(|| {
-            let files = || paths::expand(&self.root, "**/.sourceignore").into_iter().flat_map(std::fs::read);
-            self.rules.lines().any(is_rule) || files().any(|text| String::from_utf8_lossy(&text).lines().any(is_rule))
-        })
+        let search = || {
+            let mut files = paths::expand(&self.root, "**/.sourceignore").into_iter().flat_map(std::fs::read);
+            files.any(|text| String::from_utf8_lossy(&text).lines().any(is_rule))
+        };
+        self.rules.lines().any(is_rule) || *self.has_rule_file.get_or_init(search)
     }
 }
 
@@ -113,7 +120,10 @@ mod tests {
             ("# none", "apps/logo.png", true),
             ("*.md", "apps/logo.png", false),
         ] {
-            let ignore = Ignore { rules: rules.to_owned(), ..Ignore::new("/source".into(), &Value::Null) };
+            let ignore = Ignore {
+                rules: rules.to_owned(),
+                ..Ignore::new("/source".into(), &Value::Null, &RuleFiles::default())
+            };
             assert_eq!(ignore.excludes(&ignore.root.join(file)), expected, "{rules} {file}");
         }
     }

@@ -7,13 +7,14 @@ mod installation;
 mod release;
 mod scan;
 
-pub(super) use apply::{Unset, finish, report_variables};
+pub(super) use apply::{Unset, finish, missing_sources, report_variables};
 pub(super) use dependencies::check_references;
-pub(super) use ignore::Ignore;
+pub(super) use ignore::{Ignore, RuleFiles};
 pub(super) use installation::Installation;
 pub(super) use release::release;
 pub(super) use scan::Scan;
 
+use super::Context;
 use super::envsubst::Variables;
 use super::fields::{given, is_true, list, text};
 use super::paths::{self, Names};
@@ -150,12 +151,16 @@ impl Kustomization {
     }
 
     /// Returns the canonical directory of `spec.path`, and the rules of its source.
-    pub fn directory(&self, names: &Names, references: &References) -> Option<(PathBuf, Ignore)> {
+    pub fn directory(
+        &self,
+        Context { names, rule_files, .. }: &Context<'_>,
+        references: &References,
+    ) -> Option<(PathBuf, Ignore)> {
         let mut candidates = self.paths(references);
         // Every repository has a root.
         candidates.retain(|path| !path.as_os_str().is_empty() || self.source(references, names).is_own);
         let (root, directory) = names.find(self.manifest.file(), &candidates, Path::is_dir)?;
-        Some((directory, Ignore::new(root, self.source_spec(references))))
+        Some((directory, Ignore::new(root, self.source_spec(references), rule_files)))
     }
 
     /// Returns the fields that Flux adds to the kustomization of `directory`.

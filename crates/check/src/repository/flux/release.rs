@@ -4,7 +4,7 @@ use super::{Ignore, git_source, sources_of};
 use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::Manifest;
-use crate::inventory::Packaging;
+use crate::inventory::{Opaque, Packaging};
 use crate::repository::fields::{given, is_true, list, scalar, text};
 use crate::repository::helm::{Location, Owner, Release, RemoteChart, Values};
 use crate::repository::references::{References, ValuesSource, reference};
@@ -108,7 +108,7 @@ impl<'a> Reader<'a> {
         let (root, directory) = self.directory(name, source_ref)?;
         let source = sources_of(&self.owner.manifest, self.references).pop();
         let source_spec = source.and_then(|source| source.value.get("spec")).unwrap_or(&Value::Null);
-        let ignore = Ignore::new(root.clone(), source_spec);
+        let ignore = Ignore::new(root.clone(), source_spec, &self.context.rule_files);
         if ignore.excludes(&directory.join("Chart.yaml")) {
             self.owner.skip(Gap::ChartSource, "", "Flux leaves the chart out of its source", self.build);
             self.build.configured_charts.insert(directory);
@@ -122,6 +122,7 @@ impl<'a> Reader<'a> {
                 values.push(Values::File(path));
             } else if !is_optional {
                 self.owner.lacks_file("chart.spec.valuesFiles", name, self.build);
+                self.build.opaque(Opaque::Build, vec![directory.clone()]);
                 self.build.configured_charts.insert(directory);
                 return None;
             }

@@ -13,7 +13,7 @@ pub(super) use locate::{locate_piped, mark_output};
 pub use remote::RemoteChart;
 pub(super) use remote::is_intact;
 pub(super) use render::{render, render_for_each_version};
-pub(super) use stage::{has_dependencies, read};
+pub(super) use stage::{has_dependencies, indirect_inputs, read};
 
 use super::flux::Ignore;
 use super::{Build, Chart, Context, fields};

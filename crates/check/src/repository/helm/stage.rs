@@ -21,6 +21,19 @@ pub(in crate::repository) fn has_dependencies(chart: &Path) -> bool {
     !list(&read(&chart.join("Chart.yaml")), &["dependencies"]).is_empty()
 }
 
+/// Returns the canonical paths of a chart's local dependencies, of the targets of its links, and of the files in its
+/// subdirectories if a template can embed them.
+pub(in crate::repository) fn indirect_inputs(chart: &Path) -> Vec<PathBuf> {
+    let metadata = ["Chart.yaml", "requirements.yaml"].map(|name| read(&chart.join(name)));
+    let dependencies = metadata.iter().flat_map(|file| list(file, &["dependencies"]));
+    let local = dependencies.filter_map(|it| Some(chart.join(text(it, &["repository"]).strip_prefix("file://")?)));
+    let mut paths = paths::expand(chart, "**");
+    let templates = paths.iter().filter(|path| path.starts_with(chart.join("templates")) && path.is_file());
+    let embeds = templates.flat_map(std::fs::read_to_string).any(|text| text.contains(".Files"));
+    paths.retain(|path| path.is_symlink() || embeds && path.is_file() && path.parent() != Some(chart));
+    local.chain(paths).flat_map(|path| path.canonicalize()).collect()
+}
+
 /// Replaces the build metadata of the version in a staged `Chart.yaml`. An invalid file is left for Helm to report.
 pub(super) fn set_build_metadata(file: &Path, metadata: &str) -> io::Result<()> {
     let mut chart = read(file);
