@@ -1,8 +1,9 @@
 //! Separates the findings that a change introduces from those that the previous revision has too.
 
 use crate::finding::{Cause, Finding, Severity};
-use crate::inventory::pairing::{Pairing, Revision};
+use crate::inventory::pairing::Pairing;
 use crate::proof::Judgement;
+use crate::review::Review;
 use crate::settings::Settings;
 use crate::validate::Judged;
 use std::collections::HashSet;
@@ -10,26 +11,35 @@ use std::collections::HashSet;
 const REASON: &str = "the previous revision has this too";
 
 /// Turns the errors and warnings that an object had before into notes. Returns the entries that had no schema before.
+///
+/// An old rejection or a missing schema can hide the faults of an edit, so an edited object is not fully excused.
 pub(crate) fn excuse_objects(
     judged: &mut [Judged],
     before: &[Judged],
-    new: Revision,
-    old: Revision,
+    Review { old, new, renderings, settings, .. }: &Review,
     pairing: &Pairing,
 ) -> HashSet<usize> {
     let mut unchecked = HashSet::new();
     for (position, diagnostics) in judged.iter_mut().enumerate() {
         let Some(previous) = pairing.previous[position] else { continue };
-        if new.entries[position].manifest.value == old.entries[previous].manifest.value {
+        let entry = &new.entries[position];
+        let is_same = entry.manifest.value == old.entries[previous].manifest.value;
+        let is_edited = !is_same || renderings.is_affected(entry);
+        if is_same {
             diagnostics.retain(|(diagnostic, _)| diagnostic.cause != Cause::Update);
         }
         for (diagnostic, judgement) in diagnostics.iter_mut().filter(|(it, _)| it.cause != Cause::Update) {
             let is_old = before[previous].iter().any(|(it, known)| {
                 it == diagnostic && judgement.severity.at_most(known.severity) == judgement.severity
             });
+            let may_hide = is_edited && !judgement.needs_change;
             match judgement.severity {
+                Severity::Error | Severity::Unchecked if may_hide && settings.require_coverage => {}
+                Severity::Error if is_old && may_hide => {
+                    *judgement = Judgement { severity: Severity::Warning, reason: Some(REASON), ..*judgement };
+                }
                 Severity::Error | Severity::Warning if is_old => {
-                    *judgement = Judgement { severity: Severity::Note, reason: Some(REASON) };
+                    *judgement = Judgement { severity: Severity::Note, reason: Some(REASON), ..*judgement };
                 }
                 Severity::Unchecked if is_old => drop(unchecked.insert(position)),
                 _ => {}

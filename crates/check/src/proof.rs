@@ -65,14 +65,16 @@ impl Doubt {
 pub(crate) struct Judgement {
     pub severity: Severity,
     pub reason: Option<&'static str>,
+    /// Whether it is an error only because the object is new or edited.
+    pub needs_change: bool,
 }
 
 impl Judgement {
     /// Lowers an error to a warning if there is a doubt.
     pub fn of(severity: Severity, doubt: Option<Doubt>) -> Self {
         match doubt.filter(|_| matches!(severity, Severity::Error | Severity::Unreadable)) {
-            Some(doubt) => Judgement { severity: Severity::Warning, reason: Some(doubt.reason()) },
-            None => Judgement { severity, reason: None },
+            Some(doubt) => Judgement { severity: Severity::Warning, reason: Some(doubt.reason()), needs_change: false },
+            None => Judgement { severity, reason: None, needs_change: false },
         }
     }
 
@@ -99,11 +101,20 @@ pub(crate) struct Facts<'a> {
     pub previous: Option<&'a Entry<'a>>,
 }
 
-/// Returns the judgement of a diagnostic, or `None` if the user has hidden it. The first rule that applies decides.
+/// Returns the judgement of a diagnostic, or `None` if the user has hidden it.
 pub(crate) fn judge(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
+    let judgement = apply_rules(diagnostic, facts)?;
+    let needs_change = facts.is_changed
+        && judgement.severity == Severity::Error
+        && apply_rules(diagnostic, &Facts { is_changed: false, ..*facts }) != Some(judgement);
+    Some(Judgement { needs_change, ..judgement })
+}
+
+/// The first rule that applies decides.
+fn apply_rules(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
     let Facts { entry: Entry { manifest, deployer, .. }, settings, .. } = *facts;
     let is_current = settings.semantics >= Semantics::V0_5;
-    let with = |severity, reason| Some(Judgement { severity, reason });
+    let with = |severity, reason| Some(Judgement { severity, reason, needs_change: false });
     let severity = match (diagnostic.cause, settings.validation) {
         (cause, Some(FieldValidation::Ignore)) if cause.is_unknown_field() => return None,
         (cause, Some(FieldValidation::Strict)) if cause.is_unknown_field() => Severity::Error,

@@ -163,9 +163,10 @@ impl<'a> Check<'a> {
             secrets,
             settings,
         };
-        let effects = if self.previous.is_some() { review.effects(edits) } else { Effects::default() };
+        let mut effects = if self.previous.is_some() { review.effects(edits) } else { Effects::default() };
         let mut findings =
             [&input.findings[..], &self.sources.findings, &std::mem::take(&mut responses.sources)].concat();
+        effects.take_uncompared(&mut findings, settings);
         let before = Vec::from_iter(pairing.previous.iter().map(|it| Some(&old_entries[(*it)?])));
         let mut judged = self.judge(new, responses, &effects.deleted, &before);
 
@@ -177,7 +178,7 @@ impl<'a> Check<'a> {
                 let responses =
                     self.send(old_entries, old_entries, &unchanged, &Pairing::default(), &Edits::default(), runner)?;
                 old_unchecked =
-                    baseline::excuse_objects(&mut judged, &self.judge(old, responses, &[], &[]), new, old, &pairing);
+                    baseline::excuse_objects(&mut judged, &self.judge(old, responses, &[], &[]), &review, &pairing);
             }
             baseline::merge_findings(&mut findings, &previous.input.findings, settings);
         }

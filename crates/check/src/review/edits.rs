@@ -70,6 +70,11 @@ impl<'a> Edits<'a> {
         edits
     }
 
+    /// Returns whether any object differs.
+    pub(super) fn has_objects(&self) -> bool {
+        self.objects.values().flatten().any(|edit| !edit.entry.deployer.is_unreached())
+    }
+
     /// Returns the edits of unknown values.
     pub(super) fn hidden(&self) -> impl Iterator<Item = &Edit<'a>> {
         self.objects.values().flatten().filter(|edit| edit.is_hidden)

@@ -29,6 +29,7 @@ use object::{Map, Value, map};
 use std::collections::HashSet;
 use uncompared::Uncompared;
 
+const NOT_COMPARED: &str = "not compared: ";
 const DESELECTED: &str = "its ApplicationSet deletes it in each cluster that the selector no longer matches";
 
 /// The action on an object.
@@ -129,6 +130,35 @@ pub(crate) struct Effects<'a> {
     pub findings: Vec<Finding>,
     /// The previous entries that are deleted for good, with their current sites. Accepted deletions are left out.
     pub deleted: Vec<(&'a Site, Entry<'a>)>,
+}
+
+impl Effects<'_> {
+    /// Takes over the findings about paths that could not be checked out for the comparison. An accepted one is a note.
+    pub fn take_uncompared(&mut self, findings: &mut Vec<Finding>, settings: &Settings) {
+        for finding in findings.extract_if(.., |finding| finding.message.starts_with(NOT_COMPARED)) {
+            let (path, is_accepted) = (finding.file.clone(), finding.severity == Severity::Note);
+            self.add_unknown(path.clone(), &path, finding, is_accepted, settings);
+        }
+    }
+
+    /// Lists a change whose effects are unknown, and decides whether it fails the review.
+    fn add_unknown(&mut self, name: String, cluster: &str, finding: Finding, is_accepted: bool, settings: &Settings) {
+        let severity = match finding.severity {
+            _ if is_accepted => Severity::Note,
+            _ if settings.require_coverage => Severity::Error,
+            severity => severity,
+        };
+        self.findings.push(Finding { severity, ..finding });
+        self.changes.push(Change {
+            cluster: cluster.to_owned(),
+            deployer: name.clone(),
+            object: name,
+            action: Action::Unknown,
+            fields: Vec::new(),
+            loses_data: false,
+            is_accepted,
+        });
+    }
 }
 
 /// The site and the name of a deployer.
@@ -484,21 +514,9 @@ impl<'a> Comparison<'a, '_> {
             return;
         }
         let is_accepted = settings.accepted.iter().any(|accepted| names(accepted, &name, &site.name));
-        if is_accepted {
-            finding.severity = Severity::Note;
-        }
         let cluster = if site.is_cluster { format!(" in the cluster {}", site.name) } else { String::new() };
-        finding.message = format!("not compared: {name}{cluster}: {}", finding.message);
-        self.effects.findings.push(finding);
-        self.effects.changes.push(Change {
-            cluster: site.name.clone(),
-            deployer: name.clone(),
-            object: name,
-            action: Action::Unknown,
-            fields: Vec::new(),
-            loses_data: false,
-            is_accepted,
-        });
+        finding.message = format!("{NOT_COMPARED}{name}{cluster}: {}", finding.message);
+        self.effects.add_unknown(name, &site.name, finding, is_accepted, settings);
     }
 }
 

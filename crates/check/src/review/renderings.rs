@@ -59,7 +59,7 @@ impl<'a> Renderings<'a> {
     }
 
     /// Returns whether an entry is an Application that is edited, or that uses an edited definition.
-    pub(super) fn is_affected(&self, entry: &Entry) -> bool {
+    pub fn is_affected(&self, entry: &Entry) -> bool {
         self.objects.contains_key(&address(entry))
     }
 

@@ -8,7 +8,8 @@ use super::fate::{Fate, Successors};
 use super::{Review, generators, loss};
 use crate::finding::{Finding, Severity};
 use crate::input::{files, type_of};
-use crate::inventory::{Deployer, Entry, Extent, Opaque, Site, Tool, Update};
+use crate::inventory::{Deployer, Entry, Extent, FileState, Opaque, Site, Tool, Update};
+use crate::proof::Doubt;
 use crate::references;
 use crate::repository::understood;
 use object::Value;
@@ -62,8 +63,13 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
             of_previous(review, successors, edits, old).map(|reason| about(current, review.pairing.site(old), reason)),
         );
     }
-    for new in review.new.deployers.iter().filter(|deployer| !deployer.is_unused()) {
-        found.extend(of_current(successors, edits, new).map(|reason| about(new, &new.site, reason)));
+    for new in review.new.deployers {
+        let reason = if new.is_unused() {
+            of_leftover(edits, new)
+        } else {
+            of_current(successors, edits, new).or_else(|| of_approximation(review, new))
+        };
+        found.extend(reason.map(|reason| about(new, &new.site, reason)));
     }
     found.extend(of_values(review, edits));
     found.extend(of_settings(review, successors));
@@ -159,10 +165,33 @@ fn of_current<'a>(successors: &Successors<'a>, edits: &Edits, new: &'a Deployer)
         return (is_hidden && has_predecessor).then(|| affecting(Opaque::Values.description(), true));
     }
     let kind = *new.opaque.first()?;
+    // The failure is only a note if the previous revision has it too, but it hides every fault of the edit.
+    if has_predecessor && kind == Opaque::Build && new.extent == Extent::Failed {
+        return Some((Severity::Warning, affecting(kind.description(), new.may_delete()).1));
+    }
     // Any other unknown part can only add objects.
     let is_altered = new.opaque.iter().any(|kind| kind.alters_known_objects() || *kind == Opaque::Ignored);
     let may_remove = has_predecessor && (new.extent == Extent::Failed || is_altered);
     (may_remove || !kind.alters_known_objects()).then(|| affecting(kind.description(), may_remove && new.may_delete()))
+}
+
+/// Returns why the edit of a root that nothing is known to deploy was not even validated.
+fn of_leftover(edits: &Edits, root: &Deployer) -> Option<Reason> {
+    let kind = root.opaque.first().filter(|_| root.extent != Extent::Whole)?;
+    edits.files.iter().any(|(file, _)| reads(root, file)).then(|| affecting(kind.description(), false))
+}
+
+/// Returns why a deployer may send other objects than the changed ones that were validated, if coverage is required.
+fn of_approximation(review: &Review, new: &Deployer) -> Option<Reason> {
+    if !review.settings.require_coverage || !review.pairing.is_synced(new) {
+        return None;
+    }
+    let own = new.opaque.iter().find(|kind| matches!(kind, Opaque::Transformer | Opaque::Field | Opaque::Values));
+    let inherited = new.doubt.filter(|doubt| {
+        matches!(doubt, Doubt::IncompleteBuild | Doubt::UnknownField | Doubt::GuessedValues | Doubt::UnknownParameters)
+    });
+    own.map(|kind| affecting(kind.description(), false))
+        .or_else(|| Some((Severity::Note, inherited?.reason().to_owned())))
 }
 
 /// Returns the deployers, the sources and the objects with an edited setting whose effect only the cluster can show.
@@ -209,7 +238,7 @@ fn of_values<'a>(review: &Review<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> 
     found
 }
 
-/// Returns the changed files that no build has read, if anything is unknown.
+/// Returns the changed files that an unknown part may read without naming them.
 fn of_files<'a>(review: &Review<'a>, edits: &Edits<'a>, controllers: &[&Entry<'a>]) -> Vec<Uncompared<'a>> {
     let current = review.new.deployers.iter().map(|deployer| (&**deployer, &deployer.site));
     let previous = review.old.deployers.iter().map(|deployer| (&**deployer, review.pairing.site(deployer)));
@@ -223,7 +252,10 @@ fn of_files<'a>(review: &Review<'a>, edits: &Edits<'a>, controllers: &[&Entry<'a
             kind: *kind,
             may_delete: deployer.may_delete(),
         };
-        unknown.extend(deployer.opaque.iter().map(reader));
+        // A chart that was rendered has named all of its files.
+        let kinds =
+            deployer.opaque.iter().filter(|kind| !matches!(kind, Opaque::Upgrade | Opaque::Variables | Opaque::Lookup));
+        unknown.extend(kinds.map(reader));
     }
     for &&Entry { manifest, deployer, .. } in controllers {
         unknown.push(Reader {
@@ -234,11 +266,20 @@ fn of_files<'a>(review: &Review<'a>, edits: &Edits<'a>, controllers: &[&Entry<'a
         });
     }
 
+    // These can share any file with a build. That matters if the review would claim coverage, or that nothing changes.
+    let sharing = unknown.iter().find(|reader| matches!(reader.kind, Opaque::OtherTool | Opaque::Generator));
+    let sharing = sharing.filter(|_| review.settings.require_coverage || !edits.has_objects());
+
     let mut found = Vec::new();
     for (path, states) in &edits.files {
         let Some(state) = states.last() else { continue };
-        let is_read = states.iter().any(|state| state.is_read) || deployers.iter().any(|(it, _)| reads(it, path));
-        if is_read || is_documentation(path) {
+        if is_documentation(path) || deployers.iter().any(|(it, _)| reads(it, path)) {
+            continue;
+        }
+        if states.iter().any(|state| state.is_read) {
+            found.extend(
+                sharing.map(|it| about_file(state, it.site, (Severity::Note, format!("{} may read it too", it.name)))),
+            );
             continue;
         }
         // A link can lead to a directory.
@@ -251,9 +292,7 @@ fn of_files<'a>(review: &Review<'a>, edits: &Edits<'a>, controllers: &[&Entry<'a
             _ if state.is_checked || is_manifest => (Severity::Note, format!("some objects of {name} are unknown")),
             _ => continue,
         };
-        let finding =
-            Finding::in_file(severity, &state.name, 0, format!("no deployed build reads this file, but {reason}"));
-        found.push(Uncompared { name: state.name.trim_start_matches("./").to_owned(), site, finding });
+        found.push(about_file(state, site, (severity, format!("no deployed build reads this file, but {reason}"))));
     }
     found
 }
@@ -314,6 +353,14 @@ fn about<'a>(deployer: &Deployer, site: &'a Site, (severity, mut reason): Reason
         None => Finding::in_file(severity, &deployer.name, 0, reason),
     };
     Uncompared { name: deployer.name.clone(), site, finding }
+}
+
+fn about_file<'a>(FileState { name, .. }: &FileState, site: &'a Site, (severity, reason): Reason) -> Uncompared<'a> {
+    Uncompared {
+        name: name.trim_start_matches("./").to_owned(),
+        site,
+        finding: Finding::in_file(severity, name, 0, reason),
+    }
 }
 
 fn about_object<'a>(Entry { manifest, .. }: &Entry, site: &'a Site, (severity, reason): Reason) -> Uncompared<'a> {

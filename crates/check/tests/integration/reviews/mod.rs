@@ -1,6 +1,7 @@
 //! Reviews of a change between two copies of a repository.
 
 mod builds;
+mod coverage;
 mod deletions;
 mod generators;
 mod hooks;

@@ -423,8 +423,12 @@ fn a_submodule_is_compared_at_its_recorded_commit() {
     for file in ["apps/map.yaml", ".git/index"] {
         std::fs::remove_file(repository.root.path().join(file)).unwrap();
     }
-    assert!(repository.review("--strict", 1, &[]).contains("not compared: the submodule has changed"));
-    repository.review("--strict --accept apps", 0, &[]);
+    assert!(repository.review("--strict", 1, &["unknown apps"]).contains("not compared: the submodule has changed"));
+    repository.review("--strict --accept apps", 0, &["unknown apps (accepted)"]);
+    let covered = "--require-coverage --ignore-missing-schemas";
+    assert!(
+        repository.review(covered, 1, &["unknown apps"]).contains("error: not compared: the submodule has changed")
+    );
 }
 
 #[test]
@@ -697,7 +701,7 @@ fn a_change_cannot_exclude_the_file_that_it_deletes() {
     repository.review("--strict", 0, &[]);
     std::fs::remove_file(repository.root.path().join("apps/claim.yaml")).unwrap();
     assert!(repository.failed_review("--strict").contains("the new value of `exclude`"));
-    repository.review("--strict --accept .stanchion-check.yaml", 0, &[]);
+    repository.review("--strict --accept .stanchion-check.yaml", 0, &["unknown .stanchion-check.yaml (accepted)"]);
 }
 
 #[test]

@@ -1,0 +1,93 @@
+//! The faults and the gaps that both revisions have, and that can hide those of a change.
+
+use super::*;
+
+/// Returns the exit code of a review with `--require-coverage`.
+fn exit_code(files: &Files, edits: &Files, accepted: &[&str]) -> u8 {
+    let roots = [repository(files), repository(&[files, edits].concat())];
+    let [old, new] =
+        roots.each_ref().map(|it| read_repository(&Sources { require_coverage: true, ..sources(it.path()) }));
+    let settings = Settings {
+        reviews: true,
+        require_coverage: true,
+        accepted: accepted.iter().map(|name| (*name).to_owned()).collect(),
+        path_prefixes: roots.iter().map(|root| format!("{}/", root.path().display())).collect(),
+        ..Settings::default()
+    };
+    run(&new, Some(&old), &settings).unwrap().into_outcome().exit_code()
+}
+
+#[track_caller]
+fn expect_uncovered(files: &Files, edit: (&str, &str)) {
+    assert_eq!([exit_code(files, &[], &[]), exit_code(files, &[edit], &[])], [0, 1], "{files:?} {edit:?}");
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn no_input_of_an_unrendered_chart_is_covered() {
+    let chart = CHART.1.replace('}', ", dependencies: [{name: lib, version: 1.0.0, repository: 'file://../lib'}]}");
+    let library = ("lib/Chart.yaml", "{apiVersion: v2, name: lib, version: 1.0.0, type: library}");
+    let files =
+        [(CHART.0, chart.as_str()), library, (TEMPLATE, "# {{ .Files.Get \"files/a.md\" }}"), ("apps/a.yaml", CLAIM)];
+    let failing = ("chart/templates/b.yaml", "{{ required \"a\" .Values.a }}");
+    let other = RELEASE.replace("name: shop", "name: b").replace("chart: chart", "chart: chart, valuesFiles: [absent]");
+    let causes: [&Files; 4] = [
+        &[failing],
+        &[failing, ("shop.yaml", APPLICATION)],
+        &[("chart/values-prod.yaml", "a: 1")],
+        &[("a.yaml", RELEASE), ("b.yaml", &other)],
+    ];
+    for cause in causes {
+        let files = [&files[..], cause].concat();
+        for name in [TEMPLATE, "lib/templates/_a.tpl", "chart/files/a.md"] {
+            assert_eq!(exit_code(&files, &[(name, "")], &[]), 1, "{cause:?} {name}");
+        }
+        assert_eq!(exit_code(&files, &[("apps/b.yaml", CONFIG_MAP), ("chart/README.md", "")], &[]), 0, "{cause:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_object_is_not_covered_without_its_variables() {
+    let (files, claim) = ([("flux.yaml", FLUX), ("apps/a.yaml", CONFIG_MAP)], claim_of_class("${V}"));
+    expect_uncovered(&files, ("apps/b.yaml", &claim));
+    assert_eq!(exit_code(&files, &[("apps/b.yaml", &claim)], &["Kustomization/shop/apps"]), 0);
+}
+
+#[test]
+fn another_tool_can_share_a_file_with_a_build() {
+    let (files, edited) = ([("a.yaml", CLAIM), ("other/main.jsonnet", "[]")], format!("{CLAIM}# edited"));
+    expect_uncovered(&files, ("a.yaml", &CLAIM.replace("1Gi", "2Gi")));
+    assert_eq!(severities(&review(&files, &[("a.yaml", &edited)]), "may read it too"), ["note"]);
+}
+
+#[test]
+fn an_edited_object_is_not_excused() {
+    let unchecked = "{apiVersion: x.example/v1, kind: Thing, metadata: {name: a}, spec: {a: one}}";
+    expect_uncovered(&[("a.yaml", unchecked)], ("a.yaml", &unchecked.replace("one", "two")));
+    let [old, new] = ["b", "b c"].map(|key| format!("{CONFIG_MAP}data: {{a: 1, {key}: d}}"));
+    expect_uncovered(&[("a.yaml", &old)], ("a.yaml", &new));
+    assert_eq!(severities(&review(&[("a.yaml", &old)], &[("a.yaml", &new)]), "has this too"), ["warning"]);
+}
+
+#[test]
+fn an_edit_does_not_prove_an_old_doubt() {
+    let service = |port: u16, node_port: u16| {
+        let spec = format!("{{type: NodePort, ports: [{{port: {port}, nodePort: {node_port}}}]}}");
+        format!("{{apiVersion: v1, kind: Service, metadata: {{name: a}}, spec: {spec}}}")
+    };
+    let old = service(80, 8080);
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", &old)];
+    assert_eq!(exit_code(&files, &[("apps/a.yaml", &service(81, 8080))], &[]), 0);
+    assert_eq!(exit_code(&files, &[("apps/a.yaml", &service(80, 8081))], &[]), 1);
+}
+
+#[test]
+fn a_template_stops_a_plain_application() {
+    let template = format!("{CLAIM}{{{{ end }}}}");
+    let application = APPLICATION.replace("prune: true", "");
+    let report = review(&[("shop.yaml", &application), ("apps/a.yaml", CLAIM)], &[("apps/a.yaml", &template)]);
+    assert_eq!(severities(&report, "Argo CD cannot parse"), ["error"]);
+    assert_eq!(severities(&report, "not compared: Application"), ["warning"]);
+    expect(&report, "orphan", false);
+}
