@@ -239,6 +239,17 @@ class Stopping(Case):
             self.assertEqual((output, kubectl.wait(PATIENCE)), (b"hang", 1))
 
 
+class Killed(Case):
+    flags = (ENABLED,)
+
+    def test_a_spdy_client_fails_when_the_server_is_killed(self) -> None:
+        environment = os.environ | {"KUBECTL_REMOTE_COMMAND_WEBSOCKETS": "false"}
+        with subprocess.Popen(self.command("exec", "p", "-c=c", "--", "hang"), stdout=subprocess.PIPE, env=environment) as kubectl:
+            output = kubectl.stdout.read(4)
+            self.server.kill()
+            self.assertEqual((output, kubectl.wait(PATIENCE)), (b"hang", 1))
+
+
 class Untrusted(Case):
     flags = (ENABLED, "--kubelet-certificate-authority=pki/admin.crt", "--kubelet-client-certificate=pki/admin.crt", "--kubelet-client-key=pki/admin.key")
 

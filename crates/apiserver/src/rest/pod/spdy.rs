@@ -19,7 +19,9 @@ const FIN: u32 = 1 << 24;
 /// A frame from the server.
 pub(super) enum Frame {
     /// The server has accepted a stream.
-    Reply,
+    Reply {
+        stream: u32,
+    },
     /// A reset is an empty last frame.
     Data {
         stream: u32,
@@ -55,7 +57,7 @@ impl RawFrame {
     pub fn parse(self) -> Frame {
         let RawFrame { first, second, payload } = self;
         match (first, payload.first_chunk().copied().map(u32::from_be_bytes)) {
-            (SYN_REPLY, _) => Frame::Reply,
+            (SYN_REPLY, Some(stream)) => Frame::Reply { stream },
             (RST_STREAM, Some(stream)) => Frame::Data { stream, payload: Vec::new(), is_last: true },
             (0..0x8000_0000, _) => Frame::Data { stream: first, payload, is_last: second & FIN != 0 },
             _ => Frame::Other,

@@ -115,7 +115,9 @@ async fn stream(request: &Request<'_>, kubelets: &Kubelets, target: &Target, pat
     match (response.status().as_u16(), translation, relay::upgrade(request.parts)) {
         (101, Some(translation), _) => Ok(translation.start(hyper::upgrade::on(response))),
         (101, None, Some(client)) if spdy_relay::ends_with_status(response.headers()) => {
-            Ok(relay::tunnel_with(client.clone(), response, spdy_relay::send_output))
+            let is_client_go = spdy_relay::is_client_go(&request.parts.headers);
+            let output = move |node, client| spdy_relay::send_output(node, client, is_client_go);
+            Ok(relay::tunnel_with(client.clone(), response, output))
         }
         (code @ 200..400, ..) => Err(Status::unknown(format!("invalid upgrade response: status code {code}")).into()),
         _ => target.respond(request, response),

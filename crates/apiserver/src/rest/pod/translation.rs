@@ -1,6 +1,4 @@
 //! Translates kubectl's WebSocket protocol for `exec` and `attach` to SPDY, which every node speaks.
-//!
-//! Otherwise kubectl falls back to SPDY itself, where it mistakes a lost connection for a successful command.
 
 use super::spdy::{self, Frame};
 use super::spdy_relay::lost_connection;
@@ -119,7 +117,7 @@ async fn open(node: &mut (impl AsyncRead + AsyncWrite + Unpin), streams: &[(u32,
     let mut replies = 0;
     while replies < streams.len() {
         match spdy::read(node).await? {
-            Frame::Reply => replies += 1,
+            Frame::Reply { .. } => replies += 1,
             Frame::Data { .. } => return Err(io::ErrorKind::ConnectionRefused.into()),
             Frame::Other => {}
         }
