@@ -27,7 +27,6 @@ pub struct Lifecycle {
     /// Only its events are used.
     _leases: Arc<Cache>,
     recorder: Recorder,
-    grace_period: Duration,
     is_in_scope: fn(&Value) -> bool,
     state: Arc<Mutex<State>>,
 }
@@ -46,8 +45,8 @@ impl Controller for Lifecycle {
 
     fn new(wiring: &mut Wiring) -> Self {
         let context = wiring.context().clone();
-        let server = context.server().clone();
-        let heartbeats = Heartbeats::new(move || server.outage_time());
+        let (server, settings) = (context.server().clone(), context.node_settings().unwrap_or_default());
+        let heartbeats = Heartbeats::new(settings.grace_period, move || server.outage_time());
         let state = Arc::new(Mutex::new(State { heartbeats, zones: Zones::default(), propagated: HashMap::new() }));
         let (nodes, pods) = (wiring.cache(&NODES), wiring.cache(&PODS));
         let leases = wiring.cache_of(&LEASES, Selection { namespace: LEASE_NAMESPACE.into(), ..Selection::default() });
@@ -72,9 +71,8 @@ impl Controller for Lifecycle {
                 queue.add(node.name().to_owned());
             }
         });
-        let (recorder, settings) = (context.recorder("node-controller"), context.node_settings().unwrap_or_default());
-        let (grace_period, is_in_scope) = (settings.grace_period, settings.scope());
-        Lifecycle { context, nodes, pods, _leases: leases, recorder, grace_period, is_in_scope, state }
+        let (recorder, is_in_scope) = (context.recorder("node-controller"), settings.scope());
+        Lifecycle { context, nodes, pods, _leases: leases, recorder, is_in_scope, state }
     }
 
     async fn sync(&self, name: &str) -> Result<Option<Duration>> {
@@ -84,21 +82,21 @@ impl Controller for Lifecycle {
             state.propagated.remove(name);
             return Ok(None);
         };
-        let (node, time_left) = (Handle::new(&self.context.api(&NODES), node), self.time_left(name));
-        if time_left.is_none() && Health::of(node.seen()) != Health::Unreachable {
+        let (node, next_check) = (Handle::new(&self.context.api(&NODES), node), self.next_check(name));
+        if next_check.is_none() && Health::of(node.seen()) != Health::Unreachable {
             self.mark_unreachable(&node).await?;
             // The taints wait until the cache, and with it the zone, shows the new condition.
             return Ok(Some(Duration::from_secs(1)));
         }
         let turn = self.update_taints(&node).await;
-        self.update_pods(&node, time_left.is_none()).await?;
-        Ok(turn?.into_iter().chain(time_left).min())
+        self.update_pods(&node, next_check.is_none()).await?;
+        Ok(turn?.into_iter().chain(next_check).min())
     }
 }
 
 impl Lifecycle {
-    fn time_left(&self, name: &str) -> Option<Duration> {
-        self.state.lock().heartbeats.time_left(name, self.grace_period)
+    fn next_check(&self, name: &str) -> Option<Duration> {
+        self.state.lock().heartbeats.next_check(name)
     }
 
     /// Sets the conditions of a node to Unknown, unless the server has a heartbeat that the caches lack.
@@ -110,7 +108,7 @@ impl Lifecycle {
         node.confirm().await?;
         node.patch_status(|latest| {
             self.state.lock().heartbeats.note_node(latest);
-            self.time_left(name).is_none().then(|| conditions_patch(health::unknown(latest, self.context.now())))
+            self.next_check(name).is_none().then(|| conditions_patch(health::unknown(latest, self.context.now())))
         })
         .await
     }
