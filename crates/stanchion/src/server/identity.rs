@@ -334,7 +334,8 @@ impl Identity<'_> {
     fn update_pki(&self, record: Record, marker: &Marker) -> Result<(), Error> {
         if !record.retired.is_subset(&self.pki.listed()?) {
             tracing::warn!(
-                "retiring keys that have been replaced: copy pki to any other servers, and take a new backup"
+                "retiring keys that have been replaced: other servers accept them until you copy pki there and restart \
+                them; then take a new backup"
             );
         }
         self.pki.retire(record.retired)?;
