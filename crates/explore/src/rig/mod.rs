@@ -2,6 +2,7 @@
 
 mod cluster;
 mod interceptor;
+mod isolation;
 mod journal;
 mod process;
 mod user;

@@ -1,5 +1,6 @@
 //! A shell command with all its descendants, and whether any of them wants a CPU.
 
+use super::isolation::isolate;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, kill_process_group, waitpid};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -57,16 +58,10 @@ impl Process {
             io::Result::Ok(shell)
         };
         let guard = shell(GUARD, 0)?.stdin(Stdio::piped()).spawn()?;
-        let shell = shell(command, guard.id().cast_signed())?
-            .stdin(Stdio::null())
-            .envs(variables.iter().cloned())
-            .env("KUBECONFIG", kubeconfig)
-            .env("KUBECACHEDIR", kubeconfig.with_file_name("cache"))
-            .env("PYTHONUNBUFFERED", "1")
-            // In a Pod, as in many CI systems, clients would prefer the real cluster.
-            .env_remove("KUBERNETES_SERVICE_HOST")
-            .env_remove("KUBERNETES_SERVICE_PORT")
-            .spawn()?;
+        let mut shell = shell(command, guard.id().cast_signed())?;
+        shell.stdin(Stdio::null()).envs(variables.iter().cloned()).env("PYTHONUNBUFFERED", "1");
+        isolate(&mut shell, kubeconfig)?;
+        let shell = shell.spawn()?;
         Ok(Process { guard, shell, known: BTreeMap::new(), newest: None, guarded: Vec::new(), jiffies: 0 })
     }
 
@@ -158,7 +153,7 @@ pub(crate) fn last_lines(log: &Path, count: usize) -> Vec<String> {
     let mut bytes = Vec::new();
     if let Ok(mut file) = File::open(log) {
         // Seeking fails in a shorter file, which is then read from its start.
-        let _ = (file.seek(SeekFrom::End(-16384)), file.read_to_end(&mut bytes));
+        let _ = (file.seek(SeekFrom::End(-65536)), file.read_to_end(&mut bytes));
     }
     let text = String::from_utf8_lossy(&bytes);
     text.lines().skip(text.lines().count().saturating_sub(count)).map(str::to_owned).collect()
@@ -170,7 +165,8 @@ mod tests {
 
     #[test]
     fn a_descendant_outside_the_group_is_measured_and_killed() {
-        let log = tempfile::NamedTempFile::new().unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let log = tempfile::NamedTempFile::new_in(&directory).unwrap();
         let command = "timeout 600 sh -c 'echo $$; while :; do :; done'; true";
         let mut process = Process::start(command, &[], log.path(), log.path()).unwrap();
         while last_lines(log.path(), 1).is_empty() {
