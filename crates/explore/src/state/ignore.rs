@@ -28,10 +28,9 @@ impl Ignore {
         self.field.is_none()
     }
 
-    /// Returns whether the pattern matches a path or one of its parents.
+    /// Returns whether the pattern matches a path. The caller tries its parents, because a key can contain dots.
     pub(super) fn covers_field(&self, path: &str) -> bool {
-        let mut paths = path.match_indices('.').map(|(end, _)| &path[..end]).chain([path]);
-        self.field.as_ref().is_some_and(|field| paths.any(|path| field.matches(path)))
+        self.field.as_ref().is_some_and(|field| field.matches(path))
     }
 }
 
@@ -80,9 +79,19 @@ mod tests {
 
     #[test]
     fn a_field_covers_its_children_but_not_longer_names() {
-        let ignore: Ignore = "*:status.count".parse().unwrap();
-        let paths = [".status.count", ".status.count.a", ".status.counter", ".status"];
-        assert_eq!(paths.map(|path| ignore.covers_field(path)), [true, true, false, false]);
+        let uuid = "00000000-0000-4000-8000-000000000000";
+        let object = serde_json::json!({"metadata": {}, "data": {"app": {"a": uuid}, "app.conf": uuid, "apps": uuid}});
+        for (pattern, expected) in [
+            ("*:data.app", &[".data.app.conf", ".data.apps"][..]),
+            ("*:data.app.conf", &[".data.app.a", ".data.apps"]),
+            ("*:data.app.*", &[".data.apps"]),
+            ("*:data", &[]),
+        ] {
+            let rules = crate::state::Rules { ignore: vec![pattern.parse().unwrap()], data_kinds: Vec::new() };
+            let reduced = rules.reduce(object.clone()).unwrap();
+            assert_eq!(Vec::from_iter(reduced.fields.keys()), expected, "{pattern}");
+            assert_eq!(Vec::from_iter(reduced.digests.keys()), expected, "{pattern}");
+        }
     }
 
     #[test]

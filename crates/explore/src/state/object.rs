@@ -1,6 +1,6 @@
 //! Reduces an object to the fields that should not depend on timing.
 
-use super::{Fields, Ignore, differing, flatten, is_within};
+use super::{Fields, Ignore, differing, flatten_pruned, is_within};
 use confidential::{Exposure, mentions_secret};
 use regex::Regex;
 use serde::Serialize;
@@ -71,6 +71,14 @@ impl Id {
         format!("{}/{}{}", self.kind, self.path(), field.map(|field| format!(":{field}")).unwrap_or_default())
     }
 
+    /// Returns whether this name, which may have generated parts, stands for an object.
+    pub(crate) fn stands_for(&self, object: &Id) -> bool {
+        let matches = |own: &str, name: &str| pattern::parse(own).is_ok_and(|own| own.matches(name));
+        (&self.group, &self.kind) == (&object.group, &object.kind)
+            && matches(&self.namespace, &object.namespace)
+            && matches(&self.name, &object.name)
+    }
+
     /// Returns the kind, or an empty string for a custom resource, which can have the name of a built-in kind.
     pub(crate) fn builtin_kind(&self) -> &str {
         if !self.group.contains('.') || self.group.ends_with(".k8s.io") { &self.kind } else { "" }
@@ -103,6 +111,12 @@ impl Object {
 
     pub fn is_terminating(&self) -> bool {
         self.fields.contains_key(Self::DELETION)
+    }
+
+    pub fn is_owned_by(&self, owner: &Id) -> bool {
+        let owners = self.fields.get(".metadata.ownerReferences").map_or("", text);
+        (owner.namespace.is_empty() || owner.namespace == self.id.namespace)
+            && owners.split(", ").any(|entry| entry.split_once('/') == Some((&owner.kind, &owner.name)))
     }
 }
 
@@ -181,7 +195,7 @@ impl Rules {
         };
         let digests = digests(&value, matches!(kind, "Deployment" | "StatefulSet" | "DaemonSet"), is_masked);
         normalize(&mut value, Place { exposure, generation: &metadata["generation"], in_status: false });
-        let fields = flatten(&value, is_masked);
+        let fields = flatten_pruned(&value, is_masked);
         let prefix = text(&metadata["generateName"]);
         Some(Object {
             uid: text(&metadata["uid"]).to_owned(),
@@ -289,13 +303,12 @@ fn digests(object: &Value, is_workload: bool, is_masked: impl Fn(&str) -> bool) 
     let mut pending = vec![(String::new(), object)];
     while let Some((path, value)) = pending.pop() {
         match value {
-            _ if path == ".status" => {}
+            _ if path == ".status" || value.is_null() || is_masked(&path) => {}
             Value::Object(map) => pending.extend(map.iter().map(|(key, inner)| (format!("{path}.{key}"), inner))),
             Value::Array(list) => match keys(list) {
                 Some(keys) => pending.extend(keys.iter().zip(list).map(|(key, item)| (format!("{path}.{key}"), item))),
                 None => pending.extend((0..).zip(list).map(|(index, item)| (format!("{path}.{index}"), item))),
             },
-            _ if value.is_null() || is_masked(&path) => {}
             _ if is_workload && is_within(&path, Object::TEMPLATE) => (path, value).hash(&mut template),
             _ => {
                 let found = UUID.iter().flat_map(|uuid| uuid.find_iter(text(value))).map(|it| it.as_str());
