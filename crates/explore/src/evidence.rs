@@ -6,12 +6,30 @@ use crate::state::{Change, Checkpoint, Fields, Id, is_within, text};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-const PHASE: &str = ".status.phase";
-/// The fields that report readiness, in order of precedence.
-const READINESS: [&str; 4] = [".status.conditions.Ready", ".status.conditions.Available", ".status.ready", PHASE];
+/// The fields that prove readiness by themselves, in order of precedence.
+const READINESS: [&str; 3] = [".status.conditions.Ready", ".status.conditions.Available", ".status.ready"];
+/// The fields that name a phase, which can have any name.
+const PHASES: [&str; 3] = [".status.phase", ".status.state", ".status.status"];
+/// The conditions that report whether the last reconciliation has succeeded.
+const RECONCILED: [&str; 2] = [".status.conditions.Reconciled", ".status.conditions.Synced"];
 /// Parts of the values that mean "not ready".
-const WAITING: [&str; 10] =
-    ["false", "unknown", "pending", "wait", "creating", "starting", "initializing", "provisioning", "fail", "error"];
+const WAITING: [&str; 15] = [
+    "false",
+    "unknown",
+    "pending",
+    "wait",
+    "creating",
+    "starting",
+    "initializing",
+    "provisioning",
+    "fail",
+    "error",
+    "invalid",
+    "notready",
+    "not ready",
+    "unready",
+    "unavailable",
+];
 /// Parts of the names of the conditions and fields that report a problem if they are set.
 const PROBLEMS: [&str; 5] = ["degraded", "error", "fail", "invalid", "stalled"];
 /// Parts of the names of the conditions and fields that report a problem if they are false.
@@ -85,6 +103,28 @@ pub(crate) fn problems(state: &Checkpoint) -> BTreeSet<(&Id, &str)> {
     problems.collect()
 }
 
+/// Returns the custom resources of `before` that report a further problem in `after`. A correct operator may stop
+/// reconciling them, and leave their objects as they are.
+pub(crate) fn halted<'a>(before: &Checkpoint, after: &'a Checkpoint) -> BTreeSet<&'a Id> {
+    let known = problems(before);
+    let resources = problems(after).into_iter().filter(|problem| !known.contains(problem)).map(|(id, _)| id);
+    resources.filter(|id| before.objects.iter().any(|object| object.id == **id)).collect()
+}
+
+/// Returns the objects of a state that some resources own, directly or indirectly.
+pub(crate) fn dependents<'a>(state: &'a Checkpoint, owners: &BTreeSet<&Id>) -> BTreeSet<&'a Id> {
+    let mut owners = Vec::from_iter(owners.iter().copied());
+    let mut dependents = BTreeSet::new();
+    while let Some(owner) = owners.pop() {
+        for object in state.objects.iter().filter(|object| object.is_owned_by(owner)) {
+            if dependents.insert(&object.id) {
+                owners.push(&object.id);
+            }
+        }
+    }
+    dependents
+}
+
 /// Returns the fields of a status, without those in which kopf records its progress.
 fn status(fields: &Fields) -> impl Iterator<Item = (&String, &Value)> {
     fields.iter().filter(|(path, _)| is_within(path, ".status") && !is_within(path, ".status.kopf"))
@@ -92,15 +132,13 @@ fn status(fields: &Fields) -> impl Iterator<Item = (&String, &Value)> {
 
 /// Returns whether an object is ready, if it reports that.
 fn readiness(fields: &Fields) -> Option<bool> {
-    let value = READINESS.iter().find_map(|path| fields.get(*path))?;
+    let value = READINESS.iter().chain(&PHASES).chain(&RECONCILED).find_map(|path| fields.get(*path))?;
     Some(!mentions(&value.to_string(), &WAITING))
 }
 
 /// Returns whether a status reports a result and no problem.
 fn has_result(fields: &Fields) -> bool {
-    // A phase can have any name, so only the other fields of `READINESS` prove readiness by themselves.
-    let is_explicit = READINESS.iter().any(|path| *path != PHASE && fields.contains_key(*path));
-    if is_explicit {
+    if READINESS.iter().any(|path| fields.contains_key(*path)) {
         return readiness(fields) == Some(true);
     }
     status(fields).map(|(path, value)| signal(path, value)).max() == Some(Signal::Result)
@@ -112,7 +150,7 @@ fn signal(path: &str, value: &Value) -> Signal {
     // `*` is a masked time or UID.
     let is_empty = *value == 0 || matches!(value.as_str(), Some("" | "*" | "Unknown"));
     match name {
-        ".phase" | ".state" | ".status" if mentions(text(value), &WAITING) || mentions(text(value), &ATTEMPTS) => {
+        _ if PHASES.contains(&path) && (mentions(text(value), &WAITING) || mentions(text(value), &ATTEMPTS)) => {
             Signal::Problem
         }
         ".message" | ".reason" if mentions(text(value), &PROBLEMS) => Signal::Nothing,
@@ -135,6 +173,42 @@ mod tests {
     use super::*;
     use crate::state::Rules;
     use serde_json::json;
+
+    #[test]
+    fn only_a_new_problem_of_its_owner_halts_an_object() {
+        let object = |name: &str, owner: &str, phase: &str| {
+            let metadata = json!({"name": name, "ownerReferences": [{"kind": "Db", "name": owner}]});
+            let value =
+                json!({"apiVersion": "a.io/v1", "kind": "Db", "metadata": metadata, "status": {"phase": phase}});
+            Rules::default().reduce(value).unwrap().into()
+        };
+        let state = |phase| Checkpoint {
+            objects: vec![object("a", "", phase), object("b", "a", ""), object("c", "b", ""), object("d", "ab", "")],
+            ..Checkpoint::default()
+        };
+        for (old, new, expected) in [("Running", "Failed", "bc"), ("Failed", "Failed", ""), ("Failed", "Running", "")] {
+            let [before, after] = [old, new].map(state);
+            let names: String = dependents(&before, &halted(&before, &after)).iter().map(|id| &*id.name).collect();
+            assert_eq!(names, expected, "{old} {new}");
+        }
+        assert!(halted(&Checkpoint::default(), &state("Failed")).is_empty());
+    }
+
+    #[test]
+    fn readiness_is_read_from_conditions_and_phases() {
+        for (status, expected) in [
+            (json!({"phase": "NotReady"}), Some(false)),
+            (json!({"state": "Error"}), Some(false)),
+            (json!({"status": "InvalidSpec"}), Some(false)),
+            (json!({"conditions": [{"type": "Synced", "status": "False"}]}), Some(false)),
+            (json!({"state": "Synced"}), Some(true)),
+            (json!({"ready": true, "state": "Waiting"}), Some(true)),
+            (json!({"backupComplete": false}), None),
+        ] {
+            let object = json!({"apiVersion": "a.io/v1", "metadata": {}, "status": status});
+            assert_eq!(readiness(&Rules::default().reduce(object).unwrap().fields), expected, "{status}");
+        }
+    }
 
     #[test]
     fn a_status_is_evidence_only_if_it_reports_a_result() {

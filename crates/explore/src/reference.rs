@@ -1,6 +1,7 @@
 //! The undisturbed runs of a sequence.
 
 use crate::Error;
+use crate::evidence::{dependents, halted};
 use crate::perturbation::Perturbation;
 use crate::run::{Guide, Recording, Runner};
 use crate::scenario::{Action, Sequence, Step};
@@ -41,23 +42,53 @@ impl Reference {
 
     /// Returns the states that a perturbed run has to reach.
     pub fn guide(&self, runner: &Runner<'_>, perturbation: &Perturbation) -> Result<Guide, Error> {
+        let halted = self.halted(perturbation);
         let Some(actions) = perturbation.early_step.then(|| self.alternative(perturbation.step)).flatten() else {
-            return Ok(guide(&self.runs.read(), None));
+            return Ok(Guide { halted, ..guide(&self.runs.read(), None) });
         };
         let mut alternative = self.alternatives[perturbation.step].lock();
         if alternative.is_none() {
             let guide = guide(&self.runs.read(), None);
             *alternative = Some(runner.run(&actions, Some(&guide), None)?);
         }
-        Ok(guide(&self.runs.read(), alternative.as_ref().filter(|run| run.symptoms.is_empty())))
+        let alternative = alternative.as_ref().filter(|run| run.symptoms.is_empty());
+        Ok(Guide { halted, ..guide(&self.runs.read(), alternative) })
     }
 
-    /// Adds another run, which masks what the earlier ones agreed on by chance.
-    pub fn extend(&self, runner: &Runner<'_>) -> Result<(), Error> {
+    /// Returns, for an early step and each later one, the resources that have reported a new problem ever since in every
+    /// run, with their dependents. Steps without any are left out.
+    pub fn halted(&self, perturbation: &Perturbation) -> BTreeMap<usize, BTreeSet<Id>> {
+        let runs = self.runs.read();
+        let states = &runs[0].checkpoints;
+        let interrupted = &states[perturbation.step.saturating_sub(1)..=perturbation.step];
+        let mut resources: BTreeSet<&Id> = states[perturbation.step].objects.iter().map(|object| &object.id).collect();
+        let mut steps = BTreeMap::new();
+        for step in perturbation.last_step()..states.len() {
+            for run in runs.iter() {
+                resources = &resources & &halted(&run.checkpoints[perturbation.step], &run.checkpoints[step]);
+            }
+            if resources.is_empty() {
+                break;
+            }
+            let owned = interrupted.iter().flat_map(|state| dependents(state, &resources));
+            steps.insert(step, owned.chain(resources.iter().copied()).cloned().collect());
+        }
+        steps
+    }
+
+    /// Returns why the guide of a perturbation lacks the result of its `alternative`.
+    pub fn failed_alternative(&self, perturbation: &Perturbation) -> Option<Symptom> {
+        let alternative = self.alternatives.get(perturbation.step).filter(|_| perturbation.early_step)?.lock();
+        alternative.as_ref()?.symptoms.first().cloned()
+    }
+
+    /// Adds another run, which masks what the earlier ones agreed on by chance. Returns its symptom if it fails.
+    pub fn extend(&self, runner: &Runner<'_>) -> Result<Option<Symptom>, Error> {
         let guide = guide(&self.runs.read(), None);
         let run = runner.run(&self.sequence.actions, Some(&guide), None)?;
-        self.runs.write().extend(run.symptoms.is_empty().then_some(run));
-        Ok(())
+        let failure = run.symptoms.first().cloned();
+        self.runs.write().extend(failure.is_none().then_some(run));
+        Ok(failure)
     }
 
     /// Returns the steps as a correct operator may see them if the one after `step` comes early. It never sees a version
@@ -88,6 +119,7 @@ pub(crate) fn guide(runs: &[Recording], alternative: Option<&Recording>) -> Guid
     Guide {
         baseline: Baseline::new(&checkpoints, alternative.map(|run| run.checkpoints.as_slice())),
         last_step: runs[0].checkpoints.len().saturating_sub(1),
+        halted: BTreeMap::new(),
         secrets: runs[0].secrets.clone(),
         activities: runs[0].activities.clone(),
         longest_pause: runs.iter().map(|run| run.longest_pause).max().unwrap_or_default(),

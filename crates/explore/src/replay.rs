@@ -71,6 +71,15 @@ impl Replay {
         Ok(())
     }
 
+    /// Returns whether `actions` include its steps in order, with the same edits. Shrinking may have removed others.
+    pub(crate) fn is_part_of(&self, actions: &[Action]) -> bool {
+        let mut actions = actions.iter();
+        (1..).zip(&self.scenario.steps).all(|(number, step)| {
+            let edit = self.edits.iter().find(|edited| edited.step == number).map(|edited| &edited.edit);
+            actions.any(|action| action.step == *step && action.edit.as_ref() == edit)
+        })
+    }
+
     /// Reads and validates a file.
     pub fn read(path: &Path) -> Result<Replay, Error> {
         let bytes = std::fs::read(path).map_err(|error| Error::input(path, error))?;
@@ -114,6 +123,21 @@ mod tests {
 
     const FIXTURE: &str = include_str!("../fixtures/replay-1.yaml");
     const SECOND: &str = include_str!("../fixtures/replay-2.yaml");
+
+    #[test]
+    fn a_finding_is_part_of_the_sequences_that_have_its_steps_and_edits() {
+        let fixture = Replay::parse(include_bytes!("../fixtures/replay-2.yaml")).unwrap();
+        // A capital letter is an edited step.
+        let action = |name: char| Action {
+            edit: name.is_uppercase().then(|| fixture.edits[0].edit.clone()),
+            ..Action::new(name.to_lowercase().to_string().parse().unwrap(), Vec::new())
+        };
+        let actions = |names: &str| names.chars().map(action).collect::<Vec<_>>();
+        let replay = Replay::new(&fixture.scenario, Checks::default(), &actions("aA"));
+        for (names, expected) in [("aA", true), ("baAa", true), ("a", false), ("aa", false), ("Aa", false)] {
+            assert_eq!(replay.is_part_of(&actions(names)), expected, "{names}");
+        }
+    }
 
     #[test]
     fn each_version_of_the_format_is_read_and_written() {

@@ -4,12 +4,15 @@ use crate::rig::{Line, Topic, last_lines};
 use crate::run::Recording;
 use crate::state::{Id, Symptom};
 use crate::{Error, Replay};
+use regex::Regex;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// The number of requests that a finding shows between two steps or faults.
 const MAX_REQUESTS: usize = 4;
+/// The number of lines of the operator's output that an error shows.
+const MAX_OUTPUT: usize = 20;
 
 /// The findings, and the limits of the result.
 #[derive(Debug, Default, Serialize)]
@@ -114,6 +117,7 @@ fn excerpt(run: &Recording, has_trigger: bool) -> Vec<String> {
 pub(crate) fn unusable(run: &Recording) -> Error {
     const PODS: &str = "Pods are simulated, so an operator that has to talk to its Pods cannot be explored";
     let mut reason = match run.symptoms.first() {
+        None if !run.unresolved.is_empty() => "the operator changed nothing in any step".to_owned(),
         None => "the operator changed nothing in any step.\nCheck that it watches the namespace of the manifests, \
             and that --ignore does not cover its objects. Raise --settle if it reacts late"
             .to_owned(),
@@ -137,8 +141,12 @@ pub(crate) fn unusable(run: &Recording) -> Error {
         Some(symptom) => symptom.to_string(),
     };
     reason.push('.');
-    reason.extend(rejections(run).map(|requests| format!("\nThe server rejected {requests}.")));
-    let output = match last_lines(&run.log(), 20).join("\n  ") {
+    // The likely causes follow the first line, before the general advice.
+    let mut causes = String::from_iter(rejections(run).map(|requests| format!("\nThe server rejected {requests}.")));
+    causes.extend(missing_crds(run).map(|cause| format!("\nAlso, {cause}.")));
+    reason.insert_str(reason.find(".\n").map_or(reason.len(), |end| end + 1), &causes);
+    let lines = without_stack_frames(last_lines(&run.log(), usize::MAX));
+    let output = match lines[lines.len().saturating_sub(MAX_OUTPUT)..].join("\n  ") {
         lines if lines.is_empty() => "The operator printed nothing.".to_owned(),
         lines => format!("The operator's last output:\n  {}", run.secrets.redact(&lines)),
     };
@@ -149,4 +157,59 @@ pub(crate) fn unusable(run: &Recording) -> Error {
 pub(crate) fn rejections(run: &Recording) -> Option<String> {
     let requests: BTreeSet<_> = run.activities.iter().flat_map(|activity| &activity.rejected).cloned().collect();
     requests.into_iter().reduce(|all, next| format!("{all}, {next}"))
+}
+
+/// Returns what has probably kept the operator from finishing its work.
+pub(crate) fn obstacle(run: &Recording) -> Option<String> {
+    let requests = run.unresolved.iter().cloned().reduce(|all, next| format!("{all}, {next}"));
+    requests.map(|requests| format!("the server rejected {requests}")).or_else(|| missing_crds(run))
+}
+
+/// Describes the APIs that the operator has failed to find, with the remedy. Only its log shows them, because a Go
+/// client sends no request for a kind that discovery does not list.
+pub(crate) fn missing_crds(run: &Recording) -> Option<String> {
+    let apis = unmatched_apis(&last_lines(&run.log(), usize::MAX).join("\n"))?;
+    Some(format!("the operator failed to find {}; pass the missing CRDs with --setup", run.secrets.redact(&apis)))
+}
+
+/// Lists the APIs in the errors of apimachinery's RESTMapper. A structured log escapes their quotes.
+fn unmatched_apis(log: &str) -> Option<String> {
+    let error = Regex::new(r#"(?-u)no matches for (?:kind \\*"(\w+)\\*" in \w+ \[?\\*")?([\w-]+\.[\w./-]+)"#).ok()?;
+    let apis = error.captures_iter(log).map(|found| match found.get(1) {
+        Some(kind) => format!("{} in {}", kind.as_str(), &found[2]),
+        None => found[2].to_owned(),
+    });
+    apis.collect::<BTreeSet<_>>().into_iter().reduce(|all, next| format!("{all}, {next}"))
+}
+
+/// Removes the frames of Go stack traces. Each has a line with the function, and an indented one with the file.
+fn without_stack_frames(lines: Vec<String>) -> Vec<String> {
+    let is_location = |line: &String| line.starts_with('\t') && line.contains(".go:");
+    let entries = lines.chunk_by(|_, next| is_location(next));
+    entries.filter(|entry| !entry.iter().any(is_location)).flatten().cloned().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_apis_are_read_from_plain_and_structured_logs() {
+        for (log, expected) in [
+            (r#"no matches for kind "Db" in version "a.io/v1""#, Some("Db in a.io/v1")),
+            (r#"{"error": "no matches for kind \"Db\" in group \"a.io\""}"#, Some("Db in a.io")),
+            ("no matches for a.io/v1, Resource=", Some("a.io/v1")),
+            // No CRD provides a built-in version that was removed.
+            (r#"no matches for kind "CronJob" in version "batch/v1beta1""#, None),
+            ("no matches for the selector", None),
+        ] {
+            assert_eq!(unmatched_apis(log).as_deref(), expected, "{log}");
+        }
+    }
+
+    #[test]
+    fn stack_frames_are_left_out_of_the_output() {
+        let log = ["\t/cut.go:1", "E0102 main.go:7] forbidden", "main.run", "\t/src/main.go:7 +0x1d", "\tdetail"];
+        assert_eq!(without_stack_frames(log.map(String::from).into()), [log[1], log[4]]);
+    }
 }

@@ -9,10 +9,10 @@ use crate::rig::{
     self, Activity, Certificate, Cluster, Endpoint, Environment, Line, Process, StepError, Topic, User, Watches,
 };
 use crate::scenario::{Action, Scenario};
-use crate::state::{Baseline, Checkpoint, Symptom};
+use crate::state::{Baseline, Checkpoint, Id, Symptom};
 use crate::{Checks, Error, Timing};
 use confidential::Redactor;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::ops::Range;
 use std::path::PathBuf;
@@ -52,6 +52,8 @@ pub(crate) struct Guide {
     pub baseline: Baseline,
     /// The last step that it predicts.
     pub last_step: usize,
+    /// For each step, the objects on which the operator has stopped working because of an early step.
+    pub halted: BTreeMap<usize, BTreeSet<Id>>,
     pub activities: Vec<Activity>,
     pub longest_pause: Duration,
     pub secrets: Redactor,
@@ -419,11 +421,19 @@ impl Run<'_> {
         let state = self.cluster.interceptor.state();
         let after = state.journal.checkpoint();
         let mut symptoms = guide.baseline.judge(steps.clone(), before, &after);
-        if let Some(fault) = self.trial.map(|trial| &trial.perturbation.fault).filter(|_| state.is_injected) {
+        if let Some(Perturbation { step, fault, .. }) =
+            self.trial.map(|trial| trial.perturbation).filter(|_| state.is_injected)
+        {
             if !fault.allows_detours() {
-                symptoms.extend(guide.baseline.rewritten(steps, &after));
+                symptoms.extend(guide.baseline.rewritten(steps.clone(), &after));
             }
             symptoms.retain(|symptom| !fault.explains(symptom));
+            if let Some(halted) = guide.halted.get(&(steps.end - 1)) {
+                let is_halted = |object: &Id| halted.iter().any(|id| object.stands_for(id));
+                symptoms.retain(|symptom| {
+                    !(symptom.object().is_some_and(is_halted) && guide.baseline.is_unfinished_work(*step, symptom))
+                });
+            }
             Symptom::sort(&mut symptoms);
         }
         symptoms

@@ -31,22 +31,20 @@ impl History<'_> {
                 "no edit was generated, because no step applies a custom resource whose spec has fields".to_owned(),
             );
         }
-        // The other half of the remaining time is for the faults.
-        let deadline = search.options.time.saturating_add(search.started.elapsed()) / 2;
         let mut results: Vec<Coverage> = Vec::new();
         for _ in 0..ROUNDS {
             let counted = results.iter().filter(|it| **it != Coverage::Rejected).count();
             let remaining = &cases[results.len()..];
             let round = &remaining[..remaining.len().min(search.checks.edits - counted)];
             results.extend(search.in_parallel(round, |case| {
-                let is_late = search.started.elapsed() >= deadline;
-                let coverage = if is_late { Coverage::Untried } else { self.try_edit(case)? };
+                let coverage = if self.is_late() { Coverage::Untried } else { self.try_edit(case)? };
                 self.cover(&case.candidate, coverage);
                 Ok(coverage)
             })?);
         }
-        let tried = results.iter().filter(|it| **it != Coverage::Untried).count();
-        let wanted = cases.len().min(search.checks.edits);
+        let count = |coverage| results.iter().filter(|result| **result == coverage).count();
+        let wanted = results.len() - count(Coverage::Rejected);
+        let tried = wanted - count(Coverage::Untried);
         if tried * 2 < wanted {
             search.doubt(Some(Limit::Incomplete), format!("only {tried} of {wanted} edits were tried; raise --time"));
         }
@@ -105,7 +103,8 @@ impl History<'_> {
             inputs::has_effect(&actions[edit_step - 1], &run.checkpoints[edit_step - 1], &run.checkpoints[edit_step]);
         let mut coverage = if has_effect { Coverage::Applied } else { Coverage::NoEffect };
         for step in edit_step..completed {
-            if self.search.is_late() {
+            // The revert is compared with the states of the references, which costs no further run.
+            if step == edit_step && self.is_late() {
                 return Ok(Coverage::Untried);
             }
             match self.compare(&actions[..step], &run, SAMPLES)? {

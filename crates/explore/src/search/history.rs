@@ -1,7 +1,7 @@
 //! Checks that the same manifests lead to the same state, and shrinks the steps of a finding.
 
 use super::{REFERENCES, Search};
-use crate::evidence::{never_ready, problems};
+use crate::evidence::{dependents, halted, never_ready, problems};
 use crate::inputs::{self, Differences};
 use crate::reference::{self, Reference};
 use crate::rig::{Line, Topic};
@@ -13,6 +13,7 @@ use confidential::Redactor;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The number of new clusters for a first comparison. Two are needed to recognize random values.
 pub(super) const SAMPLES: usize = 2;
@@ -22,6 +23,8 @@ pub(super) struct History<'a> {
     pub search: &'a Search<'a>,
     /// The reference of the user's own steps.
     pub given: &'a Reference,
+    /// The time since the start of the search after which no edit is tried, and no finding is shrunk.
+    pub deadline: Duration,
     /// The new clusters, by the key of their steps.
     fresh: Mutex<BTreeMap<String, Arc<Mutex<Fresh>>>>,
     /// The differences that have a hint.
@@ -58,7 +61,11 @@ impl<'a> History<'a> {
                 fresh.insert(inputs::key(actions), Arc::new(Mutex::new(known)));
             }
         }
-        History { search, given, fresh: Mutex::new(fresh), hinted: Mutex::default() }
+        History { search, given, deadline: search.half_time(), fresh: Mutex::new(fresh), hinted: Mutex::default() }
+    }
+
+    pub fn is_late(&self) -> bool {
+        self.search.started.elapsed() >= self.deadline
     }
 
     /// Checks each step of a reference, and returns the first with a finding.
@@ -124,8 +131,15 @@ impl<'a> History<'a> {
         for secrets in [&run.secrets, &fresh.secrets] {
             differences.iter_mut().for_each(|symptom| symptom.redact(secrets));
         }
-        let Differences { wrong, tolerated } = inputs::classify(actions, differences);
-        if !wrong.is_empty() && fresh.states.iter().all(|state| self.has_new_problem(state)) {
+        // A new problem is handled below: it voids the whole comparison.
+        let has_new_problem = fresh.states.iter().all(|state| self.has_new_problem(state));
+        let earlier = &run.checkpoints[..actions.len()];
+        let (kept, differences): (Vec<_>, Vec<_>) = differences.into_iter().partition(|difference| {
+            !has_new_problem && fresh.states.iter().all(|state| is_kept_by_halted_owner(difference, earlier, state))
+        });
+        let Differences { wrong, mut tolerated } = inputs::classify(actions, differences);
+        tolerated.splice(..0, kept);
+        if !wrong.is_empty() && has_new_problem {
             return Ok(Comparison::Impossible(Vec::new()));
         }
         Ok(Comparison::Compared { wrong, tolerated })
@@ -170,7 +184,7 @@ impl<'a> History<'a> {
         };
         let (mut actions, mut index) = (actions.to_vec(), 0);
         let is_replay = matches!(search.options.scope, Scope::Replay(_));
-        while index < actions.len() && actions.len() > 1 && !is_replay && !search.is_late() {
+        while index < actions.len() && actions.len() > 1 && !is_replay && !self.is_late() {
             let shorter = [&actions[..index], &actions[index + 1..]].concat();
             match self.repeat(&shorter, symptom)? {
                 Some(shown) => (actions, run) = (shorter, shown),
@@ -233,4 +247,12 @@ impl<'a> History<'a> {
         let last_step = pairs.take_while(|(own, given)| is_same(own, given)).count();
         Guide { last_step, ..reference::guide(&self.given.runs.read(), None) }
     }
+}
+
+/// Returns whether extra objects date from an earlier state in which their owner did not have the problem that it has
+/// in a new cluster. A problem that it had all along has not stopped the operator, and excuses nothing.
+fn is_kept_by_halted_owner(difference: &Symptom, earlier: &[Checkpoint], fresh: &Checkpoint) -> bool {
+    let Symptom::Count { object, actual, expected } = difference else { return false };
+    let kept = |state| dependents(state, &halted(state, fresh)).into_iter().filter(|id| object.stands_for(id)).count();
+    actual > expected && earlier.iter().any(|state| kept(state) >= *actual)
 }

@@ -4,7 +4,7 @@ use super::{Search, uses_samples};
 use crate::evidence;
 use crate::perturbation::Fault;
 use crate::reference::{self, Reference};
-use crate::report::rejections;
+use crate::report::{obstacle, rejections};
 use crate::scenario::Step;
 use crate::verdict::missing_work;
 use crate::{ExtraFault, Limit, Oracle, Replay, Scope};
@@ -44,7 +44,9 @@ impl Search<'_> {
             self.outcome.lock().doubt(doubt, &self.checks.accept);
         }
         for id in never_ready {
-            let remedy = "raise --settle, unless the operator has to talk to its Pods, which are simulated";
+            let remedy = obstacle(&runs[0]).unwrap_or_else(|| {
+                "raise --settle, unless the operator has to talk to its Pods, which are simulated".to_owned()
+            });
             note(Limit::NeverReady, format!("{id} never became ready; {remedy}"));
         }
         for (action, activity) in reference.sequence.actions.iter().zip(&runs[0].activities[1..]) {

@@ -4,12 +4,13 @@ mod edits;
 mod history;
 mod limits;
 
+use crate::evidence::never_ready;
 use crate::invariant::Invariant;
 use crate::perturbation::{Fault, Perturbation};
 use crate::plan::plan;
 use crate::project::{self, Project};
 use crate::reference::{self, Reference, stuck_deletions};
-use crate::report::unusable;
+use crate::report::{missing_crds, unusable};
 use crate::rig::{Certificate, remove_ca_bundles};
 use crate::run::{Recording, Runner, Trial};
 use crate::scenario::{Action, Sequence};
@@ -198,8 +199,9 @@ impl Search<'_> {
         for sequence in self.derive(&references[0].sequence) {
             references.extend(self.reference(sequence)?);
         }
-        let history = History::new(self, &references[0]);
+        let mut history = History::new(self, &references[0]);
         let wrong_steps = self.in_parallel(references, |reference| history.check(reference))?;
+        history.deadline = self.half_time();
         let edited = if self.checks.edits > 0 { history.try_edits()? } else { None };
         for (reference, step) in references.iter_mut().zip(wrong_steps) {
             // A fault that repairs the wrong state would be blamed for the difference.
@@ -235,7 +237,11 @@ impl Search<'_> {
             };
         };
         let symptom = &run.symptoms[0];
+        // A resource that becomes ready without a CRD does not need it, so its deletion must not need it either.
+        let is_blocked = matches!(symptom, Symptom::Stuck { object, .. } if never_ready(&run).contains(object));
+        let missing_crds = missing_crds(&run).filter(|_| is_blocked);
         let is_finding = match self.options.scope {
+            _ if missing_crds.is_some() => false,
             _ if symptom.invariant().is_some() => true,
             // A generated edit that is now rejected cannot show whether its finding is fixed.
             Scope::Replay(replay @ Replay { perturbation: None, .. }) => {
@@ -255,12 +261,23 @@ impl Search<'_> {
             self.outcome.lock().doubt(left_out(symptom), &self.checks.accept);
             sequence.actions.remove(index);
             return self.reference(sequence);
+        } else if let Some(cause) = missing_crds {
+            self.doubt(None, format!("{skipped}, and {cause}"));
+        } else if symptom.is_rejected_step() && self.is_required_deletion(&sequence, &run) {
+            self.doubt(Some(Limit::Rejected), skipped);
         } else if symptom.is_rejected_step() {
             self.warn(skipped);
         } else {
             self.doubt(Some(Limit::Unstable), skipped);
         }
         Ok(None)
+    }
+
+    /// Returns whether a run has failed at a step that the `deletion` oracle needs.
+    fn is_required_deletion(&self, sequence: &Sequence, run: &Recording) -> bool {
+        let failed = run.checkpoints.len().checked_sub(1).and_then(|index| sequence.actions.get(index));
+        self.checks.oracles.contains(&Oracle::Deletion)
+            && failed.is_some_and(|action| matches!(action.step, Step::Delete(_)))
     }
 
     /// Runs a sequence undisturbed several times, and finds out whether the operator can run beside itself.
@@ -357,22 +374,31 @@ impl Search<'_> {
 
     /// Runs a perturbation and records its finding. Returns false if it could not be injected.
     fn perturb(&self, reference: &Reference, perturbation: &Perturbation) -> Result<bool, Error> {
+        let actions = &reference.sequence.actions;
+        if let Some(step) = reference.halted(perturbation).into_keys().next() {
+            self.outcome.lock().hints.insert(format!(
+                "the operator reports a problem after `{}`, so the preceding step may stay unfinished if it comes early",
+                actions[step - 1]
+            ));
+        }
         let attempt = |is_known: &dyn Fn(&Symptom) -> bool| {
             let guide = reference.guide(&self.runner, perturbation)?;
-            let run =
-                self.runner.run(&reference.sequence.actions, Some(&guide), Some(Trial { perturbation, is_known }))?;
+            let run = self.runner.run(actions, Some(&guide), Some(Trial { perturbation, is_known }))?;
             if let Some(symptom) = run.symptoms.first().filter(|_| !run.is_injected) {
                 self.unrepeated(symptom, "before a fault was injected");
             }
             Ok::<_, Error>(run.is_injected.then_some(run))
         };
-        let is_known = |symptom: &Symptom| group(&mut self.outcome.lock().report, perturbation, symptom).is_some();
+        let is_known =
+            |symptom: &Symptom| group(&mut self.outcome.lock().report, actions, perturbation, symptom).is_some();
         let Some(run) = (0..ATTEMPTS).find_map(|_| attempt(&is_known).transpose()).transpose()? else {
             return Ok(false);
         };
         let Some(symptom) = run.symptoms.first().cloned() else { return Ok(true) };
         if !is_known(&symptom) {
-            reference.extend(&self.runner)?;
+            if let Some(failure) = reference.extend(&self.runner)? {
+                self.unrepeated(&failure, "without any fault");
+            }
             let is_same = |other: &Symptom| other.resembles(&symptom);
             let repeat = || Ok::<_, Error>(attempt(&is_same)?.filter(|run| run.symptoms.iter().any(is_same)));
             if (0..ATTEMPTS).find_map(|_| repeat().transpose()).transpose()?.is_none() {
@@ -380,11 +406,17 @@ impl Search<'_> {
                 return Ok(true);
             }
         }
-        let mut replay = self.replay(&reference.sequence.actions);
+        if let Some(failure) = reference.failed_alternative(perturbation) {
+            self.warn(format!(
+                "a finding may be false if `{}` comes early, because a run that skips or swaps the preceding step failed: {failure}",
+                actions[perturbation.step]
+            ));
+        }
+        let mut replay = self.replay(actions);
         replay.perturbation = Some(perturbation.clone());
         replay.children = reference::common_children(&reference.runs.read());
         let report = &mut self.outcome.lock().report;
-        match group(report, perturbation, &symptom) {
+        match group(report, actions, perturbation, &symptom) {
             Some(finding) => finding.also_if.push(perturbation.to_string()),
             None => report.findings.push(Finding::new(replay, run)),
         }
@@ -434,6 +466,11 @@ impl Search<'_> {
         self.started.elapsed() >= self.options.time
     }
 
+    /// Returns the time since the start at which half of the remaining time is over. The other half is for the faults.
+    fn half_time(&self) -> Duration {
+        self.options.time.saturating_add(self.started.elapsed()) / 2
+    }
+
     fn warn(&self, warning: String) {
         self.outcome.lock().report.warnings.insert(warning);
     }
@@ -450,14 +487,17 @@ impl Search<'_> {
 }
 
 /// Returns the finding that probably has the same cause.
-fn group<'r>(report: &'r mut Report, perturbation: &Perturbation, symptom: &Symptom) -> Option<&'r mut Finding> {
-    let is_alike = |other: &Perturbation| other.fault.is_related(&perturbation.fault);
-    let mut alike = report.findings.iter_mut().filter(|finding| finding.replay.perturbation.iter().all(is_alike));
-    // Objects that were deleted together have one cause, whichever of them another run loses.
-    let harms = if symptom.is_final() { usize::MAX } else { 1 };
-    alike.find(|finding| {
-        // A finding without a fault explains only its own field.
-        let is_same = if finding.replay.perturbation.is_some() { Symptom::resembles } else { Symptom::is_same_harm };
-        finding.symptoms.iter().take(harms).any(|it| is_same(it, symptom))
+fn group<'r>(
+    report: &'r mut Report,
+    actions: &[Action],
+    perturbation: &Perturbation,
+    symptom: &Symptom,
+) -> Option<&'r mut Finding> {
+    report.findings.iter_mut().find(|finding| {
+        let is_related = match &finding.replay.perturbation {
+            Some(other) => other.fault.is_related(&perturbation.fault),
+            None => finding.replay.is_part_of(actions),
+        };
+        is_related && symptom.is_explained_by(&finding.symptoms)
     })
 }

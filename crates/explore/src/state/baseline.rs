@@ -123,6 +123,24 @@ impl Baseline {
         changed.into_iter().map(|(id, path)| Symptom::Regenerated { object: id.clone(), field: shown(path) }).collect()
     }
 
+    /// Returns whether a symptom is only unfinished work of `step`, which the next step leaves as it is.
+    pub fn is_unfinished_work(&self, step: usize, symptom: &Symptom) -> bool {
+        let views = step.checked_sub(1).and_then(|previous| self.runs[0].get(previous..));
+        let Some([before, after, next, ..]) = views else { return false };
+        match symptom {
+            Symptom::Count { object, actual, .. } => {
+                let [before, after, next] = [before, after, next].map(|view| count(&view.counts, object));
+                after == next && (before.min(after)..=before.max(after)).contains(actual)
+            }
+            Symptom::Field { object, field, .. } => {
+                let path = format!(".{field}");
+                let [before, after, next] = [before, after, next].map(|view| view.get(object, &path));
+                after == next && before != after
+            }
+            _ => false,
+        }
+    }
+
     /// Returns how a state differs from references that are one checkpoint each, the worst first.
     pub fn differences(&self, state: &Checkpoint) -> Vec<Symptom> {
         let expected: Vec<&View> = self.runs.iter().chain(&self.outvoted).flatten().collect();

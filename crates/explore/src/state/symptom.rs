@@ -98,6 +98,13 @@ impl Symptom {
         self.is_final() || matches!(self, Symptom::Regenerated { .. })
     }
 
+    /// Returns whether a finding with these symptoms, the worst first, reports this harm already.
+    pub(crate) fn is_explained_by(&self, symptoms: &[Symptom]) -> bool {
+        // Objects that were deleted together have one cause, whichever of them another run loses.
+        let is_alike = self.is_final() || symptoms.first().is_some_and(|worst| worst.resembles(self));
+        is_alike && symptoms.iter().any(|other| other.is_same_harm(self))
+    }
+
     /// Returns whether both are the same kind of harm to the same field or object.
     pub(crate) fn is_same_harm(&self, other: &Symptom) -> bool {
         self.resembles(other) && self.field() == other.field()
@@ -175,6 +182,14 @@ fn excerpt(value: &str, other: &str) -> String {
 mod tests {
     use super::super::Ignore;
     use super::*;
+
+    #[test]
+    fn a_finding_explains_only_the_fields_that_it_lists() {
+        let object = Id::of(&serde_json::json!({"kind": "Secret", "metadata": {"name": "a"}}));
+        let symptoms =
+            ["a", "b", "c"].map(|field| Symptom::Regenerated { object: object.clone(), field: field.into() });
+        assert_eq!(symptoms.each_ref().map(|symptom| symptom.is_explained_by(&symptoms[..2])), [true, true, false]);
+    }
 
     #[test]
     fn the_suggested_pattern_ignores_the_field() {
