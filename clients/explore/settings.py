@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
-It is correct unless its arguments name some of the planted bugs. `defaults`, `external`, `injects-ca` and `one-replica` select other
-correct behavior.
+It is correct unless its arguments name some of the planted bugs. `defaults`, `external`, `injects-ca`, `needs-crd` and `one-replica`
+select other correct behavior.
 """
 
 import base64
@@ -52,10 +52,14 @@ def reconcile(database: Json) -> None:
         send("PUT", f"{CONFIG_MAPS}/{name}", body)
     if "one-replica" in BUGS:
         is_valid = data["replicas"] == "1"
-        if is_valid:
+        if is_valid and not ("forgets-child" in BUGS and old):
             send("POST", CONFIG_MAPS, {"metadata": {"name": f"{name}-0", "ownerReferences": [owner]}}, tolerated=409)
         status = {"conditions": [{"type": "Synced", "status": str(is_valid)}]}
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": status}, tolerated=409)
+    if "needs-crd" in BUGS:
+        print('no matches for kind "Backup" in version "example.org/v1"')
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": "optional" in BUGS}})
+        send("PUT", f"{DATABASES}/{name}", database | {"metadata": database["metadata"] | {"finalizers": ["example.com/backup"]}})
     if "rejected" in BUGS:
         send("POST", CONFIG_MAPS, {"metadata": {"name": "Not_Valid"}}, tolerated=422)
     if "ignores-conflict" in BUGS:

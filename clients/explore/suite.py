@@ -21,10 +21,11 @@ SECOND_FIXTURE = FIXTURE.with_name("replay-2.yaml")
 CREATE_SECRET = {"verb": "create", "resource": "secrets", "nth": 1}
 
 
-def explore(work: Path, code: int, *arguments: str) -> subprocess.CompletedProcess[str]:
+def explore(work: Path, code: int, *arguments: str, **variables: str) -> subprocess.CompletedProcess[str]:
     overridden = {argument.split("=")[0] for argument in arguments}
     command = [word for word in EXPLORE if word.split("=")[0] not in overridden]
-    result = subprocess.run([*command, f"--output-dir={work}", *arguments], cwd=HERE, capture_output=True, text=True, check=False)
+    command += [f"--output-dir={work}", *arguments]
+    result = subprocess.run(command, cwd=HERE, env=os.environ | variables, capture_output=True, text=True, check=False)
     assert result.returncode == code, f"exit code {result.returncode}\n{result.stdout}{result.stderr}"
     return result
 
@@ -90,7 +91,7 @@ def test_a_run_that_proves_nothing_is_an_error(work: Path) -> None:
         (["run:true"], "changed nothing"),
         (["run:echo broken; false"], "broken"),
         (["small.yaml", "--time=1ms"], "no perturbation was tested"),
-        (["small.yaml", "--service-account=default/default"], "`list databases` (403 Forbidden)"),
+        (["small.yaml", "--service-account=default/default"], "in any step.\nThe server rejected `list databases` (403 Forbidden)"),
     ]:
         expect(explore(work, 2, "--operator=./databases.py", *arguments).stderr, message)
 
@@ -216,6 +217,61 @@ def test_a_value_that_the_operator_reports_as_unusable_is_no_finding(work: Path)
     expect(explore(work, 2, f"--replay={work}/replay").stderr, "a new cluster fails with its manifests")
 
 
+def test_an_early_unusable_value_excuses_unfinished_work_until_it_is_reverted(work: Path) -> None:
+    # As with a webhook that validates only creations, no run can skip the first step.
+    checks = {"invariants": ["Database: operation != 'CREATE' || object.spec.replicas != 2"]}
+    scenario = {"operator": "./settings.py one-replica", "steps": ["small.yaml", "large.yaml", "small.yaml"]}
+    perturbation = {"step": 1, "earlyStep": True, "fault": {"type": "downtime"}}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "checks": checks, "perturbation": perturbation}))
+    expect(explore(work, 0, f"--replay={work}/replay").stdout, "may stay unfinished")
+    result = explore(work, 1, f"--replay={work}/replay", "--operator=./settings.py one-replica forgets-child")
+    expect(result.stdout + result.stderr, "ConfigMap default/db-0 is missing", "step 3", "skips or swaps")
+
+
+def test_a_failing_resource_excuses_no_object_of_another(work: Path) -> None:
+    (work / "other.yaml").write_text((HERE / "small.yaml").read_text().replace("name: db", "name: other"))
+    scenario = {"operator": "./settings.py one-replica forgets-child", "steps": ["small.yaml", f"{work}/other.yaml", "large.yaml"]}
+    fault = {"type": "crash", "write": {"verb": "create", "resource": "configmaps", "object": "default/other", "nth": 1}}
+    perturbation = {"step": 2, "earlyStep": True, "fault": fault}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "perturbation": perturbation}))
+    expect(explore(work, 1, f"--replay={work}/replay").stdout, "ConfigMap default/other-0 is missing")
+
+
+def test_a_rejected_deletion_voids_its_oracle(work: Path) -> None:
+    # The server does not allow the deletion of this namespace.
+    (work / "db.yaml").write_text((HERE / "small.yaml").read_text() + "---\n{apiVersion: v1, kind: Namespace, metadata: {name: default}}")
+    report = json.loads(explore(work, 2, "--operator=./settings.py", "--oracle=deletion", f"{work}/db.yaml", "-ojson").stdout)
+    [doubt] = report["doubts"]
+    assert doubt["limit"] == "rejected" and "delete:" in doubt["message"], doubt
+
+
+def test_the_default_kubeconfig_leads_to_the_cluster_of_the_run(work: Path) -> None:
+    files = [work / ".kube/config", work / ".kube/other", work / "notes/today"]
+    for file in files:
+        file.parent.mkdir(exist_ok=True)
+        file.write_text("mine")
+    check = 'cmp ~/.kube/config "$KUBECONFIG" && cmp ~/.kube/other ~/notes/today && test -z "$HELM_KUBECONTEXT"'
+    scenario = {"operator": f"{check} && ./settings.py", "steps": ["small.yaml", f"run:{check}"]}
+    perturbation = {"step": 1, "fault": {"type": "restart"}}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "perturbation": perturbation}))
+    explore(work, 0, f"--replay={work}/replay", HOME=str(work), HELM_KUBECONTEXT="mine")
+    assert all(file.read_text() == "mine" for file in files)
+
+
+def test_a_return_to_an_unusable_sample_may_keep_its_children(work: Path) -> None:
+    arguments = ["--operator=./settings.py one-replica", "--oracle=history", "--time=1ms", "large.yaml", "small.yaml", "large.yaml"]
+    expect(explore(work, 2, *arguments).stdout, "unlike in a new cluster: ConfigMap default/db-0 is left behind")
+
+
+def test_a_missing_crd_explains_a_stuck_deletion_unless_it_is_optional(work: Path) -> None:
+    result = explore(work, 2, "--operator=./settings.py needs-crd", "--oracle=deletion", "--accept=never-ready", "small.yaml")
+    expect(result.stderr, "example.com/backup, and the operator failed to find Backup in example.org/v1", "ready; the operator failed to find")
+    scenario = {"operator": "./settings.py needs-crd optional", "steps": ["small.yaml", "delete:small.yaml"]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario}))
+    expect(explore(work, 1, f"--replay={work}/replay").stdout, "is stuck")
+    expect(explore(work, 2, f"--replay={work}/replay", "--operator=./settings.py needs-crd").stderr, "CRDs with --setup")
+
+
 def test_a_stored_default_excuses_no_other_difference(work: Path) -> None:
     crd = work / "crd.yaml"
     crd.write_text((HERE / "crd.yaml").read_text().replace("{replicas: ", "{tier: {type: string}, replicas: "))
@@ -237,9 +293,9 @@ def test_a_status_alone_does_not_satisfy_the_oracles(work: Path) -> None:
 def test_an_operator_without_children_passes_only_with_a_result(work: Path) -> None:
     restart = {"type": "restart"}
     inject(work, 0, "external", restart)
-    for bug in ["silent", "fails"]:
+    for bug, limit, cause in [("silent", "missing-work", "only finalizers"), ("fails", "never-ready", "never became ready")]:
         [doubt] = json.loads(inject(work, 2, f"external {bug}", restart, "-ojson"))["doubts"]
-        assert doubt["limit"] == "missing-work" and "only finalizers" in doubt["message"], doubt
+        assert doubt["limit"] == limit and cause in doubt["message"], doubt
     inject(work, 0, "external silent", restart, "--accept=missing-work")
     scenario = {"operator": "./settings.py external silent", "steps": ["small.yaml", "run:true"]}
     (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario}))
