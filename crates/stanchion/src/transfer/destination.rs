@@ -2,7 +2,7 @@
 
 use super::backup::{copy, publish};
 use super::{Error, Location, PKI};
-use crate::server::identity::{self, Home};
+use crate::server::identity::{self, Home, Marker};
 use crate::server::pki::Pki;
 use crate::storage::{self, inherit_owner};
 use crate::terminal::note;
@@ -69,7 +69,7 @@ impl Destination {
 
 /// Installs the saved keys, or the latest ones in the data directory that replaced them.
 fn restore_keys(saved: Pki, own: &Pki) -> Result<(), Error> {
-    let mut latest = saved;
+    let (mut latest, retired) = (saved, own.listed()?);
     for entry in fs::read_dir(own.folder.with_file_name("."))? {
         let entry = entry?;
         let aside = Pki { folder: entry.path() };
@@ -86,7 +86,10 @@ fn restore_keys(saved: Pki, own: &Pki) -> Result<(), Error> {
         fs::rename(&own.folder, &aside)?;
         note!("moved the previous keys to {}", aside.display());
     }
-    publish(&own.folder, |staged| Ok(copy(&latest.folder, staged)?))?;
+    publish(&own.folder, |staged| {
+        copy(&latest.folder, staged)?;
+        Ok(Pki { folder: staged.to_owned() }.inherit_list(&retired)?)
+    })?;
     note!("restored the keys in {} from {}", own.folder.display(), latest.folder.display());
     Ok(())
 }
@@ -106,6 +109,8 @@ fn keeps_own_keys(saved: &Pki, own: &Pki) -> Result<bool, Error> {
     if !is_later(own, saved)? {
         return Ok(!saved.supersedes(own)?
             && is_usable(own)
+            && (own.is_rotating()? || !saved.is_rotating()?)
+            && Marker::read(own)?.zip(Marker::read(saved)?).is_none_or(|(own, saved)| own.id == saved.id)
             && own.ca()?.certificate.key_id() == saved.ca()?.certificate.key_id()
             && fs::read(own.file("sa.key"))? == fs::read(saved.file("sa.key"))?);
     }
@@ -135,6 +140,19 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_restore_keeps_the_list_of_retired_keys_that_a_copy_has_brought_back() {
+        let dir = tempfile::tempdir().unwrap();
+        let stages = stages(dir.path());
+        let own = Pki { folder: dir.path().join(PKI) };
+        for name in ["ca.crt", "ca.key", "sa.key", "front-proxy-ca.crt", "front-proxy-ca.key"] {
+            fs::copy(stages[0].file(name), own.file(name)).unwrap();
+        }
+        restore_keys(stages[2].clone(), &own).unwrap();
+        assert_eq!(own.trusted(), stages[2].trusted());
+        assert_eq!(own.listed().unwrap(), stages[0].trusted());
+    }
+
+    #[tokio::test]
     async fn a_restore_replaces_any_empty_key() {
         let dir = tempfile::tempdir().unwrap();
         let saved = stages(dir.path()).pop().unwrap();
@@ -155,8 +173,7 @@ mod tests {
         foreign.ensure(&[]).unwrap();
         for (saved_steps, saved) in stages.iter().enumerate() {
             for (own_steps, own) in stages.iter().enumerate() {
-                // The first step changes no key that signs.
-                let expected = own_steps.max(1) >= saved_steps;
+                let expected = own_steps >= saved_steps;
                 assert_eq!(keeps_own_keys(saved, own).unwrap(), expected, "{saved_steps} over {own_steps}");
             }
             assert!(!keeps_own_keys(saved, &foreign).unwrap());

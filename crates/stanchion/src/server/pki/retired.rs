@@ -17,9 +17,17 @@ impl Pki {
 
     /// Adds keys to the list, unless they are still trusted.
     pub fn retire(&self, ids: impl IntoIterator<Item = String>) -> Result<(), PkiError> {
-        let (listed, trusted) = (self.listed()?, self.trusted());
-        let retired: BTreeSet<String> = listed.iter().cloned().chain(ids).filter(|id| !trusted.contains(id)).collect();
-        if retired == listed {
+        let trusted = self.trusted();
+        self.write_list(self.listed()?.into_iter().chain(ids).filter(|id| !trusted.contains(id)).collect())
+    }
+
+    /// Adds the list of a `pki` that this one replaces. A start fails if it names a key that is trusted here.
+    pub fn inherit_list(&self, ids: &BTreeSet<String>) -> Result<(), PkiError> {
+        self.write_list(&self.listed()? | ids)
+    }
+
+    fn write_list(&self, retired: BTreeSet<String>) -> Result<(), PkiError> {
+        if retired == self.listed()? {
             return Ok(());
         }
         // A copy of an older `pki` overwrites only the lists that it has itself.
