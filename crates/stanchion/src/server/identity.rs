@@ -262,6 +262,20 @@ pub(super) struct Identity<'a> {
     pub accepted: Option<&'a str>,
 }
 
+/// The identity that a running server started with. Without a record, it accepts any keys.
+#[derive(Debug)]
+pub(super) struct Started(Option<Record>);
+
+impl Started {
+    /// Fails if `pki` has changed in a way that a start would reject.
+    pub fn check(&self, pki: &Pki, tokens: &Tokens) -> Result<(), Error> {
+        let Started(Some(record)) = self else { return Ok(()) };
+        let binding = Binding { marker: Marker::read(pki)?, ..Binding::default() };
+        decide(&binding, None, Some(record), &Keys::of_server(pki, tokens)?)
+            .map_err(|mismatch| format!("{mismatch}. If the change is intended, restart the server").into())
+    }
+}
+
 /// The changes that a start has to store.
 struct Update {
     record: Record,
@@ -292,14 +306,14 @@ impl Identity<'_> {
     }
 
     /// Records the keys in the data, and then the cluster in `pki`. A full disk postpones that until the next start.
-    pub async fn commit(&self, store: &dyn Store, tokens: &Tokens) -> Result<(), Error> {
+    pub async fn commit(&self, store: &dyn Store, tokens: &Tokens) -> Result<Started, Error> {
         while let Some(Update { record, marker, expect }) = self.plan(store, tokens).await? {
             let written = match expect {
                 Some(expect) => store.write(Write::put(KEY, expect, record.encode())).await.map(drop),
                 None => Ok(()),
             };
             let failure = match written {
-                Ok(()) => self.update_pki(record, &marker).err().map(|error| error.to_string()),
+                Ok(()) => self.update_pki(&record, &marker).err().map(|error| error.to_string()),
                 // Another server was faster, so its keys decide.
                 Err(WriteError::Conflict { .. }) => continue,
                 Err(error) => Some(error.to_string()),
@@ -307,9 +321,9 @@ impl Identity<'_> {
             if let Some(error) = failure {
                 tracing::error!(error, "failed to record the identity of the cluster");
             }
-            break;
+            return Ok(Started(Some(record)));
         }
-        Ok(())
+        Ok(Started(None))
     }
 
     /// Records the storage in `pki`. Call it once the system namespaces exist, and before the first request.
@@ -331,14 +345,14 @@ impl Identity<'_> {
     }
 
     /// Copies the decision to `pki`, where it survives a restore of older data.
-    fn update_pki(&self, record: Record, marker: &Marker) -> Result<(), Error> {
+    fn update_pki(&self, record: &Record, marker: &Marker) -> Result<(), Error> {
         if !record.retired.is_subset(&self.pki.listed()?) {
             tracing::warn!(
                 "retiring keys that have been replaced: other servers accept them until you copy pki there and restart \
                 them; then take a new backup"
             );
         }
-        self.pki.retire(record.retired)?;
+        self.pki.retire(record.retired.clone())?;
         marker.write(self.pki)
     }
 
@@ -355,8 +369,7 @@ impl Identity<'_> {
             self.confirm(&binding, found.as_ref(), Some(&Record::default()), &Keys::default())?;
             return Ok(None);
         }
-        let key_set = tokens.accounts.as_ref().map(|accounts| accounts.key_set()).unwrap_or_default();
-        let keys = Keys::read(self.pki, &key_set)?;
+        let keys = Keys::of_server(self.pki, tokens)?;
         let stored = match &entry {
             Some(entry) => Some(
                 Record::decode(entry.value.clone())
@@ -408,6 +421,10 @@ impl Identity<'_> {
 }
 
 impl Keys {
+    fn of_server(pki: &Pki, tokens: &Tokens) -> Result<Keys, Error> {
+        Keys::read(pki, &tokens.accounts.as_ref().map(|accounts| accounts.key_set()).unwrap_or_default())
+    }
+
     fn read(pki: &Pki, set: &object::Value) -> Result<Keys, Error> {
         let signer = pki.ca()?.certificate.key_id();
         let mut cas: Vec<String> =

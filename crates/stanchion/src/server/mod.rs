@@ -438,7 +438,7 @@ async fn serve(
     kubeconfig::write_admin_eventually(&kubeconfig, &url, &pki, &files.certificate)?;
     // This changes the data for good, so every check of a flag or a file must precede it.
     storage.commit().await?;
-    identity.commit(&*store, &tokens).await?;
+    let started_identity = identity.commit(&*store, &tokens).await?;
     cluster.retired_cas = front_proxy::outdated_cas(&pki, &*store, &options.client_ca).await?;
     let server = match apiserver::Server::with_settings(store, options, cluster).await {
         Ok(server) => server,
@@ -493,6 +493,7 @@ async fn serve(
         names: names(&args),
         routes: args.add_ons.local_routes(),
         authentication,
+        identity: started_identity,
         pki,
         files,
         tls,

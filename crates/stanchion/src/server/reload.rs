@@ -2,6 +2,7 @@
 //! connections are not affected. The server's own certificates are renewed before they expire.
 
 use super::authentication::ConfigFile;
+use super::identity::Started;
 use super::kubeconfig;
 use super::pki::{self, Pki};
 use super::serving_certificate::ServingCertificate;
@@ -23,7 +24,9 @@ const INTERVAL: Duration = Duration::from_secs(60);
 const REPORT_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
 /// The files, and the components that use them.
-pub struct Reload {
+pub(super) struct Reload {
+    /// Decides whether changed keys belong to this cluster.
+    pub identity: Started,
     /// The server's own certificates, and the names that its certificate has to have.
     pub pki: Pki,
     /// The names that the server's own certificate has to have.
@@ -101,8 +104,10 @@ impl Reload {
             }
         }
         let now = Digests::read(&self.pki, &self.files, self.token_file.as_ref());
+        let check_keys = || self.identity.check(&self.pki, &self.tokens);
         if now.tls != loaded.tls {
-            match server_config(&self.files) {
+            // The check comes last, so that it sees any file that was replaced in between.
+            match server_config(&self.files).map_err(Into::into).and_then(|config| check_keys().map(|()| config)) {
                 Ok(config) => {
                     self.tls.replace(config);
                     self.certificate.loaded(&self.files.certificate);
@@ -124,7 +129,8 @@ impl Reload {
         }
         if now.administrator != loaded.administrator {
             let (file, url) = &self.kubeconfig;
-            match kubeconfig::write_admin_eventually(file, url, &self.pki, &self.files.certificate) {
+            let write = |()| Ok(kubeconfig::write_admin_eventually(file, url, &self.pki, &self.files.certificate)?);
+            match check_keys().and_then(write) {
                 Ok(()) => loaded.administrator = now.administrator,
                 Err(error) => kept("the administrator's kubeconfig", &error),
             }

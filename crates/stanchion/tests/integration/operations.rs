@@ -85,6 +85,33 @@ async fn certificates_and_tokens_are_renewed_while_connections_stay_open() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn retired_or_foreign_keys_are_not_reloaded() {
+    let program = Path::new(env!("CARGO_BIN_EXE_stanchion"));
+    let keys_of = |server: &Server| {
+        ["pki/ca.crt", "pki/ca.key"].map(|name| (name, std::fs::read(server.folder().join(name)).unwrap()))
+    };
+    let mut server = Server::start_durable(program, &["--semantics=0.5"]).unwrap();
+    let cases = [("retired", keys_of(&server)), ("foreign", keys_of(&start(&[])))];
+    for step in ["prepare", "switch", "finish"] {
+        let mut rotate = std::process::Command::new(program);
+        let output = rotate.args(["pki", "rotate", step, "--data-dir"]).arg(server.folder()).output().unwrap();
+        assert!(output.status.success());
+        server.reload_cas().unwrap();
+        server.restart().unwrap();
+    }
+    let before = certificate(&server).await;
+    for (token, keys) in cases {
+        keys.iter().for_each(|(name, content)| std::fs::write(server.folder().join(name), content).unwrap());
+        // Tokens are reloaded after the certificates.
+        std::fs::write(server.folder().join("tokens.csv"), format!("{token},new,,\n")).unwrap();
+        signal(&server, "HUP");
+        let request = as_user(token, Request::new("GET", "/version"));
+        until("the new token is known", || async { send(&server, &request).await.code == 200 }).await;
+        assert_eq!(certificate(&server).await, before, "{token}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn files_that_are_of_no_use_change_nothing() {
     let server = start(&["--log-level", "off"]);
     let before = certificate(&server).await;
