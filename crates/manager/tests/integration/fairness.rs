@@ -1,7 +1,7 @@
 //! One tenant's declarations never delay others, however large, slow or invalid they are. The server holds back that
 //! tenant's writes until all others are served, so the tests depend on order and not on time.
 
-use crate::common::{Fixture, HELD, TR, tr};
+use crate::common::{Fixture, GTR, HELD, TR, gtr, tr};
 use object::Value;
 
 /// How much one tenant declares at once: more than there are workers.
@@ -94,4 +94,21 @@ async fn a_tenant_with_nothing_but_errors_keeps_no_other_waiting() {
     for i in 0..100 {
         f.ready(TR, "solar-a", &format!("bad-{i}"), "False", "not").await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dependency_without_a_scope_blocks_only_the_namespace_where_it_fails() {
+    let f = Fixture::new().await;
+    let map = |name, namespace| {
+        format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}, namespace: {namespace}}}}}")
+    };
+    let [taken, free] = [map("base", "solar-a"), map("base", "wind-a")];
+    f.apply(&taken).await;
+    f.apply(&gtr("base", &format!("scope: None\nresources: [{{rawItems: [{taken}, {free}]}}]"))).await;
+    f.ready(GTR, "", "base", "False", "").await;
+    f.apply(&gtr("top", &format!("dependsOn: [{{name: base}}]\nresources: [{{rawItems: [{}]}}]", map("top", "any"))))
+        .await;
+    f.there("wind-a", "top").await;
+    f.ready(GTR, "", "top", "False", "dependency base not ready").await;
+    assert_eq!(f.find("ConfigMap", "solar-a", "top").await, None);
 }

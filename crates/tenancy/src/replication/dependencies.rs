@@ -216,8 +216,10 @@ pub(super) fn note_progress(
     let Some(cached) = shared.replication(&metadata.namespace, &metadata.name) else { return };
     let pass = pass.and_then(|mut pass| {
         for item in inventory.items().filter(|item| item.state.ready == Some(false)) {
-            let namespace = if stored.scope() == Scope::Namespace { item.identity.namespace.as_str() } else { "" };
-            has_tenant(item).then(|| pass.gaps.mark(&item.tenant, namespace))?;
+            let namespace = if stored.scope() == Scope::Tenant { "" } else { item.identity.namespace.as_str() };
+            let tenant =
+                if has_tenant(item) { item.tenant.to_string() } else { shared.tenancy.tenant_of(namespace)? };
+            pass.gaps.mark(&tenant, namespace);
         }
         Some(pass)
     });
