@@ -246,6 +246,11 @@ impl FieldConflict<'_> {
     }
 }
 
+/// Returns whether an error has one of the codes with which webhooks deny a request.
+pub(crate) fn is_denial(error: &Error) -> bool {
+    matches!(error.code(), 400 | 403)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -10,7 +10,7 @@ use object::{Map, Value, json, map};
 use crate::identity::Identity;
 use crate::names::{DISPLACED as PREFIX, is_tracking_label, permit_uid};
 use crate::removal::scaling;
-use crate::tracking::{Operations, operation};
+use crate::tracking::{APPLICATION, Operations, operation};
 use crate::{field_set, managed};
 
 /// One replaced value. Both values are null if the object already had the permit's, which a correction may replace later.
@@ -94,20 +94,33 @@ pub(crate) fn restore(live: &Value, manager: &str) -> Operations {
 /// Returns the operations that follow [`restore`], and remove what `manager` has added to the spec. The earlier values may be invalid
 /// beside that, as a limit is beside a higher request.
 pub(crate) fn remove_additions(live: &Value, manager: &str) -> Operations {
+    remove_added(live, manager, |path| path.first().is_some_and(|field| field == "spec"))
+}
+
+/// Like [`remove_additions`], but for the whole object. Only the labels that track the object stay.
+pub(crate) fn remove_all_additions(live: &Value, manager: &str) -> Operations {
+    remove_added(live, manager, |path| match steps(path)[..] {
+        ["metadata", "labels", key] if key == APPLICATION || is_tracking_label(key) => false,
+        _ => is_content(path),
+    })
+}
+
+fn remove_added(live: &Value, manager: &str, is_removable: impl Fn(&[String]) -> bool) -> Operations {
     let records = read(annotation(manager).and_then(|key| live.annotation(&key)));
-    let spec = managed::applied(live, manager).and_then(|entry| managed::fields(entry).get("f:spec"));
-    let mut open = Vec::from_iter(spec.map(|fields| (vec!["f:spec"], fields)));
+    let owned = managed::applied(live, manager).map_or(&Value::Null, managed::fields);
+    let mut open = Vec::from_iter(field_set::children(owned).map(|(key, fields)| (vec![key], fields)));
     let mut added = Vec::new();
     while let Some((keys, fields)) = open.pop() {
         let path = Vec::from_iter(keys.iter().map(|key| key.strip_prefix("f:").unwrap_or(key).to_owned()));
         let Some(value) = find(live, &path).filter(|_| !is_scale(&path)) else { continue };
-        if !records.iter().any(|it| it.path.starts_with(&path)) && !managed::has_other_owner(live, manager, &keys) {
+        let is_new = !records.iter().any(|it| it.path.starts_with(&path));
+        if is_new && is_removable(&path) && !managed::has_other_owner(live, manager, &keys) {
             added.push(path);
             continue;
         }
         open.extend(field_set::children(fields).map(|(key, inner)| ([&keys[..], &[key]].concat(), inner)));
         // The server has added the settings of the permit's `type`, such as `rollingUpdate`, and nobody owns them.
-        let union = value.as_object().filter(|_| fields.get("f:type").is_some());
+        let union = value.as_object().filter(|_| fields.get("f:type").is_some() && is_removable(&path));
         for (name, _) in union.into_iter().flat_map(Map::iter).filter(|(_, it)| it.as_object().is_some()) {
             let default = [&path[..], &[name.to_owned()]].concat();
             added.extend(owners(live, &default).is_empty().then_some(default));

@@ -73,6 +73,7 @@ mod slice;
 mod surroundings;
 pub mod tracking;
 mod turns;
+mod undo;
 #[doc(hidden)]
 pub mod velero;
 mod watch;

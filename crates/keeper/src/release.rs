@@ -9,10 +9,10 @@ use object::Value;
 use runtime::status::is_deleted;
 
 use crate::apply::SOON;
-use crate::cluster::{Cluster, Deleted};
+use crate::cluster::{Cluster, Deleted, is_denial};
 use crate::guard::{WriteError, retry_on_conflict};
 use crate::hold::{Hold, Holds};
-use crate::identity::{Identity, ObjectKey};
+use crate::identity::ObjectKey;
 use crate::item::Item;
 use crate::names::Family;
 use crate::needs::Linkable;
@@ -29,7 +29,7 @@ use crate::seen::Seen;
 use crate::surroundings::Survey;
 use crate::tracking::{self, MANAGED_BY, Operations};
 use crate::turns::in_turns;
-use crate::{displaced, managed, secrets};
+use crate::{managed, secrets};
 
 /// The terms under which the items of one run are released.
 #[derive(Clone, Copy)]
@@ -370,6 +370,9 @@ impl Work<'_> {
         {
             exists = Work { cluster, ..*self }.disown(target, observed, operations, fields, writes).await;
         }
+        if fields && self.parent.family == Family::ResourcePermit && exists.as_ref().is_err_and(is_denial) {
+            Box::pin(self.withdraw_in_part(target, &observed.facts, *sharing)).await?;
+        }
         if exists? && matches!(verdict, Verdict::HandOver) && plan::is_created(live, target, sharing.rivals) {
             index.lock().hand_over(&key);
         }
@@ -408,44 +411,6 @@ impl Work<'_> {
         }
         Ok(true)
     }
-
-    /// Returns the patch that restores as many of the values that a permit has displaced as the API server accepts. A claim
-    /// cannot shrink, for example.
-    async fn plan_restoration(&self, id: &Identity, live: &Value, manager: &str) -> Result<Operations, Error> {
-        let values = displaced::restore(live, manager);
-        if values.is_empty() {
-            return Ok(values);
-        }
-        let dry_run = Work { dry_run: true, ..*self };
-        let rejection = async |operations: Operations| match dry_run
-            .patch_tracking(id, tracking::guarded(live, operations))
-            .await
-        {
-            // A failed test of the version is invalid too, but has no cause.
-            Err(error) if error.is_invalid() && has_causes(&error) => Ok(Some(error)),
-            response => response.map(|_| None),
-        };
-        let removals = displaced::remove_additions(live, manager);
-        for whole in [[&values[..], &removals].concat(), values.clone()] {
-            if rejection(whole.clone()).await?.is_none() {
-                return Ok(tracking::guarded(live, whole));
-            }
-        }
-        let mut accepted = if rejection(removals.clone()).await?.is_none() { removals } else { Vec::new() };
-        for value in values {
-            accepted.insert(0, value);
-            if let Some(error) = rejection(accepted.clone()).await? {
-                let lost = object::json::to_string(&accepted.remove(0));
-                let message = format!("failed to restore a value of {} with {lost}: {error}", id.object());
-                self.surroundings.iter().for_each(|it| it.warn("ValueNotRestored", &message));
-            }
-        }
-        Ok(tracking::guarded(live, accepted))
-    }
-}
-
-fn has_causes(error: &Error) -> bool {
-    error.status().and_then(|status| status.details.as_ref()).is_some_and(|details| !details.causes.is_empty())
 }
 
 fn namespace_key(object: &ObjectKey) -> ObjectKey {

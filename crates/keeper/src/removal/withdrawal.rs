@@ -7,7 +7,7 @@ use client::{Error, Patch, PatchParams};
 use object::Value;
 
 use super::scaling;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, is_denial};
 use crate::identity::Identity;
 use crate::names::is_replication_manager;
 use crate::prune::{STATEFUL_SET, kind_of};
@@ -72,7 +72,7 @@ impl Withdrawal<'_> {
     fn is_about_content(&self, error: &Error, path: &[&str]) -> bool {
         let is_last = is_replication_manager(self.manager)
             && managed::other_replications(self.live, self.manager).next().is_none();
-        error.is_invalid() || matches!(error.code(), 400 | 403) && is_last && path.starts_with(&[SPEC])
+        error.is_invalid() || is_denial(error) && is_last && path.starts_with(&[SPEC])
     }
 
     /// Returns the set of the fields that the object needs. A needed part in which nobody else has a field stays whole, so that

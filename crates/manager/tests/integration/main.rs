@@ -15,6 +15,7 @@ mod mounts;
 mod moves;
 mod namespaces;
 mod owners;
+mod permit_endings;
 mod permit_model;
 mod permits;
 mod pools;

@@ -90,6 +90,13 @@ pub(super) async fn check_label(shared: &Shared, request: &Request<'_>) -> Resul
     }
 }
 
+/// Returns whether the manager updates an object that a permit has changed. A limit may then fall below its usage, because
+/// the holder could otherwise keep the higher one by using it.
+pub(super) fn may_end_permit(shared: &Shared, request: &Request<'_>) -> bool {
+    let has_permit = |old: &Value| field_managers(old).any(|manager| permit_uid(manager).is_some());
+    shared.is_controller(request.user) && request.old.is_some_and(has_permit)
+}
+
 fn fields_of<'a>(object: &'a Value, manager: &str) -> &'a Value {
     managed::applied(object, manager).map_or(&Value::Null, managed::fields)
 }

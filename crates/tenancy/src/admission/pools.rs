@@ -1,6 +1,7 @@
 //! Defaults and guards for ResourcePools and ResourcePoolClaims. They read live objects, because a status may be stale.
 
 use super::components::is_part_of_the_cluster;
+use super::permit_records::may_end_permit;
 use super::rejection::Rejection;
 use super::{Context, is};
 use crate::api::amounts::{Amounts, add, excess};
@@ -53,7 +54,7 @@ pub(super) async fn validate(
     // A stored object that is no longer valid can still have its labels and finalizers changed.
     let changed = object.filter(|object| request.old.is_none_or(|old| !is_same(old, object)));
     if is(request, &POOLS) {
-        return Ok(changed.map_or(Ok(()), |pool| validate_pool(shared, pool, request.old, context))?);
+        return Ok(changed.map_or(Ok(()), |pool| validate_pool(shared, request, pool, context))?);
     }
     if let Some(old) = request.old
         && let Some(action) = guarded_action(old, object)
@@ -105,15 +106,15 @@ async fn choose_pool(shared: &Shared, request: &Request<'_>, wanted: &Amounts) -
 /// The API server stores an update only if `old` is still current, so no grant can slip in after this check.
 fn validate_pool(
     shared: &Shared,
+    request: &Request<'_>,
     object: &Value,
-    old: Option<&Value>,
     context: &mut Context<'_>,
 ) -> Result<(), String> {
     spec::validate(object)?;
     let pool = Pool::read(object)?;
     context.warnings.extend(spec::warnings(&pool));
     context.warnings.extend(Rivals::of(shared, object, &pool).warning(shared, &pool));
-    let Some(old) = old else { return Ok(()) };
+    let Some(old) = request.old else { return Ok(()) };
     let (before, after, grants) =
         (PoolSpec::of(old).unwrap_or_default().quota, &pool.spec.quota, status::stored_grants(old));
     if BTreeSet::from_iter(&before.scopes) != BTreeSet::from_iter(&after.scopes) {
@@ -123,6 +124,9 @@ fn validate_pool(
         return Err(
             "spec.quota.scopeSelector cannot be changed while claims are granted; create another pool".to_owned()
         );
+    }
+    if may_end_permit(shared, request) {
+        return Ok(());
     }
     let (granted, lowered) = (total(&grants), excess(&before.limits(), &pool.hard));
     for (name, granted) in granted.iter().filter(|(name, _)| lowered.contains_key(*name)) {

@@ -9,9 +9,11 @@ mod rules;
 mod tenants;
 
 use super::Context;
+use super::permit_records::may_end_permit;
 use super::rejection::Rejection;
 use crate::api::configuration::{Configuration, NodeMetadata};
 use crate::api::matching::{Selector, regex};
+use crate::api::objects::OwnerReference;
 use crate::api::subject::{Subject, split_account};
 use crate::api::tenant::{Spec, Tenant, TenantOwner, read_spec};
 use crate::api::{labels, unenforced};
@@ -75,7 +77,7 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
             let spec: Spec = read_spec(object)?;
             tenants::validate(&spec)?;
             rules::validate(&spec.rules)?;
-            quotas::validate_rules(shared, object, request.old)
+            quotas::validate_rules(shared, request, object)
         }
         "tenantowners" => {
             read_spec::<Option<TenantOwner>>(object)?.iter().try_for_each(|it| check_subject("spec", &it.subject()))
@@ -89,7 +91,11 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
                 object.sub("spec").sub("quota"),
                 tolerated.map(|it| it.sub("spec").sub("quota")),
             )?;
-            quotas::validate("spec.quota", object.sub("spec"), request.old)
+            // The limits of a generated quota were checked in its Tenant.
+            let is_generated =
+                shared.is_controller(request.user) && OwnerReference::of(object).any(|it| it.kind == "Tenant");
+            let live = request.old.filter(|_| !is_generated && !may_end_permit(shared, request));
+            quotas::validate("spec.quota", object.sub("spec"), live)
         }
         _ => Ok(()),
     }

@@ -1,6 +1,7 @@
 //! Validation of GlobalResourceQuotas, and of the `rules[].quota` entries that generate them.
 
 use super::super::Context;
+use super::super::permit_records::may_end_permit;
 use super::super::quota::selection;
 use super::{check_selector, each, require};
 use crate::api::amounts::get;
@@ -22,7 +23,8 @@ use std::time::Duration;
 /// How long the write of a quota waits to learn whether the manager can count its resources.
 const INSPECTION_TIMEOUT: Duration = Duration::from_secs(3);
 
-pub(super) fn validate_rules(shared: &Shared, tenant: &Value, old: Option<&Value>) -> Result<(), String> {
+pub(super) fn validate_rules(shared: &Shared, request: &Request<'_>, tenant: &Value) -> Result<(), String> {
+    let (old, ignores_usage) = (request.old, may_end_permit(shared, request));
     let (mut names, stored) = (HashMap::new(), old.map(of_rules).unwrap_or_default());
     for quota in of_rules(tenant) {
         if let Some(first) = names.insert(quota.name, quota.path.clone()) {
@@ -32,7 +34,7 @@ pub(super) fn validate_rules(shared: &Shared, tenant: &Value, old: Option<&Value
             ));
         }
         let live = shared.quotas.global.get("", &quota.object_name).filter(|live| is_owned_by(live, tenant));
-        validate(&quota.path, &quota.spec, live.as_deref())?;
+        validate(&quota.path, &quota.spec, live.as_deref().filter(|_| !ignores_usage))?;
         check_spec(&quota.path, &quota.quota, stored.iter().find(|it| it.name == quota.name).map(|it| &it.quota))?;
     }
     let [items, stored] =
