@@ -90,9 +90,12 @@ impl Reload {
 
     /// Loads the changed files. An invalid one leaves the previous version in use, and is read again the next time.
     fn renew(&self, loaded: &mut Digests) {
-        if let Err(error) =
-            self.pki.renew(&self.names).and_then(|()| self.routes.iter().try_for_each(|it| self.pki.ensure_route(it)))
-        {
+        let check_keys = || self.identity.check(&self.pki, &self.tokens);
+        let issue = |()| {
+            self.pki.renew(&self.names)?;
+            Ok(self.routes.iter().try_for_each(|route| self.pki.ensure_route(route))?)
+        };
+        if let Err(error) = check_keys().and_then(issue) {
             kept("the server's own certificates", &error);
         }
         if let Some(file) = &self.authentication {
@@ -104,7 +107,6 @@ impl Reload {
             }
         }
         let now = Digests::read(&self.pki, &self.files, self.token_file.as_ref());
-        let check_keys = || self.identity.check(&self.pki, &self.tokens);
         if now.tls != loaded.tls {
             // The check comes last, so that it sees any file that was replaced in between.
             match server_config(&self.files).map_err(Into::into).and_then(|config| check_keys().map(|()| config)) {

@@ -99,7 +99,8 @@ async fn retired_or_foreign_keys_are_not_reloaded() {
         server.reload_cas().unwrap();
         server.restart().unwrap();
     }
-    let before = certificate(&server).await;
+    let admin = || std::fs::read(server.folder().join("pki/admin.crt")).unwrap();
+    let before = (certificate(&server).await, admin());
     for (token, keys) in cases {
         keys.iter().for_each(|(name, content)| std::fs::write(server.folder().join(name), content).unwrap());
         // Tokens are reloaded after the certificates.
@@ -107,7 +108,7 @@ async fn retired_or_foreign_keys_are_not_reloaded() {
         signal(&server, "HUP");
         let request = as_user(token, Request::new("GET", "/version"));
         until("the new token is known", || async { send(&server, &request).await.code == 200 }).await;
-        assert_eq!(certificate(&server).await, before, "{token}");
+        assert_eq!((certificate(&server).await, admin()), before, "{token}");
     }
 }
 
