@@ -14,9 +14,10 @@ import threading
 import time
 from pathlib import Path
 
-from databases import BUGS, DATABASES, Json, send  # type: ignore[import-not-found]
+from databases import BUGS, CLAIM_SPEC, CLAIMS, DATABASES, Json, send  # type: ignore[import-not-found]
 
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
+DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 PROCESS_ID = os.urandom(8).hex()
 
 reconciled: dict[str, int] = {}
@@ -48,6 +49,17 @@ def reconcile(database: Json) -> None:
         data = old | data
     owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": name, "uid": uid}
     body = {"metadata": {"name": name, "ownerReferences": [owner]}, "data": data}
+    if "wipes" in BUGS:
+        if data != old:
+            send("DELETE", f"{CLAIMS}/{name}", tolerated=404)
+        send("POST", CLAIMS, {"metadata": {"name": name}, "spec": CLAIM_SPEC}, tolerated=409)
+    if "kills-pods" in BUGS and uid not in reconciled:
+        send("DELETE", "/api/v1/namespaces/default/pods")
+        template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "db", "image": "db"}]}}
+        spec = {"selector": {"matchLabels": {"app": name}}, "template": template}
+        send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
+    if "leaks" in BUGS and data["replicas"] == "2":
+        send("POST", CONFIG_MAPS, {"metadata": {"name": f"{name}-peers"}}, tolerated=409)
     if data != old and (old or send("POST", CONFIG_MAPS, body, tolerated=409).status == 409):
         send("PUT", f"{CONFIG_MAPS}/{name}", body)
     if "one-replica" in BUGS:
@@ -60,7 +72,7 @@ def reconcile(database: Json) -> None:
         print('no matches for kind "Backup" in version "example.org/v1"')
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": "optional" in BUGS}})
         send("PUT", f"{DATABASES}/{name}", database | {"metadata": database["metadata"] | {"finalizers": ["example.com/backup"]}})
-    if "rejected" in BUGS:
+    if "rejected" in BUGS or ("rejected-edit" in BUGS and data.get("replicas") != "1"):
         send("POST", CONFIG_MAPS, {"metadata": {"name": "Not_Valid"}}, tolerated=422)
     if "ignores-conflict" in BUGS:
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"phase": "Ready"}}, tolerated=409)

@@ -141,6 +141,34 @@ def test_a_deleted_child_must_return(work: Path) -> None:
     expect(inject(work, 1, "once", fault), "ConfigMap default/db is missing")
 
 
+def check_history(work: Path, code: int, bugs: str, *steps: str) -> str:
+    scenario = {"operator": f"./settings.py {bugs}", "steps": steps}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "checks": {"oracles": ["history"]}}))
+    return explore(work, code, f"--replay={work}/replay").stdout
+
+
+def test_no_oracle_excuses_a_loss_of_data(work: Path) -> None:
+    fault = {"type": "deleted-child", "group": "", "kind": "ConfigMap", "object": "default/db"}
+    for output in [inject(work, 1, "wipes", fault), check_history(work, 1, "wipes", "small.yaml", "large.yaml")]:
+        expect(output, "PersistentVolumeClaim default/db is deleted")
+
+
+def test_a_restart_must_not_stop_pods(work: Path) -> None:
+    expect(inject(work, 1, "kills-pods", {"type": "restart"}), "Pod default/db-* is deleted")
+
+
+def test_a_deletion_excuses_only_its_own_leftovers(work: Path) -> None:
+    other = work / "other.yaml"
+    other.write_text((HERE / "large.yaml").read_text().replace("name: db", "name: other"))
+    output = check_history(work, 1, "leaks", str(other), f"delete:{other}", "large.yaml", "small.yaml")
+    expect(output, "db-peers is left behind without any fault", "unlike in a new cluster: ConfigMap default/other-peers")
+
+
+def test_rejected_work_after_a_generated_edit_is_no_result(work: Path) -> None:
+    report = json.loads(explore(work, 2, "--operator=./settings.py rejected-edit", "--edits=1", "small.yaml", "-ojson").stdout)
+    assert {doubt["limit"] for doubt in report["doubts"]} == {"rejected", "incomplete"}, report
+
+
 def test_a_generated_edit_finds_a_setting_that_cannot_be_removed(work: Path) -> None:
     arguments = ["--operator=./settings.py once keeps-settings", "--edits=5", "small.yaml", "-ojson"]
     report = json.loads(explore(work, 1, *arguments).stdout)

@@ -111,20 +111,6 @@ pub(crate) fn halted<'a>(before: &Checkpoint, after: &'a Checkpoint) -> BTreeSet
     resources.filter(|id| before.objects.iter().any(|object| object.id == **id)).collect()
 }
 
-/// Returns the objects of a state that some resources own, directly or indirectly.
-pub(crate) fn dependents<'a>(state: &'a Checkpoint, owners: &BTreeSet<&Id>) -> BTreeSet<&'a Id> {
-    let mut owners = Vec::from_iter(owners.iter().copied());
-    let mut dependents = BTreeSet::new();
-    while let Some(owner) = owners.pop() {
-        for object in state.objects.iter().filter(|object| object.is_owned_by(owner)) {
-            if dependents.insert(&object.id) {
-                owners.push(&object.id);
-            }
-        }
-    }
-    dependents
-}
-
 /// Returns the fields of a status, without those in which kopf records its progress.
 fn status(fields: &Fields) -> impl Iterator<Item = (&String, &Value)> {
     fields.iter().filter(|(path, _)| is_within(path, ".status") && !is_within(path, ".status.kopf"))
@@ -188,7 +174,7 @@ mod tests {
         };
         for (old, new, expected) in [("Running", "Failed", "bc"), ("Failed", "Failed", ""), ("Failed", "Running", "")] {
             let [before, after] = [old, new].map(state);
-            let names: String = dependents(&before, &halted(&before, &after)).iter().map(|id| &*id.name).collect();
+            let names: String = before.dependents(&halted(&before, &after)).iter().map(|id| &*id.name).collect();
             assert_eq!(names, expected, "{old} {new}");
         }
         assert!(halted(&Checkpoint::default(), &state("Failed")).is_empty());

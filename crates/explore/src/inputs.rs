@@ -1,8 +1,8 @@
 //! The manifests that are in effect after some steps, and the ways in which a state may depend on earlier ones.
 
 use crate::edit::to_json;
-use crate::scenario::{Action, Manifest, Step};
-use crate::state::{Checkpoint, Id, Rules, Symptom, differing, is_within};
+use crate::scenario::{Action, Manifest, Sequence, Step};
+use crate::state::{Checkpoint, Id, Object, Rules, Symptom, differing, is_within};
 use std::collections::BTreeMap;
 
 /// The kinds that operators keep on purpose, because they hold data or a record of past work.
@@ -43,6 +43,27 @@ pub(crate) fn key(actions: &[Action]) -> String {
     key
 }
 
+/// Returns the manifests and the commands of some steps.
+pub(crate) fn text(actions: &[Action]) -> String {
+    format!("{} {}", key(actions), Sequence::describe(actions))
+}
+
+/// Returns the numbers of the steps that delete an object which no later step applies again.
+pub(crate) fn removals(actions: &[Action]) -> Vec<usize> {
+    let fresh = fresh(actions);
+    let is_gone = |manifest: &Manifest| !fresh.iter().any(|action| action.declares(&manifest.id));
+    let removes = |action: &Action| matches!(action.step, Step::Delete(_)) && action.manifests.iter().any(is_gone);
+    (1..).zip(actions).filter(|(_, action)| removes(action)).map(|(step, _)| step).collect()
+}
+
+/// Returns whether extra objects were already among the differences right after a removal.
+pub(crate) fn outlives_removal(difference: &Symptom, after_removal: &[Symptom]) -> bool {
+    let Some((object, count)) = difference.surplus() else { return false };
+    let earlier = after_removal.iter().filter_map(Symptom::surplus);
+    let same = earlier.filter(|(id, _)| object.stands_for(id) || id.stands_for(object));
+    same.map(|(_, count)| count).sum::<usize>() >= count
+}
+
 /// Returns whether some steps replace or delete an object.
 pub(crate) fn has_history(actions: &[Action]) -> bool {
     key(actions) != key(&fresh(actions))
@@ -63,7 +84,6 @@ pub(crate) struct Differences {
 pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differences {
     let fresh = fresh(actions);
     let manifest = |id: &Id| fresh.iter().flat_map(|action| &action.manifests).find(|it| it.declares(id));
-    let has_removal = actions.iter().flat_map(|action| &action.manifests).any(|it| manifest(&it.id).is_none());
     let mut classified = Differences::default();
     let mut defaults = Vec::new();
     for difference in differences {
@@ -71,7 +91,7 @@ pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differe
         let manifest = difference.object().filter(|_| is_in_spec).and_then(manifest);
         if manifest.is_some_and(|manifest| !expects_declared_value(manifest, &difference)) {
             defaults.push(difference);
-        } else if may_be_intended(&difference, has_removal) {
+        } else if may_be_intended(&difference) {
             classified.tolerated.push(difference);
         } else {
             classified.wrong.push(difference);
@@ -88,15 +108,18 @@ pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differe
 /// Returns whether the new cluster has kept the manifest's own value in a field that differs.
 fn expects_declared_value(manifest: &Manifest, difference: &Symptom) -> bool {
     let Symptom::Field { field, expected: Some(expected), .. } = difference else { return false };
-    let Some(declared) = Rules::default().reduce(to_json(&manifest.object)) else { return false };
+    let object = to_json(&manifest.object);
+    let Some(declared) = Rules::default().with_literals(&object.to_string()).reduce(object) else { return false };
     declared.fields.get(&format!(".{field}")).map(ToString::to_string).as_ref() == Some(expected)
 }
 
-fn may_be_intended(difference: &Symptom, has_removal: bool) -> bool {
+fn may_be_intended(difference: &Symptom) -> bool {
     match difference {
-        Symptom::Count { object, actual, expected } if actual > expected => {
-            has_removal || RETAINED.contains(&object.builtin_kind())
-        }
+        // An edit may ask for new credentials.
+        Symptom::Deleted { object } => object.builtin_kind() == "Secret",
+        // A deleted claim remains for as long as a Pod uses it.
+        Symptom::Field { field, expected: None, .. } if *field == Object::DELETION[1..] => false,
+        Symptom::Count { object, actual, expected } if actual > expected => RETAINED.contains(&object.builtin_kind()),
         Symptom::Count { object, .. } => object.builtin_kind() == "Job",
         Symptom::Field { field, actual: Some(_), expected: Some(_), .. } if is_within(field, "status.conditions") => {
             false
@@ -171,7 +194,9 @@ mod tests {
         };
         for (given, differences, wrong) in [
             ("a1 a2", vec![count("Service", 1, 0)], 1),
-            ("a1 -a1", vec![count("Service", 1, 0)], 0),
+            ("b1 -b1 a1 a2", vec![count("Service", 1, 0)], 1),
+            ("a1 a2", vec![Symptom::Deleted { object: id("PersistentVolumeClaim") }], 1),
+            ("a1 a2", vec![Symptom::Deleted { object: id("Secret") }], 0),
             ("a1 -a1 a1", vec![count("Secret", 0, 1)], 1),
             ("a1 a2", vec![count("PersistentVolumeClaim", 1, 0), count("Job", 0, 1)], 0),
             ("a1 a2", vec![field("ConfigMap", "data.size"), field("Db", "status.updates")], 1),
@@ -182,6 +207,18 @@ mod tests {
             ("a1 a3", vec![field("Db", "spec.size")], 0),
         ] {
             assert_eq!(classify(&steps(given), differences.clone()).wrong.len(), wrong, "{given}: {differences:?}");
+        }
+    }
+
+    #[test]
+    fn a_removal_excuses_only_the_objects_that_it_has_left() {
+        assert_eq!(removals(&steps("a1 -a1 b1 -b1 b2")), [2]);
+        let extra = |name: &str, actual| {
+            let object = Id::of(&serde_json::json!({"kind": "Service", "metadata": {"name": name}}));
+            Symptom::Count { object, actual, expected: 0 }
+        };
+        for (name, count, expected) in [("a-x", 1, true), ("a-*", 1, true), ("a-*", 2, false), ("b", 1, false)] {
+            assert_eq!(outlives_removal(&extra(name, count), &[extra("a-x", 1)]), expected, "{name}");
         }
     }
 }

@@ -115,10 +115,7 @@ fn reads(runs: &[Recording], step: usize) -> Vec<Point> {
 fn replaceable_children(runs: &[Recording], step: usize) -> Vec<&Id> {
     let Activity { writes, user_writes, .. } = &runs[0].activities[step];
     let exists = |run: &Recording, step: usize, id: &Id| run.checkpoints[step].objects.iter().any(|it| it.id == *id);
-    let is_replaceable = |object: &Object| match object.id.builtin_kind() {
-        "Service" | "StatefulSet" => true,
-        kind => kind != "Job" && !object.bears_data,
-    };
+    let is_replaceable = |object: &Object| object.id.builtin_kind() != "Job" && !object.has_content();
     let objects = runs[0].checkpoints[step].objects.iter().filter(|it| is_replaceable(it) && !it.is_terminating());
     let children = objects.map(|object| &object.id).filter(|id| {
         writes.iter().any(|write| write.id == **id)

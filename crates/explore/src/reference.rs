@@ -1,11 +1,11 @@
 //! The undisturbed runs of a sequence.
 
 use crate::Error;
-use crate::evidence::{dependents, halted};
+use crate::evidence::halted;
 use crate::perturbation::Perturbation;
 use crate::run::{Guide, Recording, Runner};
 use crate::scenario::{Action, Sequence, Step};
-use crate::state::{Baseline, Id, Symptom, text};
+use crate::state::{Baseline, Id, Losses, Symptom, text};
 use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,7 +70,7 @@ impl Reference {
             if resources.is_empty() {
                 break;
             }
-            let owned = interrupted.iter().flat_map(|state| dependents(state, &resources));
+            let owned = interrupted.iter().flat_map(|state| state.dependents(&resources));
             steps.insert(step, owned.chain(resources.iter().copied()).cloned().collect());
         }
         steps
@@ -149,6 +149,19 @@ pub(crate) fn common_children(runs: &[Recording]) -> BTreeMap<String, usize> {
         all.into_iter().filter_map(|(kind, count)| Some((kind.clone(), count.min(*next.get(&kind)?)))).collect()
     });
     common.unwrap_or_default()
+}
+
+/// Returns the data that the operator has deleted and created again in one step of an undisturbed run.
+pub(crate) fn recreated_in(run: &Recording, step: usize) -> Vec<Symptom> {
+    let Some([.., before, after]) = run.checkpoints.get(..=step) else { return Vec::new() };
+    let writes = &run.activities[step].user_writes;
+    let is_deleted = |id: &Id| writes.iter().any(|write| write.id == *id && write.verb.starts_with("delete"));
+    Losses::new(before, after, is_deleted).recreated()
+}
+
+/// Returns such data for all steps.
+pub(crate) fn recreated_data(run: &Recording) -> Vec<Symptom> {
+    (0..run.checkpoints.len()).flat_map(|step| recreated_in(run, step)).collect()
 }
 
 /// Returns the deletions that have not finished at the end of a run.

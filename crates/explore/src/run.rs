@@ -9,8 +9,8 @@ use crate::rig::{
     self, Activity, Certificate, Cluster, Endpoint, Environment, Line, Process, StepError, Topic, User, Watches,
 };
 use crate::scenario::{Action, Scenario};
-use crate::state::{Baseline, Checkpoint, Id, Symptom};
-use crate::{Checks, Error, Timing};
+use crate::state::{Baseline, Checkpoint, Id, Losses, Rules, Symptom};
+use crate::{Checks, Error, Timing, inputs};
 use confidential::Redactor;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -38,6 +38,8 @@ pub(crate) struct Runner<'a> {
     pub scenario: &'a Scenario,
     pub checks: &'a Checks,
     pub setup: Vec<Action>,
+    /// Has the literals of all the user's steps, so that runs of different steps can be compared.
+    pub rules: Rules,
     /// Present if the webhooks of the setup are routed to the operator.
     pub certificate: Option<Certificate>,
     /// Further environment variables of the operator.
@@ -117,9 +119,11 @@ impl Runner<'_> {
             let endpoint = self.certificate.as_ref().map(|certificate| Endpoint::create(certificate, directory.path()));
             let endpoint = endpoint.transpose().map_err(Error::Rig)?;
             let routing = endpoint.as_ref().map(Endpoint::routing).unwrap_or_default();
-            let cluster = Cluster::start(self.environment, self.scenario, monitor, routing, directory.path(), number)
-                .await
-                .map_err(Error::Rig)?;
+            let rules = self.rules.clone().with_literals(&inputs::text(actions));
+            let cluster =
+                Cluster::start(self.environment, self.scenario, rules, monitor, routing, directory.path(), number)
+                    .await
+                    .map_err(Error::Rig)?;
             let (user, log) = (User::new(directory.path().join("step.log")), directory.path().join(LOG));
             let (operator, clock, checkpoints, activities) = Default::default();
             let mut run = Run {
@@ -406,6 +410,7 @@ impl Run<'_> {
         })
         .await?;
         let mut state = self.cluster.interceptor.state();
+        state.activity.unresolved = state.unresolved.values().cloned().collect();
         let next = Activity { revision: state.journal.revision(), ..Activity::default() };
         self.activities.push(std::mem::replace(&mut state.activity, next));
         self.checkpoints.push(state.journal.take_checkpoint());
@@ -426,8 +431,13 @@ impl Run<'_> {
         {
             if !fault.allows_detours() {
                 symptoms.extend(guide.baseline.rewritten(steps.clone(), &after));
+                if fault.restarts() {
+                    symptoms.extend(guide.baseline.disrupted(steps.clone(), &after));
+                }
             }
-            symptoms.retain(|symptom| !fault.explains(symptom));
+            let losses = Losses::new(before, &after, |id| fault.deletes(id));
+            let is_loss = |symptom: &Symptom| losses.includes(symptom, |id| guide.baseline.has_generated_values(id));
+            symptoms.retain(|symptom| is_loss(symptom) || !fault.explains(symptom));
             if let Some(halted) = guide.halted.get(&(steps.end - 1)) {
                 let is_halted = |object: &Id| halted.iter().any(|id| object.stands_for(id));
                 symptoms.retain(|symptom| {

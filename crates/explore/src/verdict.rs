@@ -54,7 +54,7 @@ pub enum Limit {
     Unstable,
     /// Irreversible harm has occurred once, and did not repeat.
     Unrepeated,
-    /// The time was over before most of the work was done.
+    /// Most of the work was not done in time, or was inconclusive.
     Incomplete,
     /// The operator shows no work, no longer does that of a replay, or its state cannot be compared with a new cluster.
     MissingWork,
@@ -137,6 +137,22 @@ pub(crate) fn shortfall(report: &Report) -> Option<Doubt> {
     Some(Doubt { limit, message })
 }
 
+/// Returns the doubt that follows from the results of the selected edits.
+pub(crate) fn edit_shortfall(results: &[Coverage]) -> Option<Doubt> {
+    let count = |coverage| results.iter().filter(|result| **result == coverage).count();
+    let wanted = results.len() - count(Coverage::Rejected);
+    let tried = wanted - count(Coverage::Untried);
+    let compared = tried - count(Coverage::Inconclusive);
+    let message = if tried * 2 < wanted {
+        format!("only {tried} of {wanted} edits were tried; raise --time")
+    } else if compared * 2 < wanted {
+        format!("only {compared} of {wanted} edits were conclusive; try another --seed, or pass edits as steps")
+    } else {
+        return None;
+    };
+    Some(Doubt { limit: Some(Limit::Incomplete), message })
+}
+
 impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)?;
@@ -196,5 +212,13 @@ mod tests {
             assert_eq!(outcome.verdict(), expected);
             assert!(outcome.report.warnings.contains("reason"));
         }
+    }
+
+    #[test]
+    fn a_pass_needs_half_of_the_edits_to_be_conclusive() {
+        use Coverage::{Applied, Inconclusive, Rejected, Untried};
+        assert!(edit_shortfall(&[Applied, Inconclusive, Rejected]).is_none());
+        assert!(edit_shortfall(&[Applied, Inconclusive, Untried]).is_some());
+        assert!(edit_shortfall(&[Inconclusive]).is_some());
     }
 }

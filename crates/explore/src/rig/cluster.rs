@@ -59,6 +59,7 @@ impl Cluster {
     pub async fn start(
         environment: &Environment,
         scenario: &Scenario,
+        rules: Rules,
         monitor: Monitor,
         routing: Routing,
         directory: &Path,
@@ -75,7 +76,6 @@ impl Cluster {
         let run = trace::record::Run { store: id.clone(), id, started, ..Default::default() };
         server.start_trace(Tracer::new(trace::Writer::create(directory, run, MAX_TRACE)?, Box::new(|_| false))?);
 
-        let rules = Rules { ignore: scenario.ignore.clone(), data_kinds: scenario.data_kinds.clone() };
         let interceptor =
             Arc::new(Interceptor::new(server.clone(), Journal::open(&*store, rules, monitor).await?, USER)?);
         let authenticator = Authenticator { tokens: server.tokens().clone(), anonymous: false };

@@ -177,6 +177,9 @@ impl Interceptor {
             change: commit.change,
             is_locked,
         });
+        if let Some(workload) = commit.stops.clone().filter(|_| !is_user) {
+            journal.note_stop(workload);
+        }
         (response, true)
     }
 

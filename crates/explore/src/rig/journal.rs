@@ -39,6 +39,8 @@ pub(crate) struct Commit {
     pub effect: Effect,
     pub change: Change,
     is_derived: bool,
+    /// The workload whose Pods it stops, or the Pod if that has no workload.
+    pub stops: Option<Id>,
     /// The client and its request, unless a built-in controller made the change.
     pub request: Option<String>,
 }
@@ -122,6 +124,8 @@ pub(crate) struct Activity {
     pub cached: BTreeSet<String>,
     /// Its requests that can never succeed here, with their status codes.
     pub rejected: BTreeSet<String>,
+    /// The rejected requests, of this step or an earlier one, that it had not made up for when the step ended.
+    pub unresolved: BTreeSet<String>,
 }
 
 impl Activity {
@@ -171,6 +175,11 @@ impl Journal {
     /// Returns the checkpoint, and starts the next one.
     pub fn take_checkpoint(&mut self) -> Checkpoint {
         Checkpoint { objects: self.objects().cloned().collect(), ..std::mem::take(&mut self.recent) }
+    }
+
+    /// Records that the operator has stopped Pods of a workload.
+    pub fn note_stop(&mut self, workload: Id) {
+        self.recent.stopped.insert(workload);
     }
 
     pub fn remark(&mut self, topic: Topic, text: String) {
@@ -244,6 +253,8 @@ impl Journal {
             }
         };
         let change = Change::of(previous.as_deref(), event.value.as_ref().map(|_| object.as_ref()));
+        let stopped = previous.as_ref().filter(|old| old.stops_pods(event.value.as_ref().map(|_| object.as_ref())));
+        let stops = stopped.and_then(|old| self.workload(old));
         if effect == Effect::Created && is_ownerless {
             self.stillborn.insert(object.uid.clone());
         }
@@ -258,7 +269,15 @@ impl Journal {
             }
         }
         let (revision, id) = (event.revision, object.id.clone());
-        self.commits.push(Commit { revision, id, effect, change, is_derived: object.is_derived, request: None });
+        self.commits.push(Commit { revision, id, effect, change, is_derived: object.is_derived, stops, request: None });
+    }
+
+    /// Returns the workload from which an object is derived, or else the object itself.
+    fn workload(&self, object: &Object) -> Option<Id> {
+        let owner = |child: &&Object| self.objects.values().map(Arc::as_ref).find(|it| child.is_owned_by(&it.id));
+        // The longest chain is a Pod, a ReplicaSet and a Deployment.
+        let root = std::iter::successors(Some(object), owner).take(3).find(|object| !object.is_derived)?;
+        (root.id.group != "batch").then(|| root.id.clone())
     }
 
     /// Records the digests that an update has changed.

@@ -1,10 +1,11 @@
 //! Tries generated edits and their reverts, and records which fields they have covered.
 
-use super::history::{Comparison, History, SAMPLES};
+use super::history::{Comparison, Failure, History, SAMPLES};
 use crate::generate::{self, Candidate};
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::Symptom;
-use crate::{Coverage, Error, Limit, inputs};
+use crate::verdict::edit_shortfall;
+use crate::{Coverage, Error, inputs};
 
 /// How often edits are selected. Each further round replaces those that were rejected, which have tested nothing.
 const ROUNDS: usize = 3;
@@ -42,11 +43,11 @@ impl History<'_> {
                 Ok(coverage)
             })?);
         }
-        let count = |coverage| results.iter().filter(|result| **result == coverage).count();
-        let wanted = results.len() - count(Coverage::Rejected);
-        let tried = wanted - count(Coverage::Untried);
-        if tried * 2 < wanted {
-            search.doubt(Some(Limit::Incomplete), format!("only {tried} of {wanted} edits were tried; raise --time"));
+        if !results.is_empty() && results.iter().all(|result| *result == Coverage::Rejected) {
+            search.warn("the server rejected every selected edit, so none was tested".to_owned());
+        }
+        if let Some(doubt) = edit_shortfall(&results) {
+            search.outcome.lock().doubt(doubt, &search.checks.accept);
         }
         let applied = cases.iter().zip(results).find(|(_, coverage)| *coverage == Coverage::Applied);
         let actions = applied.map(|(case, _)| self.steps(case)).transpose()?;
@@ -103,6 +104,8 @@ impl History<'_> {
             inputs::has_effect(&actions[edit_step - 1], &run.checkpoints[edit_step - 1], &run.checkpoints[edit_step]);
         let mut coverage = if has_effect { Coverage::Applied } else { Coverage::NoEffect };
         for step in edit_step..completed {
+            let shared = run.activities.get(step - 1);
+            self.search.note_rejections(&actions[..step], &run.activities[step].unresolved, shared);
             // The revert is compared with the states of the references, which costs no further run.
             if step == edit_step && self.is_late() {
                 return Ok(Coverage::Untried);
@@ -113,14 +116,19 @@ impl History<'_> {
                     Some(_) => coverage = Coverage::Inconclusive,
                     None => self.hint(&actions[..step], &run, &tolerated),
                 },
-                Comparison::Impossible(symptoms) => match symptoms.first().filter(|it| !it.is_rejected_step()) {
-                    Some(symptom) => {
-                        let direct = [&actions[..case.sample], &actions[step - 1..step]].concat();
-                        return self.judge_failure(&direct, symptom);
+                Comparison::Impossible(Failure { symptoms, unresolved }) => {
+                    match symptoms.first().filter(|it| !it.is_rejected_step()) {
+                        Some(symptom) => {
+                            let direct = [&actions[..case.sample], &actions[step - 1..step]].concat();
+                            return self.judge_failure(&direct, symptom);
+                        }
+                        // The revert must still repair what the edit has broken.
+                        None => {
+                            self.search.note_rejections(&inputs::fresh(&actions[..step]), &unresolved, shared);
+                            coverage = Coverage::Inconclusive;
+                        }
                     }
-                    // The revert must still repair what the edit has broken.
-                    None => coverage = Coverage::Inconclusive,
-                },
+                }
             }
         }
         Ok(coverage)

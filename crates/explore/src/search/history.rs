@@ -1,7 +1,7 @@
 //! Checks that the same manifests lead to the same state, and shrinks the steps of a finding.
 
 use super::{REFERENCES, Search};
-use crate::evidence::{dependents, halted, never_ready, problems};
+use crate::evidence::{halted, never_ready, problems};
 use crate::inputs::{self, Differences};
 use crate::reference::{self, Reference};
 use crate::rig::{Line, Topic};
@@ -32,12 +32,28 @@ pub(super) struct History<'a> {
 }
 
 /// The final states of new clusters that have taken the same steps.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Fresh {
     states: Vec<Checkpoint>,
     secrets: Redactor,
-    /// Set if the manifests do not work in a new cluster either. Has the symptoms, if the run failed.
-    failure: Option<Vec<Symptom>>,
+    /// Set if the manifests do not work in a new cluster either.
+    failure: Option<Failure>,
+}
+
+impl Fresh {
+    /// Returns how a state differs from these clusters, if they can be compared.
+    fn differences(&self, state: &Checkpoint) -> Option<Vec<Symptom>> {
+        let is_usable = self.failure.is_none() && self.states.len() >= SAMPLES;
+        is_usable.then(|| Baseline::new(&self.states.chunks(1).collect::<Vec<_>>(), None).differences(state))
+    }
+}
+
+/// The known reasons why some manifests do not work in a new cluster.
+#[derive(Clone, Default)]
+pub(super) struct Failure {
+    pub symptoms: Vec<Symptom>,
+    /// The requests of the operator that never succeeded.
+    pub unresolved: BTreeSet<String>,
 }
 
 pub(super) enum Comparison {
@@ -45,8 +61,8 @@ pub(super) enum Comparison {
         wrong: Vec<Symptom>,
         tolerated: Vec<Symptom>,
     },
-    /// There is no new cluster to compare with. Has the symptoms of its run, if that failed.
-    Impossible(Vec<Symptom>),
+    /// There is no new cluster to compare with.
+    Impossible(Failure),
 }
 
 impl<'a> History<'a> {
@@ -96,7 +112,7 @@ impl<'a> History<'a> {
                     None if !search.checks.oracles.is_empty() => self.hint(actions, &runs[0], &tolerated),
                     _ => {}
                 },
-                Comparison::Impossible(symptoms) if is_enabled => {
+                Comparison::Impossible(Failure { symptoms, .. }) if is_enabled => {
                     let cause = symptoms.first().map(|symptom| format!(": {symptom}")).unwrap_or_default();
                     let message = format!(
                         "the state after `{steps}` was not compared, because a new cluster fails with its manifests{cause}"
@@ -109,8 +125,8 @@ impl<'a> History<'a> {
         Ok(None)
     }
 
-    /// Compares a run's state after `actions` with that of at least `samples` new clusters.
-    pub fn compare(&self, actions: &[Action], run: &Recording, samples: usize) -> Result<Comparison, Error> {
+    /// Returns at least `samples` new clusters with the last manifests of some steps, unless one fails.
+    fn sample(&self, actions: &[Action], samples: usize) -> Result<Fresh, Error> {
         let steps = inputs::fresh(actions);
         let fresh = self.fresh.lock().entry(inputs::key(&steps)).or_default().clone();
         let mut fresh = fresh.lock();
@@ -120,14 +136,35 @@ impl<'a> History<'a> {
                 fresh.states.extend(sample.checkpoints.pop());
                 fresh.secrets = sample.secrets;
             } else {
-                fresh.failure = Some(sample.symptoms);
+                fresh.failure = Some(Failure { symptoms: sample.symptoms, unresolved: sample.unresolved });
             }
         }
-        if fresh.failure.is_some() || fresh.states.len() < SAMPLES {
-            return Ok(Comparison::Impossible(fresh.failure.clone().unwrap_or_default()));
+        Ok(fresh.clone())
+    }
+
+    /// Returns a run's differences right after each removal. Without a new cluster, any object may be an extra one.
+    fn after_removals(&self, actions: &[Action], run: &Recording, samples: usize) -> Result<Vec<Vec<Symptom>>, Error> {
+        let differences = |step: usize| {
+            let state = &run.checkpoints[step];
+            let everything = || Baseline::new(&[&[Checkpoint::default()]], None).differences(state);
+            Ok(self.sample(&actions[..step], samples)?.differences(state).unwrap_or_else(everything))
+        };
+        inputs::removals(actions).into_iter().map(differences).collect()
+    }
+
+    /// Compares a run's state after `actions` with that of at least `samples` new clusters.
+    pub fn compare(&self, actions: &[Action], run: &Recording, samples: usize) -> Result<Comparison, Error> {
+        // A loss of data counts even if the manifests do not work in a new cluster.
+        let lost = inputs::classify(actions, reference::recreated_in(run, actions.len()));
+        if !lost.wrong.is_empty() {
+            return Ok(Comparison::Compared { wrong: lost.wrong, tolerated: lost.tolerated });
         }
-        let baseline = Baseline::new(&fresh.states.chunks(1).collect::<Vec<_>>(), None);
-        let mut differences = baseline.differences(&run.checkpoints[actions.len()]);
+        let fresh = self.sample(actions, samples)?;
+        let Some(mut differences) = fresh.differences(&run.checkpoints[actions.len()]) else {
+            return Ok(Comparison::Impossible(fresh.failure.unwrap_or_default()));
+        };
+        let has_surplus = differences.iter().any(|difference| difference.surplus().is_some());
+        let removals = if has_surplus { self.after_removals(actions, run, samples)? } else { Vec::new() };
         for secrets in [&run.secrets, &fresh.secrets] {
             differences.iter_mut().for_each(|symptom| symptom.redact(secrets));
         }
@@ -135,12 +172,13 @@ impl<'a> History<'a> {
         let has_new_problem = fresh.states.iter().all(|state| self.has_new_problem(state));
         let earlier = &run.checkpoints[..actions.len()];
         let (kept, differences): (Vec<_>, Vec<_>) = differences.into_iter().partition(|difference| {
-            !has_new_problem && fresh.states.iter().all(|state| is_kept_by_halted_owner(difference, earlier, state))
+            let is_halted = fresh.states.iter().all(|state| is_kept_by_halted_owner(difference, earlier, state));
+            (is_halted && !has_new_problem) || removals.iter().any(|left| inputs::outlives_removal(difference, left))
         });
         let Differences { wrong, mut tolerated } = inputs::classify(actions, differences);
-        tolerated.splice(..0, kept);
+        tolerated.splice(..0, lost.tolerated.into_iter().chain(kept));
         if !wrong.is_empty() && has_new_problem {
-            return Ok(Comparison::Impossible(Vec::new()));
+            return Ok(Comparison::Impossible(Failure::default()));
         }
         Ok(Comparison::Compared { wrong, tolerated })
     }
@@ -253,6 +291,8 @@ impl<'a> History<'a> {
 /// in a new cluster. A problem that it had all along has not stopped the operator, and excuses nothing.
 fn is_kept_by_halted_owner(difference: &Symptom, earlier: &[Checkpoint], fresh: &Checkpoint) -> bool {
     let Symptom::Count { object, actual, expected } = difference else { return false };
-    let kept = |state| dependents(state, &halted(state, fresh)).into_iter().filter(|id| object.stands_for(id)).count();
+    let kept = |state: &Checkpoint| {
+        state.dependents(&halted(state, fresh)).into_iter().filter(|id| object.stands_for(id)).count()
+    };
     actual > expected && earlier.iter().any(|state| kept(state) >= *actual)
 }

@@ -5,17 +5,17 @@ use crate::evidence;
 use crate::perturbation::Fault;
 use crate::reference::{self, Reference};
 use crate::report::{obstacle, rejections};
-use crate::scenario::Step;
+use crate::rig::Activity;
+use crate::scenario::{Action, Sequence, Step};
 use crate::verdict::missing_work;
 use crate::{ExtraFault, Limit, Oracle, Replay, Scope};
+use std::collections::BTreeSet;
 
 impl Search<'_> {
     /// Records the doubts, the warnings and the masked fields of a reference.
     pub(super) fn note_limits(&self, reference: &Reference) {
         let runs = reference.runs.read();
         let is_given = reference.sequence.first_new == 0;
-        // A derived step, such as a revert, may be one that the operator does not support.
-        let note = |limit, message| if is_given { self.doubt(Some(limit), message) } else { self.warn(message) };
         for (id, field) in reference::guide(&runs, None).baseline.masked() {
             match field {
                 Some(field) => _ = self.outcome.lock().report.masked.insert(id.pattern(Some(&field))),
@@ -25,11 +25,17 @@ impl Search<'_> {
                 ),
             }
         }
-        let unresolved = runs[0].unresolved.iter().filter(|it| runs.iter().all(|run| run.unresolved.contains(*it)));
-        if let Some(requests) = unresolved.cloned().reduce(|all, next| format!("{all}, {next}")) {
-            let message = format!("the server rejected {requests} without any fault, so what follows was not explored");
-            note(Limit::Rejected, message);
-        } else if let Some(requests) = rejections(&runs[0]) {
+        // A loss in one reference would excuse the same loss after any fault.
+        let losses: Vec<_> = runs.iter().map(reference::recreated_data).collect();
+        for loss in losses.iter().flatten().filter(|loss| !losses.iter().all(|run| run.contains(loss))) {
+            self.unrepeated(loss, "without any fault");
+        }
+        let mut unresolved = runs[0].unresolved.clone();
+        unresolved.retain(|request| runs.iter().all(|run| run.unresolved.contains(request)));
+        let shared = runs[0].activities.iter().take(reference.sequence.first_new).next_back();
+        if !self.note_rejections(&reference.sequence.actions, &unresolved, shared)
+            && let Some(requests) = rejections(&runs[0])
+        {
             self.warn(format!("the server rejected {requests} without any fault"));
         }
         let never_ready = evidence::never_ready(&runs[0]);
@@ -47,7 +53,9 @@ impl Search<'_> {
             let remedy = obstacle(&runs[0]).unwrap_or_else(|| {
                 "raise --settle, unless the operator has to talk to its Pods, which are simulated".to_owned()
             });
-            note(Limit::NeverReady, format!("{id} never became ready; {remedy}"));
+            let message = format!("{id} never became ready; {remedy}");
+            // A derived sequence may lack the later step that makes the resource ready.
+            if is_given { self.doubt(Some(Limit::NeverReady), message) } else { self.warn(message) }
         }
         for (action, activity) in reference.sequence.actions.iter().zip(&runs[0].activities[1..]) {
             if activity.user_writes.is_empty() && !matches!(action.step, Step::Run(_)) {
@@ -62,6 +70,25 @@ impl Search<'_> {
                 self.warn(format!("--data-kind {kind} matches no object"));
             }
         }
+    }
+
+    /// Records a doubt if requests stay rejected after some undisturbed steps, and returns whether they do.
+    ///
+    /// `shared` is the step before the generated ones. The requests that were already rejected then are left to the
+    /// sequence that it belongs to, whose later steps may resolve them.
+    pub(super) fn note_rejections(
+        &self,
+        actions: &[Action],
+        unresolved: &BTreeSet<String>,
+        shared: Option<&Activity>,
+    ) -> bool {
+        let new = unresolved.iter().filter(|request| shared.is_none_or(|step| !step.unresolved.contains(*request)));
+        let Some(requests) = new.cloned().reduce(|all, next| format!("{all}, {next}")) else { return false };
+        let steps = shared.map(|_| format!(" in `{}`", Sequence::describe(actions))).unwrap_or_default();
+        let message =
+            format!("the server rejected {requests}{steps} without any fault, so what follows was not explored");
+        self.doubt(Some(Limit::Rejected), message);
+        true
     }
 
     /// Records a hint for each requested check that has no place to inject its fault.

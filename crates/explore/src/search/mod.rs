@@ -5,6 +5,7 @@ mod history;
 mod limits;
 
 use crate::evidence::never_ready;
+use crate::inputs;
 use crate::invariant::Invariant;
 use crate::perturbation::{Fault, Perturbation};
 use crate::plan::plan;
@@ -14,7 +15,7 @@ use crate::report::{missing_crds, unusable};
 use crate::rig::{Certificate, remove_ca_bundles};
 use crate::run::{Recording, Runner, Trial};
 use crate::scenario::{Action, Sequence};
-use crate::state::Symptom;
+use crate::state::{Rules, Symptom};
 use crate::verdict::shortfall;
 use crate::{Checks, Doubt, Environment, Error, Finding, Limit, Oracle, Outcome, Replay, Report, Scenario, Step};
 use history::History;
@@ -114,7 +115,9 @@ pub fn investigate(
             return Err(Error::Expected("a webhook that names a Service in the setup, because of --webhooks"));
         }
     }
+    let rules = Rules { ignore: scenario.ignore.clone(), data_kinds: scenario.data_kinds.clone(), ..Rules::default() };
     let runner = Runner {
+        rules: rules.with_literals(&inputs::text(&setup)).with_literals(&inputs::text(&actions)),
         environment,
         scenario: &completed,
         checks,

@@ -1,5 +1,6 @@
 //! Evaluates a run against several reference runs. Only the values on which the references agree are required.
 
+use super::loss::{Losses, is_secret_value};
 use super::names::Names;
 use super::{Fields, Id, Object, Symptom, differing, is_within, text};
 use serde_json::Value;
@@ -17,11 +18,27 @@ pub(crate) struct Checkpoint {
     pub replaced: BTreeSet<(Id, String, String)>,
     /// The object and the path of each change of a digest.
     pub renewed: Vec<(Id, String)>,
+    /// The workloads whose Pods the operator has stopped, and such Pods without a workload.
+    pub stopped: BTreeSet<Id>,
 }
 
 impl Checkpoint {
     pub fn mentioned(&self) -> impl Iterator<Item = &Object> {
         self.objects.iter().chain(&self.created).chain(&self.deleted).map(Arc::as_ref)
+    }
+
+    /// Returns the objects that some resources own, directly or indirectly.
+    pub fn dependents(&self, owners: &BTreeSet<&Id>) -> BTreeSet<&Id> {
+        let mut owners = Vec::from_iter(owners.iter().copied());
+        let mut dependents = BTreeSet::new();
+        while let Some(owner) = owners.pop() {
+            for object in self.objects.iter().filter(|object| object.is_owned_by(owner)) {
+                if dependents.insert(&object.id) {
+                    owners.push(&object.id);
+                }
+            }
+        }
+        dependents
     }
 }
 
@@ -47,6 +64,7 @@ struct View {
     replaced: BTreeSet<(Id, String, String)>,
     /// The number of changes of each digest.
     renewed: BTreeMap<(Id, String), usize>,
+    stopped: BTreeSet<Id>,
 }
 
 impl Baseline {
@@ -71,8 +89,11 @@ impl Baseline {
         let expected: Vec<&View> = self.runs.iter().map(|run| &run[steps.end - 1]).collect();
         let mut symptoms = compare_objects(&actual, &expected);
         symptoms.extend(mismatched_copies(&actual, &expected));
+        // The references lack the data of an earlier version. They do have the user's deletions.
+        let losses = Losses::new(before, after, |_| false);
         let is_kept = |id: &&Id| {
-            expected.iter().any(|view| view.counts.contains_key(id))
+            let is_expected = expected.iter().any(|view| view.counts.contains_key(id));
+            (is_expected || losses.destroyed().any(|object| id.stands_for(&object.id)))
                 && !self.runs.iter().flat_map(|run| &run[steps.clone()]).any(|view| view.deleted.contains(id))
         };
         symptoms.extend(actual.deleted.iter().filter(is_kept).map(|id| Symptom::Deleted { object: id.clone() }));
@@ -121,6 +142,33 @@ impl Baseline {
             }
         }
         changed.into_iter().map(|(id, path)| Symptom::Regenerated { object: id.clone(), field: shown(path) }).collect()
+    }
+
+    /// Finds the Pods that the operator has stopped during `steps`, although every reference leaves them running.
+    /// Without any step, it also finds the other deleted objects, except for those of the operator's first start.
+    pub fn disrupted(&self, steps: Range<usize>, after: &Checkpoint) -> Vec<Symptom> {
+        let during = || self.runs.iter().flat_map(|run| &run[steps.clone()]);
+        let is_steady = |id: &Id| {
+            let template = (id.clone(), Object::TEMPLATE.to_owned());
+            let finals = self.runs.iter().map(|run| &run[steps.end - 1]);
+            during().chain(finals).all(|view| view.counts.contains_key(id))
+                && !during().any(|view| view.stopped.contains(id) || view.renewed.contains_key(&template))
+        };
+        let pods = |id: Id| match id.builtin_kind() {
+            "Pod" => id,
+            _ => Id { group: String::new(), kind: "Pod".to_owned(), name: format!("{}-*", id.name), ..id },
+        };
+        let stopped = View::new(after, &self.names).stopped.into_iter().filter(is_steady).map(pods);
+        let aliases = self.names.aliases(after.mentioned());
+        let is_old = |object: &&Arc<Object>| after.created.iter().all(|new| new.uid != object.uid);
+        let deleted = after.deleted.iter().filter(is_old).map(|object| aliases.id(&object.id));
+        let deleted = deleted.filter(|id| steps.is_empty() && !self.runs[0][0].counts.contains_key(id));
+        stopped.chain(deleted).map(|object| Symptom::Deleted { object }).collect()
+    }
+
+    /// Returns whether an object gets an address or a random value when it is created.
+    pub fn has_generated_values(&self, id: &Id) -> bool {
+        matches!(id.builtin_kind(), "Service" | "Pod") || self.masked().iter().any(|(masked, _)| masked.stands_for(id))
     }
 
     /// Returns whether a symptom is only unfinished work of `step`, which the next step leaves as it is.
@@ -274,6 +322,8 @@ impl View {
                 view.deleted.insert(id);
             }
         }
+        let is_duplicate = |id: &Id| aliases.id(id) != *id && checkpoint.created.iter().any(|new| new.id == *id);
+        view.stopped = checkpoint.stopped.iter().filter(|id| !is_duplicate(id)).map(|id| aliases.id(id)).collect();
         view.replaced =
             checkpoint.replaced.iter().map(|(id, path, old)| (aliases.id(id), path.clone(), old.clone())).collect();
         for (id, path) in &checkpoint.renewed {
@@ -289,10 +339,6 @@ impl View {
     fn values(&self) -> impl Iterator<Item = (&Id, &str, &Value)> {
         self.fields.iter().flat_map(|(id, fields)| fields.iter().map(move |(path, value)| (id, path.as_str(), value)))
     }
-}
-
-fn is_secret_value(id: &Id, path: &str) -> bool {
-    id.builtin_kind() == "Secret" && is_within(path, ".data")
 }
 
 fn compare_objects(actual: &View, expected: &[&View]) -> Vec<Symptom> {
@@ -494,5 +540,34 @@ mod tests {
     fn the_values_of_secrets_are_compared_but_not_shown() {
         let symptom = judge("> Secret/a=hunter1", None, "> Secret/a=hunter2");
         assert!(symptom.contains("<masked ") && !symptom.contains("hunter"), "{symptom}");
+    }
+
+    #[test]
+    fn data_that_only_an_earlier_version_has_must_survive() {
+        for (reference, actual, expected) in [
+            (">", "PersistentVolumeClaim/a > -PersistentVolumeClaim/a", "PersistentVolumeClaim a is deleted"),
+            ("> Secret/b=#", "Secret/a=x > -Secret/a=x Secret/b=#", "Secret a is deleted"),
+            ("> Secret/b=#", "Secret/a=x > -Secret/a=x Secret/b=x", ""),
+            (">", "Service/a > -Service/a", ""),
+            ("Secret/a=x > -Secret/a=x", "Secret/a=x > -Secret/a=x", ""),
+        ] {
+            assert_eq!(judge(reference, None, actual), expected, "{actual}");
+        }
+    }
+
+    #[test]
+    fn a_restart_disrupts_only_what_the_references_disrupt() {
+        let steady = checkpoint("Deployment/a ConfigMap/b ConfigMap/own");
+        let stopped = Checkpoint { stopped: [steady.objects[0].id.clone()].into(), ..steady.clone() };
+        for (reference, steps, actual, expected) in [
+            (&steady, 1..2, &stopped, "Pod a-* is deleted"),
+            (&stopped, 1..2, &stopped, ""),
+            (&stopped, 2..2, &stopped, "Pod a-* is deleted"),
+            (&steady, 2..2, &checkpoint("-ConfigMap/b -ConfigMap/own"), "ConfigMap b is deleted"),
+            (&steady, 1..2, &checkpoint("-ConfigMap/b"), ""),
+        ] {
+            let baseline = Baseline::new(&[&[checkpoint("ConfigMap/own"), reference.clone()]], None);
+            assert_eq!(baseline.disrupted(steps, actual).iter().map(Symptom::to_string).collect::<String>(), expected);
+        }
     }
 }

@@ -87,7 +87,7 @@ mod tests {
             ("*:data.app.*", &[".data.apps"]),
             ("*:data", &[]),
         ] {
-            let rules = crate::state::Rules { ignore: vec![pattern.parse().unwrap()], data_kinds: Vec::new() };
+            let rules = crate::state::Rules { ignore: vec![pattern.parse().unwrap()], ..Default::default() };
             let reduced = rules.reduce(object.clone()).unwrap();
             assert_eq!(Vec::from_iter(reduced.fields.keys()), expected, "{pattern}");
             assert_eq!(Vec::from_iter(reduced.digests.keys()), expected, "{pattern}");

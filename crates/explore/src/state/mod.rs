@@ -2,12 +2,14 @@
 
 mod baseline;
 mod ignore;
+mod loss;
 mod names;
 mod object;
 mod symptom;
 
 pub(crate) use baseline::{Baseline, Checkpoint};
 pub use ignore::Ignore;
+pub(crate) use loss::Losses;
 pub use object::Id;
 pub(crate) use object::{Change, Object, Rules, is_lock, is_volatile, items, text};
 pub use symptom::Symptom;

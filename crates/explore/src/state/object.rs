@@ -2,7 +2,7 @@
 
 use super::{Fields, Ignore, differing, flatten_pruned, is_within};
 use confidential::{Exposure, mentions_secret};
-use regex::Regex;
+use regex::{Captures, Regex};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,6 +79,11 @@ impl Id {
             && matches(&self.name, &object.name)
     }
 
+    /// Returns whether the object keeps Pods running from a template.
+    pub(crate) fn is_workload(&self) -> bool {
+        matches!(self.builtin_kind(), "Deployment" | "StatefulSet" | "DaemonSet")
+    }
+
     /// Returns the kind, or an empty string for a custom resource, which can have the name of a built-in kind.
     pub(crate) fn builtin_kind(&self) -> &str {
         if !self.group.contains('.') || self.group.ends_with(".k8s.io") { &self.kind } else { "" }
@@ -113,8 +118,42 @@ impl Object {
         self.fields.contains_key(Self::DELETION)
     }
 
+    /// Returns whether it holds data that creating it again does not restore.
+    pub fn has_content(&self) -> bool {
+        match self.id.builtin_kind() {
+            "Service" | "StatefulSet" => false,
+            // An ephemeral volume ends with its Pod.
+            "PersistentVolumeClaim" => !self.text_at(".metadata.ownerReferences").starts_with("Pod/"),
+            _ => self.bears_data,
+        }
+    }
+
+    /// Returns whether replacing this version with `new` stops Pods. `None` stands for a deletion.
+    pub fn stops_pods(&self, new: Option<&Object>) -> bool {
+        let pods = |object: &Object| match object.id.builtin_kind() {
+            _ if object.is_terminating() => 0,
+            "Pod" => u64::from(!matches!(object.text_at(".status.phase"), "Succeeded" | "Failed")),
+            kind if kind == "ReplicaSet" || object.id.is_workload() => {
+                object.fields.get(".spec.replicas").and_then(Value::as_u64).unwrap_or(1)
+            }
+            _ => 0,
+        };
+        let orphans = |new: &Object| new.text_at(".metadata.finalizers").split(", ").any(|name| name == "orphan");
+        new.map_or(0, pods) < pods(self) && !new.is_some_and(orphans)
+    }
+
+    /// Returns the name, with `*` for a suffix that the server has generated.
+    pub fn stable_id(&self) -> Id {
+        let prefix = self.id.name.get(..self.id.name.len().saturating_sub(5)).filter(|_| self.has_generated_name);
+        Id { name: prefix.map_or_else(|| self.id.name.clone(), |prefix| format!("{prefix}*")), ..self.id.clone() }
+    }
+
+    fn text_at(&self, path: &str) -> &str {
+        self.fields.get(path).map_or("", text)
+    }
+
     pub fn is_owned_by(&self, owner: &Id) -> bool {
-        let owners = self.fields.get(".metadata.ownerReferences").map_or("", text);
+        let owners = self.text_at(".metadata.ownerReferences");
         (owner.namespace.is_empty() || owner.namespace == self.id.namespace)
             && owners.split(", ").any(|entry| entry.split_once('/') == Some((&owner.kind, &owner.name)))
     }
@@ -160,9 +199,18 @@ impl Change {
 pub(crate) struct Rules {
     pub ignore: Vec<Ignore>,
     pub data_kinds: Vec<String>,
+    /// The UUIDs and times that the user has written. They are the same in every run, so they are compared.
+    pub literals: BTreeSet<String>,
 }
 
 impl Rules {
+    /// Adds the literals in a text of the user.
+    pub fn with_literals(mut self, text: &str) -> Rules {
+        let found = VOLATILE.iter().flat_map(|volatile| volatile.find_iter(text));
+        self.literals.extend(found.map(|literal| literal.as_str().to_owned()));
+        self
+    }
+
     /// Returns the comparable form of an object, unless it is ignored.
     pub fn reduce(&self, mut value: Value) -> Option<Object> {
         let id = Id::of(&value);
@@ -193,8 +241,9 @@ impl Rules {
                 || INCIDENTAL_PARTS.iter().any(|part| path.contains(part))
                 || ignores.iter().any(|ignore| ignore.covers_field(path))
         };
-        let digests = digests(&value, matches!(kind, "Deployment" | "StatefulSet" | "DaemonSet"), is_masked);
-        normalize(&mut value, Place { exposure, generation: &metadata["generation"], in_status: false });
+        let digests = digests(&value, id.is_workload(), is_masked);
+        let generation = &metadata["generation"];
+        normalize(&mut value, Place { exposure, generation, literals: &self.literals, in_status: false });
         let fields = flatten_pruned(&value, is_masked);
         let prefix = text(&metadata["generateName"]);
         Some(Object {
@@ -235,6 +284,7 @@ fn is_derived(id: &Id, metadata: &Value) -> bool {
 struct Place<'a> {
     exposure: Exposure,
     generation: &'a Value,
+    literals: &'a BTreeSet<String>,
     in_status: bool,
 }
 
@@ -273,7 +323,8 @@ fn normalize(value: &mut Value, mut place: Place<'_>) {
         }
         Value::String(text) if !text.is_empty() => {
             if let Some(volatile) = VOLATILE.as_ref().filter(|_| text.len() > 18) {
-                *text = volatile.replace_all(text, "*").into_owned();
+                let replacement = |found: &Captures<'_>| place.literals.get(&found[0]).map_or("*", String::as_str);
+                *text = volatile.replace_all(text, replacement).into_owned();
             }
             if place.exposure == Exposure::Masked || mentions_secret(text.as_bytes()) {
                 *value = mask(value);
@@ -384,6 +435,35 @@ mod tests {
             assert_eq!(old.fields, new.fields);
             let changed = differing(&old.digests, &new.digests).next();
             assert_eq!(changed.map(|(path, ..)| path.as_str()), expected);
+        }
+    }
+
+    #[test]
+    fn only_the_users_own_uuids_and_times_are_compared() {
+        let own = "11111111-1111-4111-8111-111111111111 2020-01-01T00:00:00Z";
+        let object = json!({"metadata": {}, "data": format!("{own} {}", own.replace('1', "2"))});
+        let reduced = Rules::default().with_literals(own).reduce(object).unwrap();
+        assert_eq!(reduced.fields[".data"], format!("{own} * *"));
+    }
+
+    #[test]
+    fn deleting_or_scaling_down_stops_pods() {
+        let replicas = |count: u8| json!({"spec": {"replicas": count}});
+        for (kind, old, new, expected) in [
+            ("Deployment", replicas(1), None, true),
+            ("Deployment", replicas(1), Some(replicas(0)), true),
+            ("Deployment", replicas(1), Some(replicas(2)), false),
+            ("ReplicaSet", replicas(0), None, false),
+            ("Pod", json!({}), Some(json!({"metadata": {"deletionTimestamp": "now"}})), true),
+            ("Pod", json!({"status": {"phase": "Succeeded"}}), None, false),
+            ("ConfigMap", json!({}), None, false),
+        ] {
+            let reduce = |mut object: Value| {
+                object["kind"] = kind.into();
+                object["metadata"]["name"] = "a".into();
+                Rules::default().reduce(object).unwrap()
+            };
+            assert_eq!(reduce(old).stops_pods(new.map(reduce).as_ref()), expected, "{kind}");
         }
     }
 }

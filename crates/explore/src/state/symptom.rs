@@ -71,6 +71,14 @@ impl Symptom {
         }
     }
 
+    /// Returns the object that exists too often, and the number of extra copies.
+    pub(crate) fn surplus(&self) -> Option<(&Id, usize)> {
+        match self {
+            Symptom::Count { object, actual, expected } if actual > expected => Some((object, actual - expected)),
+            _ => None,
+        }
+    }
+
     /// Sorts symptoms, the worst first, and removes duplicates. A wrong status usually follows from another symptom.
     pub(crate) fn sort(symptoms: &mut Vec<Symptom>) {
         let is_status = |it: &Symptom| matches!(it, Symptom::Field { field, .. } if is_within(field, "status"));
@@ -112,9 +120,7 @@ impl Symptom {
 
     /// Returns whether both are the same kind of harm to the same object.
     pub(crate) fn resembles(&self, other: &Symptom) -> bool {
-        let key = |it: &Symptom| {
-            (std::mem::discriminant(it), matches!(it, Symptom::Count { actual, expected, .. } if actual > expected))
-        };
+        let key = |it: &Symptom| (std::mem::discriminant(it), it.surplus().is_some());
         key(self) == key(other) && self.object() == other.object() && self.invariant() == other.invariant()
     }
 }
