@@ -51,7 +51,9 @@ pub mod internal {
     pub use crate::coverage::Coverage;
     pub use crate::inventory::{Inventory, Listing};
     pub use crate::parallel::STACK;
-    pub use crate::repository::{Chart, Sources, is_variable_name, read as read_repository, read_previous};
+    pub use crate::repository::{
+        Chart, Sources, is_variable_name, read as read_repository, read_current, read_previous,
+    };
     pub use crate::repository::{PullError, PullOptions, Pulled, RemoteChart, pull};
     pub use crate::review::{Action, Change, FieldChange};
     pub use crate::settings::{FieldValidation, Network, Settings};

@@ -216,7 +216,12 @@ impl<'a> Check<'a> {
         let is_known = new == Method::Replace
             && (old == new && !(reviews && pairing.is_synced(entry.deployer)) || entry.deployer.skips_unchanged())
             && before.manifest.value == entry.manifest.value;
-        Request { method: if is_known { Method::Create } else { new }, ..request }
+        // Flux also reads this option from the live object.
+        let was_forced =
+            entry.deployer.tool == Tool::Flux && inventory::has_flux_option(&before.manifest.value, "force", "enabled");
+        let update =
+            if reviews && was_forced && request.update == Update::Patch { Update::Force } else { request.update };
+        Request { method: if is_known { Method::Create } else { new }, update }
     }
 
     /// Sends each entry to its server. `pairs` has the position in `old` of each entry's previous version.

@@ -1,6 +1,6 @@
 //! Deployers: the request that each one sends, and the objects that it deletes.
 
-use super::{Entry, Listing, Opaque, Packaging, Retained};
+use super::{Entry, Listing, Opaque, Packaging, Retained, identity};
 use crate::input::place::Place;
 use crate::input::{Manifest, is_crd, type_of};
 use crate::proof::Doubt;
@@ -120,7 +120,7 @@ pub(crate) struct Deployer {
     pub parent: Option<Arc<Deployer>>,
     pub doubt: Option<Doubt>,
     pub extent: Extent,
-    /// Why some of its objects are unknown. Like the next five fields, it is recorded only for a review.
+    /// Why some of its objects are unknown. Like the next seven fields, it is recorded only for a review.
     pub opaque: BTreeSet<Opaque>,
     /// The files and directories that those objects are known to depend on, as a snapshot names them.
     pub inputs: BTreeSet<PathBuf>,
@@ -132,6 +132,10 @@ pub(crate) struct Deployer {
     pub paths: Vec<PathBuf>,
     /// The URL, the revision and the settings of each source that the checkout stands for.
     pub revisions: BTreeSet<String>,
+    /// The deploying object, followed by the sources, the ConfigMaps and the Secrets that it refers to.
+    pub settings: Vec<Manifest>,
+    /// The objects that its previous settings yield from the current files, if those settings differ and prune.
+    pub interim: Option<Vec<Value>>,
     /// The `Chart.yaml` of a HelmRelease or a root, if that is available in a review.
     pub chart: Option<Value>,
     /// How Flux packages that chart, if it is local.
@@ -238,6 +242,18 @@ impl Deployer {
         }
     }
 
+    /// Returns whether Flux never updates an object, so that the cluster may lack the annotations that it has in Git.
+    pub fn skips_updates(&self, object: &Value) -> bool {
+        self.tool == Tool::Flux && (self.ignores(object) || has_flux_option(object, "ssa", "IfNotPresent"))
+    }
+
+    /// Returns whether an object is missing from its build until its new settings arrive.
+    pub fn lacks_in_interim(&self, object: &Value) -> bool {
+        let is_same =
+            |other: &Value| other.name() == object.name() && identity(other, "default") == identity(object, "default");
+        !object.name().is_empty() && self.interim.as_ref().is_some_and(|objects| !objects.iter().any(is_same))
+    }
+
     /// Returns whether an object is marked in the way that the tool documents for a patch of an existing object.
     pub fn may_patch(&self, object: &Value) -> bool {
         let skips_validation = self.has_sync_option("Validate=false") || has_argo_option(object, "Validate=false");
@@ -296,7 +312,7 @@ impl Deployer {
             Tool::User | Tool::ArgoSet | Tool::Helm => Method::Create,
         };
         let update = match self.tool {
-            Tool::Flux if has_flux_option(object, "ssa", "IfNotPresent") => Update::Skip,
+            Tool::Flux if self.skips_updates(object) => Update::Skip,
             Tool::Flux if self.is_set(&["spec", "force"]) || has_flux_option(object, "force", "enabled") => {
                 Update::Force
             }
@@ -468,7 +484,7 @@ impl Deployer {
         // Only recent versions of Argo CD also read the sync options from the Application.
         match (self.tool, removal) {
             (Tool::User, _) | (Tool::ArgoSet, Removal::Cascade) => true,
-            (Tool::Flux, _) if self.ignores(object) || has_flux_option(object, "prune", "disabled") => false,
+            (Tool::Flux, _) if has_flux_option(object, "prune", "disabled") && !self.skips_updates(object) => false,
             (Tool::Flux, Removal::Prune) => self.is_set(&["spec", "prune"]),
             (Tool::Flux, Removal::Cascade) if self.is_set(&["spec", "suspend"]) => false,
             (Tool::Flux, Removal::Cascade) => match text(&self.object, &["spec", "deletionPolicy"]) {

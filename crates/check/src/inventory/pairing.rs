@@ -235,6 +235,6 @@ fn renamed_sites<'a>(old: Revision<'a>, new: Revision<'a>, namesakes: &[&[usize]
     renamed
 }
 
-fn shared_suffix(a: &str, b: &str) -> usize {
+pub(crate) fn shared_suffix(a: &str, b: &str) -> usize {
     a.rsplit('/').zip(b.rsplit('/')).take_while(|(a, b)| a == b).count()
 }

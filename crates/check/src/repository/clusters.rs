@@ -4,7 +4,7 @@ use super::deployments::{Deployments, Node, site_below};
 use super::plan::kustomization_file;
 use super::roots::Root;
 use super::sources::Written;
-use super::{Build, Built, Context, argo, flux, snapshot, source_paths};
+use super::{Build, Built, Context, argo, flux, interim, snapshot, source_paths};
 use crate::finding::Finding;
 use crate::input::Manifest;
 use crate::input::files::{self, KUSTOMIZATIONS};
@@ -55,7 +55,7 @@ pub(super) fn assemble(
     deployments: Deployments,
     mut all: Build,
 ) -> Built {
-    let Deployments { nodes, declared, mut installation, .. } = deployments;
+    let Deployments { nodes, declared, applied, mut installation, .. } = deployments;
     let placements = Trees::new(context, roots, &nodes).placements(files);
     let is_live = |node: &Node| placements.contains_key(&node.root) && !node.is_superseded;
     let live = || nodes.iter().filter(|node| is_live(node));
@@ -88,6 +88,9 @@ pub(super) fn assemble(
         if context.sources.reviews {
             deployer.revisions.extend(revisions);
             deployer.paths = needed;
+            let references = if deployer.tool == Tool::Helm { &applied } else { &declared };
+            interim::complete_settings(&mut deployer.settings, references);
+            deployer.interim = interim::objects(context, files, &deployer);
             deployer.root_file = node.parent.is_none().then(|| snapshot::key(context, &node.file));
             deployer.files = node.build.read().map(|path| snapshot::key(context, path)).collect();
             if context.sources.require_coverage

@@ -212,6 +212,9 @@ impl<'a> Deployments<'a> {
         }
         deployer.site = site_below(&above.site, deployer.tool, destination.as_deref());
         deployer.doubt = deployer.doubt.max(above.doubt);
+        if self.context.sources.reviews {
+            deployer.settings.push(Manifest { value: (*deployer.object).clone(), ..manifest.clone() });
+        }
         let position = self.nodes.len();
         self.nodes.push(Node {
             deployer: Arc::new(deployer),

@@ -12,6 +12,7 @@ pub(crate) mod fields;
 mod flux;
 mod helm;
 mod inflation;
+mod interim;
 mod kustomize;
 mod other_tools;
 mod paths;
@@ -112,6 +113,8 @@ pub struct Chart {
 /// The state that the builds of one check share.
 struct Context<'a> {
     sources: &'a Sources,
+    /// The deployers of the previous revision.
+    previous: &'a [Arc<Deployer>],
     names: paths::Names,
     variables: envsubst::Variables,
     cache: cache::Cache,
@@ -177,9 +180,15 @@ impl Context<'_> {
 
 /// Returns the objects that applying the repository would send to each cluster, and what remains unknown.
 pub fn read(sources: &Sources) -> Inventory {
+    read_current(sources, None)
+}
+
+/// Like [`read`], for the revision that follows `previous`.
+pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventory {
     let builds = sources.cache.as_ref().filter(|_| sources.caches_builds).map(|cache| cache.join("builds"));
     let mut context = Context {
         sources,
+        previous: previous.map_or(&[], |previous| &previous.deployers),
         names: paths::Names::new(&sources.paths),
         variables: sources.variables.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect(),
         cache: cache::Cache::new(builds.clone(), sources.timeout),

@@ -160,7 +160,7 @@ impl<'a> Edits<'a> {
 }
 
 /// Returns the kind, the namespace and the name of each input that some fields refer to, with the reference itself.
-pub(super) fn references_in<'v>(fields: &'v Value, namespace: &'v str) -> Vec<([&'v str; 3], &'v Value)> {
+pub(crate) fn references_in<'v>(fields: &'v Value, namespace: &'v str) -> Vec<([&'v str; 3], &'v Value)> {
     let mut found = Vec::new();
     let mut pending = vec![("", fields)];
     while let Some((key, value)) = pending.pop() {

@@ -28,6 +28,8 @@ pub(super) enum Trigger {
     Reinstallation,
     /// An ApplicationSet selects fewer clusters.
     Selector,
+    /// A deployer builds the new files with its previous settings.
+    Interim,
 }
 
 /// The deployers of both revisions that count as one: their site and their name. The roots whose sites exist in only one
@@ -128,6 +130,9 @@ impl<'a> Successors<'a> {
         let may_hide = |new: &Deployer| new.extent == Extent::Failed && self.is_affected(new);
         match (self.fate_of_deployer(old), self.of(old)) {
             (deleted @ Fate::Deleted(_), _) if old.deletes(object, Removal::Cascade) => deleted,
+            (_, Some(new)) if is_retained && new.lacks_in_interim(object) && old.deletes(object, Removal::Prune) => {
+                Fate::Deleted(Trigger::Interim)
+            }
             _ if is_retained => Fate::Kept,
             (Fate::Unknown, None) => Fate::Unknown,
             (_, Some(new)) if may_hide(new) => Fate::Unknown,

@@ -11,7 +11,7 @@ mod renderings;
 mod uncompared;
 
 pub use diff::FieldChange;
-pub(crate) use edits::Edits;
+pub(crate) use edits::{Edits, references_in};
 pub(crate) use renderings::Renderings;
 
 use crate::finding::{Diagnostic, Finding, Severity};
@@ -302,6 +302,9 @@ impl<'a> Comparison<'a, '_> {
                 Fate::Deleted(Trigger::Reinstallation) => {
                     Some("its Helm release gets another name, namespace or chart, so Flux uninstalls it")
                 }
+                Fate::Deleted(Trigger::Interim) => {
+                    Some("a deployer can see the new files before its own new settings, and then deletes it")
+                }
                 Fate::Deleted(Trigger::Removal) if is_retained => {
                     Some("a parent is renamed or replaced, which deletes it")
                 }
@@ -408,6 +411,10 @@ impl<'a> Comparison<'a, '_> {
                 {
                     let advice = "unless its new settings arrive first; turn pruning off in an earlier change";
                     (Action::Delete, format!("{} deletes it, {advice}", deployer.name))
+                }
+                Fate::Deleted(_) if deployer.skips_updates(&manifest.value) => {
+                    let risk = "Flux never updates it, so the cluster may lack any protection that it has in Git";
+                    (Action::Delete, format!("{risk}; {} then deletes it", deployer.name))
                 }
                 Fate::Deleted(_) => (Action::Delete, format!("{} deletes it", deployer.name)),
                 Fate::Orphaned => {

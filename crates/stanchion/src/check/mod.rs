@@ -217,7 +217,7 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
         Ok(previous) => previous,
         Err(error) => return Ok(unusable(&error.to_string())),
     };
-    let mut current = internal::read_repository(&sources);
+    let mut current = internal::read_current(&sources, previous.as_ref());
     current.input.findings.extend(uncompared);
     let report = validate(&current, previous.as_ref(), &settings, &worker_flags)?;
     let exit_code = print_report(&current, report, args.output, args.summary.as_deref());
@@ -249,7 +249,7 @@ fn read_previous(
     // A change must be able to repair a file that cannot be read, and to add the first objects.
     previous.input.findings.retain(|finding| !finding.is_missing_input());
     note!("comparing with {}", revision.commit);
-    let uncompared = revision.uncompared(configuration)?;
+    let uncompared = revision.uncompared(&sources.paths, configuration)?;
     let findings = uncompared.iter().map(|(path, reason)| not_compared(path, reason, &mut settings.accepted));
     Ok((Some(previous), findings.collect()))
 }

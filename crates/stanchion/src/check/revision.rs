@@ -1,12 +1,14 @@
 //! Reads a repository as it was at a Git revision.
 
-use ::check::internal::Sources;
+use ::check::internal::{Configuration, Sources};
 use object::{Value, yaml};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The keys of the configuration file that decide which objects a revision has.
-const INPUT_KEYS: [&str; 7] = ["charts", "exclude", "namespace", "paths", "schemas", "values", "variables"];
+/// The keys of the configuration file that decide how objects are built.
+const BUILD_KEYS: [&str; 4] = ["charts", "namespace", "values", "variables"];
+/// The keys that select files. An edit of one can hide only the edits of other files.
+const SELECTION_KEYS: [&str; 3] = ["exclude", "paths", "schemas"];
 
 /// Why a revision cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -67,19 +69,27 @@ impl Revision {
     }
 
     /// Returns the paths whose changes a comparison with the copy does not show, each with the reason and the remedy.
-    pub fn uncompared(&self, configuration: Option<&Path>) -> Result<Vec<(String, String)>, Error> {
+    pub fn uncompared(&self, paths: &[PathBuf], configuration: Option<&Path>) -> Result<Vec<(String, String)>, Error> {
         let reason = "the submodule has changed, which can delete data, and its previous commit is not available; fetch that commit";
         let mut found = Vec::from_iter(self.unread.iter().map(|path| (path.clone(), reason.to_owned())));
-        let file = configuration.and_then(|file| file.canonicalize().ok()).unwrap_or_default();
-        let Ok(file) = file.strip_prefix(&self.top) else { return Ok(found) };
+        let in_copy = |path: &PathBuf| {
+            Configuration::find(&self.copy.join(path.canonicalize().ok()?.strip_prefix(&self.top).ok()?))
+        };
+        let deleted = || [PathBuf::from(".")].iter().chain(paths).find_map(in_copy);
+        let file = configuration.map_or_else(deleted, |file| file.canonicalize().ok()).unwrap_or_default();
+        let Ok(file) = file.strip_prefix(&self.copy).or(file.strip_prefix(&self.top)) else { return Ok(found) };
         let [before, after] = [&self.copy, &self.top]
             .map(|top| yaml::parse(&std::fs::read(top.join(file)).unwrap_or_default()).unwrap_or_default());
-        let Some(key) = INPUT_KEYS.iter().find(|key| before.get(key) != after.get(key)) else { return Ok(found) };
+        let Some(key) = BUILD_KEYS.iter().chain(&SELECTION_KEYS).find(|key| before.get(key) != after.get(key)) else {
+            return Ok(found);
+        };
         let arguments = ["diff", "-z", "--name-only", "--no-renames", "--diff-filter=DMT", &self.commit, "--"];
         let edited = git(&self.top, &arguments, None)?.map_err(Error::Git)?;
-        if edited.split_terminator('\0').any(|other| Path::new(other) != file) {
+        let is_built = BUILD_KEYS.contains(key);
+        if is_built || edited.split_terminator('\0').any(|other| Path::new(other) != file) {
+            let remedy = if is_built { "restore it" } else { "edit it in a change of its own" };
             let reason = format!(
-                "both revisions are built with the new value of `{key}`, which can hide a deletion of data; edit it in a change of its own"
+                "both revisions are built with the new value of `{key}`, which can hide a deletion of data; {remedy}"
             );
             found.push((file.display().to_string(), reason));
         }

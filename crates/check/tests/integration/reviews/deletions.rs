@@ -192,3 +192,20 @@ fn flux_drops_the_prune_label_beside_one_that_is_not_a_string() {
         expect(&review(&with_variables(&claim), &[("apps/a.yaml", CONFIG_MAP)]), "data loss", is_dropped);
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn flux_reads_the_options_of_the_live_object() {
+    let immutable_edit = CLAIM.replace("Once", "Many");
+    for (options, new, is_lost) in [
+        ("~prune: disabled", CONFIG_MAP, false),
+        ("~prune: disabled, ~ssa: IfNotPresent", CONFIG_MAP, true),
+        ("~prune: disabled, ~ssa: Ignore", CONFIG_MAP, true),
+        ("~reconcile: disabled", CONFIG_MAP, true),
+        ("~force: enabled", &immutable_edit, true),
+    ] {
+        let options = options.replace('~', "kustomize.toolkit.fluxcd.io/");
+        let old = CLAIM.replace("name: data", &format!("name: data, annotations: {{{options}}}"));
+        expect(&review(&with_variables(&old), &[("apps/a.yaml", new)]), "data loss", is_lost);
+    }
+}

@@ -5,13 +5,14 @@ mod coverage;
 mod deletions;
 mod generators;
 mod hooks;
+mod interim;
 mod masking;
 mod obstacles;
 mod releases;
 mod uncompared;
 mod updates;
 
-use check::internal::{Settings, Sources, read_repository, run};
+use check::internal::{Settings, Sources, read_current, read_repository, run};
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -65,9 +66,10 @@ fn compare(old: &Path, new: &Path) -> String {
 }
 
 fn compare_without(kinds: &[&str], old: &Path, new: &Path) -> String {
-    let [old, new] = [old, new].map(|root| {
-        read_repository(&Sources { skip_kinds: kinds.iter().map(|kind| (*kind).to_owned()).collect(), ..sources(root) })
-    });
+    let [old, new] = [old, new]
+        .map(|root| Sources { skip_kinds: kinds.iter().map(|kind| (*kind).to_owned()).collect(), ..sources(root) });
+    let old = read_repository(&old);
+    let new = read_current(&new, Some(&old));
     run(&new, Some(&old), &Settings { reviews: true, ..Settings::default() }).unwrap().json(&new.coverage)
 }
 

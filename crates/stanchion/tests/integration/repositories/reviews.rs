@@ -706,6 +706,32 @@ fn a_change_cannot_exclude_the_file_that_it_deletes() {
 
 #[test]
 #[ignore = "needs git"]
+fn an_edit_of_the_configured_build_is_not_compared() {
+    let repository = Repository::new(&[("apps/a.yaml", &claim("1Gi")), ("chart/Chart.yaml", CHART.1)]);
+    repository.commit();
+    for setting in ["charts: [{path: chart, release: b}]", "namespace: b", "variables: {A: b}"] {
+        repository.write(".stanchion-check.yaml", setting);
+        assert!(repository.failed_review("--strict --no-build").contains("unknown .stanchion-check.yaml"));
+    }
+    repository.commit();
+    std::fs::remove_file(repository.root.path().join(".stanchion-check.yaml")).unwrap();
+    assert!(repository.failed_review("--strict --no-build").contains("the new value of `variables`"));
+}
+
+#[test]
+#[ignore = "needs git"]
+fn a_file_cannot_move_ahead_of_the_setting_that_finds_it() {
+    let shop = application("shop", "automated: {prune: true}");
+    let repository = Repository::new(&[("shop.yaml", &shop), ("apps/a.yaml", &(claim("1Gi") + &web("")))]);
+    repository.commit();
+    repository.write("shop.yaml", &shop.replace("path: apps", "path: apps, directory: {recurse: true}"));
+    repository.write("apps/a.yaml", &web(""));
+    repository.write("apps/storage/a.yaml", &claim("1Gi"));
+    assert!(repository.failed_review("--strict").contains("recreate PersistentVolumeClaim/a/data (data loss)"));
+}
+
+#[test]
+#[ignore = "needs git"]
 fn a_named_link_has_its_own_target_in_each_revision() {
     let map = config_map("a");
     let repository = Repository::new(&[("v1/a.yaml", &map), ("v1/b.yaml", &claim("1Gi")), ("v2/a.yaml", &map)]);

@@ -1,0 +1,54 @@
+//! Builds the current files with a deployer's previous settings, because it can see a commit before its parent updates it.
+
+use super::fields::is_true;
+use super::references::References;
+use super::sources::{Declared, Source, Written};
+use super::{Context, flux, paths};
+use crate::finding::Severity;
+use crate::input::Manifest;
+use crate::inventory::pairing::shared_suffix;
+use crate::inventory::{Deployer, Extent, Tool};
+use crate::review::references_in;
+use object::Value;
+
+/// Adds the objects that a deploying object refers to.
+pub(super) fn complete_settings(settings: &mut Vec<Manifest>, references: &References) {
+    let Some(own) = settings.first() else { return };
+    let named = references_in(own.value.get("spec").unwrap_or(&Value::Null), own.value.namespace());
+    let targets = named.into_iter().map(|(target, _)| target).chain([["ArtifactGenerator", "", ""]]);
+    let found = targets.flat_map(|target| references.closest(target, own)).chain(flux::sources_of(own, references));
+    settings.extend(found.cloned().collect::<Vec<_>>());
+}
+
+/// Returns the objects of that build, or `None` if the settings are the same or the build prunes nothing.
+pub(super) fn objects(context: &Context<'_>, files: &[Written], new: &Deployer) -> Option<Vec<Value>> {
+    let place = new.place.clone()?;
+    let is_same = |old: &Deployer| old.settings.iter().map(|it| &it.value).eq(new.settings.iter().map(|it| &it.value));
+    let namesakes = context.previous.iter().filter(|old| old.name == new.name);
+    let old = namesakes
+        .max_by_key(|old| (old.site == new.site, shared_suffix(&old.site.name, &new.site.name), is_same(old)))?;
+    if is_same(old) || !old.prunes() || old.keeps_chart_for(new) {
+        return None;
+    }
+    let mut references = References::default();
+    references.add(&old.settings);
+    let manifest = Manifest { place, ..old.settings.first()?.clone() };
+    let Declared { sources, generated, mut build, .. } = Declared::of(context, files, &references, &manifest, old.tool);
+    for source in &sources {
+        build.append(source.build(context));
+        let Source::Overlay(overlay) = source else { continue };
+        // A commit has no empty directories.
+        paths::expand(&overlay.directory, "**").iter().find(|path| path.is_file() && !context.is_ignored(path))?;
+        match &overlay.flux {
+            Some(flux) => drop(flux::finish(flux, &references, &context.variables, Severity::Note, &mut build)),
+            None => build.manifests.iter_mut().for_each(|manifest| super::prepare(context, manifest)),
+        }
+    }
+    let allows_empty =
+        old.tool != Tool::Argo || is_true(&old.object, &["spec", "syncPolicy", "automated", "allowEmpty"]);
+    if build.extent(!generated.is_empty()) == Extent::Failed || build.manifests.is_empty() && !allows_empty {
+        return None;
+    }
+    let applications = generated.iter().map(|application| Value::clone(&application.deployer.object));
+    Some(build.manifests.into_iter().map(|manifest| manifest.value).chain(applications).collect())
+}
