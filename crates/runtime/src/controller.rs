@@ -24,6 +24,9 @@ pub trait Controller: Send + Sync + 'static {
     /// The controller's name in logs and metrics.
     const NAME: &'static str;
 
+    /// Whether errors appear in the `Synced` condition. Two controllers of one object would set and remove it in turns.
+    const OWNS_STATUS: bool = true;
+
     /// The state of an object between reconciliations. A restart loses it, so it may only save work.
     type State: Default + Send;
 
@@ -129,6 +132,7 @@ impl<C: Controller> Bound<C> {
 
 impl<C: Controller> Logic for Bound<C> {
     const NAME: &'static str = C::NAME;
+    const OWNS_STATUS: bool = C::OWNS_STATUS;
 
     fn sources(&self) -> Vec<&Cache> {
         self.controller.sources()

@@ -51,6 +51,7 @@ pub trait Reconciler: Send + Sync + 'static {
 /// The runner's interface to a [`Reconciler`] or a [`Controller`](crate::controller::Controller).
 pub(crate) trait Logic: Send + Sync + 'static {
     const NAME: &'static str;
+    const OWNS_STATUS: bool = true;
 
     fn sources(&self) -> Vec<&Cache>;
 
@@ -243,7 +244,7 @@ async fn reconcile<L: Logic>(logic: &L, key: &str, failures: u32, metrics: &Metr
         Err(_) => "error",
     };
     metrics.reconciled(L::NAME, key, result, started.elapsed());
-    let Some((api, object)) = source else { return outcome };
+    let Some((api, object)) = source.filter(|_| L::OWNS_STATUS) else { return outcome };
     match &outcome {
         Err(error) if failures >= PERSISTENT_AFTER || error.is_lasting() => {
             if let Err(error) = synced::update(api, &object, Some(error.to_string())).await {

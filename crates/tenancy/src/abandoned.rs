@@ -101,6 +101,7 @@ fn retain_identity(object: &mut Value) {
 
 impl Controller for Abandoned {
     const NAME: &'static str = "abandoned-objects";
+    const OWNS_STATUS: bool = false;
     type State = ();
 
     fn sources(&self) -> Vec<&Cache> {

@@ -79,6 +79,7 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
 
 impl Controller for Unlisted {
     const NAME: &'static str = "replication-recovery";
+    const OWNS_STATUS: bool = false;
     type State = ();
 
     fn sources(&self) -> Vec<&Cache> {
