@@ -111,4 +111,13 @@ async fn a_dependency_without_a_scope_blocks_only_the_namespace_where_it_fails()
     f.there("wind-a", "top").await;
     f.ready(GTR, "", "top", "False", "dependency base not ready").await;
     assert_eq!(f.find("ConfigMap", "solar-a", "top").await, None);
+    let items = [map("unscoped", "solar-a"), map("unscoped", "wind-a")].join(", ");
+    f.apply(&gtr(
+        "unscoped",
+        &format!("scope: None\ndependsOn: [{{name: base}}]\nresources: [{{rawItems: [{items}]}}]"),
+    ))
+    .await;
+    f.there("wind-a", "unscoped").await;
+    f.ready(GTR, "", "unscoped", "False", "dependency base not ready").await;
+    assert_eq!(f.find("ConfigMap", "solar-a", "unscoped").await, None);
 }

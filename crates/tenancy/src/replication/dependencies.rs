@@ -123,9 +123,16 @@ impl<'a> Gate<'a> {
         let moved = HashSet::<_>::from_iter(
             inventory.lock().in_namespace(namespace).filter(has_moved).map(|it| it.identity.object()),
         );
-        let is_exempt = |key: &ObjectKey| key.group == RBAC && is_listed(key) || moved.contains(key);
-        let withheld = targets.extract_if(.., |target| !object(target).is_some_and(|key| is_exempt(&key)));
-        self.withheld.extend(withheld.filter_map(|target| Some((object(&target)?, tenant.to_owned()))));
+        // A replication without a scope renders the targets of all tenants at once.
+        let is_elsewhere = |key: &ObjectKey| {
+            let owner = self.shared.tenancy.tenant_of(&key.namespace).filter(|_| tenant == NO_TENANT);
+            owner.is_some_and(|owner| self.wait(&owner, &key.namespace, true).is_none())
+        };
+        let is_exempt =
+            |key: &ObjectKey| key.group == RBAC && is_listed(key) || moved.contains(key) || is_elsewhere(key);
+        let withheld =
+            Vec::from_iter(targets.extract_if(.., |target| !object(target).is_some_and(|key| is_exempt(&key))));
+        self.withheld.extend(withheld.iter().filter_map(|target| Some((object(target)?, tenant.to_owned()))));
         Some(wait)
     }
 
