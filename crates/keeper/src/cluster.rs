@@ -246,9 +246,22 @@ impl FieldConflict<'_> {
     }
 }
 
-/// Returns whether an error has one of the codes with which webhooks deny a request.
+/// Returns whether a webhook or a policy may have denied a request. Unlike a failed validation, that can be temporary.
 pub(crate) fn is_denial(error: &Error) -> bool {
-    matches!(error.code(), 400 | 403)
+    match error.is_invalid() {
+        // This is the default reason of a policy. A failed test in a JSON patch has no cause.
+        true => !causes(error).is_empty() && !is_failed_validation(error),
+        false => matches!(error.code(), 400 | 401 | 403 | 413 | 422),
+    }
+}
+
+/// Returns whether an error names an invalid value of the object.
+pub(crate) fn is_failed_validation(error: &Error) -> bool {
+    error.is_invalid() && causes(error).iter().any(|cause| !cause.reason.is_empty() || !cause.field.is_empty())
+}
+
+fn causes(error: &Error) -> &[object::status::Cause] {
+    error.status().and_then(|status| status.details.as_ref()).map_or(&[], |details| &details.causes)
 }
 
 #[cfg(test)]

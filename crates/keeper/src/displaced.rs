@@ -28,6 +28,10 @@ impl Displaced {
         self.before.is_null() && self.after.is_null()
     }
 
+    fn is_addition(&self) -> bool {
+        self.before.is_null() && !self.after.is_null()
+    }
+
     /// Returns whether an object still has the value that the permit has put in place.
     fn is_in_effect(&self, object: &Value) -> bool {
         !self.is_shared() && find(object, &self.path).unwrap_or(&Value::Null) == &self.after
@@ -113,7 +117,7 @@ fn remove_added(live: &Value, manager: &str, is_removable: impl Fn(&[String]) ->
     while let Some((keys, fields)) = open.pop() {
         let path = Vec::from_iter(keys.iter().map(|key| key.strip_prefix("f:").unwrap_or(key).to_owned()));
         let Some(value) = find(live, &path).filter(|_| !is_scale(&path)) else { continue };
-        let is_new = !records.iter().any(|it| it.path.starts_with(&path));
+        let is_new = !records.iter().any(|it| it.path.starts_with(&path) && !it.is_addition());
         if is_new && is_removable(&path) && !managed::has_other_owner(live, manager, &keys) {
             added.push(path);
             continue;
@@ -140,10 +144,8 @@ pub fn undo(namespace: &Value) -> Option<Value> {
         return None;
     }
     let mut patch = Value::from(Map::new());
-    for Displaced { path, before, after } in records(namespace) {
-        if is_content(&path) && find(namespace, &path) == Some(&after) {
-            patch.set_at(&steps(&path), before);
-        }
+    for Displaced { path, before, .. } in undoable(namespace) {
+        patch.set_at(&steps(&path), before);
     }
     for key in keys {
         patch.set_at(&["metadata", "annotations", key], Value::Null);
@@ -152,6 +154,20 @@ pub fn undo(namespace: &Value) -> Option<Value> {
         patch.set_at(&["metadata", "labels", key], Value::Null);
     }
     Some(patch)
+}
+
+/// Returns a merge patch for each value that [`undo`] changes. They leave the records.
+pub fn undo_each(namespace: &Value) -> Vec<Value> {
+    let patch = |Displaced { path, before, .. }| {
+        let mut patch = Value::from(Map::new());
+        patch.set_at(&steps(&path), before);
+        patch
+    };
+    undoable(namespace).map(patch).collect()
+}
+
+fn undoable(namespace: &Value) -> impl Iterator<Item = Displaced> {
+    records(namespace).filter(|it| is_content(&it.path) && find(namespace, &it.path) == Some(&it.after))
 }
 
 /// Returns whether an object has values that would be restored.

@@ -91,7 +91,7 @@ pub use resync::jittered;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::cleanup::{Cleanup, is_authorized};
-    pub use crate::displaced::{has_records as has_displaced, is_truthful, undo as undo_permits};
+    pub use crate::displaced::{has_records as has_displaced, is_truthful, undo as undo_permits, undo_each};
     pub use crate::hold::{Hold, Holds};
     pub use crate::names::{DISPLACED, PERMIT_PREFIX, is_pruning_key, permit_slot, permit_uid};
     pub use crate::outage::is_transient;

@@ -150,6 +150,11 @@ pub(crate) fn other_replications<'a>(live: &'a Value, manager: &'a str) -> impl 
     managers.filter(move |other| *other != manager && names::is_replication_manager(other))
 }
 
+/// Returns whether a replication or a permit has applied an object since an earlier version of it.
+pub(crate) fn has_new_parent(earlier: &Value, latest: &Value) -> bool {
+    other_replications(latest, "").chain(other_permits(latest, "")).any(|manager| applied(earlier, manager).is_none())
+}
+
 /// Whether somebody other than `manager` owns the label or annotation `key`.
 pub(crate) fn is_shared(live: &Value, manager: &str, field: &str, key: &str) -> bool {
     has_other_owner(live, manager, &["f:metadata", &format!("f:{field}"), &format!("f:{key}")])

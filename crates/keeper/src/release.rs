@@ -126,7 +126,11 @@ impl Work<'_> {
             total.fetch_add(writes, Ordering::Relaxed);
             // The server reports a failed `test` operation of a JSON patch as Invalid.
             outcome.map_err(|e| {
-                if e.is_conflict() || e.is_invalid() { WriteError::Conflict(e) } else { WriteError::Other(e) }
+                if e.is_conflict() || e.is_invalid() && !is_denial(&e) {
+                    WriteError::Conflict(e)
+                } else {
+                    WriteError::Other(e)
+                }
             })
         })
         .await;
@@ -361,16 +365,16 @@ impl Work<'_> {
     ) -> Result<(), Error> {
         let (Observed { live, sharing, .. }, key) = (observed, target.item.identity.object());
         let index = &self.keeper.shared.index;
-        let (operations, fields) = plan::disowning(verdict, live, target, *sharing);
-        let mut exists = self.disown(target, observed, operations.clone(), fields, writes).await;
+        let mut exists = self.disown(verdict, target, observed, writes).await;
         if let Some(cluster) = self.privileged
             && exists.as_ref().is_err_and(Error::is_forbidden)
             && sharing.heirs == Heirs::Holding
             && index.lock().stays_protected(&key)
         {
-            exists = Work { cluster, ..*self }.disown(target, observed, operations, fields, writes).await;
+            exists = Work { cluster, ..*self }.disown(verdict, target, observed, writes).await;
         }
-        if fields && self.parent.family == Family::ResourcePermit && exists.as_ref().is_err_and(is_denial) {
+        let undoes_permit = self.parent.family == Family::ResourcePermit && verdict != Verdict::Orphan;
+        if undoes_permit && exists.as_ref().is_err_and(is_denial) {
             Box::pin(self.withdraw_in_part(target, &observed.facts, *sharing)).await?;
         }
         if exists? && matches!(verdict, Verdict::HandOver) && plan::is_created(live, target, sharing.rivals) {
@@ -379,16 +383,21 @@ impl Work<'_> {
         Ok(())
     }
 
-    /// Changes the tracking of an object, and removes the parent's `fields`. Returns whether the object still exists.
+    /// Changes the tracking of an object, and removes the parent's fields unless it is orphaned. Returns whether the object still exists.
     async fn disown(
         &self,
+        verdict: Verdict,
         target: Target<'_>,
-        Observed { live, facts, .. }: &Observed,
-        operations: Operations,
-        fields: bool,
+        Observed { live, facts, sharing }: &Observed,
         writes: &mut usize,
     ) -> Result<bool, Error> {
         let (id, manager) = (&target.item.identity, target.manager);
+        // Without its permit, only the labels lead back to the object after a failure, so they must not go before the fields.
+        let forgets_last = verdict == Verdict::Withdraw && self.parent.family == Family::ResourcePermit;
+        let (operations, fields) = match forgets_last {
+            true => (tracking::reprotect(live, self.parent, false, false), true),
+            false => plan::disowning(verdict, live, target, *sharing),
+        };
         let restoring = if fields { Box::pin(self.plan_restoration(id, live, manager)).await? } else { Vec::new() };
         let mut latest = None;
         if !(operations.is_empty() && restoring.is_empty()) {
@@ -403,9 +412,14 @@ impl Work<'_> {
             latest = Some(self.take_fields(target, latest.as_ref().unwrap_or(live)).await?);
         }
         // If the parent's fields stay, its owner reference must not: the garbage collector would delete the object with it.
-        let removal = tracking::remove_owner_reference(latest.as_ref().unwrap_or(live), self.parent);
+        let latest = latest.as_ref().unwrap_or(live);
         let is_kept = || self.keeper.claimants(&id.object()).iter().any(|parent| **parent == *self.parent.key);
-        if !removal.is_empty() && !is_kept() {
+        let removal = match forgets_last && !managed::has_new_parent(live, latest) {
+            true => tracking::forget(latest, self.parent),
+            false if is_kept() => Operations::new(),
+            false => tracking::remove_owner_reference(latest, self.parent),
+        };
+        if !removal.is_empty() {
             *writes += 1;
             self.patch_tracking(id, removal).await?;
         }

@@ -3,7 +3,7 @@
 use client::Error;
 use object::Value;
 
-use crate::cluster::is_denial;
+use crate::cluster::{is_denial, is_failed_validation};
 use crate::displaced;
 use crate::identity::Identity;
 use crate::plan::{self, Sharing, Target};
@@ -25,8 +25,7 @@ impl Work<'_> {
             return Ok(values);
         }
         let rejection = async |operations: Operations| match self.rehearse(id, live, operations).await {
-            // A failed test of the version is invalid too, but has no cause.
-            Err(error) if error.is_invalid() && has_causes(&error) => Ok(Some(error)),
+            Err(error) if is_failed_validation(&error) => Ok(Some(error)),
             response => response.map(|()| None),
         };
         let removals = displaced::remove_additions(live, manager);
@@ -67,7 +66,7 @@ impl Work<'_> {
         for change in changes {
             accepted.push(change);
             match self.rehearse(id, live, accepted.clone()).await {
-                Err(error) if is_denial(&error) || error.is_invalid() => _ = accepted.pop(),
+                Err(error) if is_denial(&error) || is_failed_validation(&error) => _ = accepted.pop(),
                 response => response?,
             }
         }
@@ -83,8 +82,4 @@ impl Work<'_> {
     async fn rehearse(&self, id: &Identity, live: &Value, operations: Operations) -> Result<(), Error> {
         Work { dry_run: true, ..*self }.patch_tracking(id, tracking::guarded(live, operations)).await.map(drop)
     }
-}
-
-fn has_causes(error: &Error) -> bool {
-    error.status().and_then(|status| status.details.as_ref()).is_some_and(|details| !details.causes.is_empty())
 }

@@ -67,12 +67,12 @@ impl Withdrawal<'_> {
         cluster.patch(id, &Patch::Apply { object, manager: manager.to_owned(), force: false }, params).await
     }
 
-    /// Returns whether an error shows that the object needs the field at a path. A webhook's rejection may as well be temporary, so
+    /// Returns whether an error shows that the object needs the field at a path. A denial by admission may as well be temporary, so
     /// it does not count for a permit, for the subjects or rules of RBAC, or beside another parent that may protect the object.
     fn is_about_content(&self, error: &Error, path: &[&str]) -> bool {
         let is_last = is_replication_manager(self.manager)
             && managed::other_replications(self.live, self.manager).next().is_none();
-        error.is_invalid() || is_denial(error) && is_last && path.starts_with(&[SPEC])
+        if is_denial(error) { is_last && path.starts_with(&[SPEC]) } else { error.is_invalid() }
     }
 
     /// Returns the set of the fields that the object needs. A needed part in which nobody else has a field stays whole, so that

@@ -386,3 +386,73 @@ async fn a_change_that_admission_keeps_does_not_prolong_the_others() {
         f.until(POOL, "", "pool", |it| it.is_some_and(|it| it.get("spec") == before.get("spec"))).await;
     }
 }
+
+/// Ends the permit of a `target` by its expiry or by a restore, while a policy denies the updates that violate a `rule`.
+async fn end_under_policy(before: &str, target: &str, rule: &str, is_restored: bool) -> Fixture {
+    let mut f = Fixture::new().await;
+    let object = f.apply(before).await;
+    activate_globally(&f, target).await;
+    let resource = f.resource(&object).await;
+    let saved = f.client.api(&resource).find("", object.name()).await.unwrap().unwrap();
+    if is_restored {
+        f = Fixture::new().await;
+        global_template(&f, target).await;
+    }
+    let head = "apiVersion: admissionregistration.k8s.io/v1, metadata: {name: freeze}, kind: ValidatingAdmissionPolicy";
+    let matched = format!(
+        "apiGroups: ['*'], apiVersions: ['*'], operations: [UPDATE], resources: ['*'], resourceNames: [{}]",
+        object.name()
+    );
+    f.apply(&format!(
+        "{{{head}, spec: {{matchConstraints: {{resourceRules: [{{{matched}}}]}}, validations: [{{{rule}}}]}}}}"
+    ))
+    .await;
+    f.apply(&format!("{{{head}Binding, spec: {{policyName: freeze, validationActions: [Deny]}}}}")).await;
+    settle().await;
+    match is_restored {
+        true if resource.kind == "Namespace" => _ = restore(&f, &saved).await,
+        true => restore_with_managers(&f, &saved).await,
+        false => _ = move_to(&f, "p", "{phase: Expired}").await,
+    }
+    settle().await;
+    f
+}
+
+async fn lift_policy(f: &Fixture) {
+    f.delete("admissionregistration.k8s.io/v1/ValidatingAdmissionPolicyBinding", "", "freeze").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn access_that_a_policy_has_frozen_ends_with_the_policy() {
+    let tenant = |spec| {
+        format!("{{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {{name: hotel}}, spec: {{{spec}}}}}")
+    };
+    let has_guest = |tenant: &Value| object::json::to_string(tenant.get("spec").unwrap()).contains("guest");
+    let replaced = "owners: [{kind: User, name: guest}]";
+    let added = "additionalRoleBindings: [{clusterRoleName: admin, subjects: [{kind: User, name: guest}]}]";
+    for (change, is_restored) in [(replaced, false), (replaced, true), (added, false), (added, true)] {
+        let (before, rule) =
+            (tenant("owners: [{kind: User, name: host}]"), "expression: object.spec == oldObject.spec");
+        let f = end_under_policy(&before, &tenant(change), rule, is_restored).await;
+        assert!(has_guest(&f.find(TENANT, "", "hotel").await.unwrap()));
+        lift_policy(&f).await;
+        let is_released = |it: &Value| !has_guest(it) && it.label("projectcapsule.dev/managed-by").is_none();
+        let ended = f.until(TENANT, "", "hotel", |it| it.is_some_and(is_released)).await;
+        assert!(object::json::to_string(ended.at(&["spec", "owners"]).unwrap()).contains("host"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_label_that_a_policy_requires_does_not_prolong_another() {
+    let namespace =
+        |labels| format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: tools, labels: {{{labels}}}}}}}");
+    let rule = "expression: has(object.metadata.labels.audit), reason: Forbidden";
+    for is_restored in [false, true] {
+        let f = end_under_policy(&namespace("team: a"), &namespace("audit: all, level: privileged"), rule, is_restored)
+            .await;
+        let partial = f.find("Namespace", "", "tools").await.unwrap();
+        assert_eq!([partial.label("audit"), partial.label("level")], [Some("all"), None]);
+        lift_policy(&f).await;
+        f.until("Namespace", "", "tools", |it| it.is_some_and(|it| it.label("audit").is_none())).await;
+    }
+}

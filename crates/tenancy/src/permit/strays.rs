@@ -23,7 +23,7 @@ use client::{BoxFuture, Cache, ListParams, Queue, Resource};
 use jiff::{SignedDuration, Timestamp};
 use keeper::internal::prune::{Rules, TOKEN_OF, holds_values, is_parent};
 use keeper::internal::removal::{Content, Facts, Heir};
-use keeper::internal::{Slice, Surroundings, Survey, has_displaced, permit_slot, permit_uid, undo_permits};
+use keeper::internal::{Slice, Surroundings, Survey, has_displaced, permit_slot, permit_uid, undo_each, undo_permits};
 use keeper::tracking::{APPLICATION, CREATED_BY, MANAGED_BY};
 use keeper::{Deletion, Extent, Family, Identity, Item, Journal, Kind, Naming, ObjectKey, Parent, Policy, Run, State};
 use object::Value;
@@ -107,6 +107,7 @@ fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, resource: &Resource) {
 
 impl Controller for Strays {
     const NAME: &'static str = "permit-grants";
+    const OWNS_STATUS: bool = false;
     type State = Appliers;
 
     fn sources(&self) -> Vec<&Cache> {
@@ -146,6 +147,12 @@ impl Controller for Strays {
             return Ok(Some(ADOPTION_POLL));
         }
         if identity.kind.kind == "Namespace" && undo_permits(&live).is_some() {
+            // A value that admission denies must not prolong the others. The last patch repeats it, and reports the error.
+            for patch in undo_each(&live) {
+                _ = handle
+                    .patch(|latest| undo_permits(latest).and(undo_each(latest).into_iter().find(|it| *it == patch)))
+                    .await;
+            }
             handle.patch(undo_permits).await?;
             self.shared.warn(&live, "PermitMissing", ENDED);
             return Ok(None);
@@ -212,6 +219,7 @@ impl Strays {
         let (outcome, _) = released?;
         match (outcome.items.first(), outcome.writes) {
             (Some(item), _) if outcome.release_failures > 0 => {
+                shared.warn(live, "PermitMissing", &format!("the access has not ended yet: {}", item.state.message));
                 return Err(Error::transient(item.state.message.clone()));
             }
             (Some(_), _) => {}

@@ -1,6 +1,7 @@
 //! An in-process server with the manager, and helpers that read and write beside it.
 
 use apiserver::Server;
+use apiserver::admission::policies::Policies;
 use apiserver::admission::{Admission, Attributes, Chain, Phase, Step};
 use client::{Client, DeleteParams, Patch, PatchParams, Resource};
 use controllers::InProcess;
@@ -81,7 +82,8 @@ impl Fixture {
         let store = test_kit::store();
         let authorizer = apiserver::rbac::Rbac::open(store.clone()).await.unwrap();
         let gate = Arc::new(Gate { is_open: watch::Sender::new(true), held: Mutex::default() });
-        let managed: Arc<dyn apiserver::admission::Admission> = Arc::new(managed(&admission).with(Slow(gate.clone())));
+        let managed: Arc<dyn apiserver::admission::Admission> =
+            Arc::new(managed(&admission).with(Policies::default()).with(Slow(gate.clone())));
         let options = apiserver::Options { authorizer, admission: managed, ..apiserver::Options::default() };
         let server = apiserver::Server::new(store.clone(), options).await.unwrap();
         let client = Client::new(Arc::new(InProcess::controller_manager(server.clone())));
