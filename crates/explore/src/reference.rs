@@ -5,9 +5,10 @@ use crate::evidence::halted;
 use crate::perturbation::Perturbation;
 use crate::run::{Guide, Recording, Runner};
 use crate::scenario::{Action, Sequence, Step};
-use crate::state::{Baseline, Id, Losses, Symptom, text};
+use crate::state::{Baseline, Id, Losses, Object, Symptom, text};
 use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 pub(crate) struct Reference {
     pub sequence: Sequence,
@@ -82,6 +83,13 @@ impl Reference {
         alternative.as_ref()?.symptoms.first().cloned()
     }
 
+    /// Returns whether all the serious symptoms of a run are about values that another run has rendered as well.
+    pub fn loses_only_rendered_values(&self, run: &Recording, samples: &[Arc<Object>]) -> bool {
+        let Some(losses) = losses_in(run, run.checkpoints.len().saturating_sub(1)) else { return false };
+        let baseline = guide(&self.runs.read(), None).baseline;
+        run.symptoms.iter().all(|symptom| !symptom.is_grave() || losses.is_rendered(symptom, samples, &baseline))
+    }
+
     /// Adds another run, which masks what the earlier ones agreed on by chance. Returns its symptom if it fails.
     pub fn extend(&self, runner: &Runner<'_>) -> Result<Option<Symptom>, Error> {
         let guide = guide(&self.runs.read(), None);
@@ -151,17 +159,27 @@ pub(crate) fn common_children(runs: &[Recording]) -> BTreeMap<String, usize> {
     common.unwrap_or_default()
 }
 
-/// Returns the data that the operator has deleted and created again in one step of an undisturbed run.
-pub(crate) fn recreated_in(run: &Recording, step: usize) -> Vec<Symptom> {
-    let Some([.., before, after]) = run.checkpoints.get(..=step) else { return Vec::new() };
+/// Returns the losses of data in one step of a run.
+pub(crate) fn losses_in(run: &Recording, step: usize) -> Option<Losses<'_>> {
+    let [.., before, after] = run.checkpoints.get(..=step)? else { return None };
     let writes = &run.activities[step].user_writes;
     let is_deleted = |id: &Id| writes.iter().any(|write| write.id == *id && write.verb.starts_with("delete"));
-    Losses::new(before, after, is_deleted).recreated()
+    Some(Losses::new(before, after, is_deleted))
 }
 
-/// Returns such data for all steps.
+/// Returns the data that the operator has deleted and created again within a step of an undisturbed run.
 pub(crate) fn recreated_data(run: &Recording) -> Vec<Symptom> {
-    (0..run.checkpoints.len()).flat_map(|step| recreated_in(run, step)).collect()
+    (0..run.checkpoints.len()).filter_map(|step| losses_in(run, step)).flat_map(|losses| losses.recreated()).collect()
+}
+
+/// Returns the Secrets after a step that the operator has created, and that the user has not written.
+pub(crate) fn rendered_secrets(run: &Recording, step: usize) -> Vec<Arc<Object>> {
+    let is_rendered = |object: &&Arc<Object>| {
+        object.id.builtin_kind() == "Secret"
+            && run.checkpoints.iter().flat_map(|state| &state.created).any(|new| new.uid == object.uid)
+            && run.activities.iter().flat_map(|activity| &activity.user_writes).all(|write| write.id != object.id)
+    };
+    run.checkpoints.get(step).into_iter().flat_map(|state| &state.objects).filter(is_rendered).cloned().collect()
 }
 
 /// Returns the deletions that have not finished at the end of a run.

@@ -9,7 +9,7 @@ use crate::rig::{
     self, Activity, Certificate, Cluster, Endpoint, Environment, Line, Process, StepError, Topic, User, Watches,
 };
 use crate::scenario::{Action, Scenario};
-use crate::state::{Baseline, Checkpoint, Id, Losses, Rules, Symptom};
+use crate::state::{Baseline, Checkpoint, Id, Losses, Object, Rules, Symptom};
 use crate::{Checks, Error, Timing, inputs};
 use confidential::Redactor;
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,6 +67,8 @@ pub(crate) struct Trial<'a> {
     pub perturbation: &'a Perturbation,
     /// Returns whether a symptom is known to last, so that the run need not wait for a recovery.
     pub is_known: &'a dyn Fn(&Symptom) -> bool,
+    /// The Secrets that the earlier version has rendered in another run of an upgrade.
+    pub rendered: &'a [Arc<Object>],
 }
 
 /// The result of a run.
@@ -163,7 +165,7 @@ impl Runner<'_> {
                 is_injected,
                 secrets: std::mem::take(&mut state.journal.secrets),
                 symptoms,
-                unresolved: state.unresolved.values().cloned().collect(),
+                unresolved: state.rejections.unresolved(),
             })
         })
     }
@@ -406,11 +408,15 @@ impl Run<'_> {
             if judged != revision {
                 (verdict, judged) = (Some(run.judge(guide, steps.clone(), &before)), revision);
             }
+            // The expected state does not show whether a failed request keeps failing.
+            let is_undecided = run.trial.is_none() && run.cluster.interceptor.state().rejections.is_undecided();
+            let hold = if is_undecided { hold.max(run.timing().settle) } else { hold };
             run.clock.quiet >= run.required_quiet(verdict.iter().flatten().next(), hold)
         })
         .await?;
         let mut state = self.cluster.interceptor.state();
-        state.activity.unresolved = state.unresolved.values().cloned().collect();
+        state.rejections.end_step();
+        state.activity.unresolved = state.rejections.unresolved();
         let next = Activity { revision: state.journal.revision(), ..Activity::default() };
         self.activities.push(std::mem::replace(&mut state.activity, next));
         self.checkpoints.push(state.journal.take_checkpoint());
@@ -426,9 +432,8 @@ impl Run<'_> {
         let state = self.cluster.interceptor.state();
         let after = state.journal.checkpoint();
         let mut symptoms = guide.baseline.judge(steps.clone(), before, &after);
-        if let Some(Perturbation { step, fault, .. }) =
-            self.trial.map(|trial| trial.perturbation).filter(|_| state.is_injected)
-        {
+        if let Some(Trial { perturbation, rendered, .. }) = self.trial.filter(|_| state.is_injected) {
+            let Perturbation { step, fault, .. } = perturbation;
             if !fault.allows_detours() {
                 symptoms.extend(guide.baseline.rewritten(steps.clone(), &after));
                 if fault.restarts() {
@@ -436,8 +441,8 @@ impl Run<'_> {
                 }
             }
             let losses = Losses::new(before, &after, |id| fault.deletes(id));
-            let is_loss = |symptom: &Symptom| losses.includes(symptom, |id| guide.baseline.has_generated_values(id));
-            symptoms.retain(|symptom| is_loss(symptom) || !fault.explains(symptom));
+            symptoms.retain(|symptom| !losses.is_rendered(symptom, rendered, &guide.baseline));
+            symptoms.retain(|symptom| losses.includes(symptom) || !fault.explains(symptom));
             if let Some(halted) = guide.halted.get(&(steps.end - 1)) {
                 let is_halted = |object: &Id| halted.iter().any(|id| object.stands_for(id));
                 symptoms.retain(|symptom| {
@@ -524,6 +529,7 @@ impl Run<'_> {
             clock.longest_pause = clock.longest_pause.max(clock.quiet);
         }
         clock.quiet = if has_stepped || progress != clock.progress { Duration::ZERO } else { clock.quiet + quiet };
+        state.rejections.set_quiet(clock.quiet);
         (clock.elapsed, clock.progress) = (clock.elapsed + elapsed, progress);
         Ok(())
     }

@@ -3,6 +3,7 @@
 //! Errors and expired watches are the server's own faults, whose rules are attached to single requests.
 
 use super::journal::{Activity, Effect, Journal, Read, Topic, Write};
+use super::rejections::{Attempt, Rejections};
 use crate::perturbation::{Fault, Point};
 use crate::state::Id;
 use apiserver::Server;
@@ -15,7 +16,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use http_body_util::{BodyExt, StreamBody};
 use parking_lot::{Mutex, MutexGuard};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::future::pending;
 use std::sync::Arc;
 use store::{Expect, Revision};
@@ -53,26 +54,7 @@ pub(crate) struct State {
     /// The resources that the operator has yet to watch, after a start or an expiry.
     pub awaited: BTreeSet<String>,
     pub uses_kopf: bool,
-    /// The descriptions of the rejected requests whose purpose no later request has achieved.
-    pub unresolved: BTreeMap<Purpose, String>,
-}
-
-/// The purpose of a request. A create, an update and a patch of one object have the same purpose.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Purpose {
-    verb: &'static str,
-    resource: String,
-    namespace: String,
-    name: String,
-}
-
-impl Purpose {
-    fn of(info: &RequestInfo, body: &[u8]) -> Purpose {
-        let is_put = matches!(info.verb, Verb::Create | Verb::Update | Verb::Patch);
-        let name = if is_put && info.name.is_empty() { name_in(body).unwrap_or_default() } else { info.name.clone() };
-        let verb = if is_put { "write" } else { info.verb.name() };
-        Purpose { verb, resource: resource(info), namespace: info.namespace.clone(), name }
-    }
+    pub rejections: Rejections,
 }
 
 /// The treatment of the events of the operator's watches.
@@ -97,7 +79,7 @@ impl Watches {
 impl Interceptor {
     pub fn new(server: Arc<Server>, journal: Journal, user: &'static str) -> Result<Interceptor, InvalidFaults> {
         let rule = |fault: &str| Faults::parse(format!("rules: [{{fault: {fault}}}]").as_bytes()).map(Arc::new);
-        let (activity, armed, is_injected, is_cut_off, requests, awaited, uses_kopf, unresolved) = Default::default();
+        let (activity, armed, is_injected, is_cut_off, requests, awaited, uses_kopf, rejections) = Default::default();
         Ok(Interceptor {
             server,
             user,
@@ -110,7 +92,7 @@ impl Interceptor {
                 requests,
                 awaited,
                 uses_kopf,
-                unresolved,
+                rejections,
             }),
             watches: watch::Sender::new(Watches::Flowing),
             is_paused: watch::Sender::new(false),
@@ -271,7 +253,7 @@ impl Handler for Interceptor {
         if !self.state().admits(&request, &info) {
             return pending().await;
         }
-        let purpose = Purpose::of(&info, request.body());
+        let body = request.body().clone();
         let response = match info.verb {
             _ if matches!(info.resource.as_str(), "" | "events" | "leases") => self.forward(request, user).await,
             _ if is_write => self.operator_write(request, user, &info).await,
@@ -283,7 +265,7 @@ impl Handler for Interceptor {
         // client-go tries a streaming list first, and falls back to an ordinary one.
         let is_optional = info.resource == "events" || query.flag("sendInitialEvents") || query.get("dryRun").is_some();
         if !is_optional {
-            self.state().note_response(&info, purpose, response.status());
+            self.state().note_response(&info, &body, response.status());
         }
         response
     }
@@ -299,20 +281,14 @@ impl State {
     }
 
     /// Records whether a request of the operator was rejected, or has made up for an earlier one.
-    fn note_response(&mut self, info: &RequestInfo, purpose: Purpose, status: http::StatusCode) {
-        let is_rejected = match status.as_u16() {
-            _ if matches!(info.subresource.as_str(), "exec" | "attach" | "portforward" | "proxy") => true,
-            400 | 403 | 405 | 413 | 415 | 422 | 500 => true,
-            // The namespace or the CRD does not exist.
-            404 => info.verb == Verb::Create && info.subresource.is_empty(),
-            _ => false,
-        };
-        if is_rejected && !self.journal.is_namespace_deleted(&info.namespace) {
-            let request = format!("`{} {}` ({status})", info.verb.name(), resource(info));
-            self.activity.rejected.insert(request.clone());
-            self.unresolved.insert(purpose, request);
-        } else if status.is_success() {
-            self.unresolved.remove(&purpose);
+    fn note_response(&mut self, info: &RequestInfo, body: &[u8], status: http::StatusCode) {
+        let is_unnamed = info.verb == Verb::Create && info.name.is_empty();
+        let name = if is_unnamed { name_in(body).unwrap_or_default() } else { info.name.clone() };
+        let object = format!("{}/{name}", info.namespace);
+        let attempt = Attempt { verb: info.verb, resource: resource(info), object, body, status };
+        if status.is_success() || !self.journal.is_namespace_deleted(&info.namespace) {
+            self.activity.rejected.extend(attempt.is_rejected().then(|| attempt.description()));
+            self.rejections.note(&attempt);
         }
     }
 

@@ -230,7 +230,8 @@ impl Journal {
         self.monitor.commit(&event.key, &Id::of(&value).to_string(), json, &self.secrets);
         let owners = items(&value["metadata"]["ownerReferences"]);
         let is_ownerless = !owners.is_empty() && owners.iter().all(|it| self.gone.contains(text(&it["uid"])));
-        let Some(object) = self.rules.reduce(value).map(Arc::new) else { return };
+        let Some(object) = self.rules.reduce(value) else { return };
+        let object = Arc::new(Object { revision: event.revision, ..object });
         let previous = match event.value {
             Some(_) => self.objects.insert(event.key.clone(), object.clone()),
             None => self.objects.remove(&event.key),

@@ -5,6 +5,7 @@ mod interceptor;
 mod isolation;
 mod journal;
 mod process;
+mod rejections;
 mod user;
 mod webhooks;
 

@@ -7,7 +7,7 @@ use crate::reference::{self, Reference};
 use crate::rig::{Line, Topic};
 use crate::run::{Guide, Recording};
 use crate::scenario::{Action, Sequence, Step};
-use crate::state::{Baseline, Checkpoint, Symptom};
+use crate::state::{Baseline, Checkpoint, Losses, Symptom};
 use crate::{Error, Finding, Limit, Oracle, Scope};
 use confidential::Redactor;
 use parking_lot::Mutex;
@@ -155,7 +155,10 @@ impl<'a> History<'a> {
     /// Compares a run's state after `actions` with that of at least `samples` new clusters.
     pub fn compare(&self, actions: &[Action], run: &Recording, samples: usize) -> Result<Comparison, Error> {
         // A loss of data counts even if the manifests do not work in a new cluster.
-        let lost = inputs::classify(actions, reference::recreated_in(run, actions.len()));
+        let losses = reference::losses_in(run, actions.len());
+        let mut lost = losses.map(|losses| [losses.recreated(), losses.replaced_claims()].concat()).unwrap_or_default();
+        Symptom::sort(&mut lost);
+        let lost = inputs::classify(actions, lost);
         if !lost.wrong.is_empty() {
             return Ok(Comparison::Compared { wrong: lost.wrong, tolerated: lost.tolerated });
         }
@@ -202,8 +205,12 @@ impl<'a> History<'a> {
         hints.extend(
             tolerated.first().filter(is_new).map(|it| format!("after `{steps}`, unlike in a new cluster: {it}")),
         );
-        if let Some(action) = actions.last().filter(|action| matches!(action.step, Step::Apply(_)))
-            && actions[..step - 1].iter().all(|earlier| earlier.edit.is_none())
+        let Some(action) = actions.last().filter(|action| matches!(action.step, Step::Apply(_))) else { return };
+        for claim in reference::losses_in(run, step).iter().flat_map(Losses::destroyed_claims) {
+            let deletion = Symptom::Deleted { object: claim.stable_id() };
+            hints.extend(is_new(&&deletion).then(|| format!("after `{steps}`, {deletion} with its data")));
+        }
+        if actions[..step - 1].iter().all(|earlier| earlier.edit.is_none())
             && !inputs::has_effect(action, &run.checkpoints[step - 1], &run.checkpoints[step])
         {
             hints.insert(format!("the operator changes nothing after `{action}`"));

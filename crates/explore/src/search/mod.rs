@@ -15,13 +15,14 @@ use crate::report::{missing_crds, unusable};
 use crate::rig::{Certificate, remove_ca_bundles};
 use crate::run::{Recording, Runner, Trial};
 use crate::scenario::{Action, Sequence};
-use crate::state::{Rules, Symptom};
+use crate::state::{Object, Rules, Symptom};
 use crate::verdict::shortfall;
 use crate::{Checks, Doubt, Environment, Error, Finding, Limit, Oracle, Outcome, Replay, Report, Scenario, Step};
 use history::History;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::mem::discriminant;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -384,9 +385,9 @@ impl Search<'_> {
                 actions[step - 1]
             ));
         }
-        let attempt = |is_known: &dyn Fn(&Symptom) -> bool| {
+        let attempt = |is_known: &dyn Fn(&Symptom) -> bool, rendered: &[Arc<Object>]| {
             let guide = reference.guide(&self.runner, perturbation)?;
-            let run = self.runner.run(actions, Some(&guide), Some(Trial { perturbation, is_known }))?;
+            let run = self.runner.run(actions, Some(&guide), Some(Trial { perturbation, is_known, rendered }))?;
             if let Some(symptom) = run.symptoms.first().filter(|_| !run.is_injected) {
                 self.unrepeated(symptom, "before a fault was injected");
             }
@@ -394,16 +395,30 @@ impl Search<'_> {
         };
         let is_known =
             |symptom: &Symptom| group(&mut self.outcome.lock().report, actions, perturbation, symptom).is_some();
-        let Some(run) = (0..ATTEMPTS).find_map(|_| attempt(&is_known).transpose()).transpose()? else {
-            return Ok(false);
-        };
+        let inject =
+            |rendered: &[Arc<Object>]| (0..ATTEMPTS).find_map(|_| attempt(&is_known, rendered).transpose()).transpose();
+        let Some(mut run) = inject(&[])? else { return Ok(false) };
+        let mut rendered = Vec::new();
+        let loses_secret =
+            |symptom: &Symptom| symptom.is_grave() && symptom.object().is_some_and(|id| id.builtin_kind() == "Secret");
+        if matches!(perturbation.fault, Fault::Upgrade {}) && run.symptoms.iter().any(loses_secret) {
+            // Only a second run of the earlier version shows which of its values are random.
+            rendered = reference::rendered_secrets(&run, perturbation.step);
+            if let Some(second) = inject(&rendered)? {
+                let samples = reference::rendered_secrets(&second, perturbation.step);
+                if !second.symptoms.is_empty() || reference.loses_only_rendered_values(&run, &samples) {
+                    run = second;
+                }
+            }
+        }
         let Some(symptom) = run.symptoms.first().cloned() else { return Ok(true) };
         if !is_known(&symptom) {
             if let Some(failure) = reference.extend(&self.runner)? {
                 self.unrepeated(&failure, "without any fault");
             }
             let is_same = |other: &Symptom| other.resembles(&symptom);
-            let repeat = || Ok::<_, Error>(attempt(&is_same)?.filter(|run| run.symptoms.iter().any(is_same)));
+            let repeat =
+                || Ok::<_, Error>(attempt(&is_same, &rendered)?.filter(|run| run.symptoms.iter().any(is_same)));
             if (0..ATTEMPTS).find_map(|_| repeat().transpose()).transpose()?.is_none() {
                 self.unrepeated(&symptom, &format!("if {perturbation}"));
                 return Ok(true);

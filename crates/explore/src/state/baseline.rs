@@ -166,11 +166,6 @@ impl Baseline {
         stopped.chain(deleted).map(|object| Symptom::Deleted { object }).collect()
     }
 
-    /// Returns whether an object gets an address or a random value when it is created.
-    pub fn has_generated_values(&self, id: &Id) -> bool {
-        matches!(id.builtin_kind(), "Service" | "Pod") || self.masked().iter().any(|(masked, _)| masked.stands_for(id))
-    }
-
     /// Returns whether a symptom is only unfinished work of `step`, which the next step leaves as it is.
     pub fn is_unfinished_work(&self, step: usize, symptom: &Symptom) -> bool {
         let views = step.checked_sub(1).and_then(|previous| self.runs[0].get(previous..));

@@ -1,6 +1,6 @@
 //! Decides whether the operator has destroyed data. No fault and no oracle excuses such a loss.
 
-use super::{Checkpoint, Id, Object, Symptom, is_within};
+use super::{Baseline, Checkpoint, Id, Object, Symptom, is_within};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -35,15 +35,38 @@ impl<'a> Losses<'a> {
         self.destroyed().map(Object::stable_id).filter(is_replaced).map(|object| Symptom::Deleted { object }).collect()
     }
 
-    /// Returns whether a difference from the references is a loss. A Secret may have to follow an object that the user
-    /// has deleted, if that returns with other generated values.
-    pub fn includes(&self, symptom: &Symptom, has_generated_values: impl Fn(&Id) -> bool) -> bool {
+    /// Returns the destroyed claims whose owner has got a new, empty claim instead.
+    pub fn replaced_claims(&self) -> Vec<Symptom> {
+        let is_replaced = |old: &&Object| {
+            let successors = || {
+                let claims =
+                    self.after.created.iter().filter(|new| is_claim(new) && new.id.namespace == old.id.namespace);
+                claims.filter(|new| new.exact.shares(&old.exact, ".metadata.ownerReferences"))
+            };
+            let has_data = |new: &Arc<Object>| {
+                new.exact.shares(&old.exact, ".spec.volumeName")
+                    || [".spec.dataSource.name", ".spec.dataSourceRef.name"]
+                        .iter()
+                        .any(|path| !new.text_at(path).is_empty() && !new.exact.shares(&old.exact, path))
+            };
+            successors().next().is_some() && !successors().any(has_data)
+        };
+        self.destroyed_claims().filter(is_replaced).map(|old| Symptom::Deleted { object: old.stable_id() }).collect()
+    }
+
+    pub fn destroyed_claims(&self) -> impl Iterator<Item = &'a Object> {
+        self.destroyed().filter(|object| is_claim(object))
+    }
+
+    /// Returns whether a difference from the references is a loss.
+    pub fn includes(&self, symptom: &Symptom) -> bool {
         let object = match symptom {
             Symptom::Deleted { object } => object,
-            Symptom::Regenerated { object, field }
-                if is_secret_value(object, &format!(".{field}"))
-                    && !self.given_up.iter().copied().any(has_generated_values) =>
-            {
+            Symptom::Regenerated { object, field } => {
+                let path = format!(".{field}");
+                if !is_secret_value(object, &path) || self.all_secrets(object, |old| self.is_derived(old, &path)) {
+                    return false;
+                }
                 object
             }
             _ => return false,
@@ -51,26 +74,79 @@ impl<'a> Losses<'a> {
         !self.given_up.iter().any(|id| object.stands_for(id))
     }
 
+    /// Returns whether a symptom only affects values that the operator renders identically in every run, which are no
+    /// data. `samples` has the Secrets that the same version has rendered in another run.
+    pub fn is_rendered(&self, symptom: &Symptom, samples: &[Arc<Object>], baseline: &Baseline) -> bool {
+        let samples_of = |old: &Object| {
+            let id = old.stable_id();
+            samples.iter().filter(move |sample| sample.stable_id() == id)
+        };
+        let repeats = |old: &Object, path: &str| samples_of(old).any(|it| it.fields.get(path) == old.fields.get(path));
+        match symptom {
+            Symptom::Deleted { object } => self.all_secrets(object, |old| {
+                samples_of(old).next().is_some()
+                    && secret_values(old).all(|(path, value)| repeats(old, path) || self.remains(old, value))
+            }),
+            Symptom::Regenerated { object, field } => {
+                self.all_secrets(object, |old| repeats(old, &format!(".{field}")))
+                    && !baseline.masked().contains(&(object.clone(), Some(field.clone())))
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns whether a name stands for Secrets that have changed or are gone, and all of them pass a test.
+    fn all_secrets(&self, name: &Id, test: impl Fn(&Object) -> bool) -> bool {
+        let is_kept =
+            |old: &Object| self.after.objects.iter().any(|new| new.uid == old.uid && new.fields == old.fields);
+        let objects = self.before.objects.iter().map(Arc::as_ref);
+        let mut secrets = objects.filter(|old| name.stands_for(&old.id) && !is_kept(old)).peekable();
+        name.builtin_kind() == "Secret" && secrets.peek().is_some() && secrets.all(test)
+    }
+
+    /// Returns whether a value of a Secret has only followed the objects that the user has given up, such as the address
+    /// of a Service. An object that returns after the Secret has changed cannot be the source.
+    fn is_derived(&self, secret: &Object, path: &str) -> bool {
+        let successor = |old: &Object| self.after.objects.iter().find(|new| new.id == old.id);
+        let Some(changed) = successor(secret) else { return false };
+        let is_source = |old: &&Arc<Object>| {
+            self.given_up.contains(&old.id)
+                && self.after.created.iter().any(|new| new.id == old.id && new.revision < changed.revision)
+        };
+        let sources = self.before.objects.iter().filter(is_source);
+        let substitutions = sources.filter_map(|old| Some(old.exact.substitutions(&successor(old)?.exact)));
+        secret.exact.follows(&changed.exact, path, &substitutions.flatten().collect::<Vec<_>>())
+    }
+
     /// Returns whether an object is a Secret whose values all remain in other Secrets.
     fn is_copied(&self, object: &Object) -> bool {
-        let remaining = || self.after.objects.iter().filter(|other| other.uid != object.uid);
-        object.id.builtin_kind() == "Secret"
-            && secret_values(object).all(|value| remaining().flat_map(|it| secret_values(it)).any(|it| it == value))
+        object.id.builtin_kind() == "Secret" && secret_values(object).all(|(_, value)| self.remains(object, value))
     }
+
+    /// Returns whether another Secret has a value of this one.
+    fn remains(&self, secret: &Object, value: &Value) -> bool {
+        let others = self.after.objects.iter().filter(|other| other.uid != secret.uid);
+        others.flat_map(|other| secret_values(other)).any(|(_, other)| other == value)
+    }
+}
+
+fn is_claim(object: &Object) -> bool {
+    object.id.builtin_kind() == "PersistentVolumeClaim"
 }
 
 pub(super) fn is_secret_value(id: &Id, path: &str) -> bool {
     id.builtin_kind() == "Secret" && is_within(path, ".data")
 }
 
-fn secret_values(object: &Object) -> impl Iterator<Item = &Value> {
-    object.fields.iter().filter(|(path, _)| is_secret_value(&object.id, path)).map(|(_, value)| value)
+fn secret_values(object: &Object) -> impl Iterator<Item = (&String, &Value)> {
+    object.fields.iter().filter(|(path, _)| is_secret_value(&object.id, path))
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::Rules;
     use super::*;
+    use base64::prelude::{BASE64_STANDARD, Engine};
     use serde_json::json;
 
     fn object(kind: &str, owner: &str) -> Arc<Object> {
@@ -85,11 +161,84 @@ mod tests {
         let state = Checkpoint { objects, ..Checkpoint::default() };
         let losses = Losses::new(&state, &state, |id| id.kind == "StatefulSet");
         let id = |index: usize| state.objects[index].id.clone();
-        let is_lost = |index| losses.includes(&Symptom::Deleted { object: id(index) }, |_| true);
+        let is_lost = |index| losses.includes(&Symptom::Deleted { object: id(index) });
         assert_eq!([0, 1, 2].map(is_lost), [false, false, true]);
         let overwritten = Symptom::Regenerated { object: id(2), field: "data.password".to_owned() };
-        assert!(losses.includes(&overwritten, |_| false));
-        assert!(!losses.includes(&overwritten, |_| true));
+        assert!(losses.includes(&overwritten));
+    }
+
+    fn version(revision: store::Revision, object: Value) -> Arc<Object> {
+        Object { revision, ..Rules::default().reduce(object).unwrap() }.into()
+    }
+
+    fn secret(value: &str) -> Arc<Object> {
+        version(5, json!({"kind": "Secret", "metadata": {"name": "a"}, "data": {"v": BASE64_STANDARD.encode(value)}}))
+    }
+
+    fn state(objects: Vec<Arc<Object>>) -> Checkpoint {
+        Checkpoint { objects, ..Checkpoint::default() }
+    }
+
+    #[test]
+    fn a_deleted_object_excuses_only_the_values_that_were_copied_from_it() {
+        let service = |revision, address: &str| {
+            version(revision, json!({"kind": "Service", "metadata": {"name": "a"}, "spec": {"clusterIP": address}}))
+        };
+        for (old, new, returns_at, is_lost) in [
+            ("one", "two", 4, true),
+            ("one@10.0.0.1:80", "one@10.0.0.12:80", 4, false),
+            ("one@10.0.0.1:80", "two@10.0.0.12:80", 4, true),
+            ("10.0.0.1", "10.0.0.12", 6, true),
+            ("10.0.0.1", "", 4, true),
+        ] {
+            let before = state(vec![secret(old), service(1, "10.0.0.1")]);
+            let returned = service(returns_at, "10.0.0.12");
+            let after = Checkpoint { created: vec![returned.clone()], ..state(vec![secret(new), returned]) };
+            let symptom = Symptom::Regenerated { object: secret(old).id.clone(), field: "data.v".to_owned() };
+            assert_eq!(Losses::new(&before, &after, |id| id.kind == "Service").includes(&symptom), is_lost, "{new}");
+        }
+    }
+
+    #[test]
+    fn values_that_every_run_renders_are_no_data() {
+        let [before, after] = ["old", "new"].map(|value| state(vec![secret(value)]));
+        let object = secret("old").id.clone();
+        let symptoms =
+            [Symptom::Deleted { object: object.clone() }, Symptom::Regenerated { object, field: "data.v".to_owned() }];
+        for (sample, reference, expected) in [
+            (Some("old"), "new", [true, true]),
+            (Some("old"), "random", [true, false]),
+            (Some("random"), "new", [false, false]),
+            (None, "new", [false, false]),
+        ] {
+            let [first, second] = ["new", reference].map(|value| [state(vec![secret(value)])]);
+            let baseline = Baseline::new(&[&first, &second], None);
+            let samples = Vec::from_iter(sample.map(secret));
+            let is_rendered =
+                |symptom| Losses::new(&before, &after, |_| false).is_rendered(symptom, &samples, &baseline);
+            assert_eq!(symptoms.each_ref().map(is_rendered), expected, "{sample:?} {reference}");
+        }
+    }
+
+    #[test]
+    fn an_empty_claim_of_the_same_owner_is_a_replacement() {
+        let claim = |name: &str, owner: &str, spec: &Value| {
+            let metadata = json!({"name": name, "uid": name, "ownerReferences": [{"kind": "Db", "name": owner}]});
+            version(1, json!({"kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}))
+        };
+        let before = state(vec![claim("old", "a", &json!({"volumeName": "v"}))]);
+        for (owner, spec, expected) in [
+            ("a", json!({}), 1),
+            ("b", json!({}), 0),
+            ("a", json!({"volumeName": "v"}), 0),
+            ("a", json!({"dataSource": {"name": "old"}}), 0),
+        ] {
+            let created = vec![claim("new", owner, &spec)];
+            let after = Checkpoint { deleted: before.objects.clone(), created, ..Checkpoint::default() };
+            let losses = Losses::new(&before, &after, |_| false);
+            assert_eq!(losses.replaced_claims().len(), expected, "{owner} {spec}");
+            assert_eq!(losses.destroyed_claims().count(), 1);
+        }
     }
 
     #[test]

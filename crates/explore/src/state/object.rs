@@ -1,5 +1,6 @@
 //! Reduces an object to the fields that should not depend on timing.
 
+use super::exact::Exact;
 use super::{Fields, Ignore, differing, flatten_pruned, is_within};
 use confidential::{Exposure, mentions_secret};
 use regex::{Captures, Regex};
@@ -9,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::hash::{BuildHasher, Hash, Hasher, RandomState};
 use std::sync::LazyLock;
+use store::Revision;
 
 /// The kinds that lose data, credentials or an address when they are recreated.
 const DATA_KINDS: [&str; 6] =
@@ -101,11 +103,14 @@ impl fmt::Display for Id {
 pub(crate) struct Object {
     pub id: Id,
     pub uid: String,
+    /// The commit of this version, or 0 outside a run.
+    pub revision: Revision,
     pub has_generated_name: bool,
     /// Whether a built-in controller derives it from an object that is compared in its place.
     pub is_derived: bool,
     pub bears_data: bool,
     pub fields: Fields,
+    pub exact: Exact,
     /// Digests of the values that differ between runs but not within one: the exact Pod template, and each UUID.
     pub digests: BTreeMap<String, u64>,
 }
@@ -148,7 +153,7 @@ impl Object {
         Id { name: prefix.map_or_else(|| self.id.name.clone(), |prefix| format!("{prefix}*")), ..self.id.clone() }
     }
 
-    fn text_at(&self, path: &str) -> &str {
+    pub(super) fn text_at(&self, path: &str) -> &str {
         self.fields.get(path).map_or("", text)
     }
 
@@ -242,6 +247,7 @@ impl Rules {
                 || ignores.iter().any(|ignore| ignore.covers_field(path))
         };
         let digests = digests(&value, id.is_workload(), is_masked);
+        let exact = Exact::of(&id, text(&metadata["uid"]), &value);
         let generation = &metadata["generation"];
         normalize(&mut value, Place { exposure, generation, literals: &self.literals, in_status: false });
         let fields = flatten_pruned(&value, is_masked);
@@ -252,7 +258,9 @@ impl Rules {
             is_derived: is_derived(&id, &metadata),
             bears_data: DATA_KINDS.contains(&kind)
                 || self.data_kinds.iter().any(|it| it.eq_ignore_ascii_case(&id.kind)),
+            revision: 0,
             fields,
+            exact,
             digests,
             id,
         })

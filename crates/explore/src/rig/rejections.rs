@@ -1,0 +1,238 @@
+//! Decides which requests of the operator never succeed.
+
+use crate::state::{flatten, is_within, text};
+use apiserver::request::Verb;
+use http::StatusCode;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The idle time within which the operator's cache has received a change.
+const CACHE_LAG: Duration = Duration::from_millis(200);
+/// The fields of a patch that only select its object.
+const IDENTITY: [&str; 6] =
+    [".apiVersion", ".kind", ".metadata.name", ".metadata.namespace", ".metadata.resourceVersion", ".metadata.uid"];
+
+/// A request of the operator, with its result.
+pub(super) struct Attempt<'a> {
+    pub verb: Verb,
+    /// The plural, followed by the subresource if there is one.
+    pub resource: String,
+    /// `NAMESPACE/NAME`.
+    pub object: String,
+    pub body: &'a [u8],
+    pub status: StatusCode,
+}
+
+/// The purpose of a request. A create, an update and a patch of one object have the same purpose.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Purpose {
+    verb: &'static str,
+    resource: String,
+    object: String,
+}
+
+/// The failed requests of a run.
+#[derive(Default)]
+pub(crate) struct Rejections {
+    failures: BTreeMap<Purpose, Vec<Failure>>,
+    /// The operator's idle time since the last change. Unlike a number of retries, it does not depend on the load.
+    quiet: Duration,
+}
+
+/// The attempts of one request that have failed in the same way.
+struct Failure {
+    description: String,
+    fields: BTreeSet<String>,
+    /// Whether the server rejects the content. If the operator sends it again, no other write has made up for it.
+    is_invalid: bool,
+    /// Whether it was rejected, and no request with its purpose has succeeded since.
+    is_open: bool,
+    /// Whether it was still recurring at the end of a step.
+    is_persistent: bool,
+    /// Whether it has occurred in the present step, and may recur.
+    is_recent: bool,
+    /// The times of the first and the last attempt since the last change.
+    streak: Option<(Duration, Duration)>,
+}
+
+impl Attempt<'_> {
+    /// Returns whether the request cannot succeed as it is.
+    pub fn is_rejected(&self) -> bool {
+        let subresource = self.resource.split_once('/').map(|(_, subresource)| subresource);
+        match self.status.as_u16() {
+            _ if matches!(subresource, Some("exec" | "attach" | "portforward" | "proxy")) => true,
+            400 | 403 | 405 | 413 | 415 | 422 | 500 => true,
+            // The namespace or the CRD does not exist.
+            404 => self.verb == Verb::Create && subresource.is_none(),
+            _ => false,
+        }
+    }
+
+    pub fn description(&self) -> String {
+        format!("`{} {}` ({})", self.verb.name(), self.resource, self.status)
+    }
+
+    fn purpose(&self) -> Purpose {
+        let is_put = matches!(self.verb, Verb::Create | Verb::Update | Verb::Patch);
+        let verb = if is_put { "write" } else { self.verb.name() };
+        Purpose { verb, resource: self.resource.clone(), object: self.object.clone() }
+    }
+
+    /// Returns the paths that a patch sets. No path stands for the whole object.
+    fn fields(&self) -> BTreeSet<String> {
+        let mut fields = match (self.verb == Verb::Patch).then(|| serde_json::from_slice(self.body)) {
+            Some(Ok(Value::Array(operations))) => {
+                let path = |operation: &Value| text(&operation["path"]).replace('/', ".").replace("~1", "/");
+                operations.iter().map(path).collect()
+            }
+            Some(Ok(patch)) => flatten(&patch, |_| false).into_keys().collect(),
+            _ => BTreeSet::new(),
+        };
+        fields.retain(|path| !IDENTITY.contains(&path.as_str()));
+        fields
+    }
+}
+
+impl Rejections {
+    /// Records a request that has failed, or that may have made up for earlier ones.
+    pub(super) fn note(&mut self, attempt: &Attempt<'_>) {
+        // A create gets 409 if its object exists already, which is its purpose.
+        let is_conflict = attempt.status == StatusCode::CONFLICT && attempt.verb != Verb::Create;
+        if attempt.is_rejected() || is_conflict {
+            self.note_failure(attempt);
+        } else if attempt.status.is_success() {
+            self.note_success(attempt);
+        }
+    }
+
+    /// Sets the operator's idle time since the last change, which is zero right after one.
+    pub fn set_quiet(&mut self, quiet: Duration) {
+        self.quiet = quiet;
+        if quiet.is_zero() {
+            self.failures.values_mut().flatten().for_each(|failure| failure.streak = None);
+        }
+    }
+
+    /// Returns whether a failure of the present step may still turn out to persist.
+    pub fn is_undecided(&self) -> bool {
+        self.failures.values().flatten().any(|failure| failure.is_recent)
+    }
+
+    /// Marks the failures that keep recurring although nothing changes.
+    pub fn end_step(&mut self) {
+        for failure in self.failures.values_mut().flatten() {
+            failure.is_recent = false;
+            if let Some((first, last)) = failure.streak.take() {
+                // An exponential backoff waits about as long as all its earlier retries took.
+                let span = last.saturating_sub(first);
+                failure.is_persistent |= span >= CACHE_LAG && self.quiet.saturating_sub(last) <= span * 2;
+            }
+        }
+    }
+
+    /// Describes the requests whose purpose no later request has achieved.
+    pub fn unresolved(&self) -> BTreeSet<String> {
+        let failures = self.failures.values().flatten().filter(|failure| failure.is_open || failure.is_persistent);
+        failures.map(|failure| failure.description.clone()).collect()
+    }
+
+    fn note_failure(&mut self, attempt: &Attempt<'_>) {
+        let description = attempt.description();
+        let fields = attempt.fields();
+        let failures = self.failures.entry(attempt.purpose()).or_default();
+        let index = failures.iter().position(|other| other.description == description && other.fields == fields);
+        let earlier = index.map(|index| failures.swap_remove(index));
+        let first = earlier.as_ref().and_then(|failure| failure.streak).map_or(self.quiet, |(first, _)| first);
+        failures.push(Failure {
+            description,
+            fields,
+            is_invalid: matches!(attempt.verb, Verb::Update | Verb::Patch)
+                && matches!(attempt.status.as_u16(), 400 | 413 | 422 | 500),
+            is_open: attempt.is_rejected(),
+            is_persistent: earlier.is_some_and(|failure| failure.is_persistent),
+            is_recent: true,
+            streak: Some((first, self.quiet)),
+        });
+    }
+
+    fn note_success(&mut self, attempt: &Attempt<'_>) {
+        let Some(failures) = self.failures.get_mut(&attempt.purpose()) else { return };
+        let fields = attempt.fields();
+        failures.retain_mut(|failure| {
+            let is_related = overlap(&failure.fields, &fields);
+            failure.is_open = false;
+            failure.is_persistent &= !is_related;
+            failure.is_invalid || !is_related
+        });
+    }
+}
+
+fn overlap(first: &BTreeSet<String>, second: &BTreeSet<String>) -> bool {
+    let is_shared = |path: &String| second.iter().any(|other| is_within(path, other) || is_within(other, path));
+    first.is_empty() || second.is_empty() || first.iter().any(is_shared)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Parses words of the form `REQUEST:STATUS`. Any request but `create` and `update` is a patch of that field.
+    /// Each `.` is 100ms of idle time, `!` is a change, and `>` ends a step.
+    fn is_unresolved(words: &str) -> bool {
+        let mut rejections = Rejections::default();
+        for word in words.split_whitespace().chain([">"]) {
+            match word.split_once(':') {
+                None if word == ">" => rejections.end_step(),
+                None if word == "!" => rejections.set_quiet(Duration::ZERO),
+                None => word.chars().for_each(|_| rejections.set_quiet(rejections.quiet + Duration::from_millis(100))),
+                Some((request, status)) => rejections.note(&Attempt {
+                    verb: match request {
+                        "create" => Verb::Create,
+                        "update" => Verb::Update,
+                        _ => Verb::Patch,
+                    },
+                    resource: "deployments".to_owned(),
+                    object: "default/a".to_owned(),
+                    body: format!(r#"{{"metadata": {{"resourceVersion": "1"}}, "{request}": 1}}"#).as_bytes(),
+                    status: status.parse().unwrap(),
+                }),
+            }
+        }
+        !rejections.unresolved().is_empty()
+    }
+
+    #[test]
+    fn a_conflict_counts_only_if_it_keeps_recurring_at_rest() {
+        for (words, expected) in [
+            ("a:409 ... a:409 ...", true),
+            ("a:409 . a:409 .. a:409 .... a:409 .......", true),
+            ("a:409 b:200 ... a:409 b:200 > ! b:200 ...", true),
+            ("a:409 ... a:409 > ! a:200", false),
+            ("... a:409 ...", false),
+            ("a:409 a:409 a:409 a:409 a:409 . a:409 .", false),
+            ("a:409 ... a:409 .........", false),
+            ("a:409 ... ! ... a:409", false),
+            ("a:409 a:200 ... a:409 a:200 ... a:409", false),
+            ("create:409 ... create:409", false),
+        ] {
+            assert_eq!(is_unresolved(words), expected, "{words}");
+        }
+    }
+
+    #[test]
+    fn another_write_does_not_make_up_for_a_rejection_that_recurs() {
+        for (words, expected) in [
+            ("a:422", true),
+            ("a:422 b:200 ... a:422 b:200", true),
+            ("a:403 b:200 ... a:403 b:200", true),
+            ("update:422 update:200 ... update:422 update:200", true),
+            ("a:422 ... a:422 create:201 ! ...", false),
+            ("a:422 ... a:422 > ! a:200", false),
+            ("a:415 update:200 ... a:415 update:200", false),
+            ("create:422 update:200 ... create:422 update:200", false),
+        ] {
+            assert_eq!(is_unresolved(words), expected, "{words}");
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! Traces the values of Secrets to the objects from which they were copied.
+
+use super::loss::is_secret_value;
+use super::{Id, differing, flatten};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::Ipv4Addr;
+
+/// The unmasked scalars of an object by their paths. They are confidential, so they can only be compared.
+#[derive(Clone)]
+pub(crate) struct Exact(BTreeMap<String, Vec<u8>>);
+
+/// An old value, and the new one that has taken its place.
+pub(super) struct Substitution<'a>(&'a [u8], &'a [u8]);
+
+impl Exact {
+    pub(super) fn of(id: &Id, uid: &str, object: &Value) -> Exact {
+        let scalars = flatten(object, |_| false).into_iter().map(|(path, value)| {
+            let bytes = match value {
+                Value::String(text) if is_secret_value(id, &path) => {
+                    let bytes = STANDARD.decode(text).unwrap_or_default();
+                    certified_addresses(&bytes).unwrap_or(bytes)
+                }
+                Value::String(text) => text.into_bytes(),
+                other => other.to_string().into_bytes(),
+            };
+            (path, bytes)
+        });
+        Exact(scalars.chain([(".metadata.uid".to_owned(), uid.into())]).collect())
+    }
+
+    /// Returns whether both have the same value at a path.
+    pub(super) fn shares(&self, other: &Exact, path: &str) -> bool {
+        self.0.get(path).is_some_and(|value| other.0.get(path) == Some(value))
+    }
+
+    pub(super) fn substitutions<'a>(&'a self, new: &'a Exact) -> impl Iterator<Item = Substitution<'a>> {
+        differing(&self.0, &new.0).filter_map(|(_, old, new)| Some(Substitution(old?, new?)))
+    }
+
+    /// Returns whether the substitutions explain the whole change of a value. A key is renewed with its certificate.
+    pub(super) fn follows(&self, new: &Exact, path: &str, substitutions: &[Substitution<'_>]) -> bool {
+        let certificate = path.strip_suffix(".key").map(|stem| format!("{stem}.crt"));
+        let paths = certificate.as_deref().into_iter().chain([path]);
+        let mut versions = paths.filter_map(|path| self.0.get(path).zip(new.0.get(path)));
+        versions.any(|(old, new)| old != new && is_substituted(old, new, substitutions))
+    }
+}
+
+impl fmt::Debug for Exact {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("<masked>")
+    }
+}
+
+fn is_substituted(mut old: &[u8], mut new: &[u8], substitutions: &[Substitution<'_>]) -> bool {
+    while old != new {
+        let rests = substitutions
+            .iter()
+            .filter_map(|Substitution(from, to)| old.strip_prefix(*from).zip(new.strip_prefix(*to)));
+        (old, new) = match rests.min_by_key(|(rest, _)| rest.len()) {
+            Some(rests) => rests,
+            None if old.first() == new.first() => (&old[1..], &new[1..]),
+            None => return false,
+        };
+    }
+    true
+}
+
+/// Returns the IPv4 addresses in a PEM certificate. Its other bytes change whenever it is issued.
+fn certified_addresses(pem: &[u8]) -> Option<Vec<u8>> {
+    /// The encoded identifier of the subjectAltName extension.
+    const NAMES: &[u8] = b"\x06\x03\x55\x1d\x11";
+    let (body, _) = str::from_utf8(pem).ok()?.strip_prefix("-----BEGIN CERTIFICATE-----")?.split_once('-')?;
+    let der = STANDARD.decode(body.split_whitespace().collect::<String>()).ok()?;
+    let mut names = &der[memchr::memmem::find(&der, NAMES)? + NAMES.len()..];
+    // An optional critical flag precedes a string, which holds the sequence of names.
+    names = names.strip_prefix(b"\x01\x01\xff").unwrap_or(names);
+    names = split_element(split_element(names)?.0)?.0;
+    let mut addresses = Vec::new();
+    while let Some((_, rest)) = split_element(names) {
+        if let [0x87, 4, a, b, c, d, ..] = *names {
+            addresses.push(Ipv4Addr::new(a, b, c, d).to_string());
+        }
+        names = rest;
+    }
+    Some(addresses.join(" ").into_bytes())
+}
+
+/// Splits DER into the content of its first element, and the other elements.
+fn split_element(der: &[u8]) -> Option<(&[u8], &[u8])> {
+    match der {
+        [_, 0x82, high, low, rest @ ..] => rest.split_at_checked(u16::from_be_bytes([*high, *low]).into()),
+        [_, 0x81, length, rest @ ..] | [_, length @ 0..=0x7f, rest @ ..] => rest.split_at_checked((*length).into()),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_certificate_and_its_key_follow_an_address() {
+        let issue = |address: &str| {
+            let pem = rcgen::generate_simple_self_signed(["db".to_owned(), address.to_owned()]).unwrap().cert.pem();
+            let secret = serde_json::json!({"kind": "Secret", "data": {"tls.crt": STANDARD.encode(pem)}});
+            Exact::of(&Id::of(&secret), "", &secret)
+        };
+        let moved = [Substitution(b"10.0.0.1", b"10.0.0.2")];
+        for (address, path, expected) in [
+            ("10.0.0.2", ".data.tls.crt", true),
+            ("10.0.0.2", ".data.tls.key", true),
+            ("10.0.0.2", ".data.ca.key", false),
+            ("10.0.0.1", ".data.tls.crt", false),
+        ] {
+            assert_eq!(issue("10.0.0.1").follows(&issue(address), path, &moved), expected, "{address} {path}");
+        }
+    }
+}
