@@ -120,4 +120,12 @@ async fn a_dependency_without_a_scope_blocks_only_the_namespace_where_it_fails()
     f.there("wind-a", "unscoped").await;
     f.ready(GTR, "", "unscoped", "False", "dependency base not ready").await;
     assert_eq!(f.find("ConfigMap", "solar-a", "unscoped").await, None);
+    f.apply(&gtr(
+        "last",
+        &format!("dependsOn: [{{name: unscoped}}]\nresources: [{{rawItems: [{}]}}]", map("last", "any")),
+    ))
+    .await;
+    f.there("wind-a", "last").await;
+    f.ready(GTR, "", "last", "False", "dependency unscoped not ready").await;
+    assert_eq!(f.find("ConfigMap", "solar-a", "last").await, None);
 }

@@ -39,6 +39,8 @@ pub(crate) struct Progress {
 pub(super) enum Wait {
     /// The Ready condition reports this error.
     Reported(String),
+    /// Like `Reported`, for a replication without a scope, of whose targets only those in some places wait.
+    Partial(String, Failures),
     /// A dependency is about to reconcile the same new namespace, and then queues the replication for it.
     Turn,
 }
@@ -124,16 +126,22 @@ impl<'a> Gate<'a> {
             inventory.lock().in_namespace(namespace).filter(has_moved).map(|it| it.identity.object()),
         );
         // A replication without a scope renders the targets of all tenants at once.
-        let is_elsewhere = |key: &ObjectKey| {
-            let owner = self.shared.tenancy.tenant_of(&key.namespace).filter(|_| tenant == NO_TENANT);
-            owner.is_some_and(|owner| self.wait(&owner, &key.namespace, true).is_none())
-        };
+        let is_partial = tenant == NO_TENANT && self.wait("", "", false).is_none();
+        let owner = |key: &ObjectKey| self.shared.tenancy.tenant_of(&key.namespace).unwrap_or_default();
+        let is_elsewhere = |key: &ObjectKey| is_partial && self.wait(&owner(key), &key.namespace, true).is_none();
         let is_exempt =
             |key: &ObjectKey| key.group == RBAC && is_listed(key) || moved.contains(key) || is_elsewhere(key);
         let withheld =
             Vec::from_iter(targets.extract_if(.., |target| !object(target).is_some_and(|key| is_exempt(&key))));
-        self.withheld.extend(withheld.iter().filter_map(|target| Some((object(target)?, tenant.to_owned()))));
-        Some(wait)
+        let mut places = Failures::default();
+        for key in withheld.iter().filter_map(object) {
+            places.mark(&owner(&key), &key.namespace);
+            self.withheld.insert((key, tenant.to_owned()));
+        }
+        match wait {
+            Wait::Reported(error) if is_partial => Some(Wait::Partial(error, places)),
+            wait => Some(wait),
+        }
     }
 
     /// Returns whether an item without a target is pruned although its place waits. The rendering may lack what a dependency

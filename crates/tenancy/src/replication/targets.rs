@@ -311,7 +311,14 @@ impl<'a> Collector<'a> {
         let wait = self.gate.as_mut().and_then(|gate| gate.admit(tenant, namespace, &mut targets));
         self.desired.append(&mut targets);
         match (wait, failure) {
-            (Some(Wait::Reported(error)), _) | (_, Some(error)) => self.failures.add(tenant, namespace, error),
+            (Some(Wait::Partial(error, places)), None) => {
+                self.failures.add(tenant, namespace, error);
+                self.failures.include(&places);
+                self.has_succeeded = true;
+            }
+            (Some(Wait::Reported(error) | Wait::Partial(error, _)), _) | (_, Some(error)) => {
+                self.failures.add(tenant, namespace, error)
+            }
             (Some(Wait::Turn), None) => return Ok(()),
             (None, None) => self.has_succeeded = true,
         }
