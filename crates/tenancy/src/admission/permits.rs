@@ -1,6 +1,6 @@
 //! Permits, before they are written.
 
-use crate::api::labels::{REQUESTED_IN, SIGNATURE, TENANT_NAMESPACES};
+use crate::api::labels::{ORIGINAL_UID, REQUESTED_IN, SIGNATURE, TENANT_NAMESPACES};
 use crate::api::permit::{Permit, Template};
 use crate::index::is_terminating;
 use crate::permit::deadline::time;
@@ -89,6 +89,10 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: &Value) -
         return Err(
             "spec.requester must be the sender, but a mutating webhook was skipped or has changed it".to_owned()
         );
+    }
+    // A restored permit only expires, and Velero creates it before its template.
+    if object.annotation(ORIGINAL_UID).is_some() && is_administrator(shared, request) {
+        return Ok(());
     }
     request.namespace.clone_into(&mut permit.metadata.namespace);
     let (spec, name) = (&permit.spec, &permit.spec.template.name);

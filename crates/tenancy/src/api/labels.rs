@@ -54,6 +54,8 @@ pub const HAS_TENANT: &str = "tenancy.stanchion.dev/has-tenant";
 pub const MOVED: &str = keeper::internal::moves::MOVED;
 /// The annotation of a permit with the tenant in which it was requested.
 pub const REQUESTED_IN: &str = "permit.stanchion.dev/tenant";
+/// Annotation of a permit: the UID that it had when the controller first saw it.
+pub(crate) const ORIGINAL_UID: &str = "tenancy.stanchion.dev/original-uid";
 /// The annotation of a permit with the other namespaces of that tenant in which it has targets, separated by commas.
 pub const TENANT_NAMESPACES: &str = "permit.stanchion.dev/tenant-namespaces";
 /// The annotation of a namespace with its granted ResourcePoolClaims, which a restore brings back later than the namespace.

@@ -9,8 +9,7 @@ mod targets;
 use super::approval;
 use super::deadline::{self, deadline, time};
 use super::record::{phase, reason_by};
-use crate::api::labels::FINALIZER;
-use crate::api::labels::REQUESTED_IN;
+use crate::api::labels::{FINALIZER, ORIGINAL_UID, REQUESTED_IN};
 use crate::api::permit::{Actor, Failure, Permit, Phase, Stage, Transition};
 use crate::index::{TENANT_LABEL, is_terminating};
 use crate::resources::boundary;
@@ -32,8 +31,6 @@ use targets::{problems, withdrawn};
 
 /// The prefix of the keys of permits in the keeper.
 pub(crate) const PREFIX: &str = "permit/";
-/// Annotation of a permit: the UID that it had when the controller first saw it.
-const ORIGINAL_UID: &str = "tenancy.stanchion.dev/original-uid";
 const MOVED: &str = "its namespace has moved to another tenant; request a new permit";
 /// The message of a permit that expires because its UID has changed.
 const RESTORED: &str = "the permit was restored or copied, and may have been revoked since; request a new one";
