@@ -32,6 +32,17 @@ impl Displaced {
         self.before.is_null() && !self.after.is_null()
     }
 
+    /// Adapts the record of a list of objects, such as subjects, that someone has edited but that still has an element of the
+    /// permit. The edit stays, and must not make that element permanent.
+    fn rebased(&self, live: &Value) -> Option<Displaced> {
+        let current = find(live, &self.path).filter(|current| **current != self.after)?;
+        let (before, after, elements) = (self.before.as_array()?, self.after.as_array()?, current.as_array()?);
+        let is_added = |it: &Value| it.as_object().is_some() && after.contains(it) && !before.contains(it);
+        let replaced = before.iter().filter(|it| !after.contains(it) && !elements.contains(it));
+        let before = Vec::from_iter(replaced.chain(elements.iter().filter(|it| !is_added(it))).cloned()).into();
+        elements.iter().any(is_added).then(|| Displaced { path: self.path.clone(), before, after: current.clone() })
+    }
+
     /// Returns whether an object still has the value that the permit has put in place.
     fn is_in_effect(&self, object: &Value) -> bool {
         !self.is_shared() && find(object, &self.path).unwrap_or(&Value::Null) == &self.after
@@ -79,8 +90,10 @@ pub(crate) fn restore(live: &Value, manager: &str) -> Operations {
     let Some(key) = annotation(manager) else { return Operations::new() };
     let others = of_others(live, manager);
     let is_due = |it: &Displaced| is_content(&it.path) && it.is_in_effect(live) && !others.contains(it);
-    let mut due =
-        Vec::from_iter(read(live.annotation(&key)).into_iter().filter(|it| !it.before.is_null() && is_due(it)));
+    let rebase =
+        |it: Displaced| it.rebased(live).filter(|_| others.iter().all(|other| other.path != it.path)).unwrap_or(it);
+    let records = read(live.annotation(&key)).into_iter().map(rebase);
+    let mut due = Vec::from_iter(records.filter(|it| !it.before.is_null() && is_due(it)));
     let mut result = live.clone();
     for Displaced { path, before, .. } in &due {
         result.set_at(&steps(path), before.clone());

@@ -387,6 +387,16 @@ pub fn summary(held: &[(String, &str, Reason)]) -> String {
     parts.join("; ")
 }
 
+/// Returns whether the fields of an object decide who may do what, or use how much.
+pub(crate) fn governs_access(key: &ObjectKey) -> bool {
+    matches!(
+        kind_of(key),
+        ("rbac.authorization.k8s.io" | "capsule.clastix.io", _)
+            | ("", "ResourceQuota" | "LimitRange")
+            | ("networking.k8s.io", "NetworkPolicy")
+    )
+}
+
 pub(crate) fn kind_of(object: &ObjectKey) -> (&str, &str) {
     (&object.group, &object.kind)
 }

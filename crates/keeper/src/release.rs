@@ -19,7 +19,7 @@ use crate::needs::Linkable;
 use crate::plan::{self, DELETING, Heirs, Sharing, Target};
 use crate::policy::Deletion;
 use crate::promise::{self, Declarer};
-use crate::prune::{Guard, NAMESPACE, is_generated};
+use crate::prune::{Guard, NAMESPACE, governs_access, is_generated};
 use crate::removal::links::mounted;
 use crate::removal::{
     Cause, Content, Contents, Dependents, Facts, Need, Ownership, Standing, Verdict, contains, decide, has_contents,
@@ -373,9 +373,12 @@ impl Work<'_> {
         {
             exists = Work { cluster, ..*self }.disown(verdict, target, observed, writes).await;
         }
-        let undoes_permit = self.parent.family == Family::ResourcePermit && verdict != Verdict::Orphan;
-        if undoes_permit && exists.as_ref().is_err_and(is_denial) {
-            Box::pin(self.withdraw_in_part(target, &observed.facts, *sharing)).await?;
+        let ends_access = match self.parent.family {
+            Family::ResourcePermit => verdict != Verdict::Orphan,
+            Family::Replications => verdict == Verdict::Withdraw && governs_access(&key),
+        };
+        if ends_access && exists.as_ref().is_err_and(is_denial) {
+            Box::pin(self.withdraw_in_part(target, &observed.facts)).await?;
         }
         if exists? && matches!(verdict, Verdict::HandOver) && plan::is_created(live, target, sharing.rivals) {
             index.lock().hand_over(&key);
@@ -409,7 +412,12 @@ impl Work<'_> {
         }
         if fields && !plan::leaves_fields(live, target, facts, &self.guard.rules) {
             *writes += 1;
-            latest = Some(self.take_fields(target, latest.as_ref().unwrap_or(live)).await?);
+            let withdrawn = self.take_fields(target, latest.as_ref().unwrap_or(live)).await?;
+            if managed::applied(&withdrawn, manager).is_some_and(managed::has_body) {
+                let message = format!("{} keeps the fields that could not be removed; review it", id.object());
+                self.surroundings.iter().for_each(|it| it.warn("FieldsKept", &message));
+            }
+            latest = Some(withdrawn);
         }
         // If the parent's fields stay, its owner reference must not: the garbage collector would delete the object with it.
         let latest = latest.as_ref().unwrap_or(live);

@@ -1,4 +1,4 @@
-//! Finds out with dry runs which of a permit's changes to an object can be undone, so that one does not prolong the others.
+//! Finds out with dry runs which of a parent's changes to an object can be undone, so that one does not prolong the others.
 
 use client::Error;
 use object::Value;
@@ -6,7 +6,7 @@ use object::Value;
 use crate::cluster::{is_denial, is_failed_validation};
 use crate::displaced;
 use crate::identity::Identity;
-use crate::plan::{self, Sharing, Target};
+use crate::plan::{self, Target};
 use crate::removal::Facts;
 use crate::run::Work;
 use crate::tracking::{self, Operations};
@@ -47,22 +47,17 @@ impl Work<'_> {
     }
 
     /// Undoes each change that admission allows by itself, after it has denied them together. A denial may be temporary, so
-    /// the rest is left for a retry. The protection ends, so that a user can set another value.
-    pub(crate) async fn withdraw_in_part(
-        &self,
-        target: Target<'_>,
-        facts: &Facts,
-        sharing: Sharing,
-    ) -> Result<(), Error> {
+    /// the rest is left for a retry.
+    pub(crate) async fn withdraw_in_part(&self, target: Target<'_>, facts: &Facts) -> Result<(), Error> {
         let (id, manager) = (&target.item.identity, target.manager);
         let Some(live) = &self.cluster.get(id).await? else { return Ok(()) };
         let mut changes = displaced::restore(live, manager);
         if !plan::leaves_fields(live, target, facts, &self.guard.rules) {
             changes.extend(displaced::remove_all_additions(live, manager));
         }
-        let mut accepted = tracking::reprotect(live, target.parent, false, sharing.family_protects);
+        let mut accepted = Operations::new();
         // If even this fails, the denial is not about a value.
-        self.rehearse(id, live, accepted.clone()).await?;
+        self.rehearse(id, live, Operations::new()).await?;
         for change in changes {
             accepted.push(change);
             match self.rehearse(id, live, accepted.clone()).await {
@@ -72,9 +67,9 @@ impl Work<'_> {
         }
         if !accepted.is_empty() {
             self.patch_tracking(id, tracking::guarded(live, accepted)).await?;
-            let message = format!("admission denies undoing some of a permit's changes to {}; retrying", id.object());
-            self.surroundings.iter().for_each(|it| it.warn("WithdrawalDenied", &message));
         }
+        let message = format!("admission denies undoing some changes to {}; retrying", id.object());
+        self.surroundings.iter().for_each(|it| it.warn("WithdrawalDenied", &message));
         Ok(())
     }
 

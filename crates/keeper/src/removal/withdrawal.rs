@@ -10,7 +10,7 @@ use super::scaling;
 use crate::cluster::{Cluster, is_denial};
 use crate::identity::Identity;
 use crate::names::is_replication_manager;
-use crate::prune::{STATEFUL_SET, kind_of};
+use crate::prune::{STATEFUL_SET, governs_access, kind_of};
 use crate::{field_set, managed, secrets};
 
 const SPEC: &str = "f:spec";
@@ -68,11 +68,15 @@ impl Withdrawal<'_> {
     }
 
     /// Returns whether an error shows that the object needs the field at a path. A denial by admission may as well be temporary, so
-    /// it does not count for a permit, for the subjects or rules of RBAC, or beside another parent that may protect the object.
+    /// it does not count for a permit, for fields that govern access, or beside another parent that may protect the object.
     fn is_about_content(&self, error: &Error, path: &[&str]) -> bool {
         let is_last = is_replication_manager(self.manager)
             && managed::other_replications(self.live, self.manager).next().is_none();
-        if is_denial(error) { is_last && path.starts_with(&[SPEC]) } else { error.is_invalid() }
+        if is_denial(error) {
+            is_last && path.starts_with(&[SPEC]) && !governs_access(&self.id.object())
+        } else {
+            error.is_invalid()
+        }
     }
 
     /// Returns the set of the fields that the object needs. A needed part in which nobody else has a field stays whole, so that

@@ -398,6 +398,17 @@ async fn end_under_policy(before: &str, target: &str, rule: &str, is_restored: b
         f = Fixture::new().await;
         global_template(&f, target).await;
     }
+    add_policy(&f, &object, rule).await;
+    match is_restored {
+        true if resource.kind == "Namespace" => _ = restore(&f, &saved).await,
+        true => restore_with_managers(&f, &saved).await,
+        false => _ = move_to(&f, "p", "{phase: Expired}").await,
+    }
+    settle().await;
+    f
+}
+
+pub async fn add_policy(f: &Fixture, object: &Value, rule: &str) {
     let head = "apiVersion: admissionregistration.k8s.io/v1, metadata: {name: freeze}, kind: ValidatingAdmissionPolicy";
     let matched = format!(
         "apiGroups: ['*'], apiVersions: ['*'], operations: [UPDATE], resources: ['*'], resourceNames: [{}]",
@@ -409,16 +420,9 @@ async fn end_under_policy(before: &str, target: &str, rule: &str, is_restored: b
     .await;
     f.apply(&format!("{{{head}Binding, spec: {{policyName: freeze, validationActions: [Deny]}}}}")).await;
     settle().await;
-    match is_restored {
-        true if resource.kind == "Namespace" => _ = restore(&f, &saved).await,
-        true => restore_with_managers(&f, &saved).await,
-        false => _ = move_to(&f, "p", "{phase: Expired}").await,
-    }
-    settle().await;
-    f
 }
 
-async fn lift_policy(f: &Fixture) {
+pub async fn lift_policy(f: &Fixture) {
     f.delete("admissionregistration.k8s.io/v1/ValidatingAdmissionPolicyBinding", "", "freeze").await;
 }
 
@@ -455,4 +459,31 @@ async fn a_label_that_a_policy_requires_does_not_prolong_another() {
         lift_policy(&f).await;
         f.until("Namespace", "", "tools", |it| it.is_some_and(|it| it.label("audit").is_none())).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_edit_of_a_list_does_not_keep_the_element_of_a_permit() {
+    let spec = |names: &[&str]| {
+        let owners = Vec::from_iter(names.iter().map(|name| format!("{{kind: User, name: {name}}}")));
+        format!("spec: {{owners: [{}]}}", owners.join(", "))
+    };
+    let [before, target] = [spec(&["host"]), spec(&["host", "guest"])].map(|spec| {
+        format!("{{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {{name: hotel}}, {spec}}}")
+    });
+    let f = end_under_policy(&before, &target, "expression: size(object.spec.owners) > 1", false).await;
+    f.merge(TENANT, "", "hotel", &format!("{{{}}}", spec(&["host", "guest", "clerk"]))).await;
+    let has_ended = |tenant: &Value| {
+        let owners = tenant.at(&["spec", "owners"]).and_then(Value::as_array).unwrap();
+        owners.iter().filter_map(|owner| owner.str_at(&["name"])).eq(["host", "clerk"])
+    };
+    f.until(TENANT, "", "hotel", |it| it.is_some_and(has_ended)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_permit_can_be_restored_before_its_template() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    activate_globally(&old, &binding("guest", &["dave"])).await;
+    restore(&new, &phase(&old, "p", "Active").await).await;
+    let has_ended = |it: Option<&Value>| it.is_none_or(|it| it.str_at(&["status", "phase"]) == Some("Expired"));
+    new.until("capsule.clastix.io/v1beta2/ResourcePermit", "solar-a", "p", has_ended).await;
 }

@@ -3,9 +3,11 @@
 use runtime::internal::Semantics;
 
 use crate::common::{Fixture, GTR, TR, data};
+use crate::permit_endings::{add_policy, lift_policy};
 use crate::permits::{move_to, phase, request};
 use crate::removals::{activate, replicate, settle};
 use crate::replications::{CLAIM, block};
+use crate::restores::TENANT;
 use crate::several_parents::{APPLICATION, SECRET, application};
 
 const DEPLOYMENT: &str = "apps/v1/Deployment";
@@ -196,4 +198,20 @@ async fn an_edit_withdraws_a_service_account() {
         let live = f.find(DEPLOYMENT, "solar-b", "web").await.unwrap();
         assert_eq!(live.str_at(&["spec", "template", "spec", "serviceAccountName"]), expected);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn access_that_a_replication_has_merged_ends_after_a_temporary_denial() {
+    let f = Fixture::new().await;
+    let before = f.find(TENANT, "", "wind").await.unwrap();
+    let target = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: wind},
+        spec: {additionalRoleBindings: [{clusterRoleName: admin, subjects: [{kind: User, name: guest}]}]}}";
+    replicate(&f, "g", &format!("scope: None\n{}", block(FORCE, target))).await;
+    add_policy(&f, &before, "expression: object.spec == oldObject.spec").await;
+    f.delete(GTR, "", "g").await;
+    settle().await;
+    assert!(f.find(GTR, "", "g").await.is_some());
+    lift_policy(&f).await;
+    f.until(GTR, "", "g", |it| it.is_none()).await;
+    assert_eq!(f.find(TENANT, "", "wind").await.unwrap().get("spec"), before.get("spec"));
 }
