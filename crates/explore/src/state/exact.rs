@@ -8,6 +8,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::Ipv4Addr;
+use x509_parser::extensions::GeneralName;
 
 /// The unmasked scalars of an object by their paths. They are confidential, so they can only be compared.
 #[derive(Clone)]
@@ -72,31 +73,14 @@ fn is_substituted(mut old: &[u8], mut new: &[u8], substitutions: &[Substitution<
 
 /// Returns the IPv4 addresses in a PEM certificate. Its other bytes change whenever it is issued.
 fn certified_addresses(pem: &[u8]) -> Option<Vec<u8>> {
-    /// The encoded identifier of the subjectAltName extension.
-    const NAMES: &[u8] = b"\x06\x03\x55\x1d\x11";
-    let (body, _) = str::from_utf8(pem).ok()?.strip_prefix("-----BEGIN CERTIFICATE-----")?.split_once('-')?;
-    let der = STANDARD.decode(body.split_whitespace().collect::<String>()).ok()?;
-    let mut names = &der[memchr::memmem::find(&der, NAMES)? + NAMES.len()..];
-    // An optional critical flag precedes a string, which holds the sequence of names.
-    names = names.strip_prefix(b"\x01\x01\xff").unwrap_or(names);
-    names = split_element(split_element(names)?.0)?.0;
-    let mut addresses = Vec::new();
-    while let Some((_, rest)) = split_element(names) {
-        if let [0x87, 4, a, b, c, d, ..] = *names {
-            addresses.push(Ipv4Addr::new(a, b, c, d).to_string());
-        }
-        names = rest;
-    }
-    Some(addresses.join(" ").into_bytes())
-}
-
-/// Splits DER into the content of its first element, and the other elements.
-fn split_element(der: &[u8]) -> Option<(&[u8], &[u8])> {
-    match der {
-        [_, 0x82, high, low, rest @ ..] => rest.split_at_checked(u16::from_be_bytes([*high, *low]).into()),
-        [_, 0x81, length, rest @ ..] | [_, length @ 0..=0x7f, rest @ ..] => rest.split_at_checked((*length).into()),
+    let (_, pem) = x509_parser::pem::parse_x509_pem(pem.starts_with(b"-----BEGIN CERTIFICATE").then_some(pem)?).ok()?;
+    let certificate = pem.parse_x509().ok()?;
+    let names = &certificate.subject_alternative_name().ok()??.value.general_names;
+    let addresses = names.iter().filter_map(|name| match name {
+        GeneralName::IPAddress([a, b, c, d]) => Some(Ipv4Addr::new(*a, *b, *c, *d).to_string()),
         _ => None,
-    }
+    });
+    Some(Vec::from_iter(addresses).join(" ").into_bytes())
 }
 
 #[cfg(test)]
