@@ -373,17 +373,21 @@ impl Work<'_> {
         {
             exists = Work { cluster, ..*self }.disown(verdict, target, observed, writes).await;
         }
-        let ends_access = match self.parent.family {
-            Family::ResourcePermit => verdict != Verdict::Orphan,
-            Family::Replications => verdict == Verdict::Withdraw && governs_access(&key),
-        };
-        if ends_access && exists.as_ref().is_err_and(is_denial) {
+        if self.ends_access(verdict, &key) && exists.as_ref().is_err_and(is_denial) {
             Box::pin(self.withdraw_in_part(target, &observed.facts)).await?;
         }
         if exists? && matches!(verdict, Verdict::HandOver) && plan::is_created(live, target, sharing.rivals) {
             index.lock().hand_over(&key);
         }
         Ok(())
+    }
+
+    /// Returns whether a verdict removes fields that may grant access.
+    fn ends_access(&self, verdict: Verdict, key: &ObjectKey) -> bool {
+        match self.parent.family {
+            Family::ResourcePermit => verdict != Verdict::Orphan,
+            Family::Replications => verdict == Verdict::Withdraw && governs_access(key),
+        }
     }
 
     /// Changes the tracking of an object, and removes the parent's fields unless it is orphaned. Returns whether the object still exists.
@@ -395,8 +399,8 @@ impl Work<'_> {
         writes: &mut usize,
     ) -> Result<bool, Error> {
         let (id, manager) = (&target.item.identity, target.manager);
-        // Without its permit, only the labels lead back to the object after a failure, so they must not go before the fields.
-        let forgets_last = verdict == Verdict::Withdraw && self.parent.family == Family::ResourcePermit;
+        // After a restore, only the labels lead back to the object, so they must not go before the fields.
+        let forgets_last = verdict == Verdict::Withdraw && self.ends_access(verdict, &id.object());
         let (operations, fields) = match forgets_last {
             true => (tracking::reprotect(live, self.parent, false, false), true),
             false => plan::disowning(verdict, live, target, *sharing),

@@ -211,6 +211,7 @@ async fn access_that_a_replication_has_merged_ends_after_a_temporary_denial() {
     f.delete(GTR, "", "g").await;
     settle().await;
     assert!(f.find(GTR, "", "g").await.is_some());
+    assert!(f.find(TENANT, "", "wind").await.unwrap().label("projectcapsule.dev/managed-by").is_some());
     lift_policy(&f).await;
     f.until(GTR, "", "g", |it| it.is_none()).await;
     assert_eq!(f.find(TENANT, "", "wind").await.unwrap().get("spec"), before.get("spec"));
