@@ -43,11 +43,14 @@ works "and told its result" soon is cup/one .status.pour.poured 2
 works "the object owns what was made for it" is cm/one '.metadata.ownerReferences[0].kind' Cup
 works "kopf holds it by a finalizer" is cup/one '.metadata.finalizers[0]' kopf.zalando.org/KopfFinalizerMarker
 works "a field's handler labels it" soon is cup/one .metadata.labels.label red
-works "a timer counts" soon sh -c "[ \$('$KUBECTL' get cup one -o 'jsonpath={.status.sips}') -ge 2 ]"
+works "an object with a timer" cup timed 1 hot
+works "a timer counts" soon sh -c "[ \$('$KUBECTL' get cup timed -o 'jsonpath={.status.sips}') -ge 2 ]"
 works "a change" cup one 3 blue
 works "is followed" soon is cm/one .data.size 3
 works "by each handler" soon is cup/one .metadata.labels.label blue
 works "events tell of it" soon sh -c "'$KUBECTL' get events --field-selector involvedObject.name=one,reason=Poured -o name | grep -q event"
+# On exit, kopf closes its connections without waiting for a timer, and logs an error if that was writing. A deletion waits.
+works "a deletion ends the timer" k delete cup timed --timeout=120s
 works "the operator ends" stop_operator
 works "an object while nobody looks" cup two 5 green
 start_operator

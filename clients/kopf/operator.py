@@ -32,6 +32,6 @@ def relabel(new, patch, **_):
     patch.metadata.labels["label"] = new
 
 
-@kopf.timer("shop.example.com", "v1", "cups", interval=0.5)
+@kopf.timer("shop.example.com", "v1", "cups", interval=0.5, field="spec.label", value="hot")
 def sip(patch, status, **_):
     patch.status["sips"] = status.get("sips", 0) + 1
