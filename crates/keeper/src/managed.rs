@@ -99,7 +99,8 @@ pub(crate) fn is_added_key(live: &Value, key: &str) -> bool {
 }
 
 /// Returns the field managers that have fields at a path of `fieldsV1`, or below it.
-pub(crate) fn owners<'a>(live: &'a Value, path: &[&str]) -> Vec<&'a str> {
+#[doc(hidden)]
+pub fn owners<'a>(live: &'a Value, path: &[&str]) -> Vec<&'a str> {
     let owning = entries(live).iter().filter(|entry| fields(entry).at(path).is_some());
     owning.filter_map(|entry| entry.str_at(&["manager"])).collect()
 }

@@ -11,8 +11,10 @@ use crate::api::resources::Metadata;
 use crate::api::tenant::revoking_patch;
 use crate::permit::strays::{ADOPTION_POLL, RECHECK, identity, is_adopting, is_disposable, leaving_data, recheck};
 use crate::replication::recovery::{
-    applier, grants, has_unique_values, has_values, is_in_live_namespace, labelled, parse_manager, would_prune,
+    applier, grants, has_unique_values, has_values, is_claimant, is_in_live_namespace, labelled, parse_manager,
+    would_prune,
 };
+use crate::replication::settings::{SETTINGS, merged, revocation};
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
@@ -82,6 +84,9 @@ pub(crate) fn follow_restores(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, par
             start(tasks, shared, &resource, selection);
         }
     }
+    for resource in &SETTINGS {
+        start(tasks, shared, resource, labelled(&format!("{},!{ENDS_WITH_PERMIT}", merged())));
+    }
 }
 
 fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, resource: &Resource, selection: Selection) {
@@ -118,10 +123,11 @@ impl Controller for Abandoned {
             return Ok(Some(deadline.duration_since(shared.now()).unsigned_abs()));
         }
         let key = id.object();
-        let was_listed = !shared.keeper.claimants(&key).is_empty();
+        let mut claimants = shared.keeper.claimants(&key);
         let live = handle.confirm().await?;
-        let is_listed = was_listed || !shared.keeper.claimants(&key).is_empty();
-        if *handle.api().resource() == TENANTS && !is_listed && self.is_abandoned_tenant(&id, &live).await? {
+        claimants.extend(shared.keeper.claimants(&key));
+        let (resource, is_listed) = (handle.api().resource(), !claimants.is_empty());
+        if *resource == TENANTS && !is_listed && self.is_abandoned_tenant(&id, &live).await? {
             handle.patch(|tenant| tenant.label(ENDS_WITH_PERMIT).map(|_| revoking_patch(tenant))).await?;
             shared.warn(&live, "PermitMissing", REVOKED);
             return Ok(None);
@@ -136,7 +142,7 @@ impl Controller for Abandoned {
             // A user may have restored it without its own parent on purpose.
             Term::Restored if is_parent(&key) => parent == Parent::Former,
             // It may as well deny access.
-            Term::Restored => key.kind != "NetworkPolicy",
+            Term::Restored => key.kind != "NetworkPolicy" && !SETTINGS.contains(resource),
         };
         let facts = Facts {
             ownership: if is_created(&live) { Ownership::Created } else { Ownership::Adopted },
@@ -145,6 +151,7 @@ impl Controller for Abandoned {
                 || !has_parent && !is_disposable && (is_created(&live) || term != Term::Permit),
             ..known
         };
+        let former = former_appliers(shared, &id, &live, term, &claimants).await;
         match removal::decide(&facts, &Guard::default()) {
             Verdict::Delete(_) if is_adopting(&key, &live, shared.now()) => {
                 return Ok(Some(ADOPTION_POLL));
@@ -157,9 +164,10 @@ impl Controller for Abandoned {
                 term.report_end(shared, &live);
                 return Ok(None);
             }
-            Verdict::Withdraw | Verdict::HandOver if term == Term::Permit || !has_parent => {
-                let manager = deleted_appliers(shared, &id, &live, term)
-                    .find(|it| is_listed || !managed::owns_provenance(&live, it));
+            Verdict::Withdraw | Verdict::HandOver
+                if term == Term::Permit || is_disposable && !(has_parent && has_values(&id, &live)) =>
+            {
+                let manager = former.iter().find(|it| is_listed || !managed::owns_provenance(&live, it));
                 if let Some(manager) = manager {
                     let Metadata { resource_version, .. } = Metadata::of(&live);
                     let version = Some(resource_version.as_str());
@@ -169,7 +177,11 @@ impl Controller for Abandoned {
                     return Ok(Some(Duration::ZERO));
                 }
             }
-            Verdict::Orphan if term != Term::Permit && !has_parent => {
+            Verdict::Orphan | Verdict::HandOver if term == Term::Restored && (!has_parent || !former.is_empty()) => {
+                // Only `live` has the field managers. A later version is reconciled by itself.
+                let version = |object: &Value| Metadata::of(object).resource_version;
+                let patch = revocation(resource, &live, &former);
+                handle.patch(|latest| patch.clone().filter(|_| version(latest) == version(&live))).await?;
                 let message = "this object was restored from a backup, and its parent no longer manages it; review it";
                 shared.warn(&live, "ParentMissing", message);
             }
@@ -278,18 +290,32 @@ impl Term {
     }
 }
 
-/// Returns the field managers of the replications that the `term` concerns, have not orphaned an object, and are gone.
-fn deleted_appliers<'a>(
-    shared: &'a Shared,
-    id: &'a Identity,
+/// Returns the field managers of the replications that the `term` concerns, and that are gone or have given up an object without
+/// orphaning it. A child would take the removal of its parent's fields for an edit, so it does not count as given up.
+async fn former_appliers<'a>(
+    shared: &Shared,
+    id: &Identity,
     live: &'a Value,
     term: Term,
-) -> impl Iterator<Item = &'a str> {
-    label_appliers(live, MANAGED_BY).filter(move |manager| {
-        parse_manager(manager).is_some()
-            && (term != Term::Permit || label_appliers(live, ENDS_WITH_PERMIT).any(|other| other == *manager))
-            && applier(shared, id, manager).is_none()
-    })
+    claimants: &[Arc<str>],
+) -> Vec<&'a str> {
+    let mut former = Vec::new();
+    for manager in label_appliers(live, MANAGED_BY) {
+        let is_former = match (applier(shared, id, manager), term) {
+            (None, Term::Permit) => label_appliers(live, ENDS_WITH_PERMIT).any(|other| other == manager),
+            (None, Term::Restored) => true,
+            (Some(_), Term::Permit) => false,
+            (Some((replication, item)), Term::Restored) => {
+                !is_parent(&id.object())
+                    && !is_claimant(claimants, &replication)
+                    && would_prune(shared, &replication, item, live).await
+            }
+        };
+        if is_former && parse_manager(manager).is_some() {
+            former.push(manager);
+        }
+    }
+    former
 }
 
 /// Returns the namespace and the name of the Application in this cluster that manages an object.

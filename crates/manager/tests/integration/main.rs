@@ -22,6 +22,7 @@ mod pools;
 mod removals;
 mod replicas;
 mod replications;
+mod restored_merges;
 mod restores;
 mod retention;
 mod several_parents;

@@ -10,6 +10,7 @@ mod pass;
 pub(crate) mod record;
 pub(crate) mod recovery;
 mod restores;
+pub(crate) mod settings;
 pub(crate) mod successors;
 pub(crate) mod surroundings;
 pub mod targets;

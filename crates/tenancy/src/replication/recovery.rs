@@ -6,18 +6,19 @@
 
 use super::departures::has_moved;
 use super::inventory::{Inventory, key};
+use super::settings::{SETTINGS, merged};
 use super::successors::Declarations;
 use crate::api::TENANT_OWNERS;
 use crate::api::labels::{FINALIZER, PROMOTE, PROMOTE_OWNER};
-use crate::api::metadata::{label_appliers, value_writers};
+use crate::api::metadata::{Field, label_appliers, value_writers};
 use crate::api::replication::{Block, Spec, Stored};
 use crate::api::subject::RBAC;
 use crate::index::{TENANT_LABEL, Tenancy};
 use crate::permit::strays::{identity, recheck};
 use crate::resources::block::selector;
 use crate::resources::inventory::honor_orphans;
-use crate::shared::Shared;
 use crate::shared::watches::isolated;
+use crate::shared::{REPLICATION_PREFIX, Shared};
 use client::cache::Selection;
 use client::resources::{SECRETS, SERVICE_ACCOUNTS};
 use client::{Cache, Queue, Resource};
@@ -61,16 +62,22 @@ pub(crate) fn labelled(labels: &str) -> Selection {
 /// The controller that returns the unlisted objects of one kind to their replications.
 struct Unlisted {
     shared: Arc<Shared>,
+    /// Only the restored objects of several parents have their labels.
     objects: Arc<Cache>,
 }
 
 /// Starts the controllers. The keeper must have the inventories of all parents.
 pub(crate) fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
     let labels = format!("{MANAGED_BY}={}", Family::Replications.label());
-    for (resource, selection) in grants(&labels).chain([(SECRETS, labelled(&labels))]) {
+    let settings = SETTINGS.map(|resource| (resource, labelled(&merged())));
+    for (resource, selection) in grants(&labels).chain([(SECRETS, labelled(&labels))]).chain(settings) {
         let objects = Cache::open_reduced(isolated(&shared.client).api(&resource), selection, |object| {
             let needed = ["name", "namespace", "uid", "resourceVersion"];
-            object.object_entry("metadata").retain(|field, _| needed.contains(&field));
+            let is_shared =
+                restore::last_saved_write(object).is_some() && label_appliers(object, MANAGED_BY).count() > 1;
+            object
+                .object_entry("metadata")
+                .retain(|field, _| needed.contains(&field) || is_shared && field == "labels");
         });
         let unlisted = Arc::new(Unlisted { shared: shared.clone(), objects });
         controller::start(tasks, unlisted, &Queue::default(), 1, &shared.metrics);
@@ -88,15 +95,21 @@ impl Controller for Unlisted {
 
     async fn reconcile(&self, handle: &Handle, (): &mut ()) -> Result<Option<Duration>, Error> {
         let (shared, id) = (&*self.shared, identity(handle.api().resource(), handle.seen()));
-        let is_listed = || !shared.keeper.claimants(&id.object()).is_empty();
-        if is_listed() {
+        let mut claimants = shared.keeper.claimants(&id.object());
+        // One parent's claim does not cover the access that another has added.
+        let is_shared = !Field::Labels.of(handle.seen()).is_empty() && id.kind.kind != SECRETS.kind;
+        if !claimants.is_empty() && !is_shared {
             return Ok(None);
         }
         let live = handle.confirm().await?;
-        if is_listed() {
+        claimants.extend(shared.keeper.claimants(&id.object()));
+        let managers = label_appliers(&live, MANAGED_BY).filter(|manager| parse_manager(manager).is_some());
+        let mut appliers = Vec::from_iter(managers.map(|manager| applier(shared, &id, manager)));
+        appliers.retain(|applier| applier.as_ref().is_none_or(|(parent, _)| !is_claimant(&claimants, parent)));
+        if !claimants.is_empty() && (!is_shared || appliers.is_empty()) {
             return Ok(None);
         }
-        for (parent, item) in label_appliers(&live, MANAGED_BY).filter_map(|manager| applier(shared, &id, manager)) {
+        for (parent, item) in appliers.into_iter().flatten() {
             let Ok(stored) = typed::read::<Stored>(&parent) else { continue };
             // The first pass records most objects, and needs their Tenant.
             let awaits_pass = !stored.is_observed() && !stored.spec.cordoned && !is_deleted(&parent);
@@ -122,6 +135,12 @@ impl Controller for Unlisted {
         }
         Ok(Some(recheck(&live, shared.now())))
     }
+}
+
+/// Returns whether a replication is among the `claimants` of an object.
+pub(crate) fn is_claimant(claimants: &[Arc<str>], replication: &Value) -> bool {
+    let key = client::cache::key(replication);
+    claimants.iter().any(|claimant| claimant.strip_prefix(REPLICATION_PREFIX) == Some(&key))
 }
 
 /// Returns whether an object is a Secret other than the token of a ServiceAccount.
