@@ -24,6 +24,10 @@ const MAX_KEY_LENGTH: usize = 253;
 const MIN_WORD_LENGTH: usize = 3;
 /// The keys with the values of a Secret, of a generator, and of a JSON patch.
 const SECTIONS: [&str; 4] = ["data", "stringData", "literals", "value"];
+/// The keys that identify an object, a file or a patch operation. An error is of no use without their values.
+const IDENTIFIERS: [&str; 6] = ["apiVersion", "kind", "name", "namespace", "op", "path"];
+/// Go's YAML parser shortens a long value to this many bytes.
+const SHORTENED_LENGTH: usize = 7;
 
 /// The plain values of a repository's Secrets. Variables and Helm values can copy them to other objects.
 pub(crate) struct Secrets {
@@ -308,11 +312,40 @@ pub(crate) fn declares_secret(text: &str) -> bool {
     text.contains("secretGenerator") || text.replace(['"', '\'', ' '], "").contains("kind:Secret")
 }
 
-/// Masks what the error of a parser or a build quotes from the Secrets in its input, which may be malformed.
+/// Masks the values that the error of a parser or a build quotes from its input, which may be malformed. Any of them may
+/// be meant for a Secret. For the values of a Secret itself, an overlap is enough.
 pub(crate) fn mask_input(error: &str, input: &str) -> String {
     let documents = input.split("\n---").filter(|document| declares_secret(document));
     let words: Vec<&str> = documents.flat_map(values_in).flat_map(|text| text.split(is_separator)).collect();
-    mask_quotations(error, |word| words.iter().any(|secret| overlaps(secret, word)))
+    let quoted = quoted_words(error, input);
+    mask_quotations(error, |word| {
+        let follows_escape = || error.contains(&format!("\\{word}")) && quoted.iter().any(|end| word.ends_with(end));
+        quoted.contains(word) || follows_escape() || words.iter().any(|secret| overlaps(secret, word))
+    })
+}
+
+/// Returns the words of the values that an error repeats from its input, except those of [`IDENTIFIERS`].
+fn quoted_words<'a>(error: &str, input: &'a str) -> HashSet<&'a str> {
+    let words = |text: &'a str| text.split(is_separator).filter(|word| word.len() >= MIN_WORD_LENGTH);
+    let mut quoted = HashSet::new();
+    let mut public = HashSet::new();
+    let lines = || input.lines().flat_map(|line| line.split("\\n")).flat_map(|line| line.split(" #"));
+    // Outside braces, a comma or a bracket can be a part of a value.
+    let whole = lines().filter(|line| !line.contains('{'));
+    for entry in lines().flat_map(|line| line.split([',', '{', '}', '[', ']'])).chain(whole) {
+        let only_key = entry.strip_suffix(':').map(|key| (key, ""));
+        let (key, value) = entry.split_once(": ").or(entry.split_once("\":")).or(only_key).unwrap_or(("", entry));
+        let value = value.trim_matches([' ', '-', '"', '\'']);
+        if IDENTIFIERS.contains(&key.trim_matches(is_separator)) && !value.contains(' ') {
+            public.extend(words(value));
+            continue;
+        }
+        let shortened = value.get(..SHORTENED_LENGTH).filter(|start| error.contains(&format!("{start}...")));
+        let alias = value.split(' ').find(|token| token.starts_with('*'));
+        let forms = [value].into_iter().chain(shortened).chain(alias);
+        quoted.extend(forms.filter(|form| words(form).all(|word| error.contains(word))).flat_map(words));
+    }
+    &quoted - &public
 }
 
 /// Masks the secret words that follow the first quotation mark or bracket of an error.
@@ -407,7 +440,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_quotes_everything_but_the_values_of_secrets() {
+    fn an_error_quotes_names_and_keys_but_no_values() {
         let error = "web is invalid: 'web pin abc1'";
         for (input, is_masked) in [
             ("kind: Secret\nmetadata: {name: web}\nstringData:\n  pin: *abc1", true),
@@ -415,7 +448,13 @@ mod tests {
             (r#"{"kind": "Secret", "metadata": {"name": "web"}, "data": {"a": "abc1"}}"#, true),
             ("secretGenerator:\n- name: web\n  literals:\n  - abc1", true),
             ("target: {kind: Secret, name: web}\npatch: '[{op: add, value: abc1}]'", true),
-            ("kind: ConfigMap\ndata:\n  pin: abc1\n---\nkind: Secret", false),
+            ("kind: ConfigMap\ndata:\n  pin: abc1\n---\nkind: Secret", true),
+            ("{metadata: {name: web, labels: {app: web}}, spec: {values: {pin: *abc1 more}}}", true),
+            (r#"patch: "- op: add\n  path: /pin\n  value: @abc1 # new\n""#, true),
+            (r#"{"pin":"abc1"}"#, true),
+            ("pin: abc1:", true),
+            ("pin: @a,abc1: b", true),
+            ("name: abc1\ndescription: the pin of the web shop", false),
         ] {
             let expected = if is_masked { error.replace("abc1", MASK) } else { error.to_owned() };
             assert_eq!(mask_input(error, input), expected, "{input}");

@@ -67,10 +67,12 @@ impl Plan {
         found
     }
 
-    /// Returns the text of the kustomizations and their files, as one stream of documents.
+    /// Returns the text of the kustomizations and their files, and their paths, as one stream of documents.
     pub fn text(&self) -> String {
         let files = self.files.iter().flat_map(std::fs::read_to_string);
         let mut documents: Vec<_> = self.kustomizations.values().map(yaml::to_string_unfolded).chain(files).collect();
+        let paths = self.files.iter().chain(self.kustomizations.keys());
+        documents.extend(paths.map(|path| format!("path: {}", path.display().to_string().replace(' ', "/"))));
         documents.push(secrets::document_of(&self.generated_values()));
         documents.join("\n---\n")
     }

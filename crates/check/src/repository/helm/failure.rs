@@ -51,13 +51,11 @@ pub(super) fn unknown_input(
     }
 }
 
-/// Masks what an error quotes from the output of a template that renders a Secret, or that is not available. A value
-/// that the schema rejects is masked too, because no object shows whether it would have ended in a Secret.
-pub(super) fn mask_secret(chart: &Path, cause: &str) -> String {
-    let position = cause.strip_prefix("YAML parse error on ").and_then(|rest| rest.split(':').next()?.split_once('/'));
-    let is_secret =
-        position.is_some_and(|(_, name)| template(chart, name).is_none_or(|text| secrets::declares_secret(&text)));
-    mask_rejected_values(&secrets::mask_quotations(cause, |_| is_secret))
+/// Masks what Helm's YAML parser quotes, and the values that the schema rejects. No object shows whether they would have
+/// ended in a Secret.
+pub(super) fn mask_secret(cause: &str) -> String {
+    let is_of_parser = cause.starts_with("YAML parse error") || cause.contains(" yaml: ");
+    mask_rejected_values(&secrets::mask_quotations(cause, |word| is_of_parser && !unknown::has_placeholder(word)))
 }
 
 /// Masks the values of a release in a message that its chart has composed. Any of them may be meant for a Secret.

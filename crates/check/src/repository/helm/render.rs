@@ -117,8 +117,7 @@ impl<'a> Rendering<'a> {
             self.gap(Gap::NotBuilt, "helm is not on PATH");
             return None;
         };
-        let mut output =
-            self.template(&helm, &chart).map_err(|error| error.edit(|it| failure::mask_secret(&chart, it)));
+        let mut output = self.template(&helm, &chart).map_err(|error| error.edit(failure::mask_secret));
         if self.context.sources.reviews {
             output = output.map_err(|error| error.edit(|cause| failure::mask_values(self.release, cause)));
         }
