@@ -5,7 +5,7 @@ use crate::input::{Input, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::servers::{Planner, Server, defined_type};
 use crate::inventory::{
-    self, Deployer, Entry, Extent, Inventory, Method, Request, Retained, Site, Snapshot, Tool, Update,
+    self, Deployer, Entry, Extent, Interim, Inventory, Method, Request, Retained, Site, Snapshot, Tool, Update,
 };
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
@@ -103,6 +103,14 @@ struct Responses {
     sources: Vec<Finding>,
 }
 
+impl Responses {
+    /// Returns the positions of the entries that are recreated because their updates are rejected.
+    fn recreated(&self) -> HashSet<usize> {
+        let is_recreated = |position: &usize| self.entries[*position].0.iter().any(|it| it.cause == Cause::Recreated);
+        (0..self.entries.len()).filter(is_recreated).collect()
+    }
+}
+
 impl<'a> Check<'a> {
     /// Reads the schema locations.
     pub fn new(current: &'a Inventory, previous: Option<&'a Inventory>, settings: &'a Settings) -> Self {
@@ -142,9 +150,6 @@ impl<'a> Check<'a> {
         let edits = &edits.unwrap_or_default();
         let mut responses = self.send(entries, old_entries, &pairing.previous, reviewed, edits, runner)?;
 
-        let is_recreated =
-            |position: &usize| responses.entries[*position].0.iter().any(|it| it.cause == Cause::Recreated);
-        let recreated = (0..entries.len()).filter(is_recreated).collect();
         let read = current.secrets.iter().chain(self.previous.iter().flat_map(|previous| previous.secrets));
         let renderings = &match self.previous {
             Some(_) => Renderings::new(whole_old, whole_new, reviewed, &settings.options.namespace),
@@ -156,7 +161,7 @@ impl<'a> Check<'a> {
             old: whole_old,
             new: whole_new,
             pairing: reviewed,
-            recreated,
+            recreated: responses.recreated(),
             validated: entries.len(),
             files: current.files,
             renderings,
@@ -164,6 +169,11 @@ impl<'a> Check<'a> {
             settings,
         };
         let mut effects = if self.previous.is_some() { review.effects(edits) } else { Effects::default() };
+        if let Some(entries) = &Interim::entries(whole_old, whole_new, reviewed, version) {
+            let interim = Revision { entries, deployers };
+            self.review_step(&review, [whole_old, interim], &mut effects, runner)?;
+            self.review_step(&review, [interim, whole_new], &mut effects, runner)?;
+        }
         let mut findings =
             [&input.findings[..], &self.sources.findings, &std::mem::take(&mut responses.sources)].concat();
         effects.take_uncompared(&mut findings, settings);
@@ -206,6 +216,33 @@ impl<'a> Check<'a> {
             failing,
         };
         Ok(Report::new(outcome, settings.reviews.then_some(effects.changes), secrets))
+    }
+
+    /// Reviews a step to or from the interim state like a change of its own, and adds its losses to `effects`.
+    fn review_step<E: Send>(
+        &self,
+        whole: &Review,
+        [old, new]: [Revision; 2],
+        effects: &mut Effects,
+        runner: &Runner<E>,
+    ) -> Result<(), E> {
+        let namespace = &self.settings.options.namespace;
+        let pairing = &Pairing::new(old, new, namespace);
+        let edits = &Edits::default();
+        let entries = &new.entries[..whole.validated];
+        let may_recreate = |(entry, previous): (&Entry, &Option<usize>)| {
+            let Some(before) = previous.map(|position| &old.entries[position]) else { return false };
+            before.manifest.value != entry.manifest.value && self.update(before, entry, pairing).update != Update::Patch
+        };
+        let recreated = match entries.iter().zip(&pairing.previous).any(may_recreate) {
+            true => self.send(entries, old.entries, &pairing.previous, pairing, edits, runner)?.recreated(),
+            false => HashSet::new(),
+        };
+        let renderings = &Renderings::new(old, new, pairing, namespace);
+        let Review { validated, files, secrets, settings, .. } = *whole;
+        let review = Review { old, new, pairing, recreated, validated, files, renderings, secrets, settings };
+        effects.add_interim_losses(review.effects(edits));
+        Ok(())
     }
 
     /// Returns the request that updates an entry. The replacement of an unchanged object counts only if the change causes it.

@@ -1,6 +1,6 @@
 //! Deployers: the request that each one sends, and the objects that it deletes.
 
-use super::{Entry, Listing, Opaque, Packaging, Retained, identity};
+use super::{Entry, Interim, Listing, Opaque, Packaging, Retained};
 use crate::input::place::Place;
 use crate::input::{Manifest, is_crd, type_of};
 use crate::proof::Doubt;
@@ -134,8 +134,8 @@ pub(crate) struct Deployer {
     pub revisions: BTreeSet<String>,
     /// The deploying object, followed by the sources, the ConfigMaps and the Secrets that it refers to.
     pub settings: Vec<Manifest>,
-    /// The objects that its previous settings yield from the current files, if those settings differ and prune.
-    pub interim: Option<Vec<Value>>,
+    /// The objects that its previous settings yield from the current files, if those settings differ.
+    pub interim: Interim,
     /// The `Chart.yaml` of a HelmRelease or a root, if that is available in a review.
     pub chart: Option<Value>,
     /// How Flux packages that chart, if it is local.
@@ -157,7 +157,7 @@ pub(crate) fn has_keep_policy(object: &Value) -> bool {
     object.annotation("helm.sh/resource-policy") == Some("keep")
 }
 
-fn has_argo_option(object: &Value, option: &str) -> bool {
+pub(crate) fn has_argo_option(object: &Value, option: &str) -> bool {
     let options = object.annotation("argocd.argoproj.io/sync-options").unwrap_or_default();
     options.split(',').any(|found| found.trim() == option)
 }
@@ -247,11 +247,8 @@ impl Deployer {
         self.tool == Tool::Flux && (self.ignores(object) || has_flux_option(object, "ssa", "IfNotPresent"))
     }
 
-    /// Returns whether an object is missing from its build until its new settings arrive.
-    pub fn lacks_in_interim(&self, object: &Value) -> bool {
-        let is_same =
-            |other: &Value| other.name() == object.name() && identity(other, "default") == identity(object, "default");
-        !object.name().is_empty() && self.interim.as_ref().is_some_and(|objects| !objects.iter().any(is_same))
+    pub fn has_settings_of(&self, other: &Deployer) -> bool {
+        self.settings.iter().map(|own| &own.value).eq(other.settings.iter().map(|other| &other.value))
     }
 
     /// Returns whether an object is marked in the way that the tool documents for a patch of an existing object.

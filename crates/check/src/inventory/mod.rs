@@ -1,6 +1,7 @@
 //! The inventory: which deployer applies which object to which cluster.
 
 mod deployer;
+mod interim;
 mod opaque;
 mod packaging;
 pub(crate) mod pairing;
@@ -9,8 +10,9 @@ mod retained;
 pub(crate) mod servers;
 
 pub(crate) use deployer::{
-    Deployer, Extent, Method, Removal, Request, Site, Tool, Update, has_flux_option, has_keep_policy,
+    Deployer, Extent, Method, Removal, Request, Site, Tool, Update, has_argo_option, has_flux_option, has_keep_policy,
 };
+pub(crate) use interim::Interim;
 pub(crate) use opaque::{FileState, Opaque, Snapshot};
 pub(crate) use packaging::Packaging;
 pub(crate) use retained::Retained;

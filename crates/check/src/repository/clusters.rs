@@ -90,7 +90,7 @@ pub(super) fn assemble(
             deployer.paths = needed;
             let references = if deployer.tool == Tool::Helm { &applied } else { &declared };
             interim::complete_settings(&mut deployer.settings, references);
-            deployer.interim = interim::objects(context, files, &deployer);
+            deployer.interim = interim::build(context, files, &deployer);
             deployer.root_file = node.parent.is_none().then(|| snapshot::key(context, &node.file));
             deployer.files = node.build.read().map(|path| snapshot::key(context, path)).collect();
             if context.sources.require_coverage

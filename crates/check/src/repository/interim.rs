@@ -7,9 +7,10 @@ use super::{Context, flux, paths};
 use crate::finding::Severity;
 use crate::input::Manifest;
 use crate::inventory::pairing::shared_suffix;
-use crate::inventory::{Deployer, Extent, Tool};
+use crate::inventory::{Deployer, Extent, Interim, Tool};
 use crate::review::references_in;
 use object::Value;
+use std::sync::Arc;
 
 /// Adds the objects that a deploying object refers to.
 pub(super) fn complete_settings(settings: &mut Vec<Manifest>, references: &References) {
@@ -20,16 +21,30 @@ pub(super) fn complete_settings(settings: &mut Vec<Manifest>, references: &Refer
     settings.extend(found.cloned().collect::<Vec<_>>());
 }
 
-/// Returns the objects of that build, or `None` if the settings are the same or the build prunes nothing.
-pub(super) fn objects(context: &Context<'_>, files: &[Written], new: &Deployer) -> Option<Vec<Value>> {
-    let place = new.place.clone()?;
-    let is_same = |old: &Deployer| old.settings.iter().map(|it| &it.value).eq(new.settings.iter().map(|it| &it.value));
+/// Runs that build if the settings differ.
+pub(super) fn build(context: &Context<'_>, files: &[Written], new: &Deployer) -> Interim {
     let namesakes = context.previous.iter().filter(|old| old.name == new.name);
-    let old = namesakes
-        .max_by_key(|old| (old.site == new.site, shared_suffix(&old.site.name, &new.site.name), is_same(old)))?;
-    if is_same(old) || !old.prunes() || old.keeps_chart_for(new) {
-        return None;
+    let old = namesakes.max_by_key(|old| {
+        (old.site == new.site, shared_suffix(&old.site.name, &new.site.name), old.has_settings_of(new))
+    });
+    let Some(old) = old.filter(|old| !old.has_settings_of(new) && !old.keeps_chart_for(new)) else {
+        return Interim::Absent;
+    };
+    match objects(context, files, old, new) {
+        Some(mut manifests) => {
+            let deployer = Arc::new(Deployer { object: old.object.clone(), ..new.clone() });
+            manifests.iter_mut().for_each(|manifest| manifest.deployers = vec![deployer.clone()]);
+            Interim::Built(manifests)
+        }
+        // The cause may be a gap, such as a chart that is not cached.
+        None if old.extent == Extent::Failed => Interim::Absent,
+        None => Interim::Failed,
     }
+}
+
+/// Returns the objects of that build, or `None` if the deployer would apply nothing.
+fn objects(context: &Context<'_>, files: &[Written], old: &Deployer, new: &Deployer) -> Option<Vec<Manifest>> {
+    let place = new.place.clone()?;
     let mut references = References::default();
     references.add(&old.settings);
     let manifest = Manifest { place, ..old.settings.first()?.clone() };
@@ -49,6 +64,8 @@ pub(super) fn objects(context: &Context<'_>, files: &[Written], new: &Deployer) 
     if build.extent(!generated.is_empty()) == Extent::Failed || build.manifests.is_empty() && !allows_empty {
         return None;
     }
-    let applications = generated.iter().map(|application| Value::clone(&application.deployer.object));
-    Some(build.manifests.into_iter().map(|manifest| manifest.value).chain(applications).collect())
+    let applications = generated
+        .iter()
+        .map(|application| Manifest { value: Value::clone(&application.deployer.object), ..manifest.clone() });
+    Some(build.manifests.into_iter().chain(applications).collect())
 }

@@ -130,7 +130,7 @@ impl<'a> Successors<'a> {
         let may_hide = |new: &Deployer| new.extent == Extent::Failed && self.is_affected(new);
         match (self.fate_of_deployer(old), self.of(old)) {
             (deleted @ Fate::Deleted(_), _) if old.deletes(object, Removal::Cascade) => deleted,
-            (_, Some(new)) if is_retained && new.lacks_in_interim(object) && old.deletes(object, Removal::Prune) => {
+            (_, Some(new)) if is_retained && new.interim.lacks(object) && old.deletes(object, Removal::Prune) => {
                 Fate::Deleted(Trigger::Interim)
             }
             _ if is_retained => Fate::Kept,

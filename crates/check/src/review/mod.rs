@@ -9,6 +9,7 @@ mod obstacles;
 mod project;
 mod renderings;
 mod uncompared;
+mod waits;
 
 pub use diff::FieldChange;
 pub(crate) use edits::{Edits, references_in};
@@ -26,7 +27,7 @@ use crate::settings::Settings;
 use fate::{Fate, Successors, Trigger};
 use loss::Loss;
 use object::{Map, Value, map};
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use uncompared::Uncompared;
 
 const NOT_COMPARED: &str = "not compared: ";
@@ -130,9 +131,35 @@ pub(crate) struct Effects<'a> {
     pub findings: Vec<Finding>,
     /// The previous entries that are deleted for good, with their current sites. Accepted deletions are left out.
     pub deleted: Vec<(&'a Site, Entry<'a>)>,
+    /// The warning about each lost object, by its cluster and its name.
+    losses: HashMap<(String, String), Finding>,
 }
 
 impl Effects<'_> {
+    /// Adds the further data that a step to or from the interim state destroys.
+    pub fn add_interim_losses(&mut self, mut step: Effects<'_>) {
+        for change in step.changes.into_iter().filter(|change| change.loses_data) {
+            let is_same = |other: &Change| other.cluster == change.cluster && other.object == change.object;
+            if self.changes.iter().any(|other| is_same(other) && (other.loses_data || other.action == Action::Add)) {
+                continue;
+            }
+            let Some(mut finding) = step.losses.remove(&(change.cluster.clone(), change.object.clone())) else {
+                continue;
+            };
+            finding.message += "; this happens if a deployer sees the new files before its own new settings";
+            self.findings.push(finding);
+            let replaced = self.changes.extract_if(.., |other| is_same(other) && other.action == Action::Change);
+            let fields = replaced.flat_map(|other| other.fields).collect();
+            self.changes.push(Change { fields, ..change });
+        }
+        self.sort();
+    }
+
+    fn sort(&mut self) {
+        self.changes.sort_by(|a, b| (&a.cluster, a.action, &a.object).cmp(&(&b.cluster, b.action, &b.object)));
+        self.changes.dedup();
+    }
+
     /// Takes over the findings about paths that could not be checked out for the comparison. An accepted one is a note.
     pub fn take_uncompared(&mut self, findings: &mut Vec<Finding>, settings: &Settings) {
         for finding in findings.extract_if(.., |finding| finding.message.starts_with(NOT_COMPARED)) {
@@ -177,8 +204,7 @@ impl<'a> Review<'a> {
         if self.settings.reviews {
             effects.findings.extend(obstacles::find(self, &successors, &effects.deleted));
         }
-        effects.changes.sort_by(|a, b| (&a.cluster, a.action, &a.object).cmp(&(&b.cluster, b.action, &b.object)));
-        effects.changes.dedup();
+        effects.sort();
         effects
     }
 
@@ -494,7 +520,9 @@ impl<'a> Comparison<'a, '_> {
                 };
                 message.extend(deployer.doubt.map(|doubt| format!("; {}", doubt.reason())));
                 let severity = if is_accepted { Severity::Note } else { Severity::Warning };
-                self.effects.findings.push(manifest.finding(Diagnostic::new(severity, "", message)));
+                let finding = manifest.finding(Diagnostic::new(severity, "", message));
+                self.effects.losses.insert((site.name.clone(), manifest.qualified_name()), finding.clone());
+                self.effects.findings.push(finding);
             }
             Some(Loss::Unknown) if !deployer.is_unused() => {
                 self.report_uncompared(uncompared::of_controller(entry, site))

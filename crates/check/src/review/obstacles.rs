@@ -2,9 +2,10 @@
 
 use super::fate::Successors;
 use super::project::Projects;
+use super::waits::{self, Waits};
 use super::{Review, edits, is_accepted, names};
 use crate::finding::{Diagnostic, Finding, Severity};
-use crate::input::{is_crd, is_namespaced, type_of};
+use crate::input::{is_crd, type_of};
 use crate::inventory::{Entry, Extent, Site, Tool, Update};
 use crate::proof::Judgement;
 use crate::references;
@@ -26,6 +27,8 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted
         copies.entry((&entry.deployer.site, review.identity(entry))).or_default().push(position);
     }
     let mut namespaces = known_namespaces(review);
+    let [old_waits, waits] = [review.old, review.new].map(|revision| Waits::new(revision.deployers));
+    let mut late = waits::late_prerequisites(review, &waits);
     let mut findings = Vec::new();
     for (position, entry) in review.new.entries.iter().enumerate() {
         let Entry { manifest, deployer, .. } = *entry;
@@ -38,6 +41,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted
             Vec::from_iter(denial.filter(|_| before.and_then(|old| old_projects.deny_object(old)).is_none()));
         warnings.extend(before.and_then(|before| remaining_hook(review, before, entry)));
         warnings.extend(absent_namespace(entry, &mut namespaces));
+        warnings.extend(late.remove(&position));
         let never_runs = |entry: &Entry| entry.deployer.has_unknown_phase(&entry.manifest.value);
         if never_runs(entry) && !before.is_some_and(never_runs) {
             warnings.push("Argo CD never runs this hook, because it names no phase such as PreSync".to_owned());
@@ -47,6 +51,12 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted
             needed.map(|(_, old)| format!("it needs {}, which this change removes", old.manifest.qualified_name())),
         );
         let copies = copies.get(&(&deployer.site, review.identity(entry))).map_or(&[][..], Vec::as_slice);
+        if before.is_some_and(|before| before.manifest.value != manifest.value)
+            && copies.iter().all(|copy| waits::waits_for_itself(&review.new.entries[*copy]))
+        {
+            let cause = "it deploys itself, and its previous settings no longer build it, so this change never arrives";
+            warnings.push(format!("{cause}; keep the previous files until it has the new settings"));
+        }
         let conflict = ownership_conflict(review, successors, before, entry, copies);
         for (severity, message) in warnings.into_iter().map(|message| (Severity::Warning, message)).chain(conflict) {
             let severity =
@@ -55,19 +65,18 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted
             findings.push(manifest.finding(Diagnostic::new(judgement.severity, "", judgement.explain(&message))));
         }
     }
-    let known = review
-        .old
-        .deployers
-        .iter()
-        .filter_map(|old| Some((review.key_of_previous(old), old_projects.deny_application(old)?)));
-    let known: HashSet<_> = known.collect();
+    let mut known = HashSet::new();
+    for old in review.old.deployers {
+        let obstacles = old_projects.deny_application(old).into_iter().chain(old_waits.deadlock(old));
+        known.extend(obstacles.map(|obstacle| (review.key_of_previous(old), obstacle)));
+    }
     for new in review.new.deployers {
-        if let Some((denial, place)) = projects.deny_application(new).zip(new.place.as_ref())
-            && !known.contains(&(super::key(new), denial.clone()))
-        {
+        let Some(place) = &new.place else { continue };
+        let obstacles = projects.deny_application(new).into_iter().chain(waits.deadlock(new));
+        for obstacle in obstacles.filter(|obstacle| !known.contains(&(super::key(new), obstacle.clone()))) {
             let is_accepted = review.settings.accepted.iter().any(|name| names(name, &new.name, &new.home().name));
             let severity = if is_accepted { Severity::Note } else { Severity::Warning };
-            findings.push(place.finding(severity, format!("{}: {denial}", new.name)));
+            findings.push(place.finding(severity, format!("{}: {obstacle}", new.name)));
         }
     }
     findings.dedup();
@@ -82,10 +91,8 @@ fn known_namespaces<'a>(review: &Review<'a>) -> HashMap<&'a Site, HashSet<&'a st
         known.entry(&entry.deployer.site).or_default().insert(entry.manifest.name());
     }
     for deployer in review.new.deployers {
-        let object = &deployer.object;
-        if deployer.has_sync_option("CreateNamespace=true") || is_true(object, &["spec", "install", "createNamespace"])
-        {
-            known.entry(&deployer.site).or_default().extend(references::target_namespace(deployer));
+        if let Some(name) = waits::created_namespace(deployer) {
+            known.entry(&deployer.site).or_default().insert(name);
         }
     }
     let used = review.old.entries.iter().map(|old| (review.pairing.site(old.deployer), old));
@@ -103,8 +110,7 @@ fn known_namespaces<'a>(review: &Review<'a>) -> HashMap<&'a Site, HashSet<&'a st
 fn absent_namespace<'a>(entry: &Entry<'a>, known: &mut HashMap<&'a Site, HashSet<&'a str>>) -> Option<String> {
     let Entry { manifest, deployer, .. } = *entry;
     let name = manifest.value.namespace();
-    let is_built_in = ["", "default", "kube-system", "kube-public", "kube-node-lease"].contains(&name);
-    let is_needed = !is_built_in && !has_placeholder(name) && is_namespaced(&manifest.value) != Some(false);
+    let is_needed = waits::needs_namespace(&manifest.value) && !has_placeholder(name);
     let is_complete = deployer.site.is_cluster && deployer.extent == Extent::Whole;
     (is_needed && is_complete && known.get_mut(&deployer.site)?.insert(name))
         .then(|| format!("nothing is known to create the namespace {name}, so the object is rejected unless it exists"))

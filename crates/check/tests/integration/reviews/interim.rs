@@ -56,3 +56,31 @@ fn a_previous_generator_deletes_the_applications_that_it_no_longer_finds() {
     });
     expect(&compare(old.path(), new.path()), RACE, true);
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_default_of_a_new_variable_can_destroy_data() {
+    let flux = FLUX.replace("substituteFrom: [{kind: Secret, name: vars}]", "substitute: {A: b}");
+    let claim = claim_of_class("fast").replace("1Gi", "'${V}Gi'");
+    for (object, force, default, is_lost) in
+        [(STATEFUL_SET, false, 1, true), (&claim, true, 1, true), (&claim, true, 5, true), (&claim, false, 1, false)]
+    {
+        let flux = flux.replace("prune: true", &format!("force: {force}"));
+        let files = [("flux.yaml", &*flux), ("apps/a.yaml", &object.replace("${V}", "3"))];
+        let object = object.replace("${V}", &format!("${{V:={default}}}"));
+        let edits = [("flux.yaml", &*flux.replace("A: b", "V: '3'")), ("apps/a.yaml", &object)];
+        expect(&review(&files, &edits), RACE, is_lost);
+    }
+}
+
+#[test]
+fn a_deployer_that_deploys_itself_needs_its_previous_path() {
+    let moved = parent().replace("children", "moved");
+    let old = repository(&[("children/root.yaml", &parent())]);
+    for (leftover, is_stuck) in
+        [(("README.md", ""), true), (("children/a.yaml", CONFIG_MAP), true), (("children/root.yaml", &moved), false)]
+    {
+        let new = repository(&[("moved/root.yaml", &moved), leftover]);
+        expect(&compare(old.path(), new.path()), "never arrives", is_stuck);
+    }
+}

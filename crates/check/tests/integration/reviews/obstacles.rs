@@ -158,3 +158,39 @@ metadata: {name: flux-system, namespace: flux-system}
         expect(&report, "did you mean flux-system/flux-system?", fails);
     }
 }
+
+#[test]
+fn a_crd_cannot_come_from_a_new_child() {
+    let child = APPLICATION.replace("prod", "in-cluster");
+    let widget = "{apiVersion: example.com/v1, kind: Widget, metadata: {name: a}}";
+    let files = [
+        ("root.yaml", &*parent()),
+        ("children/a.yaml", CONFIG_MAP),
+        ("apps/a.yaml", JOB),
+        ("children/shop.yaml", &child),
+        ("apps/crd.yaml", WIDGETS),
+        ("children/widget.yaml", widget),
+    ];
+    for (merged, is_late) in [(3, true), (4, false)] {
+        expect(&review(&files[..merged], &files[merged..]), "its CRD comes from", is_late);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_kustomization_cannot_wait_for_its_dependant() {
+    let flux = FLUX.replace("  targetNamespace: shop\n", "");
+    let child = flux.replace("apps", "db");
+    for (dependencies, is_stuck) in [("{name: apps}", true), ("", false)] {
+        let child = format!("{child}  dependsOn: [{dependencies}]");
+        let files = [("flux.yaml", &*flux), ("apps/db.yaml", &child), ("db/a.yaml", WIDGETS)];
+        let edits = [
+            ("flux.yaml", &*format!("{flux}  wait: true")),
+            ("apps/a.yaml", &CONFIG_MAP.replace("settings", "a, namespace: new")),
+            ("db/b.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: new}}"),
+        ];
+        let report = review(&files, &edits);
+        expect(&report, "its namespace comes from", is_stuck);
+        expect(&report, "both can wait forever", is_stuck);
+    }
+}
