@@ -10,6 +10,7 @@ use runtime::internal::Semantics;
 use client::{DeleteParams, Error, Patch, PatchParams, WriteParams};
 
 use crate::aliases;
+use crate::applied_keys;
 use crate::cluster::{self, Deleted, FieldConflict};
 use crate::displaced;
 use crate::guard::{WriteError, delete_if_unchanged, retry_on_conflict};
@@ -388,6 +389,7 @@ impl Work<'_> {
         let others = Others { created: rivals.created || rivals.handed_over || is_shared };
         let mut object = self.marked(desired, plan.live, plan.created, others);
         secrets::encode(&item.identity.kind, &mut object, plan.live);
+        applied_keys::record(&mut object, plan.live, manager);
         if !item.identity.namespace.is_empty() {
             object.set_at(&["metadata", "namespace"], item.identity.namespace.clone().into());
         }

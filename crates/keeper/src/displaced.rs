@@ -219,7 +219,8 @@ fn additions(object: &Value, live: &Value) -> Vec<Displaced> {
     added
 }
 
-fn metadata<'a>(object: &'a Value, field: &str) -> impl Iterator<Item = (&'a str, &'a Value)> + use<'a> {
+/// Returns the `labels` or the `annotations` of an object.
+pub(crate) fn metadata<'a>(object: &'a Value, field: &str) -> impl Iterator<Item = (&'a str, &'a Value)> + use<'a> {
     object.at(&["metadata", field]).and_then(Value::as_object).into_iter().flat_map(Map::iter)
 }
 

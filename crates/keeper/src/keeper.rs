@@ -226,6 +226,12 @@ impl Keeper {
         self.shared.index.lock().claimants(object)
     }
 
+    /// Returns whether the parent with a field manager is releasing an object, or holds it.
+    #[doc(hidden)]
+    pub fn is_leaving(&self, object: &ObjectKey, manager: &str) -> bool {
+        self.shared.index.lock().is_leaving(object, manager)
+    }
+
     /// How many objects are under management.
     pub fn objects(&self) -> usize {
         self.shared.index.lock().len()

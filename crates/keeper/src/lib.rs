@@ -27,6 +27,7 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod aliases;
+mod applied_keys;
 mod apply;
 mod cleanup;
 mod cluster;
@@ -90,10 +91,13 @@ pub use resync::jittered;
 /// Items that other crates of this workspace need. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::applied_keys::{applied_key_records, rebuilt_managers};
     pub use crate::cleanup::{Cleanup, is_authorized};
     pub use crate::displaced::{has_records as has_displaced, is_truthful, undo as undo_permits, undo_each};
     pub use crate::hold::{Hold, Holds};
-    pub use crate::names::{DISPLACED, PERMIT_PREFIX, is_pruning_key, permit_slot, permit_uid};
+    pub use crate::names::{
+        APPLIED_KEYS, DISPLACED, PERMIT_PREFIX, applied_keys_of, is_pruning_key, permit_slot, permit_uid,
+    };
     pub use crate::outage::is_transient;
     pub use crate::plan::is_taken;
     pub use crate::promise::Declarer;

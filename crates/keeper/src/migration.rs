@@ -6,13 +6,14 @@
 use client::Error;
 use object::Value;
 
+use crate::applied_keys::rebuilt_managers;
 use crate::item::Item;
 use crate::names::Naming;
 use crate::run::Work;
 use crate::{managed, tracking};
 
 impl Work<'_> {
-    /// Renames Capsule's field manager for `item` to `manager`. Returns the updated object if there was one to rename.
+    /// Gives `manager` the fields that Capsule or a backup tool has written for `item`. Returns the object if that has changed it.
     pub(crate) async fn adopt_field_manager(
         &self,
         item: &Item,
@@ -23,6 +24,10 @@ impl Work<'_> {
         let Some(live) = live.filter(|live| is_replication && managed::applied(live, manager).is_none()) else {
             return Ok(None);
         };
+        if let Some(managers) = rebuilt_managers(live) {
+            let replacement = tracking::operation("replace", &["metadata", "managedFields"], Some(managers));
+            return self.patch_tracking(&item.identity, tracking::guarded(live, vec![replacement])).await.map(Some);
+        }
         let Some(position) = predecessor(live, item, manager) else { return Ok(None) };
         self.patch_tracking(&item.identity, tracking::rename_manager(live, position, manager)).await.map(Some)
     }

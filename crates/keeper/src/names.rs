@@ -28,6 +28,10 @@ pub const LEGACY: &str = "capsule.clastix.io/resources";
 /// `path`, `before` and `after`.
 pub const DISPLACED: &str = "displaced.stanchion.dev/";
 
+/// The start of the annotation of a Namespace with the keys that a replication has set, which a hash of its field manager completes.
+/// The value is a JSON object with the `manager`, and with lists of its `labels` and `annotations`.
+pub const APPLIED_KEYS: &str = "applied-keys.stanchion.dev/";
+
 /// The origin of a target that is a copy of an existing object.
 pub(crate) const REPLICA: &str = "replica";
 
@@ -55,7 +59,7 @@ const PRUNING_KEYS: [&str; 7] = [
 /// Returns whether a label or annotation would make a GitOps tool, a replication or a permit take an object for its own, and
 /// so delete it. No object inherits such a key from its parent or from its source.
 pub fn is_pruning_key(key: &str) -> bool {
-    is_tracking_label(key) || key.starts_with(DISPLACED) || PRUNING_KEYS.iter().any(|start| key.starts_with(start))
+    is_tracking_label(key) || PRUNING_KEYS.iter().chain(&[DISPLACED, APPLIED_KEYS]).any(|start| key.starts_with(start))
 }
 
 /// Whether a label belongs to the tracking.
@@ -171,6 +175,11 @@ pub(crate) fn is_replication_manager(manager: &str) -> bool {
 pub(crate) fn is_manager_for(manager: &str, namespace: &str, tenant: &str) -> bool {
     let place = || Some(manager.split_once('/')?.1.strip_suffix('/')?.rsplit_once('/')?.0);
     place().is_some_and(|place| place.split_once('/') == Some((namespace, tenant)) || place == hash(namespace, tenant))
+}
+
+/// Returns the annotation [`APPLIED_KEYS`] of a field manager.
+pub fn applied_keys_of(manager: &str) -> String {
+    format!("{APPLIED_KEYS}{}", hash(manager, ""))
 }
 
 /// Returns the 64-bit FNV-1a hash of two strings with a NUL between them, in base 36.

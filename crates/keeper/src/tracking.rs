@@ -7,20 +7,24 @@
 use object::{Map, Value, map};
 
 use crate::managed;
-use crate::names::Family;
 pub use crate::names::{
     APPLICATION, CREATED_BY, LEGACY, MANAGED_BY, OF_ANOTHER, PROTECTED_BY, PROTECTION_PREFIX, SELECTOR,
     SERVICE_ACCOUNT, is_tracking_label,
 };
+use crate::names::{APPLIED_KEYS, Family};
 use crate::parent::Parent;
 
 /// Whether a field, as errors write it (`.metadata.labels.KEY`), belongs to the tracking.
 pub(crate) fn is_tracking_field(field: &str) -> bool {
     match (field.strip_prefix(".metadata.labels."), field.strip_prefix(".metadata.annotations.")) {
         (Some(label), _) => is_tracking_label(label),
-        (_, Some(annotation)) => annotation == SERVICE_ACCOUNT,
+        (_, Some(annotation)) => is_tracking_annotation(annotation),
         _ => false,
     }
+}
+
+fn is_tracking_annotation(key: &str) -> bool {
+    key == SERVICE_ACCOUNT || key.starts_with(APPLIED_KEYS)
 }
 
 /// Removes tracking from a rendered object, so that it cannot forge provenance. Also removes the fields that no apply
@@ -31,7 +35,10 @@ pub fn strip(object: &mut Value) {
     {
         labels.retain(|key, _| !is_tracking_label(key));
     }
-    object.remove_at(&["metadata", "annotations", SERVICE_ACCOUNT]);
+    if let Some(annotations) = object.get_mut("metadata").and_then(|meta| meta.get_mut("annotations")?.as_object_mut())
+    {
+        annotations.retain(|key, _| !is_tracking_annotation(key));
+    }
     for field in [
         "resourceVersion",
         "uid",
@@ -126,7 +133,10 @@ fn forget_except(live: &Value, parent: &Parent, retained: Option<&str>) -> Opera
     let application = live.label(APPLICATION).filter(|value| Some(*value) == parent.family.application());
     let is_ours = |key: &str| is_tracking_label(key) || key == APPLICATION && application.is_some();
     remove_labels(live, |key| is_ours(key) && Some(key) != retained, &mut operations);
-    remove_at(live, "annotations", SERVICE_ACCOUNT, &mut operations);
+    let annotations = live.at(&["metadata", "annotations"]).and_then(Value::as_object).into_iter().flat_map(Map::keys);
+    for key in annotations.filter(|key| is_tracking_annotation(key)) {
+        remove_at(live, "annotations", key, &mut operations);
+    }
     if let Some(position) = owner_reference(live, parent) {
         operations.push(operation("remove", &["metadata", "ownerReferences", &position.to_string()], None));
     }
@@ -191,7 +201,7 @@ pub fn disown(live: &Value, manager: &str, created: bool) -> Operations {
         [("f:labels", managed::keys(entry, "labels")), ("f:annotations", managed::keys(entry, "annotations"))]
     {
         let field = parent.trim_start_matches("f:");
-        for key in keys.iter().filter(|key| is_tracking_label(key) || key.as_str() == SERVICE_ACCOUNT) {
+        for key in keys.iter().filter(|key| is_tracking_label(key) || is_tracking_annotation(key)) {
             fields.remove_at(&["f:metadata", parent, &format!("f:{key}")]);
             if created && key == CREATED_BY || !managed::is_shared(live, manager, field, key) {
                 remove_at(live, field, key, &mut operations);

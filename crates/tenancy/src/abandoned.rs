@@ -12,9 +12,9 @@ use crate::api::tenant::revoking_patch;
 use crate::permit::strays::{ADOPTION_POLL, RECHECK, identity, is_adopting, is_disposable, leaving_data, recheck};
 use crate::replication::recovery::{
     applier, grants, has_unique_values, has_values, is_claimant, is_in_live_namespace, labelled, parse_manager,
-    would_prune,
+    patch_version, would_prune,
 };
-use crate::replication::settings::{SETTINGS, merged, revocation};
+use crate::replication::settings::{SETTINGS, revocation};
 use crate::shared::Shared;
 use crate::shared::watches::isolated;
 use client::cache::Selection;
@@ -84,8 +84,9 @@ pub(crate) fn follow_restores(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, par
             start(tasks, shared, &resource, selection);
         }
     }
+    let of_replications = format!("{MANAGED_BY}={},!{ENDS_WITH_PERMIT}", Family::Replications.label());
     for resource in &SETTINGS {
-        start(tasks, shared, resource, labelled(&format!("{},!{ENDS_WITH_PERMIT}", merged())));
+        start(tasks, shared, resource, labelled(&of_replications));
     }
 }
 
@@ -178,10 +179,7 @@ impl Controller for Abandoned {
                 }
             }
             Verdict::Orphan | Verdict::HandOver if term == Term::Restored && (!has_parent || !former.is_empty()) => {
-                // Only `live` has the field managers. A later version is reconciled by itself.
-                let version = |object: &Value| Metadata::of(object).resource_version;
-                let patch = revocation(resource, &live, &former);
-                handle.patch(|latest| patch.clone().filter(|_| version(latest) == version(&live))).await?;
+                patch_version(handle, &live, revocation(resource, &live, &former)).await?;
                 let message = "this object was restored from a backup, and its parent no longer manages it; review it";
                 shared.warn(&live, "ParentMissing", message);
             }
@@ -308,6 +306,7 @@ async fn former_appliers<'a>(
             (Some((replication, item)), Term::Restored) => {
                 !is_parent(&id.object())
                     && !is_claimant(claimants, &replication)
+                    && !shared.keeper.is_leaving(&id.object(), manager)
                     && would_prune(shared, &replication, item, live).await
             }
         };

@@ -1,14 +1,20 @@
 //! Access that a replication has merged into the object of someone else, and that a backup brings back without its declaration.
 
-use object::Value;
+use client::Patch;
+use client::resources::NAMESPACES;
+use keeper::Naming;
+use keeper::internal::applied_keys_of;
+use keeper::tracking::MANAGED_BY;
+use object::{Value, yaml};
 
 use crate::common::{Fixture, GTR, gtr};
 use crate::late_restores::outwait;
 use crate::removals::{replicate, settle};
 use crate::replications::block;
-use crate::restores::restore_with_managers;
+use crate::restores::{restore, restore_with_managers};
 
 const TENANT: &str = "capsule.clastix.io/v1beta2/Tenant";
+const NAMESPACE: &str = "v1/Namespace";
 const ROLE: &str = "rbac.authorization.k8s.io/v1/ClusterRole";
 const NOTES: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes, namespace: default}}";
 
@@ -20,22 +26,29 @@ enum Granter {
     Missing,
 }
 
+fn merging(item: &str) -> String {
+    format!("scope: None\n{}", block("creation: Merge", item))
+}
+
 /// Merges some fields into a cluster-scoped object, restores it in another cluster, and returns what becomes of it.
-/// If it `is_shared`, a second replication manages it in both clusters.
+/// If it `is_shared`, a second replication creates it, and manages it in both clusters.
 async fn restored(kind: &str, [own, metadata, merged]: [&str; 3], granter: Granter, is_shared: bool) -> Value {
     let (version, name) = kind.rsplit_once('/').unwrap();
     let object =
         |metadata, body| format!("{{apiVersion: {version}, kind: {name}, metadata: {{name: x, {metadata}}}, {body}}}");
-    let merging = |item: &str| format!("scope: None\n{}", block("creation: Merge", item));
-    let (grant, note) = (merging(&object(metadata, merged)), merging(&object("annotations: {note: a}", "")));
+    let (grant, note) = (merging(&object(metadata, merged)), merging(&object("annotations: {note: a}", own)));
     let (old, new) = (Fixture::new().await, Fixture::new().await);
-    old.apply(&object("", own)).await;
-    replicate(&old, "grant", &grant).await;
-    if is_shared {
-        replicate(&old, "note", &note).await;
+    match is_shared {
+        true => replicate(&old, "note", &note).await,
+        false => _ = old.apply(&object("", own)).await,
     }
+    replicate(&old, "grant", &grant).await;
     settle().await;
-    restore_with_managers(&new, &old.find(kind, "", "x").await.unwrap()).await;
+    let saved = old.find(kind, "", "x").await.unwrap();
+    match kind {
+        NAMESPACE => _ = restore(&new, &saved).await,
+        _ => restore_with_managers(&new, &saved).await,
+    }
     if is_shared {
         replicate(&new, "note", &note).await;
     }
@@ -77,10 +90,48 @@ async fn a_role_loses_undeclared_rules() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_missing_replication_leaves_only_a_limiting_level_in_a_namespace() {
+async fn a_namespace_loses_undeclared_labels_but_not_the_limits_of_a_missing_replication() {
     let key = "pod-security.kubernetes.io/enforce";
-    for (level, expected) in [("privileged", None), ("restricted", Some("restricted"))] {
-        let labels = format!("labels: {{{key}: {level}}}");
-        assert_eq!(restored("v1/Namespace", ["", &labels, ""], Granter::Missing, false).await.label(key), expected);
+    let labels = format!("labels: {{{key}: privileged, isolated: 'yes'}}");
+    for (granter, is_shared) in cases() {
+        let namespace = restored(NAMESPACE, ["", &labels, ""], granter, is_shared).await;
+        let has = [key, "isolated"].map(|key| namespace.label(key).is_some());
+        assert_eq!(has, [granter == Granter::Unchanged, granter != Granter::Edited], "{granter:?} {is_shared}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replication_changes_and_removes_only_its_own_labels_in_a_restored_namespace() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    let namespace =
+        |labels| format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: x, labels: {{{labels}}}}}}}");
+    old.apply(&namespace("common: a")).await;
+    let spec = merging(&namespace("common: a, changed: a, dropped: a"));
+    replicate(&old, "g", &spec).await;
+    restore(&new, &old.find(NAMESPACE, "", "x").await.unwrap()).await;
+    replicate(&new, "g", &spec).await;
+    replicate(&new, "g", &merging(&namespace("changed: b"))).await;
+    let result = new.find(NAMESPACE, "", "x").await.unwrap();
+    assert_eq!(["common", "changed", "dropped"].map(|key| result.label(key)), [Some("a"), Some("b"), None]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_owner_cannot_make_a_replication_remove_a_label_of_her_namespace() {
+    let f = Fixture::new().await;
+    replicate(&f, "g", &merging(NOTES)).await;
+    f.merge(NAMESPACE, "", "solar-a", "{metadata: {labels: {isolated: 'yes'}}}").await;
+    let manager = Naming::Replication { namespace: "Cluster".into(), name: "g".into() }.manager("", "None", 0);
+    let record = applied_keys_of(&manager);
+    let forged = format!(
+        "metadata: {{annotations: {{{record}: '{{}}'}}, managedFields: [{{manager: '{manager}', operation: Apply, apiVersion: v1,
+            fieldsType: FieldsV1, fieldsV1: {{'f:metadata': {{'f:labels': {{'f:isolated': {{}}, 'f:{MANAGED_BY}': {{}}}}}}}}}}]}}"
+    );
+    let api = f.client.acting_as("solar-owner", &["projectcapsule.dev"]).api(&NAMESPACES);
+    for patch in [format!("metadata: {{labels: {{{MANAGED_BY}: replications}}}}"), forged] {
+        let patch = Patch::Merge(yaml::parse(patch.as_bytes()).unwrap());
+        api.patch("", "solar-a", &patch, &Default::default()).await.unwrap();
+    }
+    outwait().await;
+    let result = f.find(NAMESPACE, "", "solar-a").await.unwrap();
+    assert_eq!((result.label("isolated"), result.annotation(&record)), (Some("yes"), None));
 }

@@ -9,7 +9,7 @@ use crate::shared::{Shared, rules};
 use crate::tenant::keys::Keys;
 use crate::tenant::metadata::of_namespace;
 use crate::tenant::owners::is_administrator;
-use keeper::internal::moves;
+use keeper::internal::{APPLIED_KEYS, applied_key_records, moves};
 use object::Value;
 use runtime::admission::Request;
 
@@ -21,10 +21,12 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
     let (old, before) = (request.old.unwrap_or(&Value::Null), Field::Annotations.of(namespace).clone());
     // A namespace from a backup lists its grants, and the keys that its Tenant may have withdrawn since.
     let may_set = |key: &str| {
-        (key == MOVED || [UNRECORDED, POOL_GRANTS].contains(&key) && request.old.is_none())
+        (key == MOVED
+            || key.starts_with(APPLIED_KEYS)
+            || [UNRECORDED, POOL_GRANTS].contains(&key) && request.old.is_none())
             && is_administrator(shared, request)
     };
-    for key in BOOKKEEPING.into_iter().filter(|key| !may_set(key)) {
+    for key in annotations(old, namespace).iter().filter(|key| !may_set(key)) {
         match old.annotation(key) {
             Some(value) => Field::Annotations.set(namespace, key, value),
             None => Field::Annotations.remove(namespace, key),
@@ -65,8 +67,13 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
 /// Rejects a change through a subresource, which is not mutated.
 pub(super) fn validate(request: &Request<'_>, namespace: &Value) -> Result<(), String> {
     let Some(old) = request.old.filter(|_| !request.subresource.is_empty()) else { return Ok(()) };
-    match BOOKKEEPING.into_iter().find(|key| old.annotation(key) != namespace.annotation(key)) {
+    match annotations(old, namespace).iter().find(|key| old.annotation(key) != namespace.annotation(key)) {
         Some(key) => Err(format!("only the manager changes the annotation {key}")),
         None => Ok(()),
     }
+}
+
+/// Returns the annotations of this kind that a write can change.
+fn annotations(old: &Value, new: &Value) -> Vec<String> {
+    [old, new].into_iter().flat_map(applied_key_records).chain(BOOKKEEPING).map(str::to_owned).collect()
 }

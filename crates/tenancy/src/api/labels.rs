@@ -88,6 +88,7 @@ pub fn is_reserved(key: &str) -> bool {
         _ => {
             [NAME, GENERATED_AS].contains(&key)
                 || BOOKKEEPING.contains(&key)
+                || key.starts_with(keeper::internal::APPLIED_KEYS)
                 || key == PROMOTE_OWNER
                 || [COUNT_QUOTA, COUNT_USED].iter().any(|prefix| key.starts_with(prefix.trim_end_matches('/')))
         }

@@ -7,25 +7,32 @@ use crate::api::tenant::revoking_patch;
 use crate::api::{CONFIGURATIONS, TENANTS};
 use client::Resource;
 use client::resources::NAMESPACES;
-use keeper::tracking::{CREATED_BY, LEGACY, MANAGED_BY};
-use keeper::{Family, managed};
+use keeper::internal::applied_keys_of;
+use keeper::managed;
+use keeper::tracking::{CREATED_BY, LEGACY};
 use object::{Value, map};
 
 pub(crate) const SETTINGS: [Resource; 3] = [TENANTS, NAMESPACES, CONFIGURATIONS];
 
 const ENFORCED_LEVEL: &str = "pod-security.kubernetes.io/enforce";
 
-/// Returns the selector of the objects that a replication has written, and that no replication has created.
-pub(crate) fn merged() -> String {
-    format!("{MANAGED_BY}={},!{CREATED_BY},!{LEGACY}", Family::Replications.label())
+/// Returns whether the replication with a field `manager` may take a restored object back in order to withdraw its fields. It
+/// would delete one that it has created, unless that `is_claimed` by another parent. A member can forge the field managers of her
+/// Namespace, but not their record.
+pub(crate) fn may_withdraw(resource: &Resource, live: &Value, manager: &str, is_claimed: bool) -> bool {
+    let is_created = live.label(CREATED_BY).or(live.label(LEGACY)).is_some();
+    (is_claimed || !is_created) && (*resource != NAMESPACES || live.annotation(&applied_keys_of(manager)).is_some())
 }
 
 /// Returns the merge patch that removes the grants that only some field `managers` own, if there are any.
 pub(crate) fn revocation(resource: &Resource, live: &Value, managers: &[&str]) -> Option<Value> {
     let (parent, revoked): (&[&str], Value) = if *resource == TENANTS {
-        (&["spec"], revoking_patch(live).get("spec")?.clone())
+        // An empty list would be in conflict with a replication that is restored late.
+        let mut spec = revoking_patch(live).remove_at(&["spec"])?;
+        spec.set_at(&["owners"], Value::Null);
+        (&["spec"], spec)
     } else if *resource == CONFIGURATIONS {
-        (&["spec"], map! { "administrators" => Value::Null }.into())
+        (&["spec"], map! { "administrators" => Value::Null, "ignoreUserWithGroups" => Value::Null }.into())
     } else if *resource == NAMESPACES && live.label(ENFORCED_LEVEL) == Some("privileged") {
         (&["metadata", "labels"], map! { ENFORCED_LEVEL => Value::Null }.into())
     } else {
