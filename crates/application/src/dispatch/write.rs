@@ -274,6 +274,12 @@ impl Writer<'_> {
                 } };
                 let written =
                     cluster.patch(id, &Patch::Merge(patch.into()), &patching(dry_run)).await.map_err(failed)?;
+                // The first Application may hold the object for deletion, and does not watch it then.
+                if let Some((queue, first)) =
+                    self.fleet.listener.get().zip(three_way::owner_of(&live)).filter(|_| !dry_run)
+                {
+                    queue(&first);
+                }
                 return Ok((Applied::Done { written: true }, Some(written)));
             }
             Access::Write(sharers) => {
