@@ -2,34 +2,10 @@
 
 use crate::run::Recording;
 use crate::scenario::{Action, Step};
-use crate::state::{Change, Checkpoint, Fields, Id, is_within, text};
+use crate::state::{Change, Checkpoint, Fields, Id, Readiness, is_within, text};
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// The fields that prove readiness by themselves, in order of precedence.
-const READINESS: [&str; 3] = [".status.conditions.Ready", ".status.conditions.Available", ".status.ready"];
-/// The fields that name a phase, which can have any name.
-const PHASES: [&str; 3] = [".status.phase", ".status.state", ".status.status"];
-/// The conditions that report whether the last reconciliation has succeeded.
-const RECONCILED: [&str; 2] = [".status.conditions.Reconciled", ".status.conditions.Synced"];
-/// Parts of the values that mean "not ready".
-const WAITING: [&str; 15] = [
-    "false",
-    "unknown",
-    "pending",
-    "wait",
-    "creating",
-    "starting",
-    "initializing",
-    "provisioning",
-    "fail",
-    "error",
-    "invalid",
-    "notready",
-    "not ready",
-    "unready",
-    "unavailable",
-];
 /// Parts of the names of the conditions and fields that report a problem if they are set.
 const PROBLEMS: [&str; 5] = ["degraded", "error", "fail", "invalid", "stalled"];
 /// Parts of the names of the conditions and fields that report a problem if they are false.
@@ -54,6 +30,22 @@ pub(crate) fn never_ready(run: &Recording) -> BTreeSet<&Id> {
         if is_ready { &mut ready } else { &mut waiting }.insert(&object.id);
     }
     &waiting - &ready
+}
+
+/// Returns the custom resources that count as ready without a proof, each with the field that was read.
+pub(crate) fn assumed_ready(states: &[Checkpoint]) -> BTreeMap<&Id, &str> {
+    let mut assumed = BTreeMap::new();
+    let mut proved = BTreeSet::new();
+    for object in states.iter().flat_map(|state| &state.objects).filter(|it| it.id.builtin_kind().is_empty()) {
+        let Some((path, value)) = Readiness::field(&object.fields) else { continue };
+        match Readiness::of(&value.to_string()) {
+            Readiness::Ready => _ = proved.insert(&object.id),
+            Readiness::Paused | Readiness::Unrecognized => _ = assumed.insert(&object.id, path),
+            Readiness::NotReady => {}
+        }
+    }
+    assumed.retain(|id, _| !proved.contains(id));
+    assumed
 }
 
 /// The evidence of the operator's work, in ascending order of strength.
@@ -118,13 +110,12 @@ fn status(fields: &Fields) -> impl Iterator<Item = (&String, &Value)> {
 
 /// Returns whether an object is ready, if it reports that.
 fn readiness(fields: &Fields) -> Option<bool> {
-    let value = READINESS.iter().chain(&PHASES).chain(&RECONCILED).find_map(|path| fields.get(*path))?;
-    Some(!mentions(&value.to_string(), &WAITING))
+    Readiness::field(fields).map(|(_, value)| Readiness::of(&value.to_string()) != Readiness::NotReady)
 }
 
 /// Returns whether a status reports a result and no problem.
 fn has_result(fields: &Fields) -> bool {
-    if READINESS.iter().any(|path| fields.contains_key(*path)) {
+    if Readiness::PROOFS.iter().any(|path| fields.contains_key(*path)) {
         return readiness(fields) == Some(true);
     }
     status(fields).map(|(path, value)| signal(path, value)).max() == Some(Signal::Result)
@@ -135,10 +126,9 @@ fn signal(path: &str, value: &Value) -> Signal {
     let is_false = *value == false || value == "False";
     // `*` is a masked time or UID.
     let is_empty = *value == 0 || matches!(value.as_str(), Some("" | "*" | "Unknown"));
+    let is_halted = matches!(Readiness::of(text(value)), Readiness::NotReady | Readiness::Paused);
     match name {
-        _ if PHASES.contains(&path) && (mentions(text(value), &WAITING) || mentions(text(value), &ATTEMPTS)) => {
-            Signal::Problem
-        }
+        _ if Readiness::PHASES.contains(&path) && is_halted => Signal::Problem,
         ".message" | ".reason" if mentions(text(value), &PROBLEMS) => Signal::Nothing,
         _ if is_empty => Signal::Nothing,
         // A count of failures can be part of a result.
@@ -187,6 +177,8 @@ mod tests {
             (json!({"state": "Error"}), Some(false)),
             (json!({"status": "InvalidSpec"}), Some(false)),
             (json!({"conditions": [{"type": "Synced", "status": "False"}]}), Some(false)),
+            (json!({"phase": "Progressing"}), Some(false)),
+            (json!({"phase": "", "state": "Degraded"}), Some(false)),
             (json!({"state": "Synced"}), Some(true)),
             (json!({"ready": true, "state": "Waiting"}), Some(true)),
             (json!({"backupComplete": false}), None),

@@ -2,7 +2,7 @@
 
 use crate::edit::to_json;
 use crate::scenario::{Action, Manifest, Sequence, Step};
-use crate::state::{Checkpoint, Id, Object, Rules, Symptom, differing, is_within};
+use crate::state::{Checkpoint, Id, Object, Readiness, Rules, Symptom, differing, is_within};
 use std::collections::BTreeMap;
 
 /// The kinds that operators keep on purpose, because they hold data or a record of past work.
@@ -86,12 +86,16 @@ pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differe
     let manifest = |id: &Id| fresh.iter().flat_map(|action| &action.manifests).find(|it| it.declares(id));
     let mut classified = Differences::default();
     let mut defaults = Vec::new();
+    // An operator may report that it cannot apply an edit to an immutable field.
+    let keeps_immutable = differences.iter().any(|difference| {
+        matches!(difference, Symptom::Field { field, .. } if is_within(field, "spec")) && may_be_intended(difference)
+    });
     for difference in differences {
         let is_in_spec = matches!(&difference, Symptom::Field { field, .. } if is_within(field, "spec"));
         let manifest = difference.object().filter(|_| is_in_spec).and_then(manifest);
         if manifest.is_some_and(|manifest| !expects_declared_value(manifest, &difference)) {
             defaults.push(difference);
-        } else if may_be_intended(&difference) {
+        } else if may_be_intended(&difference) && (keeps_immutable || !loses_readiness(&difference)) {
             classified.tolerated.push(difference);
         } else {
             classified.wrong.push(difference);
@@ -111,6 +115,17 @@ fn expects_declared_value(manifest: &Manifest, difference: &Symptom) -> bool {
     let object = to_json(&manifest.object);
     let Some(declared) = Rules::default().with_literals(&object.to_string()).reduce(object) else { return false };
     declared.fields.get(&format!(".{field}")).map(ToString::to_string).as_ref() == Some(expected)
+}
+
+/// Returns whether a custom resource reports that it is not ready, unlike in a new cluster.
+fn loses_readiness(difference: &Symptom) -> bool {
+    let Symptom::Field { object, field, actual: Some(actual), expected: Some(expected) } = difference else {
+        return false;
+    };
+    object.builtin_kind().is_empty()
+        && Readiness::paths().any(|path| path[1..] == *field)
+        && Readiness::of(actual) == Readiness::NotReady
+        && Readiness::of(expected) != Readiness::NotReady
 }
 
 fn may_be_intended(difference: &Symptom) -> bool {
@@ -219,6 +234,26 @@ mod tests {
         };
         for (name, count, expected) in [("a-x", 1, true), ("a-*", 1, true), ("a-*", 2, false), ("b", 1, false)] {
             assert_eq!(outlives_removal(&extra(name, count), &[extra("a-x", 1)]), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn an_edit_must_not_cost_readiness_unless_it_cannot_be_applied() {
+        let field = |version: &str, field: &str, actual: &str, expected: &str| Symptom::Field {
+            object: Id::of(&serde_json::json!({"apiVersion": version})),
+            field: field.to_owned(),
+            actual: Some(format!("{actual:?}")),
+            expected: Some(format!("{expected:?}")),
+        };
+        let phase = |actual, expected| field("a.io/v1", "status.phase", actual, expected);
+        for (differences, wrong) in [
+            (vec![phase("Failed", "Ready")], 1),
+            (vec![phase("Updated", "Created")], 0),
+            (vec![phase("Failed", "Pending")], 0),
+            (vec![field("a.io/v1", "status.previous", "Failed", "Ready")], 0),
+            (vec![phase("Failed", "Ready"), field("apps/v1", "spec.volumeClaimTemplates.0", "a", "b")], 0),
+        ] {
+            assert_eq!(classify(&steps("a1 a2"), differences.clone()).wrong.len(), wrong, "{differences:?}");
         }
     }
 }

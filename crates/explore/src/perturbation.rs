@@ -44,7 +44,8 @@ pub(crate) enum Fault {
     Restart {},
     /// An earlier version of the operator runs until the step is complete, and is then replaced.
     Upgrade {},
-    /// After the step, the user deletes an object that the operator has created. `object` is `NAMESPACE/NAME`.
+    /// After the step, the user deletes an object that the operator has created. `object` is `NAMESPACE/NAME`, with `*`
+    /// for a generated part.
     DeletedChild { group: String, kind: String, object: String },
 }
 
@@ -102,7 +103,7 @@ impl Fault {
 
     /// Returns whether the fault is the user's deletion of an object.
     pub fn deletes(&self, id: &Id) -> bool {
-        matches!(self, Fault::DeletedChild { kind, object, .. } if id.kind == *kind && id.path() == *object)
+        matches!(self, Fault::DeletedChild { group, kind, object } if id.group == *group && id.kind == *kind && id.path() == *object)
     }
 
     /// Returns whether a difference that loses no data is an expected consequence of the fault.

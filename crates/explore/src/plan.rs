@@ -3,7 +3,7 @@
 use crate::perturbation::{Fault, Perturbation, Point};
 use crate::rig::{Activity, Write};
 use crate::run::Recording;
-use crate::state::{Id, Object};
+use crate::state::{Baseline, Id, Object};
 use crate::{Checks, ExtraFault, Oracle};
 use std::collections::BTreeSet;
 
@@ -55,7 +55,7 @@ pub(crate) fn plan(runs: &[Recording], checks: &Checks) -> Vec<(Rank, Perturbati
             add(Fault::Restart {}, Some(0), None);
         }
         if checks.oracles.contains(&Oracle::Repair) {
-            for id in replaceable_children(runs, step) {
+            for id in children(runs, step).replaceable {
                 add(
                     Fault::DeletedChild { group: id.group.clone(), kind: id.kind.clone(), object: id.path() },
                     Some(1),
@@ -111,18 +111,45 @@ fn reads(runs: &[Recording], step: usize) -> Vec<Point> {
     points
 }
 
-/// Returns the objects that the operator creates in a step of every run, and that it can create again without a loss.
-fn replaceable_children(runs: &[Recording], step: usize) -> Vec<&Id> {
+/// The objects that the operator creates in a step, with `*` for the generated parts of their names.
+#[derive(Default)]
+pub(crate) struct Children {
+    /// Those that it creates in every run, and can create again without a loss.
+    replaceable: BTreeSet<Id>,
+    pub skipped: BTreeSet<Id>,
+}
+
+/// Returns the children of one of the user's steps.
+pub(crate) fn children(runs: &[Recording], step: usize) -> Children {
+    let baseline = Baseline::new(&Vec::from_iter(runs.iter().map(|run| run.checkpoints.as_slice())), None);
+    let new = Vec::from_iter(runs.iter().map(|run| {
+        let mut objects = baseline.named(&run.checkpoints[step]);
+        objects.retain(|(_, object)| run.checkpoints[step - 1].objects.iter().all(|old| old.id != object.id));
+        objects
+    }));
     let Activity { writes, user_writes, .. } = &runs[0].activities[step];
-    let exists = |run: &Recording, step: usize, id: &Id| run.checkpoints[step].objects.iter().any(|it| it.id == *id);
-    let is_replaceable = |object: &Object| object.id.builtin_kind() != "Job" && !object.has_content();
-    let objects = runs[0].checkpoints[step].objects.iter().filter(|it| is_replaceable(it) && !it.is_terminating());
-    let children = objects.map(|object| &object.id).filter(|id| {
-        writes.iter().any(|write| write.id == **id)
-            && !user_writes.iter().any(|write| write.id == **id)
-            && runs.iter().all(|run| exists(run, step, id) && !exists(run, step - 1, id))
-    });
-    children.collect()
+    let mut children = Children::default();
+    for (name, object) in &new[0] {
+        let is_written = |writes: &[Write]| writes.iter().any(|write| write.id == object.id);
+        if !is_written(writes) || is_written(user_writes) || object.is_terminating() {
+            continue;
+        }
+        if is_replaceable(name, object) && new.iter().all(|run| run.iter().any(|(other, _)| other == name)) {
+            children.replaceable.insert(name.clone());
+        } else {
+            children.skipped.insert(name.clone());
+        }
+    }
+    children
+}
+
+fn is_replaceable(name: &Id, object: &Object) -> bool {
+    match name.builtin_kind() {
+        "Job" => false,
+        // A finished Pod with a generated name has served as a Job.
+        "Pod" if *name != object.id => object.stops_pods(None),
+        _ => !object.has_content(),
+    }
 }
 
 /// Returns the restarts with a view from the step `from`. A client that lists consistently never gets an older view.

@@ -141,6 +141,7 @@ impl Runner<'_> {
                 clock,
                 checkpoints,
                 activities,
+                deleted_child: None,
             };
             let outcome = run.execute(last_hold).await;
             let mut state = run.cluster.interceptor.state();
@@ -209,6 +210,8 @@ struct Run<'a> {
     clock: Clock,
     checkpoints: Vec<Checkpoint>,
     activities: Vec<Activity>,
+    /// The object that the fault has deleted.
+    deleted_child: Option<Id>,
 }
 
 impl Run<'_> {
@@ -263,11 +266,13 @@ impl Run<'_> {
                 return Err(Stop::Inapplicable);
             }
             Fault::Restart {} | Fault::Upgrade {} => self.kill_operator(),
-            Fault::DeletedChild { group, kind, object } => {
+            Fault::DeletedChild { group, kind, .. } => {
+                let child = self.child(fault).ok_or(Stop::Inapplicable)?;
                 self.remark("the user deletes a child");
-                if !rig::delete(&self.cluster.client, group, kind, object).await {
+                if !rig::delete(&self.cluster.client, group, kind, &child.path()).await {
                     return Err(Stop::Inapplicable);
                 }
+                self.deleted_child = Some(child);
                 interceptor.state().is_injected = true;
             }
             Fault::StaleRestart { resource, from, before } => {
@@ -320,6 +325,14 @@ impl Run<'_> {
         }
         self.end_fault(fault).await?;
         Ok(if fault.is_at_rest() { end..end } else { step..end })
+    }
+
+    /// Returns the object that a fault deletes. Of several with a generated name, it prefers one from the last step.
+    fn child(&self, fault: &Fault) -> Option<Id> {
+        let state = self.checkpoints.last()?;
+        let matching = self.guide?.baseline.named(state).into_iter().filter(|(name, _)| fault.deletes(name));
+        let (_, child) = matching.max_by_key(|(_, child)| state.created.iter().position(|new| new.uid == child.uid))?;
+        Some(child.id.clone())
     }
 
     async fn end_fault(&mut self, fault: &Fault) -> Result<(), Stop> {
@@ -440,7 +453,10 @@ impl Run<'_> {
                     symptoms.extend(guide.baseline.disrupted(steps.clone(), &after));
                 }
             }
-            let losses = Losses::new(before, &after, |id| fault.deletes(id));
+            if matches!(fault, Fault::Restart {}) && steps.is_empty() {
+                symptoms.extend(guide.baseline.restored(before, &after));
+            }
+            let losses = Losses::new(before, &after, |id| self.deleted_child.as_ref() == Some(id));
             symptoms.retain(|symptom| !losses.is_rendered(symptom, rendered, &guide.baseline));
             symptoms.retain(|symptom| losses.includes(symptom) || !fault.explains(symptom));
             if let Some(halted) = guide.halted.get(&(steps.end - 1)) {

@@ -1,7 +1,7 @@
 //! Rebuilds the final objects from traces, and compares them.
 
 use crate::Error;
-use crate::state::{Baseline, Checkpoint, Ignore, Object, Rules, Symptom, is_volatile, is_within, text};
+use crate::state::{Baseline, Checkpoint, Ignore, ORDER, Object, Rules, Symptom, is_volatile, is_within, text};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,6 +103,8 @@ fn rebuild(history: &[Effect], rules: &Rules) -> Option<Object> {
     let mut object = rules.reduce(object)?;
     // A trace has no generation to compare with, and does not show whether the server has chosen a port.
     object.fields.retain(|path, _| !path.ends_with(".observedGeneration") && !path.ends_with(".nodePort"));
+    // `set` does not restore the positions of items that have keys.
+    object.fields.retain(|path, _| !path.ends_with(ORDER));
     Some(object)
 }
 

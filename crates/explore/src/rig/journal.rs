@@ -230,6 +230,7 @@ impl Journal {
         self.monitor.commit(&event.key, &Id::of(&value).to_string(), json, &self.secrets);
         let owners = items(&value["metadata"]["ownerReferences"]);
         let is_ownerless = !owners.is_empty() && owners.iter().all(|it| self.gone.contains(text(&it["uid"])));
+        self.rules.note_schemas(&value);
         let Some(object) = self.rules.reduce(value) else { return };
         let object = Arc::new(Object { revision: event.revision, ..object });
         let previous = match event.value {
@@ -246,6 +247,7 @@ impl Journal {
             Some(previous) if previous.fields == object.fields => return,
             Some(previous) => {
                 for (path, old, _) in differing(&previous.fields, &object.fields).filter(|_| !object.is_derived) {
+                    self.recent.updated.insert((object.id.clone(), path.clone()));
                     let old = old.and_then(Value::as_str);
                     self.recent.replaced.extend(old.map(|old| (object.id.clone(), path.clone(), old.to_owned())));
                 }

@@ -200,15 +200,25 @@ impl<'a> History<'a> {
     /// Reports what may be intended about the last of some steps.
     pub fn hint(&self, actions: &[Action], run: &Recording, tolerated: &[Symptom]) {
         let (step, steps) = (actions.len(), Sequence::describe(actions));
+        let random = reference::guide(&self.given.runs.read_recursive(), None).baseline.masked();
         let hints = &mut self.search.outcome.lock().hints;
         let is_new = |symptom: &&Symptom| self.hinted.lock().insert((*symptom).clone());
-        hints.extend(
-            tolerated.first().filter(is_new).map(|it| format!("after `{steps}`, unlike in a new cluster: {it}")),
-        );
+        let mut objects = BTreeSet::new();
+        let shown = tolerated.iter().filter(|symptom| objects.insert(symptom.object())).filter(is_new);
+        hints.extend(shown.map(|symptom| format!("after `{steps}`, unlike in a new cluster: {symptom}")));
         let Some(action) = actions.last().filter(|action| matches!(action.step, Step::Apply(_))) else { return };
         for claim in reference::losses_in(run, step).iter().flat_map(Losses::destroyed_claims) {
             let deletion = Symptom::Deleted { object: claim.stable_id() };
             hints.extend(is_new(&&deletion).then(|| format!("after `{steps}`, {deletion} with its data")));
+        }
+        for (secret, path) in reference::losses_in(run, step).iter().flat_map(Losses::overwritten) {
+            let field = &path[1..];
+            if let Some((name, _)) =
+                random.iter().find(|(name, key)| name.stands_for(secret) && key.as_deref() == Some(field))
+            {
+                let change = Symptom::Regenerated { object: name.clone(), field: field.to_owned() };
+                hints.extend(is_new(&&change).then(|| format!("after `{steps}`, {change}, which had a generated one")));
+            }
         }
         if actions[..step - 1].iter().all(|earlier| earlier.edit.is_none())
             && !inputs::has_effect(action, &run.checkpoints[step - 1], &run.checkpoints[step])

@@ -6,9 +6,10 @@ use crate::perturbation::Fault;
 use crate::reference::{self, Reference};
 use crate::report::{obstacle, rejections};
 use crate::rig::Activity;
+use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
 use crate::verdict::missing_work;
-use crate::{ExtraFault, Limit, Oracle, Replay, Scope};
+use crate::{ExtraFault, Limit, Oracle, Replay, Scope, inputs, plan};
 use std::collections::BTreeSet;
 
 impl Search<'_> {
@@ -40,14 +41,21 @@ impl Search<'_> {
         }
         let never_ready = evidence::never_ready(&runs[0]);
         let evidence = runs.iter().map(|run| evidence::of(&reference.sequence.actions, run)).max();
+        let has_findings = !self.outcome.lock().report.findings.is_empty();
         // A finding can cut the steps short, and a resource that is never ready has its own doubt.
-        let is_explained = !never_ready.is_empty() || !self.outcome.lock().report.findings.is_empty();
+        let is_explained = !never_ready.is_empty() || has_findings;
         let is_replay = matches!(self.options.scope, Scope::Replay(_));
         if let Some(doubt) = evidence.and_then(|evidence| missing_work(evidence, self.checks, is_replay))
             && is_given
             && !is_explained
         {
             self.outcome.lock().doubt(doubt, &self.checks.accept);
+        }
+        if is_given && !has_findings {
+            self.note_assumptions(&runs[0]);
+            if !is_replay {
+                self.note_skipped_checks(&reference.sequence, &runs);
+            }
         }
         for id in never_ready {
             let remedy = obstacle(&runs[0]).unwrap_or_else(|| {
@@ -69,6 +77,46 @@ impl Search<'_> {
             if !objects().any(|object| object.id.kind.eq_ignore_ascii_case(kind)) {
                 self.warn(format!("--data-kind {kind} matches no object"));
             }
+        }
+    }
+
+    /// Records a hint for each part of an undisturbed run that counts as correct without a proof.
+    fn note_assumptions(&self, run: &Recording) {
+        let hints = &mut self.outcome.lock().hints;
+        for (id, path) in evidence::assumed_ready(&run.checkpoints) {
+            let field = &path[1..];
+            hints.insert(format!("{id} counts as ready, but its {field} does not prove that; add a run: step"));
+        }
+        for (id, path) in run.checkpoints.last().into_iter().flat_map(evidence::problems) {
+            hints.insert(format!("{id} reports a problem in {} after the last step", &path[1..]));
+        }
+        let compared: BTreeSet<_> =
+            run.checkpoints.iter().flat_map(|state| state.mentioned()).map(|it| &it.id).collect();
+        let writes = run.activities.iter().flat_map(|activity| &activity.writes);
+        for write in writes.filter(|write| !compared.contains(&write.id)) {
+            hints.insert(format!("the operator writes {} that are not compared", write.resource));
+        }
+    }
+
+    /// Records a hint for each oracle that leaves out objects, or has nothing to check.
+    fn note_skipped_checks(&self, given: &Sequence, runs: &[Recording]) {
+        let hints = &mut self.outcome.lock().hints;
+        let oracles = &self.checks.oracles;
+        if oracles.contains(&Oracle::Repair) {
+            let skipped = (1..=given.actions.len()).flat_map(|step| plan::children(runs, step).skipped);
+            let names = skipped.map(|id| id.to_string()).collect::<BTreeSet<_>>();
+            let names = names.into_iter().reduce(|all, next| format!("{all}, {next}"));
+            hints.extend(names.map(|names| format!("the repair oracle skips {names}")));
+        }
+        let deletes = given.actions.iter().any(|action| matches!(action.step, Step::Delete(_)));
+        if oracles.contains(&Oracle::Deletion) && !deletes && given.with_deletion().is_none() {
+            hints.insert("the deletion oracle checked nothing, because no step applies a custom resource".to_owned());
+        }
+        let adds_steps = self.checks.edits > 0
+            || matches!(self.options.scope, Scope::Derived)
+            || (oracles.contains(&Oracle::Deletion) && given.with_deletion().is_some());
+        if oracles.contains(&Oracle::History) && !adds_steps && !inputs::has_history(&given.actions) {
+            hints.insert("the history oracle checked nothing, because no step replaces a manifest".to_owned());
         }
     }
 
@@ -101,7 +149,7 @@ impl Search<'_> {
         note(
             self.checks.oracles.contains(&Oracle::Repair),
             |fault| matches!(fault, Fault::DeletedChild { .. }),
-            "no child was deleted, because each one holds data, is a Job or has a generated name",
+            "no child was deleted, because each one holds data or is a Job",
         );
         note(
             self.checks.faults.contains(&ExtraFault::Conflict),

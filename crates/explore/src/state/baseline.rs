@@ -14,6 +14,8 @@ pub(crate) struct Checkpoint {
     pub objects: Vec<Arc<Object>>,
     pub created: Vec<Arc<Object>>,
     pub deleted: Vec<Arc<Object>>,
+    /// The objects and the paths of the fields that updates have changed.
+    pub updated: BTreeSet<(Id, String)>,
     /// The strings that updates have replaced, with their objects and paths.
     pub replaced: BTreeSet<(Id, String, String)>,
     /// The object and the path of each change of a digest.
@@ -57,6 +59,8 @@ pub(crate) struct Baseline {
 struct View {
     counts: BTreeMap<Id, usize>,
     fields: BTreeMap<Id, Fields>,
+    /// The Secrets that were not merged.
+    secrets: BTreeMap<Id, Arc<Object>>,
     /// The creations of Jobs and data-bearing objects.
     created: BTreeMap<Id, usize>,
     /// The deleted data-bearing objects.
@@ -164,6 +168,28 @@ impl Baseline {
         let deleted = after.deleted.iter().filter(is_old).map(|object| aliases.id(&object.id));
         let deleted = deleted.filter(|id| steps.is_empty() && !self.runs[0][0].counts.contains_key(id));
         stopped.chain(deleted).map(|object| Symptom::Deleted { object }).collect()
+    }
+
+    /// Finds the fields that were changed and then restored. An operator may record its progress in a status or in metadata.
+    pub fn restored(&self, before: &Checkpoint, after: &Checkpoint) -> Vec<Symptom> {
+        let mut symptoms = Vec::new();
+        for (name, new) in self.named(after) {
+            let Some(old) = before.objects.iter().find(|old| old.uid == new.uid) else { continue };
+            for (_, path) in after.updated.iter().filter(|(id, _)| *id == new.id) {
+                let is_progress = is_within(path, ".status") || is_within(path, ".metadata");
+                let is_restored = old.fields.get(path).is_some_and(|value| new.fields.get(path) == Some(value));
+                if is_restored && !is_progress && !self.is_own(&name, path) {
+                    symptoms.push(Symptom::Regenerated { object: name.clone(), field: shown(path) });
+                }
+            }
+        }
+        symptoms
+    }
+
+    /// Returns the objects of a state, each with the name that it has in every run.
+    pub fn named<'a>(&self, state: &'a Checkpoint) -> Vec<(Id, &'a Object)> {
+        let aliases = self.names.aliases(state.mentioned());
+        state.objects.iter().map(|object| (aliases.id(&object.id), object.as_ref())).collect()
     }
 
     /// Returns whether a symptom is only unfinished work of `step`, which the next step leaves as it is.
@@ -302,6 +328,9 @@ impl View {
                 fields.entry(aliases.text(path)).or_default().push(value);
             }
         }
+        let secrets = checkpoint.objects.iter().filter(|object| object.id.builtin_kind() == "Secret");
+        view.secrets = secrets.map(|secret| (aliases.id(&secret.id), secret.clone())).collect();
+        view.secrets.retain(|id, _| count(&view.counts, id) == 1);
         let join = |(path, mut values): (String, Vec<Value>)| {
             values.sort_by_cached_key(Value::to_string);
             (path, if values.len() == 1 { values.remove(0) } else { values.into() })
@@ -372,7 +401,8 @@ fn has_random_key(path: &str, peers: &[&Fields]) -> bool {
     peers.len() > 1 && peers.iter().all(|peer| peer.keys().any(|other| is_unique(other) && is_similar(other)))
 }
 
-/// Finds the random values that two Secrets share in every reference, but not in this run.
+/// Finds the random values that two Secrets share in every reference, but not in this run. One may be a part of
+/// the other, as a password is of a URL.
 fn mismatched_copies(actual: &View, expected: &[&View]) -> Vec<Symptom> {
     let (mut originals, mut symptoms) = (BTreeMap::new(), Vec::new());
     for (id, path, value) in actual.values().filter(|(id, path, _)| is_secret_value(id, path)) {
@@ -380,9 +410,18 @@ fn mismatched_copies(actual: &View, expected: &[&View]) -> Vec<Symptom> {
         let Some(values) = values.filter(|it| matches!(it[..], [first, second, ..] if first != second)) else {
             continue;
         };
-        let (other, original) = *originals.entry(values).or_insert((id, value));
+        let (other, _, original) = *originals.entry(values).or_insert((id, path, value));
         if original != value {
             symptoms.push(Symptom::Mismatch { object: id.clone(), field: shown(path), other: other.clone() });
+        }
+    }
+    for &(id, path, _) in originals.values() {
+        for &(other, source, _) in originals.values() {
+            let quotes =
+                |view: &View| view.secrets.get(id)?.exact.quotes(path, &view.secrets.get(other)?.exact, source);
+            if quotes(actual) == Some(false) && expected.iter().all(|view| quotes(view) == Some(true)) {
+                symptoms.push(Symptom::Mismatch { object: id.clone(), field: shown(path), other: other.clone() });
+            }
         }
     }
     symptoms
@@ -411,6 +450,7 @@ fn shown(path: &str) -> String {
 mod tests {
     use super::super::Rules;
     use super::*;
+    use base64::prelude::{BASE64_STANDARD, Engine};
     use serde_json::json;
 
     /// Parses words of the form `KIND/NAME=VALUE`. A leading `+` or `-` records a creation or a deletion instead,
@@ -564,5 +604,33 @@ mod tests {
             let baseline = Baseline::new(&[&[checkpoint("ConfigMap/own"), reference.clone()]], None);
             assert_eq!(baseline.disrupted(steps, actual).iter().map(Symptom::to_string).collect::<String>(), expected);
         }
+    }
+
+    #[test]
+    fn a_url_must_quote_the_password_that_it_quotes_in_the_references() {
+        let run = |password: &str, quoted: &str| {
+            let [password, url] = [password, &format!("db:{quoted}@db")].map(|text| BASE64_STANDARD.encode(text));
+            [checkpoint(&format!("Secret/a={password} Secret/b={url}"))]
+        };
+        let baseline = Baseline::new(&[&run("password1", "password1"), &run("password2", "password2")], None);
+        for (password, quoted, expected) in
+            [("password3", "password3", 0), ("password3", "password4", 1), ("p@a@s@swd", "p%40a%40s%40swd", 0)]
+        {
+            let [state] = run(password, quoted);
+            assert_eq!(baseline.judge(0..1, &Checkpoint::default(), &state).len(), expected, "{quoted}");
+        }
+    }
+
+    #[test]
+    fn only_the_operators_own_values_may_change_and_return() {
+        let before = checkpoint("Service/a=x Service/own=x");
+        let updated = before.objects.iter().map(|object| (object.id.clone(), ".data.key".to_owned())).collect();
+        let baseline = Baseline::new(&[&[checkpoint("Service/own=x"), before.clone()]], None);
+        let symptoms = baseline.restored(&before, &Checkpoint { updated, ..before.clone() });
+        assert_eq!(
+            String::from_iter(symptoms.iter().map(Symptom::to_string)),
+            "Service a gets a new value for data.key"
+        );
+        assert!(baseline.restored(&before, &before).is_empty());
     }
 }

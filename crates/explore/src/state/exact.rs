@@ -10,6 +10,9 @@ use std::fmt;
 use std::net::Ipv4Addr;
 use x509_parser::extensions::GeneralName;
 
+/// The length below which a value may occur in another by chance.
+const MIN_QUOTE: usize = 8;
+
 /// The unmasked scalars of an object by their paths. They are confidential, so they can only be compared.
 #[derive(Clone)]
 pub(crate) struct Exact(BTreeMap<String, Vec<u8>>);
@@ -30,12 +33,21 @@ impl Exact {
             };
             (path, bytes)
         });
-        Exact(scalars.chain([(".metadata.uid".to_owned(), uid.into())]).collect())
+        let identity = [(".metadata.uid", uid), (".metadata.name", id.name.as_str())];
+        Exact(scalars.chain(identity.map(|(path, value)| (path.to_owned(), value.into()))).collect())
     }
 
     /// Returns whether both have the same value at a path.
     pub(super) fn shares(&self, other: &Exact, path: &str) -> bool {
         self.0.get(path).is_some_and(|value| other.0.get(path) == Some(value))
+    }
+
+    /// Returns whether a value contains a text of `source`, if both exist and the text is long enough to tell.
+    /// Punctuation is not compared, because a URL or a configuration file escapes it.
+    pub(super) fn quotes(&self, path: &str, source: &Exact, source_path: &str) -> Option<bool> {
+        let quote = str::from_utf8(source.0.get(source_path)?).ok().filter(|text| text.len() >= MIN_QUOTE)?;
+        let value = String::from_utf8_lossy(self.0.get(path)?);
+        Some(quote.split(|c: char| !c.is_ascii_alphanumeric()).all(|word| value.contains(word)))
     }
 
     pub(super) fn substitutions<'a>(&'a self, new: &'a Exact) -> impl Iterator<Item = Substitution<'a>> {

@@ -58,6 +58,20 @@ impl<'a> Losses<'a> {
         self.destroyed().filter(|object| is_claim(object))
     }
 
+    /// Returns the Secrets and the paths of the values that an update has replaced, and that no other Secret has.
+    pub fn overwritten(&self) -> Vec<(&'a Id, &'a str)> {
+        let mut overwritten = Vec::new();
+        for old in &self.before.objects {
+            let Some(new) = self.after.objects.iter().find(|new| new.uid == old.uid) else { continue };
+            for (path, value) in secret_values(old) {
+                if new.fields.get(path).is_some_and(|new| new != value) && !self.remains(old, value) {
+                    overwritten.push((&old.id, path.as_str()));
+                }
+            }
+        }
+        overwritten
+    }
+
     /// Returns whether a difference from the references is a loss.
     pub fn includes(&self, symptom: &Symptom) -> bool {
         let object = match symptom {
@@ -107,11 +121,19 @@ impl<'a> Losses<'a> {
     /// Returns whether a value of a Secret has only followed the objects that the user has given up, such as the address
     /// of a Service. An object that returns after the Secret has changed cannot be the source.
     fn is_derived(&self, secret: &Object, path: &str) -> bool {
-        let successor = |old: &Object| self.after.objects.iter().find(|new| new.id == old.id);
+        let successor = |old: &Object| {
+            let is_renamed = |new: &&Arc<Object>| {
+                (&new.id.kind, &new.id.namespace) == (&old.id.kind, &old.id.namespace)
+                    && self.before.objects.iter().all(|other| other.id != new.id)
+            };
+            let objects = || self.after.objects.iter();
+            objects().find(|new| new.id == old.id).or_else(|| objects().find(is_renamed))
+        };
         let Some(changed) = successor(secret) else { return false };
         let is_source = |old: &&Arc<Object>| {
+            let name = successor(old).map(|new| &new.id);
             self.given_up.contains(&old.id)
-                && self.after.created.iter().any(|new| new.id == old.id && new.revision < changed.revision)
+                && self.after.created.iter().any(|new| Some(&new.id) == name && new.revision < changed.revision)
         };
         let sources = self.before.objects.iter().filter(is_source);
         let substitutions = sources.filter_map(|old| Some(old.exact.substitutions(&successor(old)?.exact)));
@@ -254,5 +276,12 @@ mod tests {
             let after = Checkpoint { deleted: before.objects.clone(), created, ..Checkpoint::default() };
             assert_eq!(Losses::new(&before, &after, |_| false).recreated().len(), expected, "{kind} of {owner}");
         }
+    }
+
+    #[test]
+    fn an_update_overwrites_a_value() {
+        let [before, after] = ["old", "new"].map(|value| state(vec![secret(value)]));
+        assert_eq!(Losses::new(&before, &after, |_| false).overwritten(), [(&before.objects[0].id, ".data.v")]);
+        assert!(Losses::new(&before, &before, |_| false).overwritten().is_empty());
     }
 }

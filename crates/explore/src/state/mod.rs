@@ -6,6 +6,8 @@ mod ignore;
 mod loss;
 mod names;
 mod object;
+mod order;
+mod readiness;
 mod symptom;
 
 pub(crate) use baseline::{Baseline, Checkpoint};
@@ -13,6 +15,8 @@ pub use ignore::Ignore;
 pub(crate) use loss::Losses;
 pub use object::Id;
 pub(crate) use object::{Change, Object, Rules, is_lock, is_volatile, items, text};
+pub(crate) use order::ORDER;
+pub(crate) use readiness::Readiness;
 pub use symptom::Symptom;
 
 use serde_json::Value;

@@ -1,6 +1,7 @@
 //! Reduces an object to the fields that should not depend on timing.
 
 use super::exact::Exact;
+use super::order::{ORDER, order_field, ordered_lists};
 use super::{Fields, Ignore, differing, flatten_pruned, is_within};
 use confidential::{Exposure, mentions_secret};
 use regex::{Captures, Regex};
@@ -12,6 +13,27 @@ use std::hash::{BuildHasher, Hash, Hasher, RandomState};
 use std::sync::LazyLock;
 use store::Revision;
 
+/// The built-in groups that have a dot, as the group of a CRD must. Other groups in `k8s.io` come from CRDs.
+const BUILTIN_GROUPS: [&str; 18] = [
+    "admissionregistration.k8s.io",
+    "apiextensions.k8s.io",
+    "apiregistration.k8s.io",
+    "authentication.k8s.io",
+    "authorization.k8s.io",
+    "certificates.k8s.io",
+    "coordination.k8s.io",
+    "discovery.k8s.io",
+    "events.k8s.io",
+    "flowcontrol.apiserver.k8s.io",
+    "internal.apiserver.k8s.io",
+    "networking.k8s.io",
+    "node.k8s.io",
+    "rbac.authorization.k8s.io",
+    "resource.k8s.io",
+    "scheduling.k8s.io",
+    "storage.k8s.io",
+    "storagemigration.k8s.io",
+];
 /// The kinds that lose data, credentials or an address when they are recreated.
 const DATA_KINDS: [&str; 6] =
     ["PersistentVolumeClaim", "Namespace", "CustomResourceDefinition", "Secret", "StatefulSet", "Service"];
@@ -88,7 +110,7 @@ impl Id {
 
     /// Returns the kind, or an empty string for a custom resource, which can have the name of a built-in kind.
     pub(crate) fn builtin_kind(&self) -> &str {
-        if !self.group.contains('.') || self.group.ends_with(".k8s.io") { &self.kind } else { "" }
+        if !self.group.contains('.') || BUILTIN_GROUPS.contains(&self.group.as_str()) { &self.kind } else { "" }
     }
 }
 
@@ -186,7 +208,7 @@ impl Change {
         };
         let is_custom = new.id.builtin_kind().is_empty();
         let changes = differing(&old.fields, &new.fields).map(|(path, old, _)| {
-            let is_default = is_custom && old.is_none() && is_within(path, ".spec");
+            let is_default = is_custom && (old.is_none() || path.ends_with(ORDER)) && is_within(path, ".spec");
             if is_default || path == ".metadata.finalizers" || path.starts_with(KOPF_ANNOTATIONS) {
                 Change::Preparation
             } else if is_custom && is_within(path, ".status") {
@@ -199,16 +221,31 @@ impl Change {
     }
 }
 
-/// The user's adjustments of a comparison.
+/// The user's adjustments of a comparison, and the schemas that it follows.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rules {
     pub ignore: Vec<Ignore>,
     pub data_kinds: Vec<String>,
     /// The UUIDs and times that the user has written. They are the same in every run, so they are compared.
     pub literals: BTreeSet<String>,
+    /// The schemas of the installed CRDs, by apiVersion and kind.
+    pub schemas: BTreeMap<(String, String), Value>,
 }
 
 impl Rules {
+    /// Records the schemas of an object that is a CRD.
+    pub fn note_schemas(&mut self, object: &Value) {
+        if Id::of(object).builtin_kind() != "CustomResourceDefinition" {
+            return;
+        }
+        let spec = &object["spec"];
+        for version in items(&spec["versions"]) {
+            let api_version = format!("{}/{}", text(&spec["group"]), text(&version["name"]));
+            let kind = text(&spec["names"]["kind"]).to_owned();
+            self.schemas.insert((api_version, kind), version["schema"]["openAPIV3Schema"].clone());
+        }
+    }
+
     /// Adds the literals in a text of the user.
     pub fn with_literals(mut self, text: &str) -> Rules {
         let found = VOLATILE.iter().flat_map(|volatile| volatile.find_iter(text));
@@ -243,14 +280,19 @@ impl Rules {
         let incidental = INCIDENTAL.iter().find(|(name, _)| *name == kind).map_or(&[][..], |(_, paths)| paths);
         let is_masked = |path: &str| {
             incidental.iter().any(|parent| is_within(path, parent))
-                || INCIDENTAL_PARTS.iter().any(|part| path.contains(part))
+                || (INCIDENTAL_PARTS.iter().any(|part| path.contains(part)) && !path.ends_with(".hostIPC"))
                 || ignores.iter().any(|ignore| ignore.covers_field(path))
         };
         let digests = digests(&value, id.is_workload(), is_masked);
         let exact = Exact::of(&id, text(&metadata["uid"]), &value);
+        let lists = ordered_lists(&value, self.schemas.get(&(text(&value["apiVersion"]).to_owned(), id.kind.clone())));
         let generation = &metadata["generation"];
         normalize(&mut value, Place { exposure, generation, literals: &self.literals, in_status: false });
-        let fields = flatten_pruned(&value, is_masked);
+        let mut fields = flatten_pruned(&value, is_masked);
+        for (path, keys) in lists {
+            let order = order_field(&path, keys, &fields);
+            fields.extend(order.filter(|(path, _)| !is_masked(path)));
+        }
         let prefix = text(&metadata["generateName"]);
         Some(Object {
             uid: text(&metadata["uid"]).to_owned(),
@@ -296,7 +338,7 @@ struct Place<'a> {
     in_status: bool,
 }
 
-/// Masks times, UIDs and confidential values, and removes the order of lists in which it has no meaning.
+/// Masks times, UIDs and confidential values, turns lists with keys into maps, and sorts the others in a status.
 fn normalize(value: &mut Value, mut place: Place<'_>) {
     if value["kind"] == "Secret" && place.exposure != Exposure::Masked {
         place.exposure = Exposure::Secret;
@@ -348,7 +390,7 @@ fn mask(value: &Value) -> Value {
 }
 
 /// Returns a key for each item of a list, if a field identifies them.
-fn keys(list: &[Value]) -> Option<Vec<&str>> {
+pub(super) fn keys(list: &[Value]) -> Option<Vec<&str>> {
     LIST_KEYS.iter().find_map(|field| {
         let keys: Vec<&str> = list.iter().map(|item| item[field].as_str()).collect::<Option<_>>()?;
         (keys.iter().collect::<BTreeSet<_>>().len() == keys.len()).then_some(keys)
@@ -473,5 +515,20 @@ mod tests {
             };
             assert_eq!(reduce(old).stops_pods(new.map(reduce).as_ref()), expected, "{kind}");
         }
+    }
+
+    #[test]
+    fn a_crd_can_have_a_group_in_k8s_io() {
+        for (version, expected) in
+            [("apps/v1", "A"), ("networking.k8s.io/v1", "A"), ("gateway.networking.k8s.io/v1", "")]
+        {
+            assert_eq!(Id::of(&json!({"apiVersion": version, "kind": "A"})).builtin_kind(), expected, "{version}");
+        }
+    }
+
+    #[test]
+    fn host_ipc_is_not_an_address() {
+        let object = Rules::default().reduce(json!({"metadata": {}, "hostIP": "a", "hostIPC": true})).unwrap();
+        assert_eq!(Vec::from_iter(object.fields.keys()), [".hostIPC"]);
     }
 }
