@@ -121,6 +121,8 @@ pub(super) struct Pass<'a> {
     pub state: &'a mut State,
     /// The status to write.
     pub status: Status,
+    /// The generation that the status describes. With `None`, it still describes the stored one.
+    pub generation: Option<i64>,
     /// The digest that the managed objects had when their health was assessed.
     pub objects: Option<u64>,
     /// The next reconciliation.
@@ -142,6 +144,7 @@ impl<'a> Pass<'a> {
             next: Schedule::resync(state.interval(application, resync)),
             state,
             status: Status::of(application, now),
+            generation: Some(generation(application)),
             objects: None,
         }
     }
@@ -181,7 +184,7 @@ impl<'a> Pass<'a> {
                     }
                 }
             }
-            Ok(status.patch_at(Some(generation(self.application)), latest).map(client::Patch::Merge))
+            Ok(status.patch_at(self.generation, latest).map(client::Patch::Merge))
         };
         self.object.write(&client::PatchParams::status(), &build).await
     }

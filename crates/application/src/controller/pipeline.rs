@@ -80,6 +80,7 @@ impl Controller {
         let restart = Restart::of(pass.application, now);
         if let Some(time) = restart.unnoted() {
             pass.status.fields.insert(SCHEDULED, time.to_string());
+            pass.generation = None;
             pass.next.wait(Duration::ZERO);
             return Ok(());
         }
