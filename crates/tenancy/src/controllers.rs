@@ -69,6 +69,15 @@ pub struct Controllers {
     limits: Limits,
 }
 
+/// The time for which the controllers run. It ends when a server loses its Lease, whereas its admission continues.
+struct Term(Arc<Shared>);
+
+impl Drop for Term {
+    fn drop(&mut self) {
+        self.0.has_resigned.store(true, Ordering::Relaxed);
+    }
+}
+
 impl Controllers {
     /// Sets the limits for the prunes of replications.
     #[doc(hidden)]
@@ -142,6 +151,7 @@ impl Controllers {
             semantics,
             user: options.user,
             impersonated: Mutex::default(),
+            has_resigned: false.into(),
             bindings: Default::default(),
             granted: Mutex::default(),
             is_listed: false.into(),
@@ -200,6 +210,7 @@ impl Controllers {
 
     /// Runs the controllers until the future is dropped.
     pub async fn run(self) {
+        let _term = Term(self.shared.clone());
         self.run_erased().await;
     }
 

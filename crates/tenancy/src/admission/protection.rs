@@ -252,7 +252,7 @@ fn unrecorded(
     if !Field::Labels.of(old).keys().any(|label| label.starts_with(MARKER)) {
         return Ok(());
     }
-    let parents = most_privileged(shared.keeper.protectors(target), |parent| shared.keeper.is_restricted(parent));
+    let parents = most_privileged(shared.protectors(target), |parent| shared.keeper.is_restricted(parent));
     match parents.first() {
         Some(parent) if !parents.iter().any(|parent| is_sender(request, shared.impersonated_for(parent))) => {
             let (kind, name) = described(parent);

@@ -103,6 +103,8 @@ pub(crate) struct Shared {
     pub user: String,
     /// The users that are impersonated for parents, by the parents' keys.
     pub impersonated: Mutex<HashMap<String, String>>,
+    /// Whether the controllers have stopped. Admission must then ignore their memory, because others write in their place.
+    pub has_resigned: AtomicBool,
     /// The RoleBindings that the Tenant controller generates, if it runs.
     pub bindings: OnceLock<Arc<Cache>>,
     /// The ClusterRoles whose bindings to the tenant's user have been awaited, by the UIDs of the Tenant and the namespace.
@@ -215,7 +217,12 @@ impl Shared {
 
     /// Returns the user that this process impersonates for the parent with a key.
     pub fn impersonated_for(&self, parent: &str) -> Option<String> {
-        self.impersonated.lock().get(parent).cloned()
+        self.impersonated.lock().get(parent).filter(|_| !self.has_resigned.load(Ordering::Relaxed)).cloned()
+    }
+
+    /// Returns the keys of the parents that protect an object, even if no status shows that yet.
+    pub fn protectors(&self, object: &keeper::ObjectKey) -> Vec<Arc<str>> {
+        if self.has_resigned.load(Ordering::Relaxed) { Vec::new() } else { self.keeper.protectors(object) }
     }
 
     /// Returns whether the sender of a request is in `system:masters`, or the configuration lists it.
