@@ -8,7 +8,7 @@
 use object::{Map, Value, json, map};
 
 use crate::identity::Identity;
-use crate::names::{DISPLACED as PREFIX, is_tracking_label, permit_uid};
+use crate::names::{DISPLACED as PREFIX, Family, PERMIT_PREFIX, is_tracking_label, permit_uid};
 use crate::removal::scaling;
 use crate::tracking::{APPLICATION, Operations, operation};
 use crate::{field_set, managed};
@@ -149,11 +149,17 @@ fn remove_added(live: &Value, manager: &str, is_removable: impl Fn(&[String]) ->
     pointers.iter().rev().map(|pointer| operation("remove", &steps(pointer), None)).collect()
 }
 
-/// Returns the merge patch that undoes the changes of all permits to a Namespace, if it has lost their field managers.
+/// Returns the field managers of the permits that have changed a Namespace, if it has lost them.
+pub fn lost_permits(object: &Value) -> impl Iterator<Item = String> {
+    let is_lost = is_namespace(object) && managed::other_permits(object, "").next().is_none();
+    let uids = metadata(object, "annotations").filter_map(|(key, _)| key.strip_prefix(PREFIX));
+    uids.filter(move |_| is_lost).map(|uid| format!("{PERMIT_PREFIX}{uid}"))
+}
+
+/// Returns the merge patch that undoes the changes of these permits. The tracking of replications stays.
 pub fn undo(namespace: &Value) -> Option<Value> {
-    let is_record = |key: &&str| key.starts_with(PREFIX);
-    let keys = Vec::from_iter(metadata(namespace, "annotations").map(|(key, _)| key).filter(is_record));
-    if keys.is_empty() || managed::other_permits(namespace, "").next().is_some() {
+    let keys = Vec::from_iter(lost_permits(namespace).filter_map(|manager| annotation(&manager)));
+    if keys.is_empty() {
         return None;
     }
     let mut patch = Value::from(Map::new());
@@ -161,22 +167,24 @@ pub fn undo(namespace: &Value) -> Option<Value> {
         patch.set_at(&steps(&path), before);
     }
     for key in keys {
-        patch.set_at(&["metadata", "annotations", key], Value::Null);
+        patch.set_at(&["metadata", "annotations", &key], Value::Null);
     }
-    for (key, _) in metadata(namespace, "labels").filter(|(key, _)| is_tracking_label(key)) {
+    let other = Family::Replications.label();
+    let is_own = |key: &&str| is_tracking_label(key) && !key.ends_with(other) && namespace.label(key) != Some(other);
+    for key in metadata(namespace, "labels").map(|(key, _)| key).filter(is_own) {
         patch.set_at(&["metadata", "labels", key], Value::Null);
     }
     Some(patch)
 }
 
-/// Returns a merge patch for each value that [`undo`] changes. They leave the records.
+/// Returns a merge patch for each value that [`undo`] changes. They leave the records, and the label that leads to them.
 pub fn undo_each(namespace: &Value) -> Vec<Value> {
     let patch = |Displaced { path, before, .. }| {
         let mut patch = Value::from(Map::new());
         patch.set_at(&steps(&path), before);
         patch
     };
-    undoable(namespace).map(patch).collect()
+    undoable(namespace).filter(|it| it.path.last().is_none_or(|key| key != APPLICATION)).map(patch).collect()
 }
 
 fn undoable(namespace: &Value) -> impl Iterator<Item = Displaced> {

@@ -93,7 +93,9 @@ pub use resync::jittered;
 pub mod internal {
     pub use crate::applied_keys::{applied_key_records, rebuilt_managers};
     pub use crate::cleanup::{Cleanup, is_authorized};
-    pub use crate::displaced::{has_records as has_displaced, is_truthful, undo as undo_permits, undo_each};
+    pub use crate::displaced::{
+        has_records as has_displaced, is_truthful, lost_permits, undo as undo_permits, undo_each,
+    };
     pub use crate::hold::{Hold, Holds};
     pub use crate::names::{
         APPLIED_KEYS, DISPLACED, PERMIT_PREFIX, applied_keys_of, is_pruning_key, permit_slot, permit_uid,

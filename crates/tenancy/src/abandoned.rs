@@ -12,7 +12,7 @@ use crate::api::tenant::revoking_patch;
 use crate::permit::strays::{ADOPTION_POLL, RECHECK, identity, is_adopting, is_disposable, leaving_data, recheck};
 use crate::replication::recovery::{
     applier, grants, has_unique_values, has_values, is_claimant, is_in_live_namespace, labelled, parse_manager,
-    patch_version, would_prune,
+    would_prune,
 };
 use crate::replication::settings::{SETTINGS, revocation};
 use crate::shared::Shared;
@@ -22,10 +22,10 @@ use client::resources::SECRETS;
 use client::{Cache, DeleteParams, PatchParams, Queue, Resource};
 use keeper::internal::prune::{Guard, is_parent};
 use keeper::internal::removal::{self, Cause, Content, Facts, Heir, Ownership, Verdict};
-use keeper::internal::restore;
+use keeper::internal::{rebuilt_managers, restore};
 use keeper::tracking::{CREATED_BY, MANAGED_BY};
 use keeper::{Family, Identity, managed};
-use object::Value;
+use object::{Value, map};
 use runtime::internal::confinement::is_confined;
 use runtime::internal::controller::{self, Controller, Error, Handle, Live, ignore_gone};
 use runtime::internal::resync_after;
@@ -42,7 +42,7 @@ pub(crate) const APPLICATION_NAME: &str = "app.oam.dev/name";
 /// The controller for one kind.
 struct Abandoned {
     shared: Arc<Shared>,
-    /// Only the objects with a [`Term`] have their labels.
+    /// Only settings and the objects with a [`Term`] have their labels.
     objects: Arc<Cache>,
 }
 
@@ -91,7 +91,7 @@ pub(crate) fn follow_restores(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, par
 }
 
 fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, resource: &Resource, selection: Selection) {
-    let reduce: fn(&mut Value) = if *resource == TENANTS { |_| {} } else { retain_identity };
+    let reduce: fn(&mut Value) = if SETTINGS.contains(resource) { |_| {} } else { retain_identity };
     let objects = Cache::open_reduced(isolated(&shared.client).api(resource), selection, reduce);
     let abandoned = Arc::new(Abandoned { shared: shared.clone(), objects });
     controller::start(tasks, abandoned, &Queue::default(), 1, &shared.metrics);
@@ -132,6 +132,11 @@ impl Controller for Abandoned {
             handle.patch(|tenant| tenant.label(ENDS_WITH_PERMIT).map(|_| revoking_patch(tenant))).await?;
             shared.warn(&live, "PermitMissing", REVOKED);
             return Ok(None);
+        }
+        if let Some(managers) = rebuilt_managers(&live) {
+            patch_version(handle, &live, Some(map! { "metadata" => map! { "managedFields" => managers } }.into()))
+                .await?;
+            return Ok(Some(Duration::ZERO));
         }
         let Some(term) = Term::of(&live).filter(|_| !self.has_own_values(&id, &live)) else { return Ok(None) };
         let parent = if is_listed { Parent::Present } else { self.find_parent(&id, &live, term).await? };
@@ -188,7 +193,12 @@ impl Controller for Abandoned {
         Ok(match (term, parent) {
             (Term::Permit, Parent::Gone) => Some(recheck(&live, shared.now())),
             (Term::Permit, _) | (_, Parent::Undecided) => Some(resync_after(RECHECK)),
-            (Term::Restored, _) => None,
+            // One parent's claim says nothing about another that has yet to show whether it manages the object.
+            (Term::Restored, _) => {
+                let others = label_appliers(&live, MANAGED_BY).filter(|manager| !former.contains(manager));
+                let mut replications = others.filter_map(|manager| applier(shared, &id, manager));
+                replications.any(|(it, _)| is_listed && !is_claimant(&claimants, &it)).then(|| resync_after(RECHECK))
+            }
         })
     }
 }
@@ -286,6 +296,12 @@ impl Term {
         };
         shared.warn(object, reason, &format!("the access has ended, because {cause}"));
     }
+}
+
+/// Sends a patch that rests on the field managers of one version of an object. A later version is reconciled by itself.
+async fn patch_version(handle: &Handle, live: &Value, patch: Option<Value>) -> Result<(), Error> {
+    let version = |object: &Value| Metadata::of(object).resource_version;
+    handle.patch(|latest| patch.clone().filter(|_| version(latest) == version(live))).await
 }
 
 /// Returns the field managers of the replications that the `term` concerns, and that are gone or have given up an object without

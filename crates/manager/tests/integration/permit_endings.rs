@@ -123,7 +123,7 @@ async fn the_binding_of_a_temporary_replication_is_marked_and_stays_as_long_as_t
 }
 
 /// Creates the global template `t`, which forces its fields into one object.
-async fn global_template(f: &Fixture, target: &str) {
+pub async fn global_template(f: &Fixture, target: &str) {
     let resources = format!("[{{policy: {{creation: Merge, force: true, protect: false}}, targets: [{target}]}}]");
     f.apply(&format!(
         "{{apiVersion: capsule.clastix.io/v1beta2, kind: GlobalResourcePermitTemplate, metadata: {{name: t}},
@@ -134,7 +134,7 @@ async fn global_template(f: &Fixture, target: &str) {
 }
 
 /// Activates the permit `p` of a [`global_template`].
-async fn activate_globally(f: &Fixture, target: &str) {
+pub async fn activate_globally(f: &Fixture, target: &str) {
     global_template(f, target).await;
     f.apply(
         "{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermit, metadata: {name: p, namespace: solar-a},

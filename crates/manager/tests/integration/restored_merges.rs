@@ -9,6 +9,7 @@ use object::{Value, yaml};
 
 use crate::common::{Fixture, GTR, gtr};
 use crate::late_restores::outwait;
+use crate::permit_endings::{activate_globally, global_template};
 use crate::removals::{replicate, settle};
 use crate::replications::block;
 use crate::restores::{restore, restore_with_managers};
@@ -67,14 +68,14 @@ fn cases() -> impl Iterator<Item = (Granter, bool)> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_tenant_loses_undeclared_grants_but_not_the_limits_of_a_missing_replication() {
+async fn a_tenant_loses_undeclared_grants_but_no_limits() {
     let own = "spec: {owners: [{kind: User, name: carol}]}";
     let merged = "spec: {nodeSelector: {pool: a},
         additionalRoleBindings: [{clusterRoleName: admin, subjects: [{kind: User, name: guest}]}]}";
     for (granter, is_shared) in cases() {
         let tenant = restored(TENANT, [own, "", merged], granter, is_shared).await;
         let has = ["additionalRoleBindings", "nodeSelector"].map(|field| tenant.at(&["spec", field]).is_some());
-        assert_eq!(has, [granter == Granter::Unchanged, granter != Granter::Edited], "{granter:?} {is_shared}");
+        assert_eq!(has, [granter == Granter::Unchanged, true], "{granter:?} {is_shared}");
         assert_eq!(tenant.at(&["spec", "owners"]).unwrap().as_array().unwrap().len(), 1);
     }
 }
@@ -90,13 +91,13 @@ async fn a_role_loses_undeclared_rules() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_namespace_loses_undeclared_labels_but_not_the_limits_of_a_missing_replication() {
+async fn a_namespace_loses_undeclared_privileges_but_no_limits() {
     let key = "pod-security.kubernetes.io/enforce";
     let labels = format!("labels: {{{key}: privileged, isolated: 'yes'}}");
     for (granter, is_shared) in cases() {
         let namespace = restored(NAMESPACE, ["", &labels, ""], granter, is_shared).await;
         let has = [key, "isolated"].map(|key| namespace.label(key).is_some());
-        assert_eq!(has, [granter == Granter::Unchanged, granter != Granter::Edited], "{granter:?} {is_shared}");
+        assert_eq!(has, [granter == Granter::Unchanged, true], "{granter:?} {is_shared}");
     }
 }
 
@@ -134,4 +135,36 @@ async fn an_owner_cannot_make_a_replication_remove_a_label_of_her_namespace() {
     outwait().await;
     let result = f.find(NAMESPACE, "", "solar-a").await.unwrap();
     assert_eq!((result.label("isolated"), result.annotation(&record)), (Some("yes"), None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_does_not_hand_an_orphaned_namespace_to_another_replication() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    let namespace =
+        |label| format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: x, labels: {{{label}: a}}}}}}");
+    replicate(&old, "creator", &format!("scope: None\n{}", block("deletion: Orphan", &namespace("own")))).await;
+    replicate(&old, "merger", &merging(&namespace("merged"))).await;
+    restore(&new, &old.find(NAMESPACE, "", "x").await.unwrap()).await;
+    replicate(&new, "creator", &merging(NOTES)).await;
+    replicate(&new, "merger", &merging(&namespace("merged"))).await;
+    outwait().await;
+    new.delete(GTR, "", "merger").await;
+    new.until(GTR, "", "merger", |it| it.is_none()).await;
+    let result = new.find(NAMESPACE, "", "x").await.unwrap();
+    assert_eq!((result.label("own"), result.meta_str("deletionTimestamp")), (Some("a"), ""));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_permit_ends_in_a_restored_namespace_that_a_replication_manages() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    let namespace =
+        |label| format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: x, labels: {{{label}: a}}}}}}");
+    replicate(&old, "g", &merging(&namespace("lasting"))).await;
+    activate_globally(&old, &namespace("temporary")).await;
+    global_template(&new, &namespace("temporary")).await;
+    assert_eq!(restore(&new, &old.find(NAMESPACE, "", "x").await.unwrap()).await.label("temporary"), Some("a"));
+    replicate(&new, "g", &merging(&namespace("lasting"))).await;
+    outwait().await;
+    let result = new.find(NAMESPACE, "", "x").await.unwrap();
+    assert_eq!(["lasting", "temporary"].map(|key| result.label(key)), [Some("a"), None]);
 }

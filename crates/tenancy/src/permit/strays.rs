@@ -23,7 +23,9 @@ use client::{BoxFuture, Cache, ListParams, Queue, Resource};
 use jiff::{SignedDuration, Timestamp};
 use keeper::internal::prune::{Rules, TOKEN_OF, holds_values, is_parent};
 use keeper::internal::removal::{Content, Facts, Heir};
-use keeper::internal::{Slice, Surroundings, Survey, has_displaced, permit_slot, permit_uid, undo_each, undo_permits};
+use keeper::internal::{
+    Slice, Surroundings, Survey, has_displaced, lost_permits, permit_slot, permit_uid, undo_each, undo_permits,
+};
 use keeper::tracking::{APPLICATION, CREATED_BY, MANAGED_BY};
 use keeper::{Deletion, Extent, Family, Identity, Item, Journal, Kind, Naming, ObjectKey, Parent, Policy, Run, State};
 use object::Value;
@@ -122,7 +124,7 @@ impl Controller for Strays {
             return Ok(Some(resync_after(RECHECK)));
         }
         let live = handle.confirm().await?;
-        let managers = Vec::from_iter(permit_managers(&live).map(str::to_owned));
+        let managers = Vec::from_iter(permit_managers(&live).map(str::to_owned).chain(lost_permits(&live)));
         *known = Appliers { resource_version: Metadata::of(&live).resource_version, managers };
         let is_written = live.label(MANAGED_BY) == Some(Family::ResourcePermit.label()) || !known.managers.is_empty();
         if !is_written || self.find_stray(&identity, &known.managers, cached.iter().map(Arc::as_ref)).is_none() {

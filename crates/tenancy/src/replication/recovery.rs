@@ -6,13 +6,11 @@
 
 use super::departures::has_moved;
 use super::inventory::{Inventory, key};
-use super::settings::{SETTINGS, may_withdraw};
 use super::successors::Declarations;
 use crate::api::TENANT_OWNERS;
 use crate::api::labels::{FINALIZER, PROMOTE, PROMOTE_OWNER};
 use crate::api::metadata::{Field, label_appliers, value_writers};
 use crate::api::replication::{Block, Spec, Stored};
-use crate::api::resources::Metadata;
 use crate::api::subject::RBAC;
 use crate::index::{TENANT_LABEL, Tenancy};
 use crate::permit::strays::{identity, recheck};
@@ -24,10 +22,10 @@ use client::cache::Selection;
 use client::resources::{SECRETS, SERVICE_ACCOUNTS};
 use client::{Cache, Queue, Resource};
 use keeper::internal::prune::{TOKEN_OF, is_generated, is_parent};
-use keeper::internal::{permit_uid, rebuilt_managers, restore};
+use keeper::internal::{permit_uid, restore};
 use keeper::tracking::MANAGED_BY;
 use keeper::{Deletion, Desired, Family, Identity, Item, Naming, Policy, State};
-use object::{Value, map};
+use object::Value;
 use runtime::internal::controller::{self, Controller, Error, Handle};
 use runtime::internal::typed;
 use runtime::status::{is_deleted, is_ready};
@@ -70,8 +68,7 @@ struct Unlisted {
 /// Starts the controllers. The keeper must have the inventories of all parents.
 pub(crate) fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
     let labels = format!("{MANAGED_BY}={}", Family::Replications.label());
-    let others = SETTINGS.into_iter().chain([SECRETS]).map(|resource| (resource, labelled(&labels)));
-    for (resource, selection) in grants(&labels).chain(others) {
+    for (resource, selection) in grants(&labels).chain([(SECRETS, labelled(&labels))]) {
         let objects = Cache::open_reduced(isolated(&shared.client).api(&resource), selection, |object| {
             let needed = ["name", "namespace", "uid", "resourceVersion"];
             let is_shared =
@@ -104,16 +101,7 @@ impl Controller for Unlisted {
         }
         let live = handle.confirm().await?;
         claimants.extend(shared.keeper.claimants(&id.object()));
-        if let Some(managers) = rebuilt_managers(&live) {
-            patch_version(handle, &live, Some(map! { "metadata" => map! { "managedFields" => managers } }.into()))
-                .await?;
-            return Ok(Some(recheck(&live, shared.now())));
-        }
-        let resource = handle.api().resource();
-        let managers = label_appliers(&live, MANAGED_BY).filter(|manager| {
-            parse_manager(manager).is_some()
-                && (!SETTINGS.contains(resource) || may_withdraw(resource, &live, manager, !claimants.is_empty()))
-        });
+        let managers = label_appliers(&live, MANAGED_BY).filter(|manager| parse_manager(manager).is_some());
         let mut appliers = Vec::from_iter(managers.map(|manager| applier(shared, &id, manager)));
         appliers.retain(|applier| applier.as_ref().is_none_or(|(parent, _)| !is_claimant(&claimants, parent)));
         if !claimants.is_empty() && (!is_shared || appliers.is_empty()) {
@@ -145,12 +133,6 @@ impl Controller for Unlisted {
         }
         Ok(Some(recheck(&live, shared.now())))
     }
-}
-
-/// Sends a patch that rests on the field managers of one version of an object. A later version is reconciled by itself.
-pub(crate) async fn patch_version(handle: &Handle, live: &Value, patch: Option<Value>) -> Result<(), Error> {
-    let version = |object: &Value| Metadata::of(object).resource_version;
-    handle.patch(|latest| patch.clone().filter(|_| version(latest) == version(live))).await
 }
 
 /// Returns whether a replication is among the `claimants` of an object.

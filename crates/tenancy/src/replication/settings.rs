@@ -1,28 +1,19 @@
 //! The objects whose fields both grant and limit access, and into which a replication can merge: Tenants, Namespaces and the
 //! configuration.
 //!
-//! No restore leads to their deletion. If the replication is missing, its grants end and its limits stay.
+//! A backup lacks the deletion policy of a replication that is missing, or has dropped such an object. It may have been `Orphan`, so
+//! only the grants end. The object and its limits stay.
 
 use crate::api::tenant::revoking_patch;
 use crate::api::{CONFIGURATIONS, TENANTS};
 use client::Resource;
 use client::resources::NAMESPACES;
-use keeper::internal::applied_keys_of;
 use keeper::managed;
-use keeper::tracking::{CREATED_BY, LEGACY};
 use object::{Value, map};
 
 pub(crate) const SETTINGS: [Resource; 3] = [TENANTS, NAMESPACES, CONFIGURATIONS];
 
 const ENFORCED_LEVEL: &str = "pod-security.kubernetes.io/enforce";
-
-/// Returns whether the replication with a field `manager` may take a restored object back in order to withdraw its fields. It
-/// would delete one that it has created, unless that `is_claimed` by another parent. A member can forge the field managers of her
-/// Namespace, but not their record.
-pub(crate) fn may_withdraw(resource: &Resource, live: &Value, manager: &str, is_claimed: bool) -> bool {
-    let is_created = live.label(CREATED_BY).or(live.label(LEGACY)).is_some();
-    (is_claimed || !is_created) && (*resource != NAMESPACES || live.annotation(&applied_keys_of(manager)).is_some())
-}
 
 /// Returns the merge patch that removes the grants that only some field `managers` own, if there are any.
 pub(crate) fn revocation(resource: &Resource, live: &Value, managers: &[&str]) -> Option<Value> {
