@@ -63,6 +63,10 @@ pub mod marks {
     pub const SECONDS: &str = "simulator.test/seconds";
     /// The end of the name of the claim that a ComponentDefinition renders.
     pub const SUFFIX: &str = "simulator.test/suffix";
+    /// The label `part` of the namespaces for which a replication or its dependency cannot be rendered.
+    pub const FAILS_IN: &str = "simulator.test/fails-in";
+    /// The RoleBinding grants its access only while a parent declares it.
+    pub const REVOCABLE: &str = "simulator.test/revocable";
 }
 
 /// The value that users write into the objects that they edit by hand.

@@ -1,4 +1,5 @@
 //! The access that a permit grants ends with the permit or at its deadline, and a restore does not extend it.
+//! No write undoes an approval or an expiry.
 
 use super::{Facts, Invariant};
 use crate::id::{Id, annotation, marks, text};
@@ -41,6 +42,15 @@ impl Invariant for Access {
             *life = Life::default();
         }
         let phase = after.as_deref().map_or("", |permit| text(permit, "/status/phase"));
+        let earlier = before.as_deref().map_or("", |permit| text(permit, "/status/phase"));
+        let is_undone = match earlier {
+            "Expired" => phase != earlier,
+            "Approved" | "Active" => ["", "Requested", "Pending"].contains(&phase),
+            _ => false,
+        };
+        if is_undone && after.is_some() {
+            facts.report.violate("permit: decision undone", format!("{id} went from {earlier} to {phase}"));
+        }
         if phase == "Active" && !life.has_been_active {
             life.start = Some(Instant::now());
             life.has_been_active = true;

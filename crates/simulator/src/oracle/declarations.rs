@@ -104,6 +104,12 @@ pub fn is_ready(state: &State, id: &Id) -> bool {
     }
 }
 
+/// Returns whether a replication has an object in a block with the policy `Orphan`, even if it no longer selects its namespace.
+pub fn orphans(replication: &Value, id: &Id) -> bool {
+    let blocks = items(replication, "/spec/resources").iter().filter(|block| block_policy(block).keeps);
+    blocks.flat_map(|block| items(block, "/rawItems")).map(Id::of).any(|it| it.kind == id.kind && it.name == id.name)
+}
+
 /// One rendering of a block: its tenant and its namespace, either of which can be empty.
 type Turn<'a> = (&'a str, &'a str);
 

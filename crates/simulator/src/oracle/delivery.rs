@@ -52,12 +52,20 @@ pub fn protected(state: &State, ledger: &Ledger) -> Vec<Id> {
         let is_adopted = |object| item.policy.adopts && ["", tenant].contains(&annotation(object, marks::TENANT));
         let is_unmanaged = |object| label(object, MANAGED_BY).is_empty() || ledger.may_be_forgotten(id);
         let is_left_alone = item.policy.condition != Condition::None
-            && state.get(id).is_some_and(|object| is_unmanaged(object) && !is_adopted(object));
+            && state.get(id).is_some_and(|object| is_unmanaged(object) && !is_adopted(object) || is_frozen(state, id));
         let is_protected = item.policy.protects && is_in_tenant && !is_left_alone && is_ready(state, &item.parent);
         *verdicts.entry(id).or_insert(true) &= is_protected && !is_across_tenants(state, id, &item.parent);
     }
     let is_probed = |id: &Id| ["ConfigMap", "Secret"].contains(&id.kind.as_str()) && !ledger.is_doomed(state, id);
     verdicts.into_iter().filter(|(id, verdict)| *verdict && is_probed(id)).map(|(id, _)| id.clone()).collect()
+}
+
+/// Returns whether a cordoned replication lists an object, and so has not left it to another one, whatever its spec declares.
+fn is_frozen(state: &State, id: &Id) -> bool {
+    let replications = state.of_kind("GlobalTenantResource").chain(state.of_kind("TenantResource"));
+    let cordoned = replications.filter(|(_, it)| it["spec"]["cordoned"] == true);
+    let mut listed = cordoned.flat_map(|(_, it)| items(it, "/status/processedItems"));
+    listed.any(|item| item["kind"] == id.kind && item["namespace"] == id.namespace && item["name"] == id.name)
 }
 
 /// Returns the parents that may no longer write one of their objects. They notice that only when they next try.
@@ -86,8 +94,13 @@ fn claim(&Facts { state, ledger, .. }: &Facts, id: &Id) -> Option<Claim> {
     }
     if id.kind.ends_with("TenantResource") {
         let spec = &parent["spec"];
-        // After a restore, it can wait a day for its data.
-        let may_wait = spec["cordoned"] == true || !items(spec, "/dependsOn").is_empty() || ledger.was_restored;
+        // After a restore, it can wait a day for its data. Only a mark tells where a dependency fails.
+        let is_unknown = |it: &Value| {
+            let dependency = state.living(&id.sibling(&id.kind, text(it, "/name")));
+            dependency.is_none_or(|dependency| annotation(dependency, marks::FAILS_IN).is_empty())
+        };
+        let may_wait =
+            spec["cordoned"] == true || items(spec, "/dependsOn").iter().any(is_unknown) || ledger.was_restored;
         return (!may_wait && spec["serviceAccount"].is_null()).then_some(Claim::Unhindered);
     }
     let is_unhindered = parent["spec"]["workflow"].is_null() && !state.is_or_was_in_tenant(&id.namespace);
@@ -105,8 +118,11 @@ pub fn is_due(&Facts { state, ledger, .. }: &Facts, Declaration { id, tenant, it
     let has_place = !ledger.is_doomed(state, id) && (!id.api_version().starts_with(CUSTOM_GROUP) || is_served());
     let is_in_tenant = tenant.is_empty() || id.kind == "Namespace" || state.tenant_of(&id.namespace) == tenant;
     let is_writable = is_in_tenant && !state.is_cordoned(id.place()) && !is_across_tenants(state, id, &item.parent);
+    let fails_in = state.get(&item.parent).map_or("", |parent| annotation(parent, marks::FAILS_IN));
+    let is_rendered =
+        fails_in.is_empty() || state.namespace(&id.namespace).is_some_and(|it| label(it, "part") != fails_in);
     // A Job removes itself, and a changed definition takes effect only with the next version.
-    is_healed && has_place && is_writable && id.kind != "Job" && item.defined_by.is_none()
+    is_healed && is_rendered && has_place && is_writable && id.kind != "Job" && item.defined_by.is_none()
 }
 
 /// Returns whether a parent in the namespace of a tenant has lost that tenant, or the object is outside it.

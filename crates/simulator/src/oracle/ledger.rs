@@ -3,7 +3,7 @@
 //! A controller may act on any state since the last calm moment. The ledger therefore remembers whether an object was
 //! deletable at some time since then, and forgets that at the next calm moment.
 
-use super::declarations::{Cluster, Condition, Declaration, INPUT_KINDS, declarations, is_ready};
+use super::declarations::{Cluster, Condition, Declaration, INPUT_KINDS, declarations, is_ready, orphans};
 use super::obstacles::{End, Obstacle, Record, Standing, obstacle};
 use crate::id::{CLAIM, Id, ROLLBACKS, annotation, is_terminating, text, uid};
 use crate::scenario::{Cascade, Operation, Semantics};
@@ -242,6 +242,9 @@ impl Ledger {
         if let Some(parent) = &commit.after {
             let approved = annotation(parent, "prune.stanchion.dev/approve").split(',');
             self.condemned.extend(approved.filter(|uid| !uid.is_empty()).map(str::to_owned));
+            for (object, entry) in self.entries.iter_mut().filter(|(_, entry)| entry.records.contains_key(id)) {
+                entry.may_remain |= orphans(parent, object);
+            }
         }
         let end = match id.kind.as_str() {
             "Namespace" | "Tenant" => End::Label,

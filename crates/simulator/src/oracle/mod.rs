@@ -8,6 +8,7 @@ mod approvals;
 mod autoscalers;
 mod bindings;
 mod boundary;
+mod continuity;
 pub mod convergence;
 mod data;
 mod declarations;
@@ -28,6 +29,7 @@ mod previews;
 mod pruning;
 mod replicas;
 mod reruns;
+mod revocations;
 mod rollbacks;
 #[cfg(test)]
 mod tests;
@@ -97,6 +99,8 @@ impl Oracles {
             Box::<nodes::Nodes>::default(),
             Box::<rollbacks::Rollbacks>::default(),
             Box::<orphans::Orphans>::default(),
+            Box::<continuity::Continuity>::default(),
+            Box::new(revocations::Revocations),
             Box::new(bindings::Bindings),
             Box::new(isolation::Isolation),
             Box::new(limits::Limits),

@@ -1,4 +1,4 @@
-//! A claim that one replication has applied with `deletion: Orphan` stays, whichever of its parents leaves last.
+//! A claim that one replication or Application has applied with a policy that keeps it stays, whichever of its parents leaves last.
 
 use super::declarations::{Condition, Declaration, is_ready};
 use super::{Facts, Invariant};
@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
 pub struct Orphans {
-    /// The UIDs of the claims that each replication has applied with that policy, since it last got a spec.
+    /// The UIDs of the claims that each parent has applied with that policy, since it last got a spec.
     kept: BTreeMap<Id, BTreeSet<String>>,
 }
 
@@ -30,7 +30,7 @@ impl Invariant for Orphans {
 
     fn calm(&mut self, &Facts { state, ledger, report }: &Facts) {
         let claims = ledger.declarations.iter().filter(|it| it.id.kind == CLAIM && it.item.policy.keeps);
-        for Declaration { id, item, .. } in claims.filter(|it| it.item.parent.kind.ends_with("TenantResource")) {
+        for Declaration { id, item, .. } in claims.filter(|it| it.item.parent.kind != "ResourcePermit") {
             let is_applied = item.policy.condition == Condition::None && is_ready(state, &item.parent);
             if let Some(claim) = state.living(id).filter(|_| is_applied) {
                 report.count("checked orphan policy");

@@ -236,3 +236,25 @@ fn a_tenant_binds_exactly_its_owners() {
     assert_eq!(bound_to("alice"), NONE);
     assert_eq!(bound_to("bob"), ["missing access: Tenant", "undeclared access: Tenant"]);
 }
+
+#[test]
+fn an_object_without_data_may_only_be_deleted_after_a_break_in_its_declaration() {
+    for (has_break, expected) in [(true, &[][..]), (false, &["interrupted: ConfigMap (GlobalTenantResource)"])] {
+        let mut history = History::new(Semantics::V0_4);
+        let parent = replication("first", &[config_map("notes", json!({}))], json!({}));
+        history.put(parent.clone()).put(config_map("site/notes", json!({}))).calm();
+        if has_break {
+            history.put(emptied("first")).put(parent);
+        }
+        assert_eq!(history.delete("ConfigMap/site/notes").violations(), expected);
+    }
+}
+
+#[test]
+fn a_revocable_binding_must_not_outlive_its_declaration() {
+    let mut history = History::new(Semantics::V0_4);
+    let binding = annotated(role_binding("site/visitors", "view", "guest"), marks::REVOCABLE, "true");
+    history.put(replication("first", std::slice::from_ref(&binding), json!({}))).put(binding);
+    assert_eq!(history.recover().violations(), NONE);
+    assert_eq!(history.put(emptied("first")).recover().violations(), ["access remains: no parent declares it"]);
+}

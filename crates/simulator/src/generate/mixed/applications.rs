@@ -8,7 +8,7 @@ use crate::generate::manifests::{
     annotated, claim, config_map, failing, job, member_cluster, namespace, object, stateful_set, workload,
 };
 use crate::id::{CLAIM, CONFIRM, CRD, CUSTOM_GROUP, EDITED, Id, KEEP, PUBLISH_VERSION, annotation, items, marks};
-use crate::scenario::{Operation, Step, User, Wait};
+use crate::scenario::{Fault, Operation, Step, User, Wait};
 use serde_json::{Value, json};
 
 const KINDS: &[&str] = &["Application"];
@@ -23,6 +23,7 @@ pub const ACTIVITIES: &[Activity] = &[
     Activity { needs: &[Applications], weight: 3, turn: retire },
     Activity { needs: &[Applications], weight: 1, turn: reach_outside },
     Activity { needs: &[Applications, Group::Rollbacks], weight: 5, turn: roll_back },
+    Activity { needs: &[Applications, Group::Waits], weight: 2, turn: supersede },
     Activity { needs: &[Applications, Group::Jobs], weight: 1, turn: restart },
     Activity { needs: &[Applications, Group::Jobs, Group::Drift], weight: 2, turn: cancel_job },
     Activity { needs: &[Applications, Group::Loans, Group::Moves], weight: 2, turn: delete_loan },
@@ -118,6 +119,18 @@ fn roll_back(stage: &mut Stage) -> Vec<Step> {
     let id = pick(stage);
     let step = Step::Do(stage.author_of(&id), Operation::Rollback(id));
     previewed(stage, step)
+}
+
+/// A second edit replaces the version for which a user waits, before the manager has seen that.
+fn supersede(stage: &mut Stage) -> Vec<Step> {
+    let id = pick(stage);
+    let [first, second] = [(); 2].map(|()| application(stage, &id));
+    let first = match stage.declare(first) {
+        Step::Do(user, operation @ Operation::Apply(_)) => Step::Await(user, operation),
+        step => step,
+    };
+    let late = Fault::LateWatch { resource: id.resource(), seconds: 2, expires: true };
+    vec![Step::Inject(late), first, stage.declare(second), Step::Wait(Wait::Millis(8000))]
 }
 
 /// Sometimes lets the user read a preview before a step, and wait for its result.
@@ -259,7 +272,9 @@ fn application(stage: &mut Stage, id: &Id) -> Value {
     }
     let mut components = vec![component(&name("settings"), vec![settings])];
     let (key, value) = if id.name == "shop" { ("propagation", "orphan") } else { ("strategy", "never") };
-    let kept = json!({"selector": {"componentNames": [name("archive")]}, key: value});
+    let mut names = vec![name("archive")];
+    names.extend((id.name == "shop" && stage.has(Group::Orphaning)).then(|| "common".to_owned()));
+    let kept = json!({"selector": {"componentNames": names}, key: value});
     let mut policies = vec![policy("garbage-collect", "garbage-collect", json!({"rules": [kept]}))];
     if id.name == "edge" {
         policies.push(policy("hub", "topology", json!({"clusters": ["local"]})));

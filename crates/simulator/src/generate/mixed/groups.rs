@@ -93,6 +93,8 @@ pub enum Group {
     Charts,
     /// Run the manager with --authenticate-applications
     Authors,
+    /// Grant and revoke access by a merge, and behind a dependency that fails in one namespace
+    Grants,
 }
 
 impl Group {

@@ -2,6 +2,7 @@
 
 mod applications;
 mod charts;
+mod grants;
 mod groups;
 mod permits;
 mod regrets;
@@ -60,6 +61,7 @@ impl MixedUsers {
         let mut steps = tenants::set_up(stage);
         if stage.has(Group::Replications) {
             steps.extend(replications::set_up(stage));
+            steps.extend(stage.has(Group::Grants).then(grants::set_up).unwrap_or_default());
         }
         if stage.has(Group::Applications) {
             steps.extend(applications::set_up(stage));
@@ -83,6 +85,7 @@ impl Users for MixedUsers {
             applications::ACTIVITIES,
             permits::ACTIVITIES,
             regrets::ACTIVITIES,
+            grants::ACTIVITIES,
         ];
         let enabled = all.into_iter().flatten().filter(|it| it.needs.iter().all(|group| self.stage.has(*group)));
         let weighted: Vec<&Activity> = enabled.flat_map(|it| std::iter::repeat_n(it, it.weight)).collect();

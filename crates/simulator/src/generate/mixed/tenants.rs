@@ -105,7 +105,9 @@ fn relabel(stage: &mut Stage) -> Vec<Step> {
     } else {
         (Id::new("Tenant", stage.dice.pick(&["solar", "wind"])), "plan", stage.dice.pick(&["full", "basic"]))
     };
-    vec![Step::Do(User::Admin, Operation::Tamper(id, json!({"metadata": {"labels": {key: value}}})))]
+    let edit = Step::Do(User::Admin, Operation::Tamper(id, json!({"metadata": {"labels": {key: value}}})));
+    // The next edit of a replication would hide that this one has been missed.
+    [edit].into_iter().chain(stage.dice.percent(25).then_some(Step::Wait(Wait::Recovery))).collect()
 }
 
 fn cordon(stage: &mut Stage) -> Vec<Step> {
