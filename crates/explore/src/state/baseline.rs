@@ -1,7 +1,9 @@
 //! Evaluates a run against several reference runs. Only the values on which the references agree are required.
 
-use super::loss::{Losses, is_secret_value};
+use super::generated::{Generated, mismatched_copies, misrendered};
+use super::loss::Losses;
 use super::names::Names;
+use super::view::{View, count, shown};
 use super::{Fields, Id, Object, Symptom, differing, is_within, text};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,23 +56,6 @@ pub(crate) struct Baseline {
     outvoted: Vec<Vec<View>>,
 }
 
-/// A checkpoint without generated names. Objects whose names are then equal are merged.
-#[derive(Debug, Default)]
-struct View {
-    counts: BTreeMap<Id, usize>,
-    fields: BTreeMap<Id, Fields>,
-    /// The Secrets that were not merged.
-    secrets: BTreeMap<Id, Arc<Object>>,
-    /// The creations of Jobs and data-bearing objects.
-    created: BTreeMap<Id, usize>,
-    /// The deleted data-bearing objects.
-    deleted: BTreeSet<Id>,
-    replaced: BTreeSet<(Id, String, String)>,
-    /// The number of changes of each digest.
-    renewed: BTreeMap<(Id, String), usize>,
-    stopped: BTreeSet<Id>,
-}
-
 impl Baseline {
     /// Learns from runs with equally many steps. `alternative` took other steps, but its results are valid too.
     pub fn new(references: &[&[Checkpoint]], alternative: Option<&[Checkpoint]>) -> Baseline {
@@ -106,46 +91,17 @@ impl Baseline {
             let expected = self.runs.iter().map(created).max().unwrap_or_default();
             symptoms.extend((actual > expected).then(|| Symptom::Created { object: id.clone(), actual, expected }));
         }
-        symptoms.extend(self.unfinished(&steps, before, &actual));
-        symptoms.extend(self.regenerated(steps, before, &actual));
+        let before = View::new(before, &self.names);
+        symptoms.extend(self.generated().unfinished(&steps, &before, &actual));
+        symptoms.extend(self.generated().missed_rollouts(&steps, &before, &actual));
+        symptoms.extend(self.generated().regenerated(steps, &before, &actual));
         Symptom::sort(&mut symptoms);
         symptoms
     }
 
-    /// Finds the generated values that a run has replaced while it took `steps`, although every reference keeps them
-    /// once they are set, and the Pod templates that it has changed more often than any reference.
+    /// Finds the generated values and Pod templates that a run has changed needlessly while it took `steps`.
     pub fn rewritten(&self, steps: Range<usize>, after: &Checkpoint) -> Vec<Symptom> {
-        let Some(previous) = steps.start.checked_sub(1) else { return Vec::new() };
-        let actual = View::new(after, &self.names);
-        let mut changed = BTreeSet::new();
-        for (id, path, old) in &actual.replaced {
-            let keeps = |run: &Vec<View>| {
-                let mut values =
-                    run[previous..steps.end].iter().map(|view| view.get(id, path)).skip_while(Option::is_none);
-                let first = values.next();
-                let mut replaced = run[steps.clone()].iter().flat_map(|view| &view.replaced);
-                values.all(|value| Some(value) == first) && !replaced.any(|it| it.0 == *id && it.1 == *path)
-            };
-            let is_new = |new: &Value| self.is_regenerated(steps.end - 1, id, path, old, text(new));
-            if actual.get(id, path).is_some_and(is_new) && self.runs.iter().all(keeps) {
-                changed.insert((id, path));
-            }
-        }
-        for (key @ (id, path), &count) in &actual.renewed {
-            let usual =
-                |run: &Vec<View>| run[steps.clone()].iter().filter_map(|view| view.renewed.get(key)).sum::<usize>();
-            let usual = self.runs.iter().map(usual).max().unwrap_or_default();
-            // A run may update an object that the references delete and create again.
-            let is_deleted = |run: &Vec<View>| {
-                run[previous..steps.end].windows(2).any(|it| it[0].counts.get(id) > it[1].counts.get(id))
-            };
-            let is_excess = if path == Object::TEMPLATE { count > usual } else { usual == 0 && !self.is_own(id, path) };
-            let is_explained = changed.iter().any(|it| it.0 == id && is_within(it.1, path));
-            if is_excess && !is_explained && !self.runs.iter().any(is_deleted) {
-                changed.insert((id, path));
-            }
-        }
-        changed.into_iter().map(|(id, path)| Symptom::Regenerated { object: id.clone(), field: shown(path) }).collect()
+        self.generated().rewritten(steps, &View::new(after, &self.names))
     }
 
     /// Finds the Pods that the operator has stopped during `steps`, although every reference leaves them running.
@@ -170,17 +126,26 @@ impl Baseline {
         stopped.chain(deleted).map(|object| Symptom::Deleted { object }).collect()
     }
 
-    /// Finds the fields that were changed and then restored. An operator may record its progress in a status or in metadata.
+    /// Finds the fields that were changed and then restored, and the objects that were created and then deleted. An
+    /// operator may record its progress in a status or in metadata, and repeat the creations of its first start.
     pub fn restored(&self, before: &Checkpoint, after: &Checkpoint) -> Vec<Symptom> {
         let mut symptoms = Vec::new();
         for (name, new) in self.named(after) {
             let Some(old) = before.objects.iter().find(|old| old.uid == new.uid) else { continue };
             for (_, path) in after.updated.iter().filter(|(id, _)| *id == new.id) {
                 let is_progress = is_within(path, ".status") || is_within(path, ".metadata");
-                let is_restored = old.fields.get(path).is_some_and(|value| new.fields.get(path) == Some(value));
-                if is_restored && !is_progress && !self.is_own(&name, path) {
+                let is_restored = old.fields.get(path) == new.fields.get(path);
+                if is_restored && !is_progress && !self.generated().is_own(&name, path) {
                     symptoms.push(Symptom::Regenerated { object: name.clone(), field: shown(path) });
                 }
+            }
+        }
+        let view = View::new(after, &self.names);
+        for (object, actual) in view.temporary {
+            let is_startup =
+                |run: &Vec<View>| run[0].temporary.contains_key(&object) || run[0].counts.contains_key(&object);
+            if !self.runs.iter().any(is_startup) {
+                symptoms.push(Symptom::Created { object, actual, expected: 0 });
             }
         }
         symptoms
@@ -203,7 +168,8 @@ impl Baseline {
             }
             Symptom::Field { object, field, .. } => {
                 let path = format!(".{field}");
-                let [before, after, next] = [before, after, next].map(|view| view.get(object, &path));
+                let template = |view: &View| view.template(object).filter(|_| path == Object::TEMPLATE);
+                let [before, after, next] = [before, after, next].map(|view| (view.get(object, &path), template(view)));
                 after == next && before != after
             }
             _ => false,
@@ -246,127 +212,13 @@ impl Baseline {
         masked
     }
 
-    /// Finds the random strings that are empty, or still have a placeholder or an old value that every reference replaces.
-    fn unfinished(&self, steps: &Range<usize>, before: &Checkpoint, actual: &View) -> Vec<Symptom> {
-        let (before, mut symptoms) = (View::new(before, &self.names), Vec::new());
-        for (id, (path, value)) in actual.fields.iter().flat_map(|(id, fields)| fields.iter().map(move |it| (id, it))) {
-            let finals: BTreeSet<&str> =
-                self.runs.iter().filter_map(|run| run[steps.end - 1].get(id, path)?.as_str()).collect();
-            // A number may be a counter, which can stop at any value.
-            let Some(text) =
-                value.as_str().filter(|it| finals.len() > 1 && !finals.contains(it) && it.parse::<f64>().is_err())
-            else {
-                continue;
-            };
-            let entry = (id.clone(), path.clone(), text.to_owned());
-            let replaces = |run: &Vec<View>| run[..steps.end].iter().any(|view| view.replaced.contains(&entry));
-            let renews =
-                |run: &Vec<View>| run[steps.start.saturating_sub(1)].get(id, path) != run[steps.end - 1].get(id, path);
-            let is_old =
-                id.builtin_kind() == "Secret" && before.get(id, path) == Some(value) && self.runs.iter().all(renews);
-            if text.is_empty() || is_old || self.runs.iter().all(replaces) {
-                let (actual, expected) = (Some(value.to_string()), Some("a newly generated value".to_owned()));
-                symptoms.push(Symptom::Field { object: id.clone(), field: shown(path), actual, expected });
-            }
-        }
-        symptoms
-    }
-
-    /// Finds the values of Secrets, and the generated values of other objects, that have changed during steps in which
-    /// every reference keeps them.
-    fn regenerated(&self, steps: Range<usize>, before: &Checkpoint, actual: &View) -> Vec<Symptom> {
-        let Some(previous) = steps.start.checked_sub(1) else { return Vec::new() };
-        let before = View::new(before, &self.names);
-        let changed = before.values().filter(|&(id, path, old)| {
-            let Some(new) = actual.get(id, path).filter(|new| *new != old) else { return false };
-            let must_stay = match is_secret_value(id, path) {
-                true => !self.is_own(id, path),
-                false => self.is_regenerated(previous, id, path, text(old), text(new)),
-            };
-            let keeps = |run: &Vec<View>| {
-                run[steps.clone()].iter().all(|view| view.get(id, path) == run[previous].get(id, path))
-            };
-            must_stay && actual.counts.get(id) == before.counts.get(id) && self.runs.iter().all(keeps)
-        });
-        changed.map(|(id, path, _)| Symptom::Regenerated { object: id.clone(), field: shown(path) }).collect()
-    }
-
-    /// Returns whether `new` replaces a generated value, which is one on which the references disagree after `step`.
-    fn is_regenerated(&self, step: usize, id: &Id, path: &str, old: &str, new: &str) -> bool {
-        let values: BTreeSet<&str> = self.runs.iter().filter_map(|run| run[step].get(id, path)?.as_str()).collect();
-        // A status also has messages and times. An identifier keeps its length.
-        let is_identifier = old.len() == new.len() && !old.contains([' ', ':']);
-        // A number may be a counter, or the copy of a resourceVersion.
-        let is_number = old.parse::<i64>().is_ok();
-        values.len() > 1
-            && old != new
-            && !is_number
-            && !old.is_empty()
-            && !new.is_empty()
-            && !self.is_own(id, path)
-            && (is_identifier || !is_within(path, ".status"))
-    }
-
-    /// Returns whether a value precedes the first step. An operator may renew its own certificate whenever it starts.
-    fn is_own(&self, id: &Id, path: &str) -> bool {
-        self.runs.iter().any(|run| match is_secret_value(id, path) {
-            true => run[0].created.contains_key(id),
-            false => run[0].get(id, path).is_some(),
-        })
-    }
-}
-
-impl View {
-    fn new(checkpoint: &Checkpoint, names: &Names) -> View {
-        let (aliases, mut view) = (names.aliases(checkpoint.mentioned()), View::default());
-        let mut merged = BTreeMap::<Id, BTreeMap<String, Vec<Value>>>::new();
-        for object in &checkpoint.objects {
-            *view.counts.entry(aliases.id(&object.id)).or_default() += 1;
-            let fields = merged.entry(aliases.id(&object.id)).or_default();
-            for (path, value) in &object.fields {
-                let value = value.as_str().map_or_else(|| value.clone(), |text| aliases.text(text).into());
-                fields.entry(aliases.text(path)).or_default().push(value);
-            }
-        }
-        let secrets = checkpoint.objects.iter().filter(|object| object.id.builtin_kind() == "Secret");
-        view.secrets = secrets.map(|secret| (aliases.id(&secret.id), secret.clone())).collect();
-        view.secrets.retain(|id, _| count(&view.counts, id) == 1);
-        let join = |(path, mut values): (String, Vec<Value>)| {
-            values.sort_by_cached_key(Value::to_string);
-            (path, if values.len() == 1 { values.remove(0) } else { values.into() })
-        };
-        view.fields = merged.into_iter().map(|(id, fields)| (id, fields.into_iter().map(join).collect())).collect();
-        for object in checkpoint.created.iter().filter(|it| it.bears_data || it.id.builtin_kind() == "Job") {
-            *view.created.entry(aliases.id(&object.id)).or_default() += 1;
-        }
-        for object in checkpoint.deleted.iter().filter(|it| it.bears_data) {
-            let id = aliases.id(&object.id);
-            // Removing a new duplicate is a repair.
-            if id == object.id || !checkpoint.created.iter().any(|it| it.uid == object.uid) {
-                view.deleted.insert(id);
-            }
-        }
-        let is_duplicate = |id: &Id| aliases.id(id) != *id && checkpoint.created.iter().any(|new| new.id == *id);
-        view.stopped = checkpoint.stopped.iter().filter(|id| !is_duplicate(id)).map(|id| aliases.id(id)).collect();
-        view.replaced =
-            checkpoint.replaced.iter().map(|(id, path, old)| (aliases.id(id), path.clone(), old.clone())).collect();
-        for (id, path) in &checkpoint.renewed {
-            *view.renewed.entry((aliases.id(id), path.clone())).or_default() += 1;
-        }
-        view
-    }
-
-    fn get(&self, id: &Id, path: &str) -> Option<&Value> {
-        self.fields.get(id)?.get(path)
-    }
-
-    fn values(&self) -> impl Iterator<Item = (&Id, &str, &Value)> {
-        self.fields.iter().flat_map(|(id, fields)| fields.iter().map(move |(path, value)| (id, path.as_str(), value)))
+    fn generated(&self) -> Generated<'_> {
+        Generated { runs: &self.runs }
     }
 }
 
 fn compare_objects(actual: &View, expected: &[&View]) -> Vec<Symptom> {
-    let mut symptoms = Vec::new();
+    let mut symptoms = misrendered(actual, expected);
     for (object, count, expected) in outliers(actual, expected, |view| &view.counts) {
         symptoms.push(match actual.get(&object, Object::DELETION).and(actual.get(&object, ".metadata.finalizers")) {
             Some(finalizers) if expected == 0 => Symptom::Stuck { object, finalizers: text(finalizers).to_owned() },
@@ -401,32 +253,6 @@ fn has_random_key(path: &str, peers: &[&Fields]) -> bool {
     peers.len() > 1 && peers.iter().all(|peer| peer.keys().any(|other| is_unique(other) && is_similar(other)))
 }
 
-/// Finds the random values that two Secrets share in every reference, but not in this run. One may be a part of
-/// the other, as a password is of a URL.
-fn mismatched_copies(actual: &View, expected: &[&View]) -> Vec<Symptom> {
-    let (mut originals, mut symptoms) = (BTreeMap::new(), Vec::new());
-    for (id, path, value) in actual.values().filter(|(id, path, _)| is_secret_value(id, path)) {
-        let values: Option<Vec<&str>> = expected.iter().map(|view| view.get(id, path)?.as_str()).collect();
-        let Some(values) = values.filter(|it| matches!(it[..], [first, second, ..] if first != second)) else {
-            continue;
-        };
-        let (other, _, original) = *originals.entry(values).or_insert((id, path, value));
-        if original != value {
-            symptoms.push(Symptom::Mismatch { object: id.clone(), field: shown(path), other: other.clone() });
-        }
-    }
-    for &(id, path, _) in originals.values() {
-        for &(other, source, _) in originals.values() {
-            let quotes =
-                |view: &View| view.secrets.get(id)?.exact.quotes(path, &view.secrets.get(other)?.exact, source);
-            if quotes(actual) == Some(false) && expected.iter().all(|view| quotes(view) == Some(true)) {
-                symptoms.push(Symptom::Mismatch { object: id.clone(), field: shown(path), other: other.clone() });
-            }
-        }
-    }
-    symptoms
-}
-
 /// Returns the counts that are outside the range of the references, each with the nearest count within it.
 fn outliers(actual: &View, expected: &[&View], of: fn(&View) -> &BTreeMap<Id, usize>) -> Vec<(Id, usize, usize)> {
     let ids = expected.first().into_iter().flat_map(|first| differing(of(actual), of(first)));
@@ -436,14 +262,6 @@ fn outliers(actual: &View, expected: &[&View], of: fn(&View) -> &BTreeMap<Id, us
         (nearest != actual).then(|| (id.clone(), actual, nearest))
     });
     outliers.collect()
-}
-
-fn count(counts: &BTreeMap<Id, usize>, id: &Id) -> usize {
-    counts.get(id).copied().unwrap_or_default()
-}
-
-fn shown(path: &str) -> String {
-    path.trim_start_matches('.').to_owned()
 }
 
 #[cfg(test)]
@@ -632,5 +450,19 @@ mod tests {
             "Service a gets a new value for data.key"
         );
         assert!(baseline.restored(&before, &before).is_empty());
+    }
+
+    #[test]
+    fn a_restart_must_not_add_anything_briefly() {
+        let before = checkpoint("Service/a");
+        let baseline = Baseline::new(&[&[checkpoint("+Pod/probe -Pod/probe"), before.clone()]], None);
+        let updated = [(before.objects[0].id.clone(), ".data.key".to_owned())].into();
+        for (after, expected) in [
+            (Checkpoint { updated, ..before.clone() }, "Service a gets a new value for data.key"),
+            (checkpoint("Service/a +Pod/format -Pod/format"), "Pod format is created once instead of 0 times"),
+            (checkpoint("Service/a +Pod/probe -Pod/probe"), ""),
+        ] {
+            assert_eq!(String::from_iter(baseline.restored(&before, &after).iter().map(Symptom::to_string)), expected);
+        }
     }
 }

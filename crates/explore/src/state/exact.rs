@@ -5,29 +5,34 @@ use super::{Id, differing, flatten};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::Ipv4Addr;
 use x509_parser::extensions::GeneralName;
 
 /// The length below which a value may occur in another by chance.
-const MIN_QUOTE: usize = 8;
+pub(super) const MIN_QUOTE: usize = 8;
 
-/// The unmasked scalars of an object by their paths. They are confidential, so they can only be compared.
+/// The unmasked scalars of an object by their paths. They are confidential, so they must never be shown.
 #[derive(Clone)]
 pub(crate) struct Exact(BTreeMap<String, Vec<u8>>);
 
 /// An old value, and the new one that has taken its place.
 pub(super) struct Substitution<'a>(&'a [u8], &'a [u8]);
 
+/// The kinds of values that TLS needs.
+#[derive(PartialEq, Eq)]
+pub(super) enum Material {
+    Certificate,
+    /// A key, a signing request or a key store.
+    Accessory,
+}
+
 impl Exact {
     pub(super) fn of(id: &Id, uid: &str, object: &Value) -> Exact {
         let scalars = flatten(object, |_| false).into_iter().map(|(path, value)| {
             let bytes = match value {
-                Value::String(text) if is_secret_value(id, &path) => {
-                    let bytes = STANDARD.decode(text).unwrap_or_default();
-                    certified_addresses(&bytes).unwrap_or(bytes)
-                }
+                Value::String(text) if is_secret_value(id, &path) => STANDARD.decode(text).unwrap_or_default(),
                 Value::String(text) => text.into_bytes(),
                 other => other.to_string().into_bytes(),
             };
@@ -35,6 +40,30 @@ impl Exact {
         });
         let identity = [(".metadata.uid", uid), (".metadata.name", id.name.as_str())];
         Exact(scalars.chain(identity.map(|(path, value)| (path.to_owned(), value.into()))).collect())
+    }
+
+    pub(super) fn text(&self, path: &str) -> Option<&str> {
+        str::from_utf8(self.0.get(path)?).ok()
+    }
+
+    /// Returns the alphanumeric parts of a text. A binary value is one word.
+    pub(super) fn words(&self, path: &str) -> BTreeSet<&[u8]> {
+        let is_text = self.text(path).is_some();
+        let is_separator = |byte: &u8| is_text && byte.is_ascii() && !byte.is_ascii_alphanumeric();
+        let words = self.0.get(path).into_iter().flat_map(|value| value.split(is_separator));
+        words.filter(|word| !word.is_empty()).collect()
+    }
+
+    /// Classifies a value in the PEM or DER format.
+    pub(super) fn material(&self, path: &str) -> Option<Material> {
+        let value = self.0.get(path)?;
+        let text = self.text(path).unwrap_or_default().trim_start();
+        let is_pem = text.starts_with("-----BEGIN ");
+        if (is_pem && text.contains("BEGIN CERTIFICATE-")) || x509_parser::parse_x509_certificate(value).is_ok() {
+            return Some(Material::Certificate);
+        }
+        let is_der = x509_parser::der_parser::der::parse_der_sequence(value).is_ok_and(|(rest, _)| rest.is_empty());
+        (is_pem || is_der).then_some(Material::Accessory)
     }
 
     /// Returns whether both have the same value at a path.
@@ -45,7 +74,7 @@ impl Exact {
     /// Returns whether a value contains a text of `source`, if both exist and the text is long enough to tell.
     /// Punctuation is not compared, because a URL or a configuration file escapes it.
     pub(super) fn quotes(&self, path: &str, source: &Exact, source_path: &str) -> Option<bool> {
-        let quote = str::from_utf8(source.0.get(source_path)?).ok().filter(|text| text.len() >= MIN_QUOTE)?;
+        let quote = source.text(source_path).filter(|text| text.len() >= MIN_QUOTE)?;
         let value = String::from_utf8_lossy(self.0.get(path)?);
         Some(quote.split(|c: char| !c.is_ascii_alphanumeric()).all(|word| value.contains(word)))
     }
@@ -59,7 +88,10 @@ impl Exact {
         let certificate = path.strip_suffix(".key").map(|stem| format!("{stem}.crt"));
         let paths = certificate.as_deref().into_iter().chain([path]);
         let mut versions = paths.filter_map(|path| self.0.get(path).zip(new.0.get(path)));
-        versions.any(|(old, new)| old != new && is_substituted(old, new, substitutions))
+        versions.any(|(old, new)| {
+            let [old, new] = [old, new].map(|value| certified_addresses(value).unwrap_or_else(|| value.clone()));
+            old != new && is_substituted(&old, &new, substitutions)
+        })
     }
 }
 

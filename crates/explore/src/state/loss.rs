@@ -58,13 +58,13 @@ impl<'a> Losses<'a> {
         self.destroyed().filter(|object| is_claim(object))
     }
 
-    /// Returns the Secrets and the paths of the values that an update has replaced, and that no other Secret has.
+    /// Returns the Secrets and the paths of the values that an update has replaced or removed, and that remain nowhere.
     pub fn overwritten(&self) -> Vec<(&'a Id, &'a str)> {
         let mut overwritten = Vec::new();
         for old in &self.before.objects {
             let Some(new) = self.after.objects.iter().find(|new| new.uid == old.uid) else { continue };
             for (path, value) in secret_values(old) {
-                if new.fields.get(path).is_some_and(|new| new != value) && !self.remains(old, value) {
+                if new.fields.get(path) != Some(value) && !self.remains(value) {
                     overwritten.push((&old.id, path.as_str()));
                 }
             }
@@ -88,24 +88,46 @@ impl<'a> Losses<'a> {
         !self.given_up.iter().any(|id| object.stands_for(id))
     }
 
-    /// Returns whether a symptom only affects values that the operator renders identically in every run, which are no
+    /// Returns whether a symptom only affects text that the operator renders identically in every run, which is no
     /// data. `samples` has the Secrets that the same version has rendered in another run.
     pub fn is_rendered(&self, symptom: &Symptom, samples: &[Arc<Object>], baseline: &Baseline) -> bool {
         let samples_of = |old: &Object| {
             let id = old.stable_id();
             samples.iter().filter(move |sample| sample.stable_id() == id)
         };
-        let repeats = |old: &Object, path: &str| samples_of(old).any(|it| it.fields.get(path) == old.fields.get(path));
+        let survives = |old: &Object, path: &str, is_random: bool| {
+            samples_of(old).any(|sample| self.keeps_generated_words(old, path, sample, is_random))
+        };
         match symptom {
             Symptom::Deleted { object } => self.all_secrets(object, |old| {
                 samples_of(old).next().is_some()
-                    && secret_values(old).all(|(path, value)| repeats(old, path) || self.remains(old, value))
+                    && secret_values(old).all(|(path, value)| survives(old, path, false) || self.remains(value))
             }),
-            Symptom::Regenerated { object, field } => {
-                self.all_secrets(object, |old| repeats(old, &format!(".{field}")))
-                    && !baseline.masked().contains(&(object.clone(), Some(field.clone())))
-            }
+            Symptom::Regenerated { object, field } => self.all_secrets(object, |old| {
+                survives(old, &format!(".{field}"), baseline.masked().contains(&(object.clone(), Some(field.clone()))))
+            }),
             _ => false,
+        }
+    }
+
+    /// Returns whether the words in which an old value differs from its sample have survived. If the new value
+    /// `is_random`, it has to contain them, because it would otherwise have generated others in their place.
+    fn keeps_generated_words(&self, old: &Object, path: &str, sample: &Object, is_random: bool) -> bool {
+        let words = old.exact.words(path);
+        let generated = &words - &sample.exact.words(path);
+        if generated.is_empty() {
+            return !is_random;
+        }
+        let successor = self.survivors().find(|new| new.id == old.id && new.fields.contains_key(path));
+        match successor {
+            // Any change of a bare password makes it another one.
+            Some(_) if generated == words => false,
+            Some(new) if is_random => generated.is_subset(&new.exact.words(path)),
+            _ => {
+                let remaining =
+                    self.survivors().flat_map(|new| secret_values(new).flat_map(|(key, _)| new.exact.words(key)));
+                generated.is_subset(&remaining.collect())
+            }
         }
     }
 
@@ -142,13 +164,16 @@ impl<'a> Losses<'a> {
 
     /// Returns whether an object is a Secret whose values all remain in other Secrets.
     fn is_copied(&self, object: &Object) -> bool {
-        object.id.builtin_kind() == "Secret" && secret_values(object).all(|(_, value)| self.remains(object, value))
+        object.id.builtin_kind() == "Secret" && secret_values(object).all(|(_, value)| self.remains(value))
     }
 
-    /// Returns whether another Secret has a value of this one.
-    fn remains(&self, secret: &Object, value: &Value) -> bool {
-        let others = self.after.objects.iter().filter(|other| other.uid != secret.uid);
-        others.flat_map(|other| secret_values(other)).any(|(_, other)| other == value)
+    /// Returns whether a Secret still has a value, under any key.
+    fn remains(&self, value: &Value) -> bool {
+        self.survivors().flat_map(secret_values).any(|(_, other)| other == value)
+    }
+
+    fn survivors(&self) -> impl Iterator<Item = &'a Object> {
+        self.after.objects.iter().map(Arc::as_ref).filter(|object| !object.is_terminating())
     }
 }
 

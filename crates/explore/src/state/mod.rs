@@ -2,6 +2,7 @@
 
 mod baseline;
 mod exact;
+mod generated;
 mod ignore;
 mod loss;
 mod names;
@@ -9,6 +10,7 @@ mod object;
 mod order;
 mod readiness;
 mod symptom;
+mod view;
 
 pub(crate) use baseline::{Baseline, Checkpoint};
 pub use ignore::Ignore;

@@ -385,7 +385,7 @@ fn normalize(value: &mut Value, mut place: Place<'_>) {
     }
 }
 
-fn mask(value: &Value) -> Value {
+pub(super) fn mask(value: &Value) -> Value {
     format!("<masked {:016x}>", MASK_KEY.hash_one(value)).into()
 }
 

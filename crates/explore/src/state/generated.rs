@@ -1,0 +1,354 @@
+//! Follows generated values, such as passwords and checksums. They differ between runs, so the references only show
+//! when they change and where they are quoted.
+
+use super::exact::{MIN_QUOTE, Material};
+use super::loss::is_secret_value;
+use super::object::mask;
+use super::view::{View, shown};
+use super::{Id, Object, Symptom, differing, is_within, text};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+/// Stands for a generated value within a longer string.
+const PLACEHOLDER: &str = "<generated>";
+
+/// The history of the generated values in the references.
+pub(super) struct Generated<'a> {
+    /// For each reference, a view for each step.
+    pub runs: &'a [Vec<View>],
+}
+
+impl Generated<'_> {
+    /// Finds the generated values that a run has replaced while it took `steps`, although every reference keeps them
+    /// once they are set, and the Pod templates that it has changed more often than any reference.
+    pub fn rewritten(&self, steps: Range<usize>, actual: &View) -> Vec<Symptom> {
+        let Some(previous) = steps.start.checked_sub(1) else { return Vec::new() };
+        let mut changed = BTreeSet::new();
+        for (id, path, old) in &actual.replaced {
+            let keeps = |run: &Vec<View>| {
+                let mut values =
+                    run[previous..steps.end].iter().map(|view| view.get(id, path)).skip_while(Option::is_none);
+                let first = values.next();
+                let mut replaced = run[steps.clone()].iter().flat_map(|view| &view.replaced);
+                values.all(|value| Some(value) == first) && !replaced.any(|it| it.0 == *id && it.1 == *path)
+            };
+            let is_new = |new: &Value| self.is_regenerated(steps.end - 1, id, path, old, text(new));
+            if actual.get(id, path).is_some_and(is_new) && self.runs.iter().all(keeps) {
+                changed.insert((id, path));
+            }
+        }
+        for (key @ (id, path), &count) in &actual.renewed {
+            let usual =
+                |run: &Vec<View>| run[steps.clone()].iter().filter_map(|view| view.renewed.get(key)).sum::<usize>();
+            let usual = self.runs.iter().map(usual).max().unwrap_or_default();
+            // A run may update an object that the references delete and create again.
+            let is_deleted = |run: &Vec<View>| {
+                run[previous..steps.end].windows(2).any(|it| it[0].counts.get(id) > it[1].counts.get(id))
+            };
+            let is_excess = if path == Object::TEMPLATE { count > usual } else { usual == 0 && !self.is_own(id, path) };
+            let is_explained = changed.iter().any(|it| it.0 == id && is_within(it.1, path));
+            if is_excess && !is_explained && !self.runs.iter().any(is_deleted) {
+                changed.insert((id, path));
+            }
+        }
+        changed.into_iter().map(|(id, path)| Symptom::Regenerated { object: id.clone(), field: shown(path) }).collect()
+    }
+
+    /// Finds the random strings that are empty, or still have a placeholder or an old value that every reference replaces.
+    pub fn unfinished(&self, steps: &Range<usize>, before: &View, actual: &View) -> Vec<Symptom> {
+        let mut symptoms = Vec::new();
+        for (id, (path, value)) in actual.fields.iter().flat_map(|(id, fields)| fields.iter().map(move |it| (id, it))) {
+            let finals: BTreeSet<&str> =
+                self.runs.iter().filter_map(|run| run[steps.end - 1].get(id, path)?.as_str()).collect();
+            let Some(text) = value.as_str().filter(|text| finals.len() > 1 && !finals.contains(text)) else { continue };
+            let entry = (id.clone(), path.clone(), text.to_owned());
+            let replaces = |run: &Vec<View>| run[..steps.end].iter().any(|view| view.replaced.contains(&entry));
+            let renews = |run: &Vec<View>| {
+                let old = run[steps.start.saturating_sub(1)].get(id, path);
+                old.is_some() && old != run[steps.end - 1].get(id, path)
+            };
+            // A number may be a counter, which can stop at any value. A status may describe an earlier attempt.
+            let is_number = text.parse::<f64>().is_ok();
+            let must_change = is_within(path, Object::TEMPLATE) || !(is_number || is_within(path, ".status"));
+            let is_old = must_change && before.get(id, path) == Some(value) && self.runs.iter().all(renews);
+            if text.is_empty() || is_old || (!is_number && self.runs.iter().all(replaces)) {
+                let (actual, expected) = (Some(value.to_string()), Some("a newly generated value".to_owned()));
+                symptoms.push(Symptom::Field { object: id.clone(), field: shown(path), actual, expected });
+            }
+        }
+        symptoms
+    }
+
+    /// Finds the unchanged Pod templates in which every reference renews a masked value, such as a time.
+    pub fn missed_rollouts(&self, steps: &Range<usize>, before: &View, actual: &View) -> Vec<Symptom> {
+        let rolls_out = |run: &Vec<View>, id: &Id| {
+            let versions = [steps.start.saturating_sub(1), steps.end - 1].map(|step| run[step].objects.get(id));
+            let [Some(old), Some(new)] = versions else { return false };
+            old.uid == new.uid
+                && old.digests.get(Object::TEMPLATE) != new.digests.get(Object::TEMPLATE)
+                && !differing(&old.fields, &new.fields).any(|(path, ..)| is_within(path, Object::TEMPLATE))
+        };
+        let unchanged = actual.objects.keys().filter(|id| before.template(id) == actual.template(id));
+        let missed = unchanged.filter(|id| self.runs.iter().all(|run| rolls_out(run, id)));
+        let symptom = |id: &Id| Symptom::Field {
+            object: id.clone(),
+            field: shown(Object::TEMPLATE),
+            actual: Some("the old value".to_owned()),
+            expected: Some("a newly generated value".to_owned()),
+        };
+        missed.map(symptom).collect()
+    }
+
+    /// Finds the values of Secrets, and the generated values of other objects, that have changed during steps in which
+    /// every reference keeps them. The key of a Secret may disappear if its value remains under another one.
+    pub fn regenerated(&self, steps: Range<usize>, before: &View, actual: &View) -> Vec<Symptom> {
+        let Some(previous) = steps.start.checked_sub(1) else { return Vec::new() };
+        let changed = before.values().filter(|&(id, path, old)| {
+            let new = actual.get(id, path);
+            let must_stay = match (new, is_secret_value(id, path)) {
+                (Some(new), _) if new == old => false,
+                (Some(_), true) => !self.is_own(id, path),
+                (Some(_), false) if follows_configuration(id, path, before, actual) => false,
+                (Some(new), false) => self.is_regenerated(previous, id, path, text(old), text(new)),
+                (None, true) => !self.is_own(id, path) && actual.secret_values().all(|(.., value)| value != old),
+                (None, false) => false,
+            };
+            let keeps = |run: &Vec<View>| {
+                run[steps.clone()].iter().all(|view| match run[previous].get(id, path) {
+                    // The key itself may be generated, so any key that the reference removes can be its counterpart.
+                    None if new.is_none() => run[previous]
+                        .secret_values()
+                        .all(|(secret, key, _)| secret != id || view.get(id, key).is_some()),
+                    value => view.get(id, path) == value,
+                })
+            };
+            must_stay && actual.counts.get(id) == before.counts.get(id) && self.runs.iter().all(keeps)
+        });
+        changed.map(|(id, path, _)| Symptom::Regenerated { object: id.clone(), field: shown(path) }).collect()
+    }
+
+    /// Returns whether `new` replaces a generated value, which is one on which the references disagree after `step`.
+    fn is_regenerated(&self, step: usize, id: &Id, path: &str, old: &str, new: &str) -> bool {
+        let values: BTreeSet<&str> = self.runs.iter().filter_map(|run| run[step].get(id, path)?.as_str()).collect();
+        // A status also has messages and times. An identifier keeps its length.
+        let is_identifier = old.len() == new.len() && !old.contains([' ', ':']);
+        // A number may be a counter, or the copy of a resourceVersion.
+        let is_number = old.parse::<i64>().is_ok();
+        values.len() > 1
+            && old != new
+            && !is_number
+            && !old.is_empty()
+            && !new.is_empty()
+            && !self.is_own(id, path)
+            && (is_identifier || !is_within(path, ".status"))
+    }
+
+    /// Returns whether the operator may renew a value whenever it starts. Such a value precedes the first step. In a
+    /// Secret, it must also be a certificate or its key, because data may depend on any other value.
+    pub fn is_own(&self, id: &Id, path: &str) -> bool {
+        self.runs.iter().map(|run| &run[0]).any(|start| {
+            if !is_secret_value(id, path) {
+                return start.get(id, path).is_some();
+            }
+            let issued = |id: &Id, path: &str| {
+                let is_written =
+                    start.created.contains_key(id) || start.updated.contains(&(id.clone(), path.to_owned()));
+                start.objects.get(id).filter(|_| is_written)?.exact.material(path)
+            };
+            issued(id, path).is_some()
+                && start.secret_values().any(|(id, path, _)| issued(id, path) == Some(Material::Certificate))
+        })
+    }
+}
+
+/// Returns whether a value may be the checksum of a Secret or a ConfigMap that has changed, which is checked instead.
+/// The input of a checksum is unknown, so only its name or its use in the metadata of Pods identifies it.
+fn follows_configuration(id: &Id, path: &str, before: &View, actual: &View) -> bool {
+    let is_checksum = is_within(path, ".spec.template.metadata")
+        || ["checksum", "hash", "digest"].iter().any(|word| path.to_lowercase().contains(word));
+    let has_new_data = |old, new| differing::<String, Value>(old, new).any(|(key, ..)| is_within(key, ".data"));
+    is_checksum
+        && !is_within(path, ".data")
+        && differing(&before.fields, &actual.fields).any(|(source, old, new)| {
+            matches!(source.builtin_kind(), "Secret" | "ConfigMap")
+                && source.namespace == id.namespace
+                && old.zip(new).is_some_and(|(old, new)| has_new_data(old, new))
+        })
+}
+
+/// Finds the random values that two Secrets share in every reference, but not in this run. One may be a part of
+/// the other, as a password is of a URL.
+pub(super) fn mismatched_copies(actual: &View, expected: &[&View]) -> Vec<Symptom> {
+    let (mut originals, mut symptoms) = (BTreeMap::new(), Vec::new());
+    for (id, path, value) in actual.secret_values() {
+        let values: Option<Vec<&str>> = expected.iter().map(|view| view.get(id, path)?.as_str()).collect();
+        let Some(values) = values.filter(|it| matches!(it[..], [first, second, ..] if first != second)) else {
+            continue;
+        };
+        let (other, _, original) = *originals.entry(values).or_insert((id, path, value));
+        if original != value {
+            symptoms.push(Symptom::Mismatch { object: id.clone(), field: shown(path), other: other.clone() });
+        }
+    }
+    for &(id, path, _) in originals.values() {
+        for &(other, source, _) in originals.values() {
+            let quotes =
+                |view: &View| view.objects.get(id)?.exact.quotes(path, &view.objects.get(other)?.exact, source);
+            if quotes(actual) == Some(false) && expected.iter().all(|view| quotes(view) == Some(true)) {
+                symptoms.push(Symptom::Mismatch { object: id.clone(), field: shown(path), other: other.clone() });
+            }
+        }
+    }
+    symptoms
+}
+
+/// Finds the strings that quote generated values of Secrets, and whose remaining text differs from that of all references.
+pub(super) fn misrendered(actual: &View, expected: &[&View]) -> Vec<Symptom> {
+    let [first, others @ ..] = expected else { return Vec::new() };
+    let is_generated =
+        |&(id, path, _): &(&Id, &str, &Value)| others.iter().any(|view| view.get(id, path) != first.get(id, path));
+    let sources: Vec<_> = first.secret_values().filter(is_generated).collect();
+    let symptoms = actual.values().filter(is_generated).filter_map(|(id, path, _)| {
+        let outline = |view: &View| {
+            let whole = view.plaintext(id, path)?;
+            let quotes = sources.iter().filter_map(|(secret, key, _)| view.plaintext(secret, key));
+            let quotes = quotes.filter(|quote| quote.len() >= MIN_QUOTE && *quote != whole);
+            Some(quotes.fold(whole.to_owned(), |text, quote| text.replace(quote, PLACEHOLDER)))
+        };
+        let usual = outline(first).filter(|usual| others.iter().all(|view| outline(view).as_ref() == Some(usual)))?;
+        let found = outline(actual).filter(|found| *found != usual)?;
+        // A quote is not recognized if its value has needed escaping in this run.
+        if found.matches(PLACEHOLDER).count() < usual.matches(PLACEHOLDER).count() {
+            return None;
+        }
+        let show = |value: Value| Some(if is_secret_value(id, path) { mask(&value) } else { value }.to_string());
+        Some(Symptom::Field {
+            object: id.clone(),
+            field: shown(path),
+            actual: show(found.into()),
+            expected: show(usual.into()),
+        })
+    });
+    symptoms.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{Baseline, Checkpoint, Losses, Rules};
+    use super::*;
+    use base64::prelude::{BASE64_STANDARD, Engine};
+    use serde_json::json;
+    use std::sync::Arc;
+
+    /// Parses steps, which `>` separates, of `KEY=VALUE` words. They are the data of a Secret, except for `pod` and
+    /// `sum`, which are in a Pod template. `#` is a random word.
+    fn run(steps: &str, seed: u8) -> Vec<Checkpoint> {
+        let step = |words: &str| {
+            let mut secret = json!({"kind": "Secret", "metadata": {"name": "a", "uid": "1"}});
+            let mut workload = json!({"kind": "Deployment", "metadata": {"name": "a", "uid": "2"}});
+            for (key, value) in words.split_whitespace().filter_map(|word| word.split_once('=')) {
+                let value = value
+                    .replace("CRT", "-----BEGIN CERTIFICATE-----")
+                    .replace("KEY", "-----BEGIN EC PRIVATE KEY-----");
+                match key {
+                    "pod" => workload["spec"]["template"]["value"] = value.into(),
+                    "sum" => workload["spec"]["template"]["checksum"] = value.into(),
+                    _ => secret["data"][key] = BASE64_STANDARD.encode(value).into(),
+                }
+            }
+            let objects = [secret, workload].map(|object| Arc::new(Rules::default().reduce(object).unwrap()));
+            Checkpoint { objects: objects.into(), ..Checkpoint::default() }
+        };
+        let mut states: Vec<_> = steps.replace('#', &format!("password{seed}")).split('>').map(step).collect();
+        states[0].created = states[0].objects.clone();
+        states
+    }
+
+    fn fields(symptoms: &[Symptom]) -> String {
+        Vec::from_iter(symptoms.iter().filter_map(Symptom::ignore_pattern)).join(" ")
+    }
+
+    #[test]
+    fn a_restart_may_renew_only_the_certificates_of_the_first_start() {
+        for (reference, after, expected) in [
+            ("c=CRT#1 k=KEY#1 > c=CRT#1 k=KEY#1", "c=CRT#2 k=KEY#2", ""),
+            ("c=CRT k=#1 > c=CRT k=#1", "c=CRT k=#2", "Secret:data.k"),
+            ("k=KEY#1 > k=KEY#1", "k=KEY#2", "Secret:data.k"),
+            ("> c=CRT#1", "c=CRT#2", "Secret:data.c"),
+            ("> k=#1", "k=#2", "Secret:data.k"),
+        ] {
+            let baseline = Baseline::new(&[&run(reference, 1), &run(reference, 2)], None);
+            assert_eq!(
+                fields(&baseline.judge(2..2, &run(reference, 3)[1], &run(after, 3)[0])),
+                expected,
+                "{reference}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_upgrade_may_move_a_generated_value_but_not_lose_it() {
+        for (old, new, expected) in [
+            ("pw=#1", "password=#2", "Secret:data.pw"),
+            ("pw=#", "password=#", ""),
+            ("pw=#", "url=db:#@host", ""),
+            ("pw=#", "pw=#,x", "Secret:data.pw"),
+            ("pw=#1", "pw=#2 old=#1", "Secret:data.pw"),
+            ("pw=# port=80", "pw=#", ""),
+            ("conf=pw:#", "conf=pw:#,tls", ""),
+            ("conf=pw:# sum=#1", "conf=pw:#,tls sum=#2", ""),
+            ("conf=pw:# sum=#1", "conf=pw:# sum=#2", "Deployment:spec.template.checksum"),
+            ("conf=pw:# pod=#1", "conf=pw:#,tls pod=#2", "Deployment:spec.template.value"),
+            ("conf=pw:#", "conf=tls pw=#", ""),
+            ("conf=pw:#", "conf=tls", "Secret:data.conf"),
+            ("conf=pw:#1", "conf=pw:#2,tls", "Secret:data.conf"),
+        ] {
+            let reference = format!("> {new}");
+            let baseline = Baseline::new(&[&run(&reference, 1), &run(&reference, 2)], None);
+            let states = run(&format!("{old} > {new}"), 3);
+            let losses = Losses::new(&states[0], &states[1], |_| false);
+            let mut symptoms = baseline.judge(2..2, &states[0], &states[1]);
+            symptoms.retain(|symptom| !losses.is_rendered(symptom, &run(old, 4)[0].objects, &baseline));
+            assert_eq!(fields(&symptoms), expected, "{old} > {new}");
+        }
+    }
+
+    #[test]
+    fn a_step_must_update_the_values_that_every_reference_updates() {
+        for (reference, expected) in [
+            ("pod=#1 > pod=#2", "Deployment:spec.template.value"),
+            ("pod=2020-01-01T00:00:00Z > pod=2021-01-01T00:00:00Z", "Deployment:spec.template"),
+            ("pod=# > pod=#", ""),
+            ("#1=#1 > #2=#2", ""),
+        ] {
+            let baseline = Baseline::new(&[&run(reference, 1), &run(reference, 2)], None);
+            let states = run(reference, 3);
+            assert_eq!(baseline.judge(1..2, &states[0], &states[1]), [], "{reference}");
+            assert_eq!(fields(&baseline.judge(1..2, &states[0], &states[0])), expected, "{reference}");
+        }
+    }
+
+    #[test]
+    fn the_text_around_a_generated_value_is_compared() {
+        for (reference, actual, expected) in [
+            ("pw=# conf=#,hunter2", "pw=# conf=#,hunter2", ""),
+            ("pw=# conf=#,hunter2", "pw=# conf=#,hunter1", "Secret:data.conf"),
+            ("pw=# pod=#,2", "pw=# pod=#,1", "Deployment:spec.template.value"),
+            ("pw=#a conf=#a,#b", "pw=#a conf=#a,#b", ""),
+        ] {
+            let symptoms =
+                Baseline::new(&[&run(reference, 1), &run(reference, 2)], None).differences(&run(actual, 3)[0]);
+            assert_eq!(fields(&symptoms), expected, "{actual}");
+            assert!(!["hunter", "password"].iter().any(|secret| format!("{symptoms:?}").contains(secret)));
+        }
+    }
+
+    #[test]
+    fn a_removed_key_is_overwritten_unless_its_value_has_moved() {
+        for (steps, expected) in [("a=#1 > b=#2", 1), ("a=# > b=#", 0)] {
+            let states = run(steps, 1);
+            assert_eq!(Losses::new(&states[0], &states[1], |_| false).overwritten().len(), expected, "{steps}");
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! The form of a checkpoint in which different runs can be compared.
+
+use super::loss::is_secret_value;
+use super::names::Names;
+use super::{Checkpoint, Fields, Id, Object};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// A checkpoint without generated names. Objects whose names are then equal are merged.
+#[derive(Debug, Default)]
+pub(super) struct View {
+    pub counts: BTreeMap<Id, usize>,
+    pub fields: BTreeMap<Id, Fields>,
+    /// The objects that were not merged.
+    pub objects: BTreeMap<Id, Arc<Object>>,
+    /// The creations of Jobs and data-bearing objects.
+    pub created: BTreeMap<Id, usize>,
+    /// The deleted data-bearing objects.
+    pub deleted: BTreeSet<Id>,
+    /// The creations of objects that were deleted again.
+    pub temporary: BTreeMap<Id, usize>,
+    pub updated: BTreeSet<(Id, String)>,
+    pub replaced: BTreeSet<(Id, String, String)>,
+    /// The number of changes of each digest.
+    pub renewed: BTreeMap<(Id, String), usize>,
+    pub stopped: BTreeSet<Id>,
+}
+
+impl View {
+    pub fn new(checkpoint: &Checkpoint, names: &Names) -> View {
+        let (aliases, mut view) = (names.aliases(checkpoint.mentioned()), View::default());
+        let mut merged = BTreeMap::<Id, BTreeMap<String, Vec<Value>>>::new();
+        for object in &checkpoint.objects {
+            *view.counts.entry(aliases.id(&object.id)).or_default() += 1;
+            let fields = merged.entry(aliases.id(&object.id)).or_default();
+            for (path, value) in &object.fields {
+                let value = value.as_str().map_or_else(|| value.clone(), |text| aliases.text(text).into());
+                fields.entry(aliases.text(path)).or_default().push(value);
+            }
+        }
+        view.objects = checkpoint.objects.iter().map(|object| (aliases.id(&object.id), object.clone())).collect();
+        view.objects.retain(|id, _| count(&view.counts, id) == 1);
+        let join = |(path, mut values): (String, Vec<Value>)| {
+            values.sort_by_cached_key(Value::to_string);
+            (path, if values.len() == 1 { values.remove(0) } else { values.into() })
+        };
+        view.fields = merged.into_iter().map(|(id, fields)| (id, fields.into_iter().map(join).collect())).collect();
+        for object in checkpoint.created.iter().filter(|it| it.bears_data || it.id.builtin_kind() == "Job") {
+            *view.created.entry(aliases.id(&object.id)).or_default() += 1;
+        }
+        for object in checkpoint.deleted.iter().filter(|it| it.bears_data) {
+            let id = aliases.id(&object.id);
+            // Removing a new duplicate is a repair.
+            if id == object.id || !checkpoint.created.iter().any(|it| it.uid == object.uid) {
+                view.deleted.insert(id);
+            }
+        }
+        for object in checkpoint.created.iter().filter(|new| checkpoint.deleted.iter().any(|old| old.uid == new.uid)) {
+            *view.temporary.entry(aliases.id(&object.id)).or_default() += 1;
+        }
+        view.updated = checkpoint.updated.iter().map(|(id, path)| (aliases.id(id), path.clone())).collect();
+        let is_duplicate = |id: &Id| aliases.id(id) != *id && checkpoint.created.iter().any(|new| new.id == *id);
+        view.stopped = checkpoint.stopped.iter().filter(|id| !is_duplicate(id)).map(|id| aliases.id(id)).collect();
+        view.replaced =
+            checkpoint.replaced.iter().map(|(id, path, old)| (aliases.id(id), path.clone(), old.clone())).collect();
+        for (id, path) in &checkpoint.renewed {
+            *view.renewed.entry((aliases.id(id), path.clone())).or_default() += 1;
+        }
+        view
+    }
+
+    pub fn get(&self, id: &Id, path: &str) -> Option<&Value> {
+        self.fields.get(id)?.get(path)
+    }
+
+    /// Returns a string, which is unmasked if it is the value of a Secret.
+    pub fn plaintext(&self, id: &Id, path: &str) -> Option<&str> {
+        let text = self.get(id, path)?.as_str();
+        if is_secret_value(id, path) { self.objects.get(id)?.exact.text(path) } else { text }
+    }
+
+    /// Returns the digest of a workload's Pod template.
+    pub fn template(&self, id: &Id) -> Option<u64> {
+        self.objects.get(id)?.digests.get(Object::TEMPLATE).copied()
+    }
+
+    pub fn secret_values(&self) -> impl Iterator<Item = (&Id, &str, &Value)> {
+        self.values().filter(|(id, path, _)| is_secret_value(id, path))
+    }
+
+    pub fn values(&self) -> impl Iterator<Item = (&Id, &str, &Value)> {
+        self.fields.iter().flat_map(|(id, fields)| fields.iter().map(move |(path, value)| (id, path.as_str(), value)))
+    }
+}
+
+pub(super) fn count(counts: &BTreeMap<Id, usize>, id: &Id) -> usize {
+    counts.get(id).copied().unwrap_or_default()
+}
+
+pub(super) fn shown(path: &str) -> String {
+    path.trim_start_matches('.').to_owned()
+}
