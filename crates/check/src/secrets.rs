@@ -228,9 +228,10 @@ fn secrets_in(object: &Value) -> Vec<&Value> {
 /// settings that are known not to are exempt.
 pub(crate) fn may_receive(field: &str) -> bool {
     const PARENTS: [&str; 6] = ["metadata", "source", "sources", "spec", "template", "helm"];
-    const SETTINGS: &str = "apiVersion chart chartRef deletionPolicy dependsOn destination directory finalizers force \
-        install interval kubeConfig labels path project prune releaseName repo repoURL serviceAccountName sourceRef \
-        storageNamespace suspend syncPolicy targetNamespace targetRevision timeout upgrade valueFiles valuesFrom version";
+    const SETTINGS: &str = "apiVersion chart chartRef deletionPolicy dependsOn destination directory driftDetection \
+        finalizers force install interval kubeConfig labels path project prune releaseName repo repoURL retryInterval \
+        serviceAccountName sourceRef storageNamespace suspend syncPolicy targetNamespace targetRevision timeout upgrade \
+        valueFiles valuesFrom version wait";
     let mut keys = field.split(['.', '[']).filter(|key| !PARENTS.contains(key) && !key.ends_with(']'));
     let is_setting = keys.next().is_some_and(|key| SETTINGS.split(' ').any(|setting| setting == key));
     !is_setting || keys.any(|key| key.starts_with("values"))

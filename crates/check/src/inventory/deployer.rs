@@ -483,7 +483,7 @@ impl Deployer {
             (Tool::User, _) | (Tool::ArgoSet, Removal::Cascade) => true,
             (Tool::Flux, _) if has_flux_option(object, "prune", "disabled") && !self.skips_updates(object) => false,
             (Tool::Flux, Removal::Prune) => self.is_set(&["spec", "prune"]),
-            (Tool::Flux, Removal::Cascade) if self.is_set(&["spec", "suspend"]) => false,
+            (Tool::Flux | Tool::Helm, Removal::Cascade) if self.is_set(&["spec", "suspend"]) => false,
             (Tool::Flux, Removal::Cascade) => match text(&self.object, &["spec", "deletionPolicy"]) {
                 "" | "MirrorPrune" => self.is_set(&["spec", "prune"]),
                 policy => policy != "Orphan",

@@ -34,7 +34,7 @@ pub(super) fn build(context: &Context<'_>, files: &[Written], new: &Deployer) ->
         Some(mut manifests) => {
             let deployer = Arc::new(Deployer { object: old.object.clone(), ..new.clone() });
             manifests.iter_mut().for_each(|manifest| manifest.deployers = vec![deployer.clone()]);
-            Interim::Built(manifests)
+            Interim::Built(deployer, manifests)
         }
         // The cause may be a gap, such as a chart that is not cached.
         None if old.extent == Extent::Failed => Interim::Absent,
@@ -59,6 +59,10 @@ fn objects(context: &Context<'_>, files: &[Written], old: &Deployer, new: &Deplo
             None => build.manifests.iter_mut().for_each(|manifest| super::prepare(context, manifest)),
         }
     }
+    // Without `postBuild`, Flux sends a name as it is written. A placeholder would pass for a valid one.
+    if old.tool == Tool::Flux && old.requires_namespace && old.object.at(&["spec", "postBuild"]).is_none() {
+        build.manifests.iter_mut().for_each(restore_identity);
+    }
     let allows_empty =
         old.tool != Tool::Argo || is_true(&old.object, &["spec", "syncPolicy", "automated", "allowEmpty"]);
     if build.extent(!generated.is_empty()) == Extent::Failed || build.manifests.is_empty() && !allows_empty {
@@ -68,4 +72,12 @@ fn objects(context: &Context<'_>, files: &[Written], old: &Deployer, new: &Deplo
         .iter()
         .map(|application| Manifest { value: Value::clone(&application.deployer.object), ..manifest.clone() });
     Some(build.manifests.into_iter().chain(applications).collect())
+}
+
+fn restore_identity(Manifest { value, unknowns, .. }: &mut Manifest) {
+    for path in [["metadata", "name"], ["metadata", "namespace"]] {
+        if let Some(written) = value.str_at(&path).map(|text| unknowns.restore(text)) {
+            value.set_at(&path, written.into());
+        }
+    }
 }

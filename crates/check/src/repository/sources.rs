@@ -305,6 +305,7 @@ impl<'a> Declared<'a> {
         let targets = argo::targets(context, manifest, application, &mut self.build);
         self.deployer.doubt = self.deployer.doubt.max(application.doubt).max(self.build.doubt);
         self.deployer.cluster_selectors.clone_from(&application.cluster_selectors);
+        self.deployer.requires_namespace = !application.is_approximate;
         if application.is_approximate {
             self.build.opaque(Opaque::Values, Vec::new());
         }

@@ -28,7 +28,7 @@ pub(super) enum Trigger {
     Reinstallation,
     /// An ApplicationSet selects fewer clusters.
     Selector,
-    /// A deployer builds the new files with its previous settings.
+    /// An ApplicationSet reads the new files with its previous settings.
     Interim,
 }
 
@@ -129,8 +129,15 @@ impl<'a> Successors<'a> {
         // An unknown part that is the same in both revisions cannot have gained the object.
         let may_hide = |new: &Deployer| new.extent == Extent::Failed && self.is_affected(new);
         match (self.fate_of_deployer(old), self.of(old)) {
+            // A suspension only delays a reinstallation.
+            (deleted @ Fate::Deleted(Trigger::Reinstallation), _)
+                if old.tool == Tool::Helm && old.deletes(object, Removal::Prune) =>
+            {
+                deleted
+            }
             (deleted @ Fate::Deleted(_), _) if old.deletes(object, Removal::Cascade) => deleted,
-            (_, Some(new)) if is_retained && new.interim.lacks(object) && old.deletes(object, Removal::Prune) => {
+            // Generated Applications are not entries, so the interim revision does not show their deletion.
+            (_, Some(new)) if is_retained && new.tool == Tool::ArgoSet && new.interim.lacks(object) && old.prunes() => {
                 Fate::Deleted(Trigger::Interim)
             }
             _ if is_retained => Fate::Kept,

@@ -30,6 +30,7 @@ use object::{Map, Value, map};
 use std::collections::{HashMap, HashSet};
 use uncompared::Uncompared;
 
+pub(crate) const RACE: &str = "this happens if a deployer sees the new files before its own new settings";
 const NOT_COMPARED: &str = "not compared: ";
 const DESELECTED: &str = "its ApplicationSet deletes it in each cluster that the selector no longer matches";
 
@@ -131,28 +132,42 @@ pub(crate) struct Effects<'a> {
     pub findings: Vec<Finding>,
     /// The previous entries that are deleted for good, with their current sites. Accepted deletions are left out.
     pub deleted: Vec<(&'a Site, Entry<'a>)>,
-    /// The warning about each lost object, by its cluster and its name.
-    losses: HashMap<(String, String), Finding>,
+    /// The findings about each lost or uncompared object, by its cluster and its name.
+    pub warnings: HashMap<(String, String), Vec<Finding>>,
 }
 
 impl Effects<'_> {
-    /// Adds the further data that a step to or from the interim state destroys.
-    pub fn add_interim_losses(&mut self, mut step: Effects<'_>) {
-        for change in step.changes.into_iter().filter(|change| change.loses_data) {
+    /// Adds the further objects and data that a step to or from the interim state destroys.
+    pub fn add_interim(&mut self, mut step: Effects<'_>, whole: &Review) {
+        let paired = whole.new.entries.iter().zip(&whole.pairing.previous).filter(|(_, previous)| previous.is_some());
+        let lasting: HashSet<_> =
+            paired.map(|(new, _)| (new.deployer.site.name.clone(), new.manifest.qualified_name())).collect();
+        let harm = |change: &Change| (change.loses_data, change.loses_data || change.action <= Action::Recreate);
+        for change in step.changes.iter().filter(|change| change.loses_data || change.action <= Action::Recreate) {
+            let name = (change.cluster.clone(), change.object.clone());
             let is_same = |other: &Change| other.cluster == change.cluster && other.object == change.object;
-            if self.changes.iter().any(|other| is_same(other) && (other.loses_data || other.action == Action::Add)) {
-                continue;
-            }
-            let Some(mut finding) = step.losses.remove(&(change.cluster.clone(), change.object.clone())) else {
-                continue;
+            let listed = || self.changes.iter().filter(|other| is_same(other));
+            let action = match lasting.contains(&name) {
+                _ if listed().any(|other| harm(other) >= harm(change)) => continue,
+                true => change.action.max(Action::Recreate),
+                false if listed().any(|other| other.action == Action::Orphan) => change.action,
+                false => continue,
             };
-            finding.message += "; this happens if a deployer sees the new files before its own new settings";
-            self.findings.push(finding);
-            let replaced = self.changes.extract_if(.., |other| is_same(other) && other.action == Action::Change);
+            for finding in step.warnings.remove(&name).unwrap_or_default() {
+                self.findings.push(Finding { message: format!("{}; {RACE}", finding.message), ..finding });
+            }
+            let replaced = self.changes.extract_if(.., |other| is_same(other) && other.action != Action::Unknown);
             let fields = replaced.flat_map(|other| other.fields).collect();
-            self.changes.push(Change { fields, ..change });
+            self.changes.push(Change { action, fields, ..change.clone() });
+            let unknown = step.changes.iter().filter(|other| is_same(other) && other.action == Action::Unknown);
+            self.changes.extend(unknown.cloned());
         }
         self.sort();
+    }
+
+    fn warn(&mut self, cluster: &str, object: String, finding: Finding) {
+        self.warnings.entry((cluster.to_owned(), object)).or_default().push(finding.clone());
+        self.findings.push(finding);
     }
 
     fn sort(&mut self) {
@@ -175,7 +190,7 @@ impl Effects<'_> {
             _ if settings.require_coverage => Severity::Error,
             severity => severity,
         };
-        self.findings.push(Finding { severity, ..finding });
+        self.warn(cluster, name.clone(), Finding { severity, ..finding });
         self.changes.push(Change {
             cluster: cluster.to_owned(),
             deployer: name.clone(),
@@ -237,7 +252,7 @@ impl<'a> Review<'a> {
         [find(self.old.entries, &|old| self.pairing.site(old)), find(self.new.entries, &|new| &new.site)]
     }
 
-    fn previous(&self, position: usize) -> Option<&'a Entry<'a>> {
+    pub fn previous(&self, position: usize) -> Option<&'a Entry<'a>> {
         self.pairing.previous[position].map(|previous| &self.old.entries[previous])
     }
 
@@ -260,16 +275,16 @@ impl<'a> Review<'a> {
             .then_some("its operator may have a webhook")
     }
 
-    fn identity(&self, entry: &Entry<'a>) -> Identity<'a> {
+    pub fn identity(&self, entry: &Entry<'a>) -> Identity<'a> {
         identity(&entry.manifest.value, &self.settings.options.namespace)
     }
 
-    fn key_of_previous(&self, old: &'a Deployer) -> DeployerKey<'a> {
+    pub fn key_of_previous(&self, old: &'a Deployer) -> DeployerKey<'a> {
         (self.pairing.site(old), &old.name)
     }
 }
 
-fn key(deployer: &Deployer) -> DeployerKey<'_> {
+pub(crate) fn key(deployer: &Deployer) -> DeployerKey<'_> {
     (&deployer.site, &deployer.name)
 }
 
@@ -332,7 +347,7 @@ impl<'a> Comparison<'a, '_> {
                     Some("a deployer can see the new files before its own new settings, and then deletes it")
                 }
                 Fate::Deleted(Trigger::Removal) if is_retained => {
-                    Some("a parent is renamed or replaced, which deletes it")
+                    Some("a parent is deleted, renamed or replaced, which deletes it")
                 }
                 Fate::Deleted(Trigger::Removal) => {
                     handover = format!(
@@ -387,15 +402,12 @@ impl<'a> Comparison<'a, '_> {
         }
     }
 
-    /// Returns the names of the deployers whose changed inputs may end in a Secret in any encoding, of their parents, and of the
+    /// Returns the names of the deployers whose inputs may end in a Secret in any encoding, of their parents, and of the
     /// ConfigMaps with their Helm values.
     fn confidential_inputs(&self) -> HashSet<String> {
         let review = self.review;
-        let is_changed = |(position, entry): &(usize, &Entry<'a>)| {
-            review.previous(*position).is_none_or(|before| before.manifest.value != entry.manifest.value)
-        };
-        let changed = review.new.entries.iter().enumerate().filter(is_changed).map(|(_, entry)| entry);
-        let of_secrets = changed.chain(review.removed_entries()).filter(|entry| entry.manifest.kind() == "Secret");
+        let entries = review.old.entries.iter().chain(review.new.entries);
+        let of_secrets = entries.filter(|entry| entry.manifest.kind() == "Secret");
         let unknown = review.old.deployers.iter().chain(review.new.deployers).filter(|it| it.extent != Extent::Whole);
         let direct = of_secrets.map(|entry| entry.deployer).chain(unknown.map(AsRef::as_ref));
         let mut names = HashSet::new();
@@ -521,8 +533,7 @@ impl<'a> Comparison<'a, '_> {
                 message.extend(deployer.doubt.map(|doubt| format!("; {}", doubt.reason())));
                 let severity = if is_accepted { Severity::Note } else { Severity::Warning };
                 let finding = manifest.finding(Diagnostic::new(severity, "", message));
-                self.effects.losses.insert((site.name.clone(), manifest.qualified_name()), finding.clone());
-                self.effects.findings.push(finding);
+                self.effects.warn(&site.name, manifest.qualified_name(), finding);
             }
             Some(Loss::Unknown) if !deployer.is_unused() => {
                 self.report_uncompared(uncompared::of_controller(entry, site))

@@ -110,7 +110,9 @@ impl<'a> Reader<'a> {
         let source_spec = source.and_then(|source| source.value.get("spec")).unwrap_or(&Value::Null);
         let ignore = Ignore::new(root.clone(), source_spec, &self.context.rule_files);
         if ignore.excludes(&directory.join("Chart.yaml")) {
-            self.owner.skip(Gap::ChartSource, "", "Flux leaves the chart out of its source", self.build);
+            let message = ".sourceignore, spec.ignore or spec.sparseCheckout leaves the chart out of its source";
+            self.owner.fail("chart.spec.chart", message, self.build);
+            self.build.opaque(Opaque::Build, vec![directory.clone()]);
             self.build.configured_charts.insert(directory);
             return None;
         }

@@ -84,3 +84,39 @@ fn a_deployer_that_deploys_itself_needs_its_previous_path() {
         expect(&compare(old.path(), new.path()), "never arrives", is_stuck);
     }
 }
+
+#[test]
+fn the_interim_state_is_applied_like_a_revision() {
+    let moved = APPLICATION.replace("path: apps", "path: shop");
+    let claim = claim_of_class("fast");
+    for (leftover, is_rejected, is_lost) in [
+        (claim.replace("1Gi", "5Gi"), true, false),
+        (claim_of_class("slow"), false, false),
+        (format!("{claim}---\n{}", claim.replace("name: data", "name: brief")), false, false),
+        (CONFIG_MAP.replace("settings", "INVALID"), false, true),
+    ] {
+        let edits = [("shop.yaml", &*moved), ("shop/a.yaml", &claim), ("apps/a.yaml", &leftover)];
+        let report = review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &claim)], &edits);
+        expect(&report, RACE, is_rejected || is_lost);
+        expect(&report, "data loss", is_lost);
+    }
+}
+
+#[test]
+fn previous_settings_can_adopt_an_object_that_the_new_ones_prune() {
+    let other = APPLICATION.replace("name: shop", "name: db").replace("path: apps", "path: db");
+    let files = [("shop.yaml", APPLICATION), ("db.yaml", &other), ("apps/a.yaml", CONFIG_MAP), ("db/a.yaml", CLAIM)];
+    let narrowed = with_options("directory: {include: a.yaml}");
+    expect(&review(&files, &[("shop.yaml", &narrowed), ("apps/b.yaml", CLAIM)]), RACE, true);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn flux_does_not_prune_after_a_rejection() {
+    let new = FLUX.replace("substituteFrom: [{kind: Secret, name: vars}]", "substitute: {V: data}");
+    let claim = CLAIM.replace("name: data", "name: data, namespace: shop");
+    for (setting, edited) in [("targetNamespace", CLAIM), ("postBuild", &CLAIM.replace("name: data", "name: '${V}'"))] {
+        let files = [("flux.yaml", &*new.replace(setting, "#")), ("apps/a.yaml", &claim)];
+        expect(&review(&files, &[("flux.yaml", &new), ("apps/a.yaml", edited)]), RACE, false);
+    }
+}

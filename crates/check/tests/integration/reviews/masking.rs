@@ -18,9 +18,12 @@ fn malformed_lines_of_an_env_file_are_masked() {
 #[ignore = "needs helm"]
 fn values_are_masked_if_they_may_end_in_a_secret() {
     let [old, new] = ["swordfish", "barracuda"].map(|value| format!("{RELEASE}  values: {{a: {value}}}"));
-    for (kind, pipeline, is_shown) in
-        [("ConfigMap", "quote", true), ("Secret", "sha1sum", false), ("ConfigMap", "fail", false)]
-    {
+    for (kind, pipeline, is_shown) in [
+        ("ConfigMap", "quote", true),
+        ("Secret", "sha1sum", false),
+        ("Secret", "kindOf | b64enc", false),
+        ("ConfigMap", "fail", false),
+    ] {
         let object =
             format!("apiVersion: v1\nkind: {kind}\nmetadata: {{name: a}}\ndata:\n  a: {{{{ .Values.a | @ }}}}\n");
         let template = object.replace('@', &pipeline.replace("fail", "len | toString | fail"));

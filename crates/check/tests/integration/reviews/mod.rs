@@ -29,7 +29,7 @@ const CONFIG_MAP: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: sett
 const APPLICATION: &str = "apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata: {name: shop, namespace: argocd}
-spec: {destination: {name: prod}, source: {path: apps}, syncPolicy: {automated: {prune: true}}}
+spec: {destination: {name: prod, namespace: default}, source: {path: apps}, syncPolicy: {automated: {prune: true}}}
 ";
 const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease
@@ -158,7 +158,7 @@ fn severities(report: &str, part: &str) -> Vec<String> {
 
 /// Returns an ApplicationSet that deploys `apps` under the name `{{name}}`.
 fn application_set(generators: &str) -> String {
-    let spec = "{source: {path: apps}, destination: {name: '{{name}}'}, syncPolicy: {automated: {prune: true}}}";
+    let spec = "{source: {path: apps}, destination: {name: '{{name}}', namespace: default}, syncPolicy: {automated: {prune: true}}}";
     format!(
         "apiVersion: argoproj.io/v1alpha1
 kind: ApplicationSet

@@ -42,7 +42,7 @@ metadata: {name: team, namespace: argocd}
 spec: {sourceRepos: ['https://git.example/*'], destinations: [{name: prod, namespace: 'shop*'}]}
 ";
     let application = with_options("repoURL: 'https://git.example/a.git'").replace("spec: {", "spec: {project: team, ");
-    let application = application.replace("name: prod", "name: prod, namespace: shop");
+    let application = application.replace("default", "shop");
     let files = [("shop.yaml", &*application), ("project.yaml", project), ("apps/a.yaml", CLAIM)];
     let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ws.example.com},
         spec: {group: example.com, scope: Cluster, names: {plural: ws, kind: W}}}";
@@ -108,7 +108,7 @@ fn sharing_blocks_an_application_in_any_order() {
 
 #[test]
 fn a_new_namespace_must_be_created() {
-    let application = with_sync_options("CreateNamespace=true").replace("prod", "prod, namespace: target");
+    let application = with_sync_options("CreateNamespace=true").replace("default", "target");
     let settings = |namespace: &str| CONFIG_MAP.replace("settings", &format!("settings, namespace: {namespace}"));
     let files = [
         ("shop.yaml", &*application),
@@ -141,7 +141,8 @@ fn the_options_of_a_source_must_fit_its_files() {
 fn a_destination_has_a_name_or_a_server() {
     let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP)];
     for (destination, fails) in [("name: a, server: b", true), ("namespace: a", true), ("name: '', server: b", false)] {
-        let report = review(&files, &[("shop.yaml", &APPLICATION.replace("name: prod", destination))]);
+        let report =
+            review(&files, &[("shop.yaml", &APPLICATION.replace("name: prod, namespace: default", destination))]);
         expect(&report, "exactly one of destination.name", fails);
     }
 }
@@ -193,4 +194,11 @@ fn a_kustomization_cannot_wait_for_its_dependant() {
         expect(&report, "its namespace comes from", is_stuck);
         expect(&report, "both can wait forever", is_stuck);
     }
+}
+
+#[test]
+fn argo_cd_needs_a_namespace() {
+    let application = APPLICATION.replace(", namespace: default", "");
+    let report = review(&[("shop.yaml", &application), ("apps/a.yaml", WIDGETS)], &[("apps/b.yaml", CLAIM)]);
+    assert_eq!(severities(&report, "namespace not specified"), ["error"]);
 }

@@ -26,6 +26,17 @@ fn flux_leaves_ignored_files_out_of_a_chart() {
     let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, CLAIM), ("chart/templates/b.yaml", CONFIG_MAP)];
     expect(&review(&files, &[(".sourceignore", "a.*")]), "data loss", true);
     expect(&review(&files, &[(".sourceignore", "*.md")]), "data loss", false);
+    assert_eq!(severities(&review(&[(".sourceignore", "chart/")], &files), "leaves the chart out"), ["error"]);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_suspended_release_is_uninstalled_only_once_it_resumes() {
+    let suspended = format!("{RELEASE}  suspend: true");
+    let files = [CHART, ("release.yaml", &suspended), (TEMPLATE, CLAIM)];
+    for (edit, is_lost) in [(CONFIG_MAP, false), (&format!("{RELEASE}  releaseName: other"), true)] {
+        expect(&review(&files, &[("release.yaml", edit)]), "data loss", is_lost);
+    }
 }
 
 #[test]

@@ -1,15 +1,18 @@
 //! Validates the entries of an inventory, and locates the results in its files.
 
+mod interim;
+
 use crate::finding::{Cause, Diagnostic, Finding, Outcome, Severity};
 use crate::input::{Input, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::servers::{Planner, Server, defined_type};
 use crate::inventory::{
-    self, Deployer, Entry, Extent, Interim, Inventory, Method, Request, Retained, Site, Snapshot, Tool, Update,
+    self, Deployer, Entry, Extent, Inventory, Method, Request, Retained, Site, Snapshot, Tool, Update,
 };
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
 use crate::proof::{self, Facts, Judgement};
+use crate::repository::fields::given;
 use crate::review::{self, Edits, Effects, Renderings, Review};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
@@ -22,6 +25,8 @@ use object::internal::version::{self, Version};
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+
+const NO_NAMESPACE: &str = "namespace not specified";
 
 /// Settings of a check.
 #[derive(Clone, Debug)]
@@ -155,7 +160,8 @@ impl<'a> Check<'a> {
             Some(_) => Renderings::new(whole_old, whole_new, reviewed, &settings.options.namespace),
             None => Renderings::default(),
         };
-        let manifests = all.iter().chain(&old_all).map(|entry| entry.manifest);
+        let early = deployers.iter().flat_map(|deployer| deployer.interim.manifests());
+        let manifests = all.iter().chain(&old_all).map(|entry| entry.manifest).chain(early);
         let secrets = &Secrets::of(manifests, read.chain(renderings.secrets()));
         let review = Review {
             old: whole_old,
@@ -169,11 +175,6 @@ impl<'a> Check<'a> {
             settings,
         };
         let mut effects = if self.previous.is_some() { review.effects(edits) } else { Effects::default() };
-        if let Some(entries) = &Interim::entries(whole_old, whole_new, reviewed, version) {
-            let interim = Revision { entries, deployers };
-            self.review_step(&review, [whole_old, interim], &mut effects, runner)?;
-            self.review_step(&review, [interim, whole_new], &mut effects, runner)?;
-        }
         let mut findings =
             [&input.findings[..], &self.sources.findings, &std::mem::take(&mut responses.sources)].concat();
         effects.take_uncompared(&mut findings, settings);
@@ -190,6 +191,7 @@ impl<'a> Check<'a> {
                 old_unchecked =
                     baseline::excuse_objects(&mut judged, &self.judge(old, responses, &[], &[]), &review, &pairing);
             }
+            self.review_interim(&review, edits, version, &mut effects, &mut judged, runner)?;
             baseline::merge_findings(&mut findings, &previous.input.findings, settings);
         }
         findings.extend(effects.findings);
@@ -216,33 +218,6 @@ impl<'a> Check<'a> {
             failing,
         };
         Ok(Report::new(outcome, settings.reviews.then_some(effects.changes), secrets))
-    }
-
-    /// Reviews a step to or from the interim state like a change of its own, and adds its losses to `effects`.
-    fn review_step<E: Send>(
-        &self,
-        whole: &Review,
-        [old, new]: [Revision; 2],
-        effects: &mut Effects,
-        runner: &Runner<E>,
-    ) -> Result<(), E> {
-        let namespace = &self.settings.options.namespace;
-        let pairing = &Pairing::new(old, new, namespace);
-        let edits = &Edits::default();
-        let entries = &new.entries[..whole.validated];
-        let may_recreate = |(entry, previous): (&Entry, &Option<usize>)| {
-            let Some(before) = previous.map(|position| &old.entries[position]) else { return false };
-            before.manifest.value != entry.manifest.value && self.update(before, entry, pairing).update != Update::Patch
-        };
-        let recreated = match entries.iter().zip(&pairing.previous).any(may_recreate) {
-            true => self.send(entries, old.entries, &pairing.previous, pairing, edits, runner)?.recreated(),
-            false => HashSet::new(),
-        };
-        let renderings = &Renderings::new(old, new, pairing, namespace);
-        let Review { validated, files, secrets, settings, .. } = *whole;
-        let review = Review { old, new, pairing, recreated, validated, files, renderings, secrets, settings };
-        effects.add_interim_losses(review.effects(edits));
-        Ok(())
     }
 
     /// Returns the request that updates an entry. The replacement of an unchanged object counts only if the change causes it.
@@ -447,7 +422,7 @@ fn take_repeats(
     repeats
 }
 
-/// Returns the error of an object that Flux cannot apply for lack of a namespace. `namespaced` has the custom kinds.
+/// Returns the error of an object that cannot be applied for lack of a namespace. `namespaced` has the custom kinds.
 fn missing_namespace(
     Entry { manifest, deployer, .. }: &Entry,
     namespaced: &HashSet<(&str, &str)>,
@@ -458,10 +433,16 @@ fn missing_namespace(
     }
     let (group, _, kind) = type_of(object);
     let is_custom_namespaced = || group.ends_with(".toolkit.fluxcd.io") || namespaced.contains(&(group, kind));
-    let message = "namespace not specified: Flux needs metadata.namespace, or the Kustomization's targetNamespace";
+    let remedy = match deployer.object.at(&["spec", "destination"]) {
+        _ if deployer.tool == Tool::Flux => "Flux needs metadata.namespace, or the Kustomization's targetNamespace",
+        Some(destination) if given(destination, &["namespace"]).is_none() && !deployer.runs_as_hook(object) => {
+            "Argo CD needs metadata.namespace, or the Application's destination.namespace"
+        }
+        _ => return None,
+    };
     is_namespaced(object)
         .unwrap_or_else(is_custom_namespaced)
-        .then(|| Diagnostic::new(Severity::Error, "metadata", message))
+        .then(|| Diagnostic::new(Severity::Error, "metadata", format!("{NO_NAMESPACE}: {remedy}")))
 }
 
 /// Returns the findings of all objects. In a review, `old_keys` are the manifests whose duplicate keys precede the change.

@@ -1,0 +1,153 @@
+//! Applies the interim state as a revision between the previous and the current one.
+
+use super::{Check, Judged, NO_NAMESPACE, Runner};
+use crate::finding::{Cause, Severity};
+use crate::inventory::pairing::{Pairing, Revision};
+use crate::inventory::phase::Phase;
+use crate::inventory::{Deployer, Entry, Extent, Interim, Tool};
+use crate::proof::Judgement;
+use crate::review::{Edits, Effects, RACE, Renderings, Review, key};
+use object::internal::version::Version;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+/// The result of applying one revision after another.
+struct Step {
+    /// The diagnostics of each validated entry. An entry that the step does not change has none.
+    judged: Vec<Judged>,
+    effects: Effects<'static>,
+}
+
+impl Check<'_> {
+    /// Adds the deletions and the rejected updates that happen only by way of the interim state.
+    pub(super) fn review_interim<E: Send>(
+        &self,
+        whole: &Review,
+        edits: &Edits,
+        version: Version,
+        effects: &mut Effects,
+        judged: &mut [Judged],
+        runner: &Runner<E>,
+    ) -> Result<(), E> {
+        let mut deployers = whole.new.deployers.to_vec();
+        let mut entries = whole.new.entries.to_vec();
+        let mut exists = false;
+        for (deployer, new) in deployers.iter_mut().zip(whole.new.deployers) {
+            let Some((early, built)) = self.interim_of(whole, new, version) else { continue };
+            entries.retain(|entry| !std::ptr::eq(entry.deployer, &**new));
+            entries.extend(built);
+            *deployer = early.clone();
+            exists = true;
+        }
+        if !exists {
+            return Ok(());
+        }
+        entries.sort_by_key(|entry| entry.index);
+        let deployers = &deployers;
+        let mut first = self.step(whole, edits, [whole.old, Revision { entries: &entries, deployers }], runner)?;
+        if let Some(applied) = without_failures(whole, &entries, &first.judged) {
+            entries = applied;
+            first = self.step(whole, edits, [whole.old, Revision { entries: &entries, deployers }], runner)?;
+        }
+        let second = self.step(whole, edits, [Revision { entries: &entries, deployers }, whole.new], runner)?;
+        effects.add_interim(first.effects, whole);
+        effects.add_interim(second.effects, whole);
+        for (known, mut found) in judged.iter_mut().zip(second.judged) {
+            found.retain(|(new, _)| {
+                new.cause == Cause::RejectedUpdate && known.iter().all(|(old, _)| old.cause != new.cause)
+            });
+            for (diagnostic, judgement) in found {
+                let severity = judgement.severity.at_most(Severity::Warning);
+                known.push((diagnostic, Judgement { severity, reason: Some(RACE), ..judgement }));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a deployer with its previous settings, and the entries that it then has, unless it had the same ones before.
+    fn interim_of<'a>(
+        &self,
+        whole: &Review<'a>,
+        new: &'a Deployer,
+        version: Version,
+    ) -> Option<(&'a Arc<Deployer>, Vec<Entry<'a>>)> {
+        let Interim::Built(deployer, manifests) = &new.interim else { return None };
+        let is_predecessor = |old: &'a Deployer| whole.key_of_previous(old) == key(new);
+        let existed = whole.old.deployers.iter().any(|old| is_predecessor(old));
+        if !existed || new.extent == Extent::Failed || new.tool == Tool::ArgoSet {
+            return None;
+        }
+        let mut current = whole.new.entries.iter().filter(|entry| key(entry.deployer) == key(new));
+        let phase = current.find_map(|entry| entry.manifest.phase).unwrap_or(Phase::Upgrade);
+        let mut entries = Vec::new();
+        for manifest in manifests.iter().filter(|it| it.exists_in(version) && it.phase.is_none_or(|own| own == phase)) {
+            // No finding is located in this entry, so its index only decides whether it is validated.
+            let is_skipped = self.current.skipped.iter().any(|other| other.kind() == manifest.kind());
+            entries.push(Entry { index: if is_skipped { usize::MAX } else { 0 }, manifest, deployer });
+        }
+        let object = |entry: &Entry<'a>| (whole.identity(entry), &entry.manifest.value);
+        let previous = whole.old.entries.iter().filter(|entry| is_predecessor(entry.deployer));
+        let previous: HashMap<_, _> = previous.map(object).collect();
+        (previous != entries.iter().map(object).collect()).then_some((deployer, entries))
+    }
+
+    /// Validates and reviews a step like a change of its own.
+    fn step<E: Send>(
+        &self,
+        whole: &Review,
+        edits: &Edits,
+        [old, new]: [Revision; 2],
+        runner: &Runner<E>,
+    ) -> Result<Step, E> {
+        let namespace = &self.settings.options.namespace;
+        let pairing = &Pairing::new(old, new, namespace);
+        let entries = self.current.validated(new.entries);
+        let responses = self.send(entries, old.entries, &pairing.previous, pairing, &Edits::default(), runner)?;
+        let renderings = &Renderings::new(old, new, pairing, namespace);
+        let recreated = responses.recreated();
+        let review = Review { old, new, pairing, recreated, validated: entries.len(), renderings, ..*whole };
+        let before = Vec::from_iter((0..entries.len()).map(|position| review.previous(position)));
+        let mut judged = self.judge(Revision { entries, ..new }, responses, &[], &before);
+        for ((diagnostics, entry), before) in judged.iter_mut().zip(entries).zip(before) {
+            if before.is_some_and(|before| before.manifest.value == entry.manifest.value) {
+                diagnostics.clear();
+            }
+        }
+        let Effects { changes, warnings, .. } = review.effects(edits);
+        Ok(Step { judged, effects: Effects { changes, warnings, ..Effects::default() } })
+    }
+}
+
+/// Returns the interim entries that take effect, if any is rejected. The other objects go straight to their current form.
+fn without_failures<'a>(whole: &Review<'a>, entries: &[Entry<'a>], judged: &[Judged]) -> Option<Vec<Entry<'a>>> {
+    let object = |entry: &Entry<'a>| (key(entry.deployer), whole.identity(entry));
+    let mut rejected = HashSet::new();
+    let mut recreated = HashSet::new();
+    let mut stopped = HashSet::new();
+    for (entry, diagnostics) in entries.iter().zip(judged) {
+        for (diagnostic, judgement) in diagnostics {
+            recreated.extend((diagnostic.cause == Cause::Recreated).then(|| object(entry)));
+            if judgement.severity == Severity::Error {
+                rejected.insert(object(entry));
+                // Argo CD can prune before the server rejects an object. Flux and Helm prune only after a success.
+                let stops = entry.deployer.tool != Tool::Argo || diagnostic.message.starts_with(NO_NAMESPACE);
+                stopped.extend(stops.then(|| key(entry.deployer)));
+            }
+        }
+    }
+    if rejected.is_empty() {
+        return None;
+    }
+    let is_stopped = |entry: &Entry<'a>| stopped.contains(&key(entry.deployer));
+    let mut applied = entries.to_vec();
+    // Helm has no dry run, and Flux deletes a forced object during its dry run.
+    applied.retain(|entry| {
+        let is_sent = !is_stopped(entry) || entry.deployer.tool == Tool::Helm || recreated.contains(&object(entry));
+        is_sent && !rejected.contains(&object(entry))
+    });
+    let present: HashSet<_> = applied.iter().map(object).collect();
+    let absent = whole.new.entries.iter().filter(|entry| !present.contains(&object(entry)));
+    applied.extend(absent.filter(|entry| is_stopped(entry) || rejected.contains(&object(entry))));
+    applied.sort_by_key(|entry| entry.index);
+    Some(applied)
+}
