@@ -122,6 +122,14 @@ impl Work<'_> {
         if !created && self.parent.family == Family::ResourcePermit {
             object.remove_at(&["metadata", "labels", ENDS_WITH_PERMIT]);
         }
+        // After a restore, only this label leads to what a permit has merged into the object of a replication.
+        let has_permit = |live: &Value| {
+            live.label(tracking::APPLICATION) == Family::ResourcePermit.application()
+                && (managed::other_permits(live, "").next().is_some() || displaced::lost_permits(live).next().is_some())
+        };
+        if parent.family == Family::Replications && live.is_some_and(has_permit) {
+            object.remove_at(&["metadata", "labels", tracking::APPLICATION]);
+        }
         // A child decides about its own data, also when its parent edits it.
         let is_child = || Identity::of(&object).is_some_and(|id| is_parent(&id.object()));
         if self.guard.rules.keeps_data && self.parent.family == Family::Replications && is_child() {

@@ -97,6 +97,8 @@ pub enum Edits {
     Keys,
     /// It may only have created the object.
     Any,
+    /// Another client has created the object.
+    Whole,
 }
 
 /// Returns the value of the annotation for a parent with some records.
@@ -126,13 +128,15 @@ pub fn marking(object: &Value) -> Value {
 }
 
 /// Returns whether a declared object is data, would create some, or may have `edits`, so that it must not take the place of a saved
-/// one. A Namespace or a CRD is not, because it only contains data.
+/// one. The parent's own Namespace or CRD is not, because it only contains data.
 pub fn is_irreplaceable(rules: &Rules, key: &ObjectKey, object: &Value, edits: Edits) -> bool {
     let may_differ = match edits {
         Edits::None => false,
         Edits::Keys => holds_values(key),
         // Velero does not restore those that have finished.
-        Edits::Any => !is_container(key) && !matches!(key.kind.as_str(), "Job" | "Pod"),
+        Edits::Any | Edits::Whole if matches!(key.kind.as_str(), "Job" | "Pod") => false,
+        Edits::Any => !is_container(key),
+        Edits::Whole => true,
     };
     may_differ
         || is_generated(key, object)

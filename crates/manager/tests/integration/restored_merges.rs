@@ -4,7 +4,7 @@ use client::Patch;
 use client::resources::NAMESPACES;
 use keeper::Naming;
 use keeper::internal::applied_keys_of;
-use keeper::tracking::MANAGED_BY;
+use keeper::tracking::{APPLICATION, MANAGED_BY};
 use object::{Value, yaml};
 
 use crate::common::{Fixture, GTR, gtr};
@@ -159,12 +159,32 @@ async fn a_permit_ends_in_a_restored_namespace_that_a_replication_manages() {
     let (old, new) = (Fixture::new().await, Fixture::new().await);
     let namespace =
         |label| format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: x, labels: {{{label}: a}}}}}}");
-    replicate(&old, "g", &merging(&namespace("lasting"))).await;
+    let spec =
+        merging(&namespace("app.kubernetes.io/managed-by: platform, lasting")).replace("Merge", "Merge, force: true");
+    replicate(&old, "g", &spec).await;
     activate_globally(&old, &namespace("temporary")).await;
     global_template(&new, &namespace("temporary")).await;
     assert_eq!(restore(&new, &old.find(NAMESPACE, "", "x").await.unwrap()).await.label("temporary"), Some("a"));
-    replicate(&new, "g", &merging(&namespace("lasting"))).await;
+    replicate(&new, "g", &spec).await;
     outwait().await;
     let result = new.find(NAMESPACE, "", "x").await.unwrap();
-    assert_eq!(["lasting", "temporary"].map(|key| result.label(key)), [Some("a"), None]);
+    assert_eq!(["lasting", "temporary", APPLICATION].map(|key| result.label(key)), [Some("a"), None, Some("platform")]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_replication_waits_for_an_object_that_it_has_only_merged_into() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    for kind in [TENANT, NAMESPACE, ROLE] {
+        let (version, name) = kind.rsplit_once('/').unwrap();
+        let object =
+            |label| format!("{{apiVersion: {version}, kind: {name}, metadata: {{name: x, labels: {{{label}: a}}}}}}");
+        let parent = name.to_lowercase();
+        old.apply(&object("own")).await;
+        replicate(&old, &parent, &merging(&object("merged"))).await;
+        restore(&new, &old.find(GTR, "", &parent).await.unwrap()).await;
+        new.ready(GTR, "", &parent, "False", "").await;
+        assert_eq!(new.find(kind, "", "x").await, None);
+        restore(&new, &old.find(kind, "", "x").await.unwrap()).await;
+        new.ready(GTR, "", &parent, "True", "").await;
+    }
 }

@@ -11,7 +11,7 @@ use crate::shared::Shared;
 use client::resources::NAMESPACES;
 use jiff::Timestamp;
 use keeper::internal::moves::{self, SavedTenants};
-use keeper::internal::prune::{Rules, holds_values};
+use keeper::internal::prune::Rules;
 use keeper::internal::restore::{self, Arrival, Edits, marking};
 use keeper::internal::velero::Search;
 use keeper::internal::{Restoring, is_taken};
@@ -48,9 +48,10 @@ impl Data {
         let key_of_data = |Desired { object, condition, policy, .. }: &Desired| {
             let key = Identity::of(object)?.object();
             let edits = match condition {
+                _ if taken.contains(key.name.as_str()) => Edits::Whole,
+                _ if taken.len() >= MOST_TAKEN && policy.creation == Creation::Merge => Edits::Whole,
                 Some(_) => Edits::Any,
                 None if policy.creation == Creation::Merge || !policy.protect => Edits::Keys,
-                None if taken.contains(key.name.as_str()) => Edits::Keys,
                 None => Edits::None,
             };
             restore::is_irreplaceable(rules, &key, object, edits).then_some(key)
@@ -135,9 +136,10 @@ pub(super) fn await_tenants(shared: &Shared, parent: &Value, stored: &Stored) ->
     stored.status.selected_tenants.iter().any(is_missing).then_some(restore.left)
 }
 
-/// Returns whether someone else's Secret or ConfigMap has the name of a target. The replication must not get that name in a restore.
+/// Returns whether a target is someone else's object, which the replication has merged into or has failed to adopt. It must not
+/// create one of that name in a restore.
 pub(super) fn has_foreign_values(item: &Item) -> bool {
-    is_taken(item) && holds_values(&item.identity.object())
+    is_taken(item) || item.state.last_apply.is_some() && !item.state.created
 }
 
 /// Marks a replication that has data, and adds the names that are `taken`. The mark of an earlier UID serves as well, and replacing
