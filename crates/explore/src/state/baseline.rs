@@ -93,7 +93,6 @@ impl Baseline {
         }
         let before = View::new(before, &self.names);
         symptoms.extend(self.generated().unfinished(&steps, &before, &actual));
-        symptoms.extend(self.generated().missed_rollouts(&steps, &before, &actual));
         symptoms.extend(self.generated().regenerated(steps, &before, &actual));
         Symptom::sort(&mut symptoms);
         symptoms
@@ -168,8 +167,7 @@ impl Baseline {
             }
             Symptom::Field { object, field, .. } => {
                 let path = format!(".{field}");
-                let template = |view: &View| view.template(object).filter(|_| path == Object::TEMPLATE);
-                let [before, after, next] = [before, after, next].map(|view| (view.get(object, &path), template(view)));
+                let [before, after, next] = [before, after, next].map(|view| view.get(object, &path));
                 after == next && before != after
             }
             _ => false,

@@ -71,14 +71,6 @@ impl Exact {
         self.0.get(path).is_some_and(|value| other.0.get(path) == Some(value))
     }
 
-    /// Returns whether a value contains a text of `source`, if both exist and the text is long enough to tell.
-    /// Punctuation is not compared, because a URL or a configuration file escapes it.
-    pub(super) fn quotes(&self, path: &str, source: &Exact, source_path: &str) -> Option<bool> {
-        let quote = source.text(source_path).filter(|text| text.len() >= MIN_QUOTE)?;
-        let value = String::from_utf8_lossy(self.0.get(path)?);
-        Some(quote.split(|c: char| !c.is_ascii_alphanumeric()).all(|word| value.contains(word)))
-    }
-
     pub(super) fn substitutions<'a>(&'a self, new: &'a Exact) -> impl Iterator<Item = Substitution<'a>> {
         differing(&self.0, &new.0).filter_map(|(_, old, new)| Some(Substitution(old?, new?)))
     }

@@ -80,26 +80,6 @@ impl Generated<'_> {
         symptoms
     }
 
-    /// Finds the unchanged Pod templates in which every reference renews a masked value, such as a time.
-    pub fn missed_rollouts(&self, steps: &Range<usize>, before: &View, actual: &View) -> Vec<Symptom> {
-        let rolls_out = |run: &Vec<View>, id: &Id| {
-            let versions = [steps.start.saturating_sub(1), steps.end - 1].map(|step| run[step].objects.get(id));
-            let [Some(old), Some(new)] = versions else { return false };
-            old.uid == new.uid
-                && old.digests.get(Object::TEMPLATE) != new.digests.get(Object::TEMPLATE)
-                && !differing(&old.fields, &new.fields).any(|(path, ..)| is_within(path, Object::TEMPLATE))
-        };
-        let unchanged = actual.objects.keys().filter(|id| before.template(id) == actual.template(id));
-        let missed = unchanged.filter(|id| self.runs.iter().all(|run| rolls_out(run, id)));
-        let symptom = |id: &Id| Symptom::Field {
-            object: id.clone(),
-            field: shown(Object::TEMPLATE),
-            actual: Some("the old value".to_owned()),
-            expected: Some("a newly generated value".to_owned()),
-        };
-        missed.map(symptom).collect()
-    }
-
     /// Finds the values of Secrets, and the generated values of other objects, that have changed during steps in which
     /// every reference keeps them. The key of a Secret may disappear if its value remains under another one.
     pub fn regenerated(&self, steps: Range<usize>, before: &View, actual: &View) -> Vec<Symptom> {
@@ -177,8 +157,8 @@ fn follows_configuration(id: &Id, path: &str, before: &View, actual: &View) -> b
         })
 }
 
-/// Finds the random values that two Secrets share in every reference, but not in this run. One may be a part of
-/// the other, as a password is of a URL.
+/// Finds the random values that a Secret shares with another field in every reference, but not in this run. One may
+/// be a part of the other, as a password is of a URL.
 pub(super) fn mismatched_copies(actual: &View, expected: &[&View]) -> Vec<Symptom> {
     let (mut originals, mut symptoms) = (BTreeMap::new(), Vec::new());
     for (id, path, value) in actual.secret_values() {
@@ -191,10 +171,16 @@ pub(super) fn mismatched_copies(actual: &View, expected: &[&View]) -> Vec<Sympto
             symptoms.push(Symptom::Mismatch { object: id.clone(), field: shown(path), other: other.clone() });
         }
     }
-    for &(id, path, _) in originals.values() {
+    // A status may describe an earlier attempt.
+    let elsewhere = actual.values().filter(|(id, path, _)| !is_secret_value(id, path) && !is_within(path, ".status"));
+    for (id, path, _) in originals.values().copied().chain(elsewhere) {
         for &(other, source, _) in originals.values() {
-            let quotes =
-                |view: &View| view.objects.get(id)?.exact.quotes(path, &view.objects.get(other)?.exact, source);
+            // Punctuation is not compared, because a URL or a configuration file escapes it.
+            let quotes = |view: &View| {
+                let quote = view.plaintext(other, source).filter(|quote| quote.len() >= MIN_QUOTE)?;
+                let text = view.plaintext(id, path)?;
+                Some(quote.split(|c: char| !c.is_ascii_alphanumeric()).all(|word| text.contains(word)))
+            };
             if quotes(actual) == Some(false) && expected.iter().all(|view| quotes(view) == Some(true)) {
                 symptoms.push(Symptom::Mismatch { object: id.clone(), field: shown(path), other: other.clone() });
             }
@@ -318,7 +304,8 @@ mod tests {
     fn a_step_must_update_the_values_that_every_reference_updates() {
         for (reference, expected) in [
             ("pod=#1 > pod=#2", "Deployment:spec.template.value"),
-            ("pod=2020-01-01T00:00:00Z > pod=2021-01-01T00:00:00Z", "Deployment:spec.template"),
+            // Two steps can fall within one second.
+            ("pod=2020-01-01T00:00:00Z > pod=2021-01-01T00:00:00Z", ""),
             ("pod=# > pod=#", ""),
             ("#1=#1 > #2=#2", ""),
         ] {
@@ -341,6 +328,27 @@ mod tests {
                 Baseline::new(&[&run(reference, 1), &run(reference, 2)], None).differences(&run(actual, 3)[0]);
             assert_eq!(fields(&symptoms), expected, "{actual}");
             assert!(!["hunter", "password"].iter().any(|secret| format!("{symptoms:?}").contains(secret)));
+        }
+    }
+
+    #[test]
+    fn a_workload_must_have_the_password_of_its_secret() {
+        for (reference, actual, expected) in [
+            ("pw=#a pod=#a", "pw=#a pod=#a", 0),
+            ("pw=#a pod=#a", "pw=#a pod=#b", 1),
+            ("pw=#a pod=db:#a", "pw=#a pod=db:#b", 1),
+            ("pw=#a pod=#b", "pw=#a pod=#c", 0),
+        ] {
+            let symptoms = Baseline::new(&[&run(reference, 1), &run(reference, 2)], None).judge(
+                0..1,
+                &Checkpoint::default(),
+                &run(actual, 3)[0],
+            );
+            assert_eq!(
+                symptoms.iter().filter(|it| matches!(it, Symptom::Mismatch { .. })).count(),
+                expected,
+                "{actual}"
+            );
         }
     }
 

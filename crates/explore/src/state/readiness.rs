@@ -49,9 +49,10 @@ impl Readiness {
         Self::PROOFS.into_iter().chain(Self::PHASES).chain(RECONCILED)
     }
 
-    /// Returns the path and the value of the field that decides for an object.
+    /// Returns the path and the value of the field that decides for an object: the first with a known meaning, if any has one.
     pub fn field(fields: &Fields) -> Option<(&'static str, &Value)> {
-        Self::paths().find_map(|path| Some((path, fields.get(path).filter(|value| *value != "")?)))
+        let present = Self::paths().filter_map(|path| Some((path, fields.get(path).filter(|value| *value != "")?)));
+        present.min_by_key(|(_, value)| Self::of(&value.to_string()) == Readiness::Unrecognized)
     }
 
     /// Classifies a value, regardless of case, quotes and separators.
@@ -72,6 +73,13 @@ impl Readiness {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_count_does_not_hide_a_failure() {
+        let fields =
+            Fields::from([(".status.ready".to_owned(), 0.into()), (".status.phase".to_owned(), "Failed".into())]);
+        assert_eq!(Readiness::field(&fields).unwrap().0, ".status.phase");
+    }
 
     #[test]
     fn only_a_known_word_proves_readiness() {

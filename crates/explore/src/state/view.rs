@@ -80,11 +80,6 @@ impl View {
         if is_secret_value(id, path) { self.objects.get(id)?.exact.text(path) } else { text }
     }
 
-    /// Returns the digest of a workload's Pod template.
-    pub fn template(&self, id: &Id) -> Option<u64> {
-        self.objects.get(id)?.digests.get(Object::TEMPLATE).copied()
-    }
-
     pub fn secret_values(&self) -> impl Iterator<Item = (&Id, &str, &Value)> {
         self.values().filter(|(id, path, _)| is_secret_value(id, path))
     }
