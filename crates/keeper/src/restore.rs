@@ -10,9 +10,9 @@ use jiff::{SignedDuration, Timestamp};
 use object::{Value, map};
 
 use crate::identity::ObjectKey;
-use crate::prune::{Rules, holds_values, is_generated, is_parent};
+use crate::prune::{Rules, TENANT, holds_values, is_generated, is_parent, kind_of};
+use crate::removal::Content;
 use crate::removal::links::Volume;
-use crate::removal::{Content, is_container};
 use crate::skip::Skip;
 
 /// Annotation of a replication that has applied data, and of each namespace in which a parent outside it has: its name and UID at
@@ -95,10 +95,8 @@ pub enum Edits {
     None,
     /// It leaves additional keys of a Secret or a ConfigMap.
     Keys,
-    /// It may only have created the object.
+    /// It may only have created the object, or have found it.
     Any,
-    /// Another client has created the object.
-    Whole,
 }
 
 /// Returns the value of the annotation for a parent with some records.
@@ -128,17 +126,16 @@ pub fn marking(object: &Value) -> Value {
 }
 
 /// Returns whether a declared object is data, would create some, or may have `edits`, so that it must not take the place of a saved
-/// one. The parent's own Namespace or CRD is not, because it only contains data.
+/// one. A Namespace or a CRD only contains data, whereas the edits of a Tenant decide who can reach it.
 pub fn is_irreplaceable(rules: &Rules, key: &ObjectKey, object: &Value, edits: Edits) -> bool {
     let may_differ = match edits {
         Edits::None => false,
         Edits::Keys => holds_values(key),
         // Velero does not restore those that have finished.
-        Edits::Any | Edits::Whole if matches!(key.kind.as_str(), "Job" | "Pod") => false,
-        Edits::Any => !is_container(key),
-        Edits::Whole => true,
+        Edits::Any => !matches!(key.kind.as_str(), "Job" | "Pod"),
     };
     may_differ
+        || kind_of(key) == TENANT
         || is_generated(key, object)
         || is_parent(key)
         || Volume::of(key, object).is_some()

@@ -65,10 +65,10 @@ impl Writer<'_> {
         }
     }
 
-    /// Notes that someone else's data has the name of an object, so that the Application does not get that name in a restore.
+    /// Notes that someone else's object has the name of an entry, so that the Application does not get that name in a restore.
     pub(super) fn note_taken(&self, entry: &Entry, live: Option<&Value>) {
-        let is_data = |live| is_awaited(&self.fleet.prune_rules.lock(), entry, live, Edits::Keys);
-        if entry.cluster.is_empty() && live.is_some_and(is_data) {
+        let is_saved = |live| is_awaited(&self.fleet.prune_rules.lock(), entry, live, Edits::Any);
+        if entry.cluster.is_empty() && live.is_some_and(is_saved) {
             self.fleet.journal.note_taken(self.owner, entry.identity.clone());
         }
     }

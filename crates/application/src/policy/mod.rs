@@ -311,7 +311,8 @@ impl Policies {
 
     /// Returns the changes of other clients that stay in the object of a manifest.
     pub(crate) fn edits(&self, manifest: &Value) -> Edits {
-        if self.apply_once || self.apply_once_rules.iter().any(|rule| rule.selector.matches(manifest)) {
+        let mut selectors = self.apply_once_rules.iter().map(|rule| &rule.selector).chain(&self.take_over);
+        if self.apply_once || selectors.any(|selector| selector.matches(manifest)) {
             return Edits::Any;
         }
         if self.take_over.is_empty() { Edits::None } else { Edits::Keys }

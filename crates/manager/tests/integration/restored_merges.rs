@@ -13,6 +13,7 @@ use crate::permit_endings::{activate_globally, global_template};
 use crate::removals::{replicate, settle};
 use crate::replications::block;
 use crate::restores::{restore, restore_with_managers};
+use crate::several_parents::{APPLICATION as APPLICATION_KIND, application};
 
 const TENANT: &str = "capsule.clastix.io/v1beta2/Tenant";
 const NAMESPACE: &str = "v1/Namespace";
@@ -186,5 +187,26 @@ async fn a_restored_replication_waits_for_an_object_that_it_has_only_merged_into
         assert_eq!(new.find(kind, "", "x").await, None);
         restore(&new, &old.find(kind, "", "x").await.unwrap()).await;
         new.ready(GTR, "", &parent, "True", "").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_application_waits_for_a_tenant_and_for_the_objects_of_others() {
+    let take_over = "{name: p, type: take-over, properties: {rules: [{selector: {resourceNames: [x]}}]}}";
+    for (kind, exists, policy) in [(TENANT, false, ""), (ROLE, true, ""), (ROLE, true, take_over)] {
+        let (old, new) = (Fixture::new().await, Fixture::new().await);
+        let (version, name) = kind.rsplit_once('/').unwrap();
+        let object = format!("{{apiVersion: {version}, kind: {name}, metadata: {{name: x}}}}");
+        if exists {
+            old.apply(&object).await;
+        }
+        let policies = format!("spec: {{policies: [{policy}], ");
+        old.apply(&application("default", "app", &object).replacen("spec: {", &policies, 1)).await;
+        settle().await;
+        restore(&new, &old.find(APPLICATION_KIND, "default", "app").await.unwrap()).await;
+        settle().await;
+        assert_eq!(new.find(kind, "", "x").await, None, "{kind} {policy}");
+        outwait().await;
+        assert!(new.find(kind, "", "x").await.is_some(), "{kind} {policy}");
     }
 }

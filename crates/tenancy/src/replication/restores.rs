@@ -48,8 +48,8 @@ impl Data {
         let key_of_data = |Desired { object, condition, policy, .. }: &Desired| {
             let key = Identity::of(object)?.object();
             let edits = match condition {
-                _ if taken.contains(key.name.as_str()) => Edits::Whole,
-                _ if taken.len() >= MOST_TAKEN && policy.creation == Creation::Merge => Edits::Whole,
+                _ if taken.contains(key.name.as_str()) => Edits::Any,
+                _ if taken.len() >= MOST_TAKEN && policy.creation == Creation::Merge => Edits::Any,
                 Some(_) => Edits::Any,
                 None if policy.creation == Creation::Merge || !policy.protect => Edits::Keys,
                 None => Edits::None,
