@@ -313,7 +313,7 @@ pub fn is_parent(key: &ObjectKey) -> bool {
 }
 
 /// Returns whether an Application, a replication or a permit manages an object.
-fn is_managed(object: &Value) -> bool {
+pub fn is_managed(object: &Value) -> bool {
     [APPLICATION_NAME, MANAGED_BY].iter().any(|label| object.label(label).is_some())
 }
 

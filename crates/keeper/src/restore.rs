@@ -34,6 +34,9 @@ pub(crate) const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
 /// The same for data that admission may have rejected. An administrator then has to remove the cause, and repeat the restore.
 pub(crate) const PATIENCE_AFTER_REJECTION: SignedDuration = SignedDuration::from_hours(24);
 
+/// The kinds whose saved objects show who has access or capacity, whatever a manifest declares.
+const WITH_HISTORY: [(&str, &str); 3] = [TENANT, (TENANT.0, "ResourcePermit"), (TENANT.0, "ResourcePoolClaim")];
+
 /// A restore that may still be in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restore<'a> {
@@ -126,7 +129,7 @@ pub fn marking(object: &Value) -> Value {
 }
 
 /// Returns whether a declared object is data, would create some, or may have `edits`, so that it must not take the place of a saved
-/// one. A Namespace or a CRD only contains data, whereas the edits of a Tenant decide who can reach it.
+/// one. A Namespace or a CRD only contains data.
 pub fn is_irreplaceable(rules: &Rules, key: &ObjectKey, object: &Value, edits: Edits) -> bool {
     let may_differ = match edits {
         Edits::None => false,
@@ -135,7 +138,7 @@ pub fn is_irreplaceable(rules: &Rules, key: &ObjectKey, object: &Value, edits: E
         Edits::Any => !matches!(key.kind.as_str(), "Job" | "Pod"),
     };
     may_differ
-        || kind_of(key) == TENANT
+        || WITH_HISTORY.contains(&kind_of(key))
         || is_generated(key, object)
         || is_parent(key)
         || Volume::of(key, object).is_some()

@@ -3,6 +3,7 @@
 use runtime::internal::Semantics;
 
 use crate::common::{Fixture, GTR, data, gtr};
+use crate::permit_endings::global_template;
 use crate::removals::{activate, replicate, settle};
 use crate::replications::{CLAIM, binding, block};
 use crate::restores::{as_restored, restore, restore_with_managers};
@@ -505,4 +506,24 @@ async fn a_restored_parent_does_not_take_a_name_that_someone_else_had() {
         outwait().await;
         assert_eq!(data(&new.there("solar-a", "notes").await, "text"), Some("mine"));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_parent_does_not_request_its_permit_again() {
+    let (old, new) = (Fixture::new().await, Fixture::new().await);
+    let kind = "capsule.clastix.io/v1beta2/ResourcePermit";
+    for f in [&old, &new] {
+        global_template(f, &binding("access", &["carol"])).await;
+    }
+    let permit =
+        "{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermit, metadata: {name: p, namespace: solar-a},
+        spec: {template: {kind: GlobalResourcePermitTemplate, name: t}}}";
+    replicate(&old, "g", &format!("scope: None\n{}", block("protect: false", permit))).await;
+    old.until(BINDING, "solar-a", "access", |it| it.is_some()).await;
+    restore(&new, &old.find(GTR, "", "g").await.unwrap()).await;
+    settle().await;
+    restore_with_managers(&new, &old.find(kind, "solar-a", "p").await.unwrap()).await;
+    outwait().await;
+    assert_eq!(new.find(kind, "solar-a", "p").await.unwrap().str_at(&["status", "phase"]), Some("Expired"));
+    assert_eq!(new.find(BINDING, "solar-a", "access").await, None);
 }

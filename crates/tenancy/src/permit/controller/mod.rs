@@ -18,6 +18,7 @@ use crate::resources::principal::Principal;
 use crate::shared::Shared;
 use client::{Cache, DeleteParams, Queue};
 use jiff::Timestamp;
+use keeper::internal::prune::is_managed;
 use keeper::{Extent, Family, Naming, Parent};
 use object::{Map, Value, map};
 use parking_lot::Mutex;
@@ -136,8 +137,7 @@ impl Permits {
         // A cached permit may have expired since, so nothing is granted on its word.
         let object = handle.confirm().await?;
         let permit: Permit = typed::read(&object).map_err(Error::permanent)?;
-        // Only the metadata survives a restore, so it has to show that the permit has had a life under another UID.
-        let is_restored = object.annotation(ORIGINAL_UID).is_some_and(|uid| uid != permit.metadata.uid);
+        let is_restored = is_restored(&object, &permit);
         let tenancy = &self.shared.tenancy;
         if matches!(permit.status.phase, Phase::Approved | Phase::Retrying) {
             tenancy.catch_up(&tenancy.namespaces, object.namespace()).await?;
@@ -325,11 +325,18 @@ impl Step<'_> {
         }
         self.handle.set_finalizer(FINALIZER, false).await?;
         self.shared.keeper.forget(&parent(self.object).key);
-        if !is_deleted(self.object) {
+        // Its parent would request it again, although it may have been revoked.
+        let is_retained = is_restored(self.object, self.permit) && is_managed(self.object);
+        if !is_deleted(self.object) && !is_retained {
             self.handle.delete(DeleteParams::default()).await?;
         }
         Ok(None)
     }
+}
+
+/// Returns whether a permit has had a life under another UID. Only its metadata can show that, because a backup has no status.
+fn is_restored(object: &Value, permit: &Permit) -> bool {
+    object.annotation(ORIGINAL_UID).is_some_and(|uid| uid != permit.metadata.uid)
 }
 
 /// Returns the time from `now` to `then`, if that is positive.
