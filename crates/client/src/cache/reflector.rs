@@ -153,7 +153,13 @@ impl Reflector {
         // A 404 never empties a cache: controllers would prune what the cached objects manage.
         if error.is_unserved() && self.shared.objects.read().len() == 0 {
             if self.monitor.is_some() && !std::mem::replace(&mut self.is_missing, true) {
-                tracing::warn!(resource, "the resource is not served; its controller is disabled until the CRD exists");
+                // A cache of some objects' metadata only supplements that of the resource's controller.
+                if !self.selection.metadata_only || self.selection.label_selector.is_empty() {
+                    tracing::warn!(
+                        resource,
+                        "the resource is not served; its controller is disabled until the CRD exists"
+                    );
+                }
                 self.shared.replace(Vec::new(), "");
             }
             return self.set_healthy();
