@@ -4,6 +4,7 @@ use super::exact::Exact;
 use super::order::{ORDER, order_field, ordered_lists};
 use super::{Fields, Ignore, differing, flatten_pruned, is_within};
 use confidential::{Exposure, mentions_secret};
+use kinds::internal::prerelease::all_groups;
 use regex::{Captures, Regex};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -13,27 +14,6 @@ use std::hash::{BuildHasher, Hash, Hasher, RandomState};
 use std::sync::LazyLock;
 use store::Revision;
 
-/// The built-in groups that have a dot, as the group of a CRD must. Other groups in `k8s.io` come from CRDs.
-const BUILTIN_GROUPS: [&str; 18] = [
-    "admissionregistration.k8s.io",
-    "apiextensions.k8s.io",
-    "apiregistration.k8s.io",
-    "authentication.k8s.io",
-    "authorization.k8s.io",
-    "certificates.k8s.io",
-    "coordination.k8s.io",
-    "discovery.k8s.io",
-    "events.k8s.io",
-    "flowcontrol.apiserver.k8s.io",
-    "internal.apiserver.k8s.io",
-    "networking.k8s.io",
-    "node.k8s.io",
-    "rbac.authorization.k8s.io",
-    "resource.k8s.io",
-    "scheduling.k8s.io",
-    "storage.k8s.io",
-    "storagemigration.k8s.io",
-];
 /// The kinds that lose data, credentials or an address when they are recreated.
 const DATA_KINDS: [&str; 6] =
     ["PersistentVolumeClaim", "Namespace", "CustomResourceDefinition", "Secret", "StatefulSet", "Service"];
@@ -110,7 +90,7 @@ impl Id {
 
     /// Returns the kind, or an empty string for a custom resource, which can have the name of a built-in kind.
     pub(crate) fn builtin_kind(&self) -> &str {
-        if !self.group.contains('.') || BUILTIN_GROUPS.contains(&self.group.as_str()) { &self.kind } else { "" }
+        if !self.group.contains('.') || all_groups().any(|group| group == self.group) { &self.kind } else { "" }
     }
 }
 
