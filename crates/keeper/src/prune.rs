@@ -348,9 +348,12 @@ pub fn is_generated(key: &ObjectKey, object: &Value) -> bool {
 
 /// Returns whether an object is a custom resource that the manager does not reconcile itself.
 pub(crate) fn is_custom(key: &ObjectKey) -> bool {
-    kinds::internal::prerelease::all_groups().all(|group| key.group != group)
-        && !is_parent(key)
-        && kind_of(key) != TENANT
+    !is_built_in(key) && !is_parent(key) && kind_of(key) != TENANT
+}
+
+/// Returns whether Kubernetes itself serves the API group of an object.
+pub(crate) fn is_built_in(key: &ObjectKey) -> bool {
+    kinds::internal::prerelease::all_groups().any(|group| key.group == group)
 }
 
 /// Returns the UIDs in the annotation [`APPROVE`] or [`RELEASE`] of a parent.

@@ -10,7 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use object::{Value, map};
 
 use crate::identity::ObjectKey;
-use crate::prune::{Rules, TENANT, holds_values, is_generated, is_parent, kind_of};
+use crate::prune::{NAMESPACE, Rules, holds_values, is_built_in, is_generated, kind_of};
 use crate::removal::Content;
 use crate::removal::links::Volume;
 use crate::skip::Skip;
@@ -33,9 +33,6 @@ pub(crate) const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
 
 /// The same for data that admission may have rejected. An administrator then has to remove the cause, and repeat the restore.
 pub(crate) const PATIENCE_AFTER_REJECTION: SignedDuration = SignedDuration::from_hours(24);
-
-/// The kinds whose saved objects show who has access or capacity, whatever a manifest declares.
-const WITH_HISTORY: [(&str, &str); 3] = [TENANT, (TENANT.0, "ResourcePermit"), (TENANT.0, "ResourcePoolClaim")];
 
 /// A restore that may still be in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -129,7 +126,8 @@ pub fn marking(object: &Value) -> Value {
 }
 
 /// Returns whether a declared object is data, would create some, or may have `edits`, so that it must not take the place of a saved
-/// one. A Namespace or a CRD only contains data.
+/// one. Any custom resource counts, because its controller may record in it who has access, or which external database is its own.
+/// A Namespace records its tenants.
 pub fn is_irreplaceable(rules: &Rules, key: &ObjectKey, object: &Value, edits: Edits) -> bool {
     let may_differ = match edits {
         Edits::None => false,
@@ -138,9 +136,9 @@ pub fn is_irreplaceable(rules: &Rules, key: &ObjectKey, object: &Value, edits: E
         Edits::Any => !matches!(key.kind.as_str(), "Job" | "Pod"),
     };
     may_differ
-        || WITH_HISTORY.contains(&kind_of(key))
+        || !is_built_in(key)
+        || kind_of(key) == NAMESPACE
         || is_generated(key, object)
-        || is_parent(key)
         || Volume::of(key, object).is_some()
         || Content::of(rules, key, object).needs_secrets(key)
 }

@@ -59,10 +59,15 @@ fn explain_binding(shared: &Shared, binding: &Value, namespace: &str, source: So
         return is_restored
             .then(|| format!("this object was made for tenant {saved:?}, but its namespace has no tenant"));
     }
-    // It has lost its labels when the namespace left. A namespace from the same backup shows whether it was released by then.
-    let is_live = |it: &Value| it.label(restore::RESTORE_NAME) != binding.label(restore::RESTORE_NAME);
-    let namespace = shared.tenancy.namespace(namespace).filter(|it| source > Source::Unknown && is_live(it))?;
-    (binding.label(FORMER_TENANT).is_some() || moves::has_moved(&namespace))
+    // It has lost those labels when its namespace left.
+    let namespace = shared.tenancy.namespace(namespace)?;
+    let is_misplaced = if moves::has_moved(&namespace) {
+        // A namespace from the same backup shows that it had been made ordinary by then.
+        source > Source::Unknown && namespace.label(restore::RESTORE_NAME) != binding.label(restore::RESTORE_NAME)
+    } else {
+        binding.label(FORMER_TENANT).is_some()
+    };
+    is_misplaced
         .then(|| "this object may have been made for tenant members, but its namespace has no tenant".to_owned())
 }
 

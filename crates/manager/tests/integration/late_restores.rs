@@ -527,3 +527,12 @@ async fn a_restored_parent_does_not_request_its_permit_again() {
     assert_eq!(new.find(kind, "solar-a", "p").await.unwrap().str_at(&["status", "phase"]), Some("Expired"));
     assert_eq!(new.find(BINDING, "solar-a", "access").await, None);
 }
+
+#[tokio::test(start_paused = true)]
+async fn no_tool_restores_the_binding_of_a_former_tenant_into_a_new_namespace() {
+    let f = Fixture::with_semantics(Semantics::V0_5).await;
+    let mut saved = object::yaml::parse(binding("team", &["carol"]).as_bytes()).unwrap();
+    saved.set_at(&["metadata", "labels", "tenancy.stanchion.dev/former-tenant"], "true".into());
+    let api = f.client.acting_as("tool", &["system:masters"]).api(&f.resource(&saved).await);
+    assert!(api.create("default", &saved).await.unwrap_err().to_string().contains("made for tenant members"));
+}

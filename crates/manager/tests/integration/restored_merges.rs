@@ -210,3 +210,27 @@ async fn a_restored_application_waits_for_a_tenant_and_for_the_objects_of_others
         assert!(new.find(kind, "", "x").await.is_some(), "{kind} {policy}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_parent_leaves_a_namespace_or_a_custom_resource_to_the_backup_tool() {
+    let owner = "capsule.clastix.io/v1beta2/TenantOwner";
+    for (kind, spec) in [(NAMESPACE, ""), (owner, "kind: User, name: carol")] {
+        let (version, name) = kind.rsplit_once('/').unwrap();
+        let object = format!("{{apiVersion: {version}, kind: {name}, metadata: {{name: x}}, spec: {{{spec}}}}}");
+        let replication = gtr("g", &format!("scope: None\n{}", block("protect: false", &object)));
+        for (parent, namespace, manifest) in
+            [(GTR, "", replication), (APPLICATION_KIND, "default", application("default", "g", &object))]
+        {
+            let (old, new) = (Fixture::new().await, Fixture::new().await);
+            old.apply(&manifest).await;
+            settle().await;
+            old.merge(kind, "", "x", "metadata: {annotations: {external-name: saved}}").await;
+            restore(&new, &old.find(parent, namespace, "g").await.unwrap()).await;
+            settle().await;
+            restore_with_managers(&new, &old.find(kind, "", "x").await.unwrap()).await;
+            outwait().await;
+            new.until(parent, namespace, "g", |it| it.is_some_and(runtime::status::is_ready)).await;
+            assert_eq!(new.find(kind, "", "x").await.unwrap().annotation("external-name"), Some("saved"));
+        }
+    }
+}

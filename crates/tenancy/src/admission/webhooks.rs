@@ -65,7 +65,7 @@ pub fn mutating(user: &str) -> Vec<Value> {
         namespaces("other-namespaces").when("outside-tenants", outside_tenants()).fail_open(),
         Hook::new("restored-bindings", RBAC, &["rolebindings"], WRITES)
             .for_users(user)
-            .when("may-be-saved", [TENANT_LABEL, RESTORE_NAME].map(has_label).join(" || "))
+            .when("may-be-saved", [TENANT_LABEL, FORMER_TENANT, RESTORE_NAME].map(has_label).join(" || "))
             .set("namespaceSelector", selector(TENANT_LABEL, "DoesNotExist"))
             .fail_open(),
     ];
