@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
-It is correct unless its arguments name some of the planted bugs. `defaults`, `external`, `injects-ca`, `needs-crd` and `one-replica`
-select other correct behavior.
+It is correct unless its arguments name some of the planted bugs. `defaults`, `external`, `injects-ca`, `needs-crd`, `one-replica`
+and `token` select other correct behavior.
 """
 
 import base64
@@ -14,7 +14,7 @@ import threading
 import time
 from pathlib import Path
 
-from databases import BUGS, CLAIM_SPEC, CLAIMS, DATABASES, Json, send  # type: ignore[import-not-found]
+from databases import BUGS, CLAIM_SPEC, CLAIMS, DATABASES, SECRETS, Json, send  # type: ignore[import-not-found]
 
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
@@ -130,6 +130,10 @@ def main() -> None:
         inject_ca()
     if "STANCHION_WEBHOOK_PORT" in os.environ:
         serve_webhook()
+    if "token" in BUGS:
+        token = {"metadata": {"name": "token"}, "stringData": {"token": PROCESS_ID}}
+        send("POST", SECRETS, token, tolerated=409)
+        send("PUT", f"{SECRETS}/token", token)
     if "sweeps" in BUGS:
         sweep()
     while True:

@@ -62,6 +62,15 @@ def test_the_first_replay_format_repeats_its_finding_as_junit(work: Path) -> Non
     expect(failure.attrib["message"], "exists twice instead of once if the operator is killed after `create secrets`")
 
 
+def test_a_token_of_each_start_is_a_hint_without_a_new_flag(work: Path) -> None:
+    scenario = {"operator": "./settings.py token", "steps": ["small.yaml"]}
+    perturbation = {"step": 1, "fault": {"type": "downtime"}}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 1, "scenario": scenario, "perturbation": perturbation}))
+    change = "Secret default/token gets a new value for data.token"
+    expect(explore(work, 0, f"--replay={work}/replay").stdout, f"may be intended: {change}")
+    expect(explore(work, 1, f"--replay={work}/replay", "--invariant=true").stdout, change)
+
+
 def test_a_stale_restart_deletes_a_claim(work: Path) -> None:
     output = replay(work, 1, "trusts-cache", "small.yaml large.yaml", step=2, fault={"type": "stale-restart", "from": 2})
     expect(output, "PersistentVolumeClaim default/db-1 is deleted", "operator: delete persistentvolumeclaims default/db-1")

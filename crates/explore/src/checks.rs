@@ -38,6 +38,25 @@ pub struct Checks {
     pub seed: u64,
 }
 
+/// The treatment of the differences that version 0.4.0 accepted, and that may be harmless.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Strictness {
+    /// They are hints, so that a command line or a replay file of that version keeps its result.
+    Lenient,
+    /// They affect the verdict.
+    #[default]
+    Strict,
+}
+
+impl Checks {
+    /// Decides which oracles an exploration gets. `recorded` is the strictness of its replay file.
+    pub(crate) fn strictness(&self, recorded: Option<Strictness>) -> Strictness {
+        // Accepting a limit restores an earlier pass, and a seed alone has no effect.
+        let additions = Checks { accept: BTreeSet::new(), seed: 0, ..self.clone() };
+        if additions == Checks::default() { recorded.unwrap_or(Strictness::Lenient) } else { Strictness::Strict }
+    }
+}
+
 /// An expectation that needs no fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -95,7 +95,7 @@ pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differe
         let manifest = difference.object().filter(|_| is_in_spec).and_then(manifest);
         if manifest.is_some_and(|manifest| !expects_declared_value(manifest, &difference)) {
             defaults.push(difference);
-        } else if may_be_intended(&difference) && (keeps_immutable || !loses_readiness(&difference)) {
+        } else if may_be_intended(&difference) && (keeps_immutable || !Readiness::is_lost(&difference)) {
             classified.tolerated.push(difference);
         } else {
             classified.wrong.push(difference);
@@ -115,17 +115,6 @@ fn expects_declared_value(manifest: &Manifest, difference: &Symptom) -> bool {
     let object = to_json(&manifest.object);
     let Some(declared) = Rules::default().with_literals(&object.to_string()).reduce(object) else { return false };
     declared.fields.get(&format!(".{field}")).map(ToString::to_string).as_ref() == Some(expected)
-}
-
-/// Returns whether a custom resource reports that it is not ready, unlike in a new cluster.
-fn loses_readiness(difference: &Symptom) -> bool {
-    let Symptom::Field { object, field, actual: Some(actual), expected: Some(expected) } = difference else {
-        return false;
-    };
-    object.builtin_kind().is_empty()
-        && Readiness::paths().any(|path| path[1..] == *field)
-        && Readiness::of(actual) == Readiness::NotReady
-        && Readiness::of(expected) != Readiness::NotReady
 }
 
 fn may_be_intended(difference: &Symptom) -> bool {

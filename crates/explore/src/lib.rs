@@ -4,8 +4,8 @@
 //! run with them. Every run has its own thread, in-memory server and operator process.
 //!
 //! Each module imports only those after it: `search`, `project`, `checks`, `verdict`, `report`, `replay`, `reference`,
-//! `evidence`, `plan`, `run`, `rig`, `invariant`, `inputs`, `generate`, `perturbation`, `scenario`, `tool`, `edit`,
-//! [`traces`] and [`state`]; any of them may read the settings in `checks`. This crate is internal.
+//! `evidence`, `plan`, `run`, `judgement`, `rig`, `invariant`, `inputs`, `generate`, `perturbation`, `scenario`, `tool`,
+//! `edit`, [`traces`] and [`state`]; any of them may read the settings in `checks`. This crate is internal.
 
 mod checks;
 mod edit;
@@ -14,6 +14,7 @@ mod evidence;
 mod generate;
 mod inputs;
 mod invariant;
+mod judgement;
 mod perturbation;
 mod plan;
 mod project;

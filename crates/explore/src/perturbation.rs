@@ -1,6 +1,6 @@
 //! The faults that are injected into a run.
 
-use crate::state::{Id, Symptom};
+use crate::state::Id;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -104,19 +104,6 @@ impl Fault {
     /// Returns whether the fault is the user's deletion of an object.
     pub fn deletes(&self, id: &Id) -> bool {
         matches!(self, Fault::DeletedChild { group, kind, object } if id.group == *group && id.kind == *kind && id.path() == *object)
-    }
-
-    /// Returns whether a difference that loses no data is an expected consequence of the fault.
-    pub fn explains(&self, symptom: &Symptom) -> bool {
-        match self {
-            // A new version may run a migration.
-            Fault::Upgrade {} => symptom.object().is_some_and(|id| id.builtin_kind() == "Job"),
-            Fault::DeletedChild { .. } => {
-                let is_child = symptom.object().is_some_and(|id| self.deletes(id));
-                !(is_child && matches!(symptom, Symptom::Count { .. } | Symptom::Field { .. }))
-            }
-            _ => false,
-        }
     }
 
     /// Returns whether the same harm after both faults probably needs the same fix.

@@ -1,5 +1,6 @@
 //! The file that repeats a finding.
 
+use crate::checks::Strictness;
 use crate::edit::Edit;
 use crate::error::Cause;
 use crate::perturbation::{Fault, Perturbation};
@@ -26,6 +27,9 @@ pub struct Replay {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub checks: Checks,
+    /// Whether the finding comes from an exploration with only the settings of the first format.
+    #[serde(default, rename = "lenient", skip_serializing_if = "std::ops::Not::not")]
+    is_lenient: bool,
     /// The generated changes of the scenario's steps.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) edits: Vec<EditedStep>,
@@ -47,7 +51,7 @@ fn is_default(checks: &Checks) -> bool {
 
 impl Replay {
     /// Returns a replay of some steps, which replace those of the scenario, without a perturbation.
-    pub(crate) fn new(scenario: &Scenario, checks: Checks, actions: &[Action]) -> Replay {
+    pub(crate) fn new(scenario: &Scenario, checks: Checks, strictness: Strictness, actions: &[Action]) -> Replay {
         let steps = actions.iter().map(|action| action.step.clone()).collect();
         let edits =
             (1..).zip(actions).filter_map(|(step, action)| Some(EditedStep { step, edit: action.edit.clone()? }));
@@ -56,9 +60,15 @@ impl Replay {
             scenario: Scenario { steps, ..scenario.clone() },
             perturbation: None,
             checks,
+            is_lenient: strictness == Strictness::Lenient,
             edits: edits.collect(),
             children: BTreeMap::new(),
         }
+    }
+
+    /// Returns the strictness of the exploration that has written the file.
+    pub(crate) fn strictness(&self) -> Strictness {
+        if self.version == 1 || self.is_lenient { Strictness::Lenient } else { Strictness::Strict }
     }
 
     /// Applies the generated changes to the scenario's steps.
@@ -133,7 +143,7 @@ mod tests {
             ..Action::new(name.to_lowercase().to_string().parse().unwrap(), Vec::new())
         };
         let actions = |names: &str| names.chars().map(action).collect::<Vec<_>>();
-        let replay = Replay::new(&fixture.scenario, Checks::default(), &actions("aA"));
+        let replay = Replay::new(&fixture.scenario, Checks::default(), Strictness::Strict, &actions("aA"));
         for (names, expected) in [("aA", true), ("baAa", true), ("a", false), ("aa", false), ("Aa", false)] {
             assert_eq!(replay.is_part_of(&actions(names)), expected, "{names}");
         }
@@ -143,6 +153,23 @@ mod tests {
     fn each_version_of_the_format_is_read_and_written() {
         for fixture in [FIXTURE, SECOND] {
             assert_eq!(Replay::parse(fixture.as_bytes()).unwrap().to_yaml().unwrap(), fixture);
+        }
+    }
+
+    #[test]
+    fn only_a_new_check_makes_a_command_line_and_its_replays_strict() {
+        let first = Replay::parse(FIXTURE.as_bytes()).unwrap();
+        for (checks, expected) in [
+            (Checks::default(), Strictness::Lenient),
+            (Checks { accept: [crate::Limit::Rejected].into(), ..Checks::default() }, Strictness::Lenient),
+            (Checks { edits: 1, ..Checks::default() }, Strictness::Strict),
+            (Checks { project: true, ..Checks::default() }, Strictness::Strict),
+        ] {
+            assert_eq!(checks.strictness(None), expected);
+            assert_eq!(checks.strictness(Some(first.strictness())), expected);
+            let file = Replay::new(&first.scenario, Checks::default(), expected, &[]).to_yaml().unwrap();
+            let saved = Replay::parse(file.as_bytes()).unwrap();
+            assert_eq!(saved.checks.strictness(Some(saved.strictness())), expected);
         }
     }
 

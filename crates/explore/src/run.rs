@@ -3,13 +3,15 @@
 //! A run measures time in ticks of the thread that also runs its server. A tick counts only if the operator is idle,
 //! so a loaded machine makes a run slower without changing its result.
 
+use crate::checks::Strictness;
 use crate::invariant::{Invariant, Monitor};
+use crate::judgement::{Judgement, Transition};
 use crate::perturbation::{Fault, Perturbation};
 use crate::rig::{
     self, Activity, Certificate, Cluster, Endpoint, Environment, Line, Process, StepError, Topic, User, Watches,
 };
 use crate::scenario::{Action, Scenario};
-use crate::state::{Baseline, Checkpoint, Id, Losses, Object, Rules, Symptom};
+use crate::state::{Baseline, Checkpoint, Id, Object, Rules, Symptom};
 use crate::{Checks, Error, Timing, inputs};
 use confidential::Redactor;
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,6 +88,10 @@ pub(crate) struct Recording {
     pub symptoms: Vec<Symptom>,
     /// The rejected requests of the operator that it never made up for.
     pub unresolved: BTreeSet<String>,
+    /// The further requests that a strict exploration would count as unresolved.
+    pub tolerated: BTreeSet<String>,
+    /// The differences from the references that may be intended.
+    pub hints: Vec<Symptom>,
 }
 
 impl Recording {
@@ -142,6 +148,7 @@ impl Runner<'_> {
                 checkpoints,
                 activities,
                 deleted_child: None,
+                hints: Vec::new(),
             };
             let outcome = run.execute(last_hold).await;
             let mut state = run.cluster.interceptor.state();
@@ -152,11 +159,12 @@ impl Runner<'_> {
                 Err(Stop::Failed(error)) => return Err(error),
             };
             for secrets in guide.map(|guide| &guide.secrets).into_iter().chain([&state.journal.secrets]) {
-                symptoms.iter_mut().for_each(|symptom| symptom.redact(secrets));
+                symptoms.iter_mut().chain(&mut run.hints).for_each(|symptom| symptom.redact(secrets));
             }
             if !symptoms.is_empty() {
                 run.activities.push(std::mem::take(&mut state.activity));
             }
+            let unresolved = state.rejections.unresolved(self.rules.strictness);
             Ok(Recording {
                 directory,
                 checkpoints: run.checkpoints,
@@ -166,7 +174,9 @@ impl Runner<'_> {
                 is_injected,
                 secrets: std::mem::take(&mut state.journal.secrets),
                 symptoms,
-                unresolved: state.rejections.unresolved(),
+                tolerated: &state.rejections.unresolved(Strictness::Strict) - &unresolved,
+                unresolved,
+                hints: run.hints,
             })
         })
     }
@@ -212,6 +222,7 @@ struct Run<'a> {
     activities: Vec<Activity>,
     /// The object that the fault has deleted.
     deleted_child: Option<Id>,
+    hints: Vec<Symptom>,
 }
 
 impl Run<'_> {
@@ -411,7 +422,8 @@ impl Run<'_> {
     async fn settle(&mut self, steps: Range<usize>, minimum: Duration, hold: Duration) -> Result<(), Stop> {
         let before = self.checkpoints.last().cloned().unwrap_or_default();
         let guide = self.guide.filter(|guide| steps.end <= guide.last_step + 1 && self.earlier_version().is_none());
-        let (mut verdict, mut judged) = (None, None);
+        let mut verdict = Judgement::default();
+        let mut judged = None;
         self.wait(|run| {
             if run.user.current().is_some() || run.clock.quiet < minimum {
                 return false;
@@ -419,55 +431,48 @@ impl Run<'_> {
             let Some(guide) = guide else { return run.clock.quiet >= run.timing().settle.max(hold) };
             let revision = Some(run.cluster.interceptor.state().journal.revision());
             if judged != revision {
-                (verdict, judged) = (Some(run.judge(guide, steps.clone(), &before)), revision);
+                (verdict, judged) = (run.judge(guide, steps.clone(), &before), revision);
             }
             // The expected state does not show whether a failed request keeps failing.
             let is_undecided = run.trial.is_none() && run.cluster.interceptor.state().rejections.is_undecided();
             let hold = if is_undecided { hold.max(run.timing().settle) } else { hold };
-            run.clock.quiet >= run.required_quiet(verdict.iter().flatten().next(), hold)
+            run.clock.quiet >= run.required_quiet(verdict.symptoms.first(), hold)
         })
         .await?;
         let mut state = self.cluster.interceptor.state();
         state.rejections.end_step();
-        state.activity.unresolved = state.rejections.unresolved();
+        state.activity.unresolved = state.rejections.unresolved(self.runner.rules.strictness);
         let next = Activity { revision: state.journal.revision(), ..Activity::default() };
         self.activities.push(std::mem::replace(&mut state.activity, next));
         self.checkpoints.push(state.journal.take_checkpoint());
         state.awaited.clear();
-        if verdict.iter().flatten().next().is_some_and(|worst| !worst.is_final()) {
+        if verdict.symptoms.first().is_some_and(|worst| !worst.is_final()) {
             state.journal.remark(Topic::Step, format!("nothing changes for {}s", self.clock.quiet.as_secs()));
         }
-        verdict.filter(|it| self.trial.is_some() && !it.is_empty()).map_or(Ok(()), |it| Err(Stop::Diverged(it)))
+        self.hints.extend(verdict.hints);
+        if self.trial.is_none() || verdict.symptoms.is_empty() { Ok(()) } else { Err(Stop::Diverged(verdict.symptoms)) }
     }
 
-    /// Returns the symptoms of the present state, the worst first.
-    fn judge(&self, guide: &Guide, steps: Range<usize>, before: &Checkpoint) -> Vec<Symptom> {
+    /// Compares the present state with the references.
+    fn judge(&self, guide: &Guide, steps: Range<usize>, before: &Checkpoint) -> Judgement {
         let state = self.cluster.interceptor.state();
-        let after = state.journal.checkpoint();
-        let mut symptoms = guide.baseline.judge(steps.clone(), before, &after);
-        if let Some(Trial { perturbation, rendered, .. }) = self.trial.filter(|_| state.is_injected) {
-            let Perturbation { step, fault, .. } = perturbation;
-            if !fault.allows_detours() {
-                symptoms.extend(guide.baseline.rewritten(steps.clone(), &after));
-                if fault.restarts() {
-                    symptoms.extend(guide.baseline.disrupted(steps.clone(), &after));
-                }
-            }
-            if matches!(fault, Fault::Restart {}) && steps.is_empty() {
-                symptoms.extend(guide.baseline.restored(before, &after));
-            }
-            let losses = Losses::new(before, &after, |id| self.deleted_child.as_ref() == Some(id));
-            symptoms.retain(|symptom| !losses.is_rendered(symptom, rendered, &guide.baseline));
-            symptoms.retain(|symptom| losses.includes(symptom) || !fault.explains(symptom));
-            if let Some(halted) = guide.halted.get(&(steps.end - 1)) {
-                let is_halted = |object: &Id| halted.iter().any(|id| object.stands_for(id));
-                symptoms.retain(|symptom| {
-                    !(symptom.object().is_some_and(is_halted) && guide.baseline.is_unfinished_work(*step, symptom))
-                });
-            }
-            Symptom::sort(&mut symptoms);
+        let after = &state.journal.checkpoint();
+        let baseline = &guide.baseline;
+        let halted = guide.halted.get(&(steps.end - 1));
+        let transition = Transition { baseline, steps, before, after, deleted_child: self.deleted_child.as_ref() };
+        let trial = self.trial.filter(|_| state.is_injected);
+        let mut judgement =
+            transition.judge(trial.map(|trial| &trial.perturbation.fault), self.runner.rules.strictness);
+        if let Some(Trial { perturbation, rendered, .. }) = trial {
+            let losses = transition.losses();
+            let is_halted = |object: &Id| halted.into_iter().flatten().any(|id| object.stands_for(id));
+            judgement.symptoms.retain(|symptom| {
+                let is_abandoned =
+                    symptom.object().is_some_and(is_halted) && baseline.is_unfinished_work(perturbation.step, symptom);
+                !is_abandoned && !losses.is_rendered(symptom, rendered, baseline)
+            });
         }
-        symptoms
+        judgement
     }
 
     /// Returns how long a state with this worst symptom has to last.

@@ -244,7 +244,7 @@ impl Journal {
         let effect = match &previous {
             None => Effect::Created,
             Some(_) if event.value.is_none() => Effect::Deleted,
-            Some(previous) if previous.fields == object.fields => return,
+            Some(previous) if !self.rules.is_change(previous, &object) => return,
             Some(previous) => {
                 for (path, old, _) in differing(&previous.fields, &object.fields).filter(|_| !object.is_derived) {
                     self.recent.updated.insert((object.id.clone(), path.clone()));

@@ -1,5 +1,6 @@
 //! Decides which requests of the operator never succeed.
 
+use crate::checks::Strictness;
 use crate::state::{flatten, is_within, text};
 use apiserver::request::Verb;
 use http::StatusCode;
@@ -46,6 +47,8 @@ struct Failure {
     fields: BTreeSet<String>,
     /// Whether the server rejects the content. If the operator sends it again, no other write has made up for it.
     is_invalid: bool,
+    /// Whether it changes an object that does not exist, which may be optional.
+    is_missing: bool,
     /// Whether it was rejected, and no request with its purpose has succeeded since.
     is_open: bool,
     /// Whether it was still recurring at the end of a step.
@@ -67,6 +70,10 @@ impl Attempt<'_> {
             404 => self.verb == Verb::Create && subresource.is_none(),
             _ => false,
         }
+    }
+
+    fn changes_missing_object(&self) -> bool {
+        self.status == StatusCode::NOT_FOUND && matches!(self.verb, Verb::Update | Verb::Patch)
     }
 
     pub fn description(&self) -> String {
@@ -99,7 +106,7 @@ impl Rejections {
     pub(super) fn note(&mut self, attempt: &Attempt<'_>) {
         // A create gets 409 if its object exists already, which is its purpose.
         let is_conflict = attempt.status == StatusCode::CONFLICT && attempt.verb != Verb::Create;
-        if attempt.is_rejected() || is_conflict {
+        if attempt.is_rejected() || is_conflict || attempt.changes_missing_object() {
             self.note_failure(attempt);
         } else if attempt.status.is_success() {
             self.note_success(attempt);
@@ -132,8 +139,9 @@ impl Rejections {
     }
 
     /// Describes the requests whose purpose no later request has achieved.
-    pub fn unresolved(&self) -> BTreeSet<String> {
+    pub fn unresolved(&self, strictness: Strictness) -> BTreeSet<String> {
         let failures = self.failures.values().flatten().filter(|failure| failure.is_open || failure.is_persistent);
+        let failures = failures.filter(|failure| strictness == Strictness::Strict || !failure.is_missing);
         failures.map(|failure| failure.description.clone()).collect()
     }
 
@@ -149,6 +157,7 @@ impl Rejections {
             fields,
             is_invalid: matches!(attempt.verb, Verb::Update | Verb::Patch)
                 && matches!(attempt.status.as_u16(), 400 | 413 | 422 | 500),
+            is_missing: attempt.changes_missing_object(),
             is_open: attempt.is_rejected(),
             is_persistent: earlier.is_some_and(|failure| failure.is_persistent),
             is_recent: true,
@@ -179,7 +188,7 @@ mod tests {
 
     /// Parses words of the form `REQUEST:STATUS`. Any request but `create` and `update` is a patch of that field.
     /// Each `.` is 100ms of idle time, `!` is a change, and `>` ends a step.
-    fn is_unresolved(words: &str) -> bool {
+    fn parse(words: &str) -> Rejections {
         let mut rejections = Rejections::default();
         for word in words.split_whitespace().chain([">"]) {
             match word.split_once(':') {
@@ -199,7 +208,24 @@ mod tests {
                 }),
             }
         }
-        !rejections.unresolved().is_empty()
+        rejections
+    }
+
+    fn is_unresolved(words: &str) -> bool {
+        !parse(words).unresolved(Strictness::Strict).is_empty()
+    }
+
+    #[test]
+    fn a_write_to_a_missing_object_counts_only_if_it_keeps_recurring_at_rest() {
+        for (words, expected) in [
+            ("a:404 ... a:404 ...", true),
+            ("update:404 ... update:404 ...", true),
+            ("a:404 ......", false),
+            ("a:404 ... a:404 > create:201", false),
+        ] {
+            assert_eq!(is_unresolved(words), expected, "{words}");
+            assert!(parse(words).unresolved(Strictness::Lenient).is_empty(), "{words}");
+        }
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::{Search, uses_samples};
 use crate::evidence;
-use crate::perturbation::Fault;
+use crate::perturbation::{Fault, Perturbation};
 use crate::reference::{self, Reference};
 use crate::report::{obstacle, rejections};
 use crate::rig::Activity;
@@ -38,6 +38,9 @@ impl Search<'_> {
             && let Some(requests) = rejections(&runs[0])
         {
             self.warn(format!("the server rejected {requests} without any fault"));
+        }
+        for request in &runs[0].tolerated {
+            self.outcome.lock().hints.insert(format!("the operator keeps repeating {request} without any fault"));
         }
         let never_ready = evidence::never_ready(&runs[0]);
         let evidence = runs.iter().map(|run| evidence::of(&reference.sequence.actions, run)).max();
@@ -76,6 +79,17 @@ impl Search<'_> {
         for kind in self.runner.scenario.data_kinds.iter().filter(|_| is_given) {
             if !objects().any(|object| object.id.kind.eq_ignore_ascii_case(kind)) {
                 self.warn(format!("--data-kind {kind} matches no object"));
+            }
+        }
+    }
+
+    /// Records the differences that a fault has caused in a run that passes, each with its first perturbation.
+    pub(super) fn note_hints(&self, run: &Recording, perturbation: &Perturbation) {
+        let mut hinted = self.hinted.lock();
+        for difference in &run.hints {
+            if !hinted.iter().any(|known| known.is_same_harm(difference)) {
+                hinted.push(difference.clone());
+                self.outcome.lock().hints.insert(format!("this may be intended: {difference} if {perturbation}"));
             }
         }
     }

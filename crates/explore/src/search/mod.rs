@@ -116,7 +116,13 @@ pub fn investigate(
             return Err(Error::Expected("a webhook that names a Service in the setup, because of --webhooks"));
         }
     }
-    let rules = Rules { ignore: scenario.ignore.clone(), data_kinds: scenario.data_kinds.clone(), ..Rules::default() };
+    let recorded = if let Scope::Replay(replay) = options.scope { Some(replay.strictness()) } else { None };
+    let rules = Rules {
+        ignore: scenario.ignore.clone(),
+        data_kinds: scenario.data_kinds.clone(),
+        strictness: checks.strictness(recorded),
+        ..Rules::default()
+    };
     let runner = Runner {
         rules: rules.with_literals(&inputs::text(&setup)).with_literals(&inputs::text(&actions)),
         environment,
@@ -130,8 +136,16 @@ pub fn investigate(
         runs: AtomicUsize::new(0),
     };
     let jobs = AtomicUsize::new(options.jobs);
-    let search =
-        Search { runner, scenario, checks, options, jobs, started: Instant::now(), outcome: Mutex::new(outcome) };
+    let search = Search {
+        runner,
+        scenario,
+        checks,
+        options,
+        jobs,
+        started: Instant::now(),
+        outcome: Mutex::new(outcome),
+        hinted: Mutex::default(),
+    };
     search.run(Sequence { actions, first_new: 0 })
 }
 
@@ -155,6 +169,8 @@ struct Search<'a> {
     jobs: AtomicUsize,
     started: Instant,
     outcome: Mutex<Outcome>,
+    /// The differences after faults that have a hint.
+    hinted: Mutex<Vec<Symptom>>,
 }
 
 impl Search<'_> {
@@ -411,7 +427,10 @@ impl Search<'_> {
                 }
             }
         }
-        let Some(symptom) = run.symptoms.first().cloned() else { return Ok(true) };
+        let Some(symptom) = run.symptoms.first().cloned() else {
+            self.note_hints(&run, perturbation);
+            return Ok(true);
+        };
         if !is_known(&symptom) {
             if let Some(failure) = reference.extend(&self.runner)? {
                 self.unrepeated(&failure, "without any fault");
@@ -466,7 +485,7 @@ impl Search<'_> {
     fn replay(&self, actions: &[Action]) -> Replay {
         let mut checks = Checks { edits: 0, seed: 0, ..self.checks.clone() };
         checks.oracles.retain(|oracle| matches!(oracle, Oracle::Restart | Oracle::Repair));
-        Replay::new(self.scenario, checks, actions)
+        Replay::new(self.scenario, checks, self.runner.rules.strictness, actions)
     }
 
     fn replay_without_fault(&self, actions: &[Action], run: &Recording) -> Replay {

@@ -4,7 +4,7 @@ use super::generated::{Generated, mismatched_copies, misrendered};
 use super::loss::Losses;
 use super::names::Names;
 use super::view::{View, count, shown};
-use super::{Fields, Id, Object, Symptom, differing, is_within, text};
+use super::{Fields, Id, ORDER, Object, Symptom, differing, is_within, text};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -29,6 +29,18 @@ pub(crate) struct Checkpoint {
 impl Checkpoint {
     pub fn mentioned(&self) -> impl Iterator<Item = &Object> {
         self.objects.iter().chain(&self.created).chain(&self.deleted).map(Arc::as_ref)
+    }
+
+    /// Returns whether an object was added or removed, even briefly, or now differs outside its status and metadata.
+    pub fn is_reconfigured_since(&self, before: &Checkpoint) -> bool {
+        let [old, new] = [before, self].map(|state| {
+            let mut objects = Vec::from_iter(state.objects.iter().map(|object| {
+                (object.stable_id(), configuration(&object.fields), object.digests.get(Object::TEMPLATE))
+            }));
+            objects.sort_by(|a, b| a.0.cmp(&b.0));
+            objects
+        });
+        old != new || self.created.iter().any(|object| old.iter().all(|(id, ..)| *id != object.stable_id()))
     }
 
     /// Returns the objects that some resources own, directly or indirectly.
@@ -103,26 +115,58 @@ impl Baseline {
         self.generated().rewritten(steps, &View::new(after, &self.names))
     }
 
-    /// Finds the Pods that the operator has stopped during `steps`, although every reference leaves them running.
-    /// Without any step, it also finds the other deleted objects, except for those of the operator's first start.
-    pub fn disrupted(&self, steps: Range<usize>, after: &Checkpoint) -> Vec<Symptom> {
+    /// Finds the workloads whose Pods the operator has stopped during `steps`, although every reference leaves them running.
+    pub fn stopped(&self, steps: Range<usize>, after: &Checkpoint) -> Vec<Id> {
+        View::new(after, &self.names).stopped.into_iter().filter(|id| self.keeps_running(id, &steps)).collect()
+    }
+
+    /// Returns whether a workload exists before `steps`, and no reference reconfigures it or stops its Pods in them.
+    pub fn is_unchanged(&self, workload: &Id, steps: Range<usize>) -> bool {
+        let mut pairs = self.runs.iter().flat_map(|run| run[steps.start.saturating_sub(1)..steps.end].windows(2));
+        self.keeps_running(workload, &steps)
+            && pairs.all(|pair| {
+                pair[0].fields.get(workload).map(configuration) == pair[1].fields.get(workload).map(configuration)
+            })
+    }
+
+    fn keeps_running(&self, workload: &Id, steps: &Range<usize>) -> bool {
         let during = || self.runs.iter().flat_map(|run| &run[steps.clone()]);
-        let is_steady = |id: &Id| {
-            let template = (id.clone(), Object::TEMPLATE.to_owned());
-            let finals = self.runs.iter().map(|run| &run[steps.end - 1]);
-            during().chain(finals).all(|view| view.counts.contains_key(id))
-                && !during().any(|view| view.stopped.contains(id) || view.renewed.contains_key(&template))
-        };
-        let pods = |id: Id| match id.builtin_kind() {
-            "Pod" => id,
-            _ => Id { group: String::new(), kind: "Pod".to_owned(), name: format!("{}-*", id.name), ..id },
-        };
-        let stopped = View::new(after, &self.names).stopped.into_iter().filter(is_steady).map(pods);
+        let template = (workload.clone(), Object::TEMPLATE.to_owned());
+        let finals = self.runs.iter().map(|run| &run[steps.end - 1]);
+        during().chain(finals).all(|view| view.counts.contains_key(workload))
+            && !during().any(|view| view.stopped.contains(workload) || view.renewed.contains_key(&template))
+    }
+
+    /// Finds the objects that were deleted at rest, except for those of the operator's first start.
+    pub fn removed(&self, after: &Checkpoint) -> Vec<Symptom> {
         let aliases = self.names.aliases(after.mentioned());
         let is_old = |object: &&Arc<Object>| after.created.iter().all(|new| new.uid != object.uid);
         let deleted = after.deleted.iter().filter(is_old).map(|object| aliases.id(&object.id));
-        let deleted = deleted.filter(|id| steps.is_empty() && !self.runs[0][0].counts.contains_key(id));
-        stopped.chain(deleted).map(|object| Symptom::Deleted { object }).collect()
+        deleted
+            .filter(|id| !self.runs[0][0].counts.contains_key(id))
+            .map(|object| Symptom::Deleted { object })
+            .collect()
+    }
+
+    /// Returns whether version 0.4.0 accepted a symptom of `steps`, and a correct operator can have it.
+    pub fn may_be_harmless(&self, symptom: &Symptom, steps: &Range<usize>, after: &Checkpoint) -> bool {
+        let actual = || View::new(after, &self.names);
+        match symptom {
+            // The object holds no data.
+            Symptom::Deleted { object } => !actual().deleted.contains(object),
+            Symptom::Regenerated { object, field } => {
+                let path = format!(".{field}");
+                is_bookkeeping(&path) || self.generated().is_from_start(object, &path, &actual())
+            }
+            Symptom::Field { field, .. } if field.ends_with(ORDER) => true,
+            // A generated label or annotation is outdated, but not empty.
+            Symptom::Field { object, field, actual: Some(value), .. } if is_within(field, "metadata") => {
+                let is_random =
+                    |end: usize| self.generated().is_random(end.saturating_sub(1), object, &format!(".{field}"));
+                object.builtin_kind() != "Secret" && value != "\"\"" && is_random(steps.start) && is_random(steps.end)
+            }
+            _ => false,
+        }
     }
 
     /// Finds the fields that were changed and then restored, and the objects that were created and then deleted. An
@@ -132,9 +176,8 @@ impl Baseline {
         for (name, new) in self.named(after) {
             let Some(old) = before.objects.iter().find(|old| old.uid == new.uid) else { continue };
             for (_, path) in after.updated.iter().filter(|(id, _)| *id == new.id) {
-                let is_progress = is_within(path, ".status") || is_within(path, ".metadata");
                 let is_restored = old.fields.get(path) == new.fields.get(path);
-                if is_restored && !is_progress && !self.generated().is_own(&name, path) {
+                if is_restored && !is_bookkeeping(path) && !self.generated().is_own(&name, path) {
                     symptoms.push(Symptom::Regenerated { object: name.clone(), field: shown(path) });
                 }
             }
@@ -215,6 +258,15 @@ impl Baseline {
     }
 }
 
+/// Returns whether a field is one in which an operator may record its progress.
+fn is_bookkeeping(path: &str) -> bool {
+    is_within(path, ".status") || is_within(path, ".metadata")
+}
+
+fn configuration(fields: &Fields) -> Vec<(&String, &Value)> {
+    fields.iter().filter(|(path, _)| !is_bookkeeping(path)).collect()
+}
+
 fn compare_objects(actual: &View, expected: &[&View]) -> Vec<Symptom> {
     let mut symptoms = misrendered(actual, expected);
     for (object, count, expected) in outliers(actual, expected, |view| &view.counts) {
@@ -266,6 +318,9 @@ fn outliers(actual: &View, expected: &[&View], of: fn(&View) -> &BTreeMap<Id, us
 mod tests {
     use super::super::Rules;
     use super::*;
+    use crate::checks::Strictness;
+    use crate::judgement::Transition;
+    use crate::perturbation::Fault;
     use base64::prelude::{BASE64_STANDARD, Engine};
     use serde_json::json;
 
@@ -418,7 +473,11 @@ mod tests {
             (&steady, 1..2, &checkpoint("-ConfigMap/b"), ""),
         ] {
             let baseline = Baseline::new(&[&[checkpoint("ConfigMap/own"), reference.clone()]], None);
-            assert_eq!(baseline.disrupted(steps, actual).iter().map(Symptom::to_string).collect::<String>(), expected);
+            let transition =
+                Transition { baseline: &baseline, steps, before: &steady, after: actual, deleted_child: None };
+            let mut symptoms = transition.judge(Some(&Fault::Restart {}), Strictness::Strict).symptoms;
+            symptoms.retain(Symptom::is_final);
+            assert_eq!(symptoms.iter().map(Symptom::to_string).collect::<String>(), expected);
         }
     }
 

@@ -6,6 +6,7 @@ use super::loss::is_secret_value;
 use super::object::mask;
 use super::view::{View, shown};
 use super::{Id, Object, Symptom, differing, is_within, text};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -108,14 +109,33 @@ impl Generated<'_> {
         changed.map(|(id, path, _)| Symptom::Regenerated { object: id.clone(), field: shown(path) }).collect()
     }
 
-    /// Returns whether `new` replaces a generated value, which is one on which the references disagree after `step`.
+    /// Returns whether the references disagree on a string after `step`.
+    pub fn is_random(&self, step: usize, id: &Id, path: &str) -> bool {
+        self.runs.iter().filter_map(|run| run[step].get(id, path)?.as_str()).collect::<BTreeSet<_>>().len() > 1
+    }
+
+    /// Returns whether a value is in a Secret that the operator creates when it starts, or quotes such a value outside
+    /// Secrets and Pod templates.
+    pub fn is_from_start(&self, id: &Id, path: &str, actual: &View) -> bool {
+        let is_early = |secret: &Id| self.runs.iter().any(|run| run[0].created.contains_key(secret));
+        if is_secret_value(id, path) {
+            return is_early(id);
+        }
+        let Some(text) = actual.plaintext(id, path).filter(|_| !is_within(path, Object::TEMPLATE)) else {
+            return false;
+        };
+        let sources = actual.secret_values().filter(|(secret, ..)| is_early(secret));
+        let mut quotes = sources.filter_map(|(secret, key, _)| actual.plaintext(secret, key));
+        quotes.any(|quote| quote.len() >= MIN_QUOTE && (text.contains(quote) || text == BASE64_STANDARD.encode(quote)))
+    }
+
+    /// Returns whether `new` replaces a value that is random after `step`.
     fn is_regenerated(&self, step: usize, id: &Id, path: &str, old: &str, new: &str) -> bool {
-        let values: BTreeSet<&str> = self.runs.iter().filter_map(|run| run[step].get(id, path)?.as_str()).collect();
         // A status also has messages and times. An identifier keeps its length.
         let is_identifier = old.len() == new.len() && !old.contains([' ', ':']);
         // A number may be a counter, or the copy of a resourceVersion.
         let is_number = old.parse::<i64>().is_ok();
-        values.len() > 1
+        self.is_random(step, id, path)
             && old != new
             && !is_number
             && !old.is_empty()
@@ -223,7 +243,6 @@ pub(super) fn misrendered(actual: &View, expected: &[&View]) -> Vec<Symptom> {
 mod tests {
     use super::super::{Baseline, Checkpoint, Losses, Rules};
     use super::*;
-    use base64::prelude::{BASE64_STANDARD, Engine};
     use serde_json::json;
     use std::sync::Arc;
 

@@ -3,6 +3,7 @@
 use super::exact::Exact;
 use super::order::{ORDER, order_field, ordered_lists};
 use super::{Fields, Ignore, differing, flatten_pruned, is_within};
+use crate::checks::Strictness;
 use confidential::{Exposure, mentions_secret};
 use kinds::internal::prerelease::all_groups;
 use regex::{Captures, Regex};
@@ -206,6 +207,7 @@ impl Change {
 pub(crate) struct Rules {
     pub ignore: Vec<Ignore>,
     pub data_kinds: Vec<String>,
+    pub strictness: Strictness,
     /// The UUIDs and times that the user has written. They are the same in every run, so they are compared.
     pub literals: BTreeSet<String>,
     /// The schemas of the installed CRDs, by apiVersion and kind.
@@ -224,6 +226,12 @@ impl Rules {
             let kind = text(&spec["names"]["kind"]).to_owned();
             self.schemas.insert((api_version, kind), version["schema"]["openAPIV3Schema"].clone());
         }
+    }
+
+    /// Returns whether an update counts as a write, which delays the end of its step and is a place for faults.
+    pub fn is_change(&self, old: &Object, new: &Object) -> bool {
+        differing(&old.fields, &new.fields)
+            .any(|(path, ..)| self.strictness == Strictness::Strict || !path.ends_with(ORDER))
     }
 
     /// Adds the literals in a text of the user.

@@ -57,6 +57,7 @@ fn is_ordered(path: &str, schema: Option<&Value>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::super::Rules;
+    use crate::checks::Strictness;
     use serde_json::json;
 
     #[test]
@@ -79,9 +80,10 @@ mod tests {
             let [first, second] = [["a", "b"], ["b", "a"]].map(|names| {
                 let items = names.map(|name| json!({"name": name}));
                 let object = json!({"apiVersion": version, "kind": "Db", "metadata": {}, parent: {list: items}});
-                rules.reduce(object).unwrap().fields
+                rules.reduce(object).unwrap()
             });
-            assert_eq!(first != second, expected, "{version} {parent}.{list} {ignore}");
+            assert_eq!(rules.is_change(&first, &second), expected, "{version} {parent}.{list} {ignore}");
+            assert!(!Rules { strictness: Strictness::Lenient, ..rules }.is_change(&first, &second));
         }
     }
 }

@@ -32,6 +32,15 @@ impl Symptom {
         Symptom::StepFailed { step: format!("{INVARIANT}{invariant}"), message: commit }
     }
 
+    /// Returns the symptom of a Pod that was stopped, or of such Pods of a workload.
+    pub(crate) fn stopped_pods(id: Id) -> Symptom {
+        let object = match id.builtin_kind() {
+            "Pod" => id,
+            _ => Id { group: String::new(), kind: "Pod".to_owned(), name: format!("{}-*", id.name), ..id },
+        };
+        Symptom::Deleted { object }
+    }
+
     /// Returns the invariant that is violated.
     pub(crate) fn invariant(&self) -> Option<&str> {
         if let Symptom::StepFailed { step, .. } = self { step.strip_prefix(INVARIANT) } else { None }

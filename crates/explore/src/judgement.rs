@@ -1,0 +1,222 @@
+//! Decides which differences of a run with a fault are symptoms, and which are only hints.
+
+use crate::checks::Strictness;
+use crate::perturbation::Fault;
+use crate::state::{Baseline, Checkpoint, Id, Losses, Readiness, Symptom, is_within};
+use std::ops::Range;
+
+/// The differences between a run and its references.
+#[derive(Default)]
+pub(crate) struct Judgement {
+    /// Those that fail the run, the worst first.
+    pub symptoms: Vec<Symptom>,
+    /// Those that may be intended.
+    pub hints: Vec<Symptom>,
+}
+
+/// A part of a run, which went from `before` to `after` while it took `steps`.
+pub(crate) struct Transition<'a> {
+    pub baseline: &'a Baseline,
+    pub steps: Range<usize>,
+    pub before: &'a Checkpoint,
+    pub after: &'a Checkpoint,
+    /// The object that the fault has deleted.
+    pub deleted_child: Option<&'a Id>,
+}
+
+/// The significance of a difference.
+#[derive(Debug, PartialEq, Eq)]
+enum Weight {
+    Expected,
+    Hint,
+    Harm,
+}
+
+impl Transition<'_> {
+    pub fn losses(&self) -> Losses<'_> {
+        Losses::new(self.before, self.after, |id| self.deleted_child == Some(id))
+    }
+
+    /// Applies every oracle. `fault` is the one that has been injected so far.
+    pub fn judge(&self, fault: Option<&Fault>, strictness: Strictness) -> Judgement {
+        let Transition { baseline, steps, before, after, .. } = self;
+        let mut differences = baseline.judge(steps.clone(), before, after);
+        let mut judgement = Judgement::default();
+        if let Some(fault) = fault {
+            if !fault.allows_detours() {
+                differences.extend(baseline.rewritten(steps.clone(), after));
+            }
+            if matches!(fault, Fault::Restart {}) && steps.is_empty() {
+                differences.extend(baseline.restored(before, after));
+                differences.extend(baseline.removed(after));
+            }
+            if fault.restarts() {
+                for workload in baseline.stopped(steps.clone(), after) {
+                    let list = if self.may_stop(fault, &workload) { &mut judgement.hints } else { &mut differences };
+                    list.push(Symptom::stopped_pods(workload));
+                }
+            }
+        }
+        let losses = self.losses();
+        for difference in differences {
+            let weight = match fault {
+                _ if strictness == Strictness::Lenient && baseline.may_be_harmless(&difference, steps, after) => {
+                    Weight::Hint
+                }
+                Some(fault) if !losses.includes(&difference) => weigh(fault, &difference),
+                _ => Weight::Harm,
+            };
+            match weight {
+                Weight::Expected => {}
+                Weight::Hint => judgement.hints.push(difference),
+                Weight::Harm => judgement.symptoms.push(difference),
+            }
+        }
+        Symptom::sort(&mut judgement.symptoms);
+        judgement
+    }
+
+    /// Returns whether a fault can give a correct operator a reason to stop the Pods of a workload.
+    fn may_stop(&self, fault: &Fault, workload: &Id) -> bool {
+        match fault {
+            Fault::StaleRestart { from, .. } => !self.baseline.is_unchanged(workload, *from..self.steps.end),
+            // The new version may roll out a configuration, or run a migration.
+            Fault::Upgrade {} => self.after.is_reconfigured_since(self.before),
+            _ => false,
+        }
+    }
+}
+
+/// Returns the significance of a difference that loses no data.
+fn weigh(fault: &Fault, difference: &Symptom) -> Weight {
+    let Some(object) = difference.object() else { return Weight::Harm };
+    match (fault, difference) {
+        // A new version or a new child may need a migration.
+        (Fault::Upgrade {} | Fault::DeletedChild { .. }, _) if object.builtin_kind() == "Job" => Weight::Expected,
+        (Fault::DeletedChild { .. }, Symptom::Deleted { .. }) => Weight::Expected,
+        (_, Symptom::Regenerated { .. }) if fault.deletes(object) => Weight::Expected,
+        (Fault::DeletedChild { .. }, _) if !fault.deletes(object) && may_follow_repair(difference) => Weight::Hint,
+        _ => Weight::Harm,
+    }
+}
+
+/// Returns whether a difference in another object may be a record of a repair, or refer to the new child.
+fn may_follow_repair(difference: &Symptom) -> bool {
+    match difference {
+        Symptom::Field { field, .. } if is_within(field, "status") => !Readiness::is_lost(difference),
+        Symptom::Field { field, .. } if field.contains("metadata.annotations.") => true,
+        // The references can agree on an address or a node by chance, and any string can quote those.
+        Symptom::Field { actual: Some(actual), expected: Some(_), .. } => actual.starts_with('"'),
+        Symptom::Regenerated { .. } => true,
+        _ => difference.surplus().is_some(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::Rules;
+    use base64::prelude::{BASE64_STANDARD, Engine};
+    use serde_json::{Value, json};
+
+    /// Parses steps, which `>` separates, of `KIND:PATH=VALUE` words. `#` is a random word, a comma separates the names
+    /// of items, and the word `stop` stops the Pods of the first object.
+    fn run(steps: &str, seed: u8) -> Vec<Checkpoint> {
+        let object = |word: &str| {
+            let (kind, field) = word.split_once(':')?;
+            let (path, value) = field.split_once('=')?;
+            let version = if kind == "Db" { "a.io/v1" } else { "v1" };
+            let mut object = json!({"apiVersion": version, "kind": kind, "metadata": {"name": "a", "uid": kind}});
+            *path.split('.').fold(&mut object, |parent, key| &mut parent[key]) = match kind {
+                "Secret" => BASE64_STANDARD.encode(value).into(),
+                _ if value.contains(',') => value.split(',').map(|name| json!({"name": name})).collect(),
+                _ => value.parse().unwrap_or_else(|_| Value::from(value)),
+            };
+            Rules::default().reduce(object).map(Into::into)
+        };
+        let step = |words: &str| {
+            let mut state = Checkpoint { objects: words.split(' ').filter_map(object).collect(), ..Default::default() };
+            state.stopped.extend(words.contains("stop").then(|| state.objects[0].id.clone()));
+            state
+        };
+        let mut states: Vec<_> = steps.replace('#', &format!("password{seed}")).split('>').map(step).collect();
+        states[0].created = states[0].objects.clone();
+        states
+    }
+
+    /// Returns the worst weight of a fault that leads from the first state of `actual` to the second, after all steps.
+    fn weight(reference: &str, actual: &str, fault: &Fault, strictness: Strictness) -> Weight {
+        let baseline = &Baseline::new(&[&run(reference, 1), &run(reference, 2)], None);
+        let [before, after] = &run(actual, 3)[..] else { panic!("{actual}") };
+        let end = reference.split('>').count();
+        let steps = if fault.is_at_rest() { end..end } else { end - 1..end };
+        match (Transition { baseline, steps, before, after, deleted_child: None }).judge(Some(fault), strictness) {
+            Judgement { symptoms, .. } if !symptoms.is_empty() => Weight::Harm,
+            Judgement { hints, .. } if !hints.is_empty() => Weight::Hint,
+            _ => Weight::Expected,
+        }
+    }
+
+    #[test]
+    fn a_released_command_line_fails_only_if_its_pass_was_false() {
+        for (start, usual, actual, expected) in [
+            ("Secret:data.k=#", "Secret:data.k=#", "Secret:data.k=new#", Weight::Hint),
+            ("Secret:data.k=#", "Secret:data.k=# Db:spec.k=#", "Secret:data.k=new# Db:spec.k=new#", Weight::Hint),
+            ("Secret:data.k=#", "Secret:data.k=# Db:spec.k=#", "Secret:data.k=new# Db:spec.k=#", Weight::Harm),
+            ("", "Secret:data.k=#", "Secret:data.k=new#", Weight::Harm),
+            ("", "Db:spec.initContainers=a,b", "Db:spec.initContainers=b,a", Weight::Hint),
+            ("", "Db:status.leader=#1", "Db:status.leader=#2", Weight::Hint),
+            ("", "Db:metadata.labels.by=#1", "Db:metadata.labels.by=#2", Weight::Hint),
+            ("", "Db:metadata.labels.by=#1", "Db:metadata.labels.by=", Weight::Harm),
+            ("", "ConfigMap:data.id=#1", "ConfigMap:data.id=#2", Weight::Harm),
+            ("", "Deployment:spec.template.id=#1", "Deployment:spec.template.id=#2", Weight::Harm),
+            ("", "Deployment:spec.replicas=1", "Deployment:spec.replicas=1 stop", Weight::Hint),
+        ] {
+            let weights = [Strictness::Lenient, Strictness::Strict].map(|strictness| {
+                weight(&[start, usual, usual].join(">"), &[usual, actual].join(">"), &Fault::Downtime {}, strictness)
+            });
+            assert_eq!(weights, [expected, Weight::Harm], "{actual}");
+        }
+        for (path, expected) in [("metadata.labels.by", Weight::Hint), ("spec.checksum", Weight::Harm)] {
+            let reference = format!("> Db:{path}=#1 > Db:{path}=#2");
+            let outdated = format!("Db:{path}=#1 > Db:{path}=#1");
+            assert_eq!(weight(&reference, &outdated, &Fault::Downtime {}, Strictness::Lenient), expected, "{path}");
+        }
+    }
+
+    #[test]
+    fn only_another_configuration_is_a_reason_to_stop_pods() {
+        let stale = Fault::StaleRestart { resource: None, from: 2, before: None };
+        for (fault, reference, actual, expected) in [
+            (&stale, "> @2 > @2", "@2 > @2 stop", Weight::Harm),
+            (&stale, "> @1 > @2", "@2 > @2 stop", Weight::Hint),
+            (&stale, "> > @2", "@2 > @2 stop", Weight::Hint),
+            (&stale, "> @2 > @2 stop", "@2 > @2 stop", Weight::Hint),
+            (&Fault::Upgrade {}, "> @2 Db:status.v=2", "@2 Db:status.v=1 > @2 Db:status.v=2 stop", Weight::Harm),
+            (&Fault::Upgrade {}, "> @2 Db:spec.v=2", "@2 Db:spec.v=1 > @2 Db:spec.v=2 stop", Weight::Hint),
+            (&Fault::Upgrade {}, "> @2", "@2 > @2 Job:spec.v=1 stop", Weight::Hint),
+            (&Fault::Upgrade {}, "> @2", "@3 > @2 stop", Weight::Hint),
+        ] {
+            let [reference, actual] = [reference, actual].map(|text| text.replace('@', "Deployment:spec.replicas="));
+            assert_eq!(weight(&reference, &actual, fault, Strictness::Strict), expected, "{reference}: {actual}");
+        }
+    }
+
+    #[test]
+    fn a_repair_must_not_break_another_object() {
+        let fault = Fault::DeletedChild { group: String::new(), kind: "ConfigMap".into(), object: "a".into() };
+        for (usual, actual, expected) in [
+            ("Deployment:spec.replicas=2", "Deployment:spec.replicas=0", Weight::Harm),
+            ("Deployment:spec.replicas=2", "", Weight::Harm),
+            ("Db:status.phase=Ready", "Db:status.phase=Failed", Weight::Harm),
+            ("Secret:data.k=#1 ConfigMap:data.k=#1", "Secret:data.k=#1 ConfigMap:data.k=#2", Weight::Harm),
+            ("Db:status.repairs=0", "Db:status.repairs=1", Weight::Hint),
+            ("Db:spec.peer=10.0.0.1", "Db:spec.peer=10.0.0.2", Weight::Hint),
+            ("ConfigMap:data.id=#1", "ConfigMap:data.id=#2", Weight::Expected),
+            ("", "Job:spec.v=1", Weight::Expected),
+        ] {
+            let found = weight(&format!("> {usual}"), &[usual, actual].join(">"), &fault, Strictness::Strict);
+            assert_eq!(found, expected, "{usual} > {actual}");
+        }
+    }
+}
