@@ -6,9 +6,10 @@
 use jiff::Timestamp;
 use object::{Map, Value, json, map};
 
-use crate::displaced::{is_namespace, metadata};
+use crate::displaced::is_namespace;
 use crate::managed;
 use crate::names::{APPLIED_KEYS, applied_keys_of, is_keeper_manager, is_replication_manager, is_tracking_label};
+use crate::tracking::metadata;
 
 const FIELDS: [&str; 2] = ["labels", "annotations"];
 

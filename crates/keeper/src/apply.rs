@@ -52,8 +52,6 @@ impl Attempt {
 struct Plan<'a> {
     live: Option<&'a Value>,
     created: bool,
-    /// The write must find the object as it was read.
-    exact: bool,
 }
 
 impl Work<'_> {
@@ -249,7 +247,7 @@ impl Work<'_> {
             Ok(Some(message)) => return Attempt::done(self.failed(item.clone(), &message)),
             Err(error) => return Attempt::done(self.request_failed(item.clone(), "reading claims failed", &error)),
         }
-        let plan = Plan { live, created, exact: conditional || (live.is_some() && !created) };
+        let plan = Plan { live, created };
         let written = match self.write(target, desired, &plan, rivals).await {
             Ok(written) => written,
             Err(error) if cluster::is_namespace_gone(&error) => return Attempt::done(Done::dropped(0)),
@@ -340,7 +338,8 @@ impl Work<'_> {
     fn hindrance(&self, item: &Item, desired: &Desired, live: Option<&Value>) -> Option<Done> {
         let live_version = live.map_or("", |live| live.meta_str("resourceVersion"));
         if desired.rendered_from.as_ref().is_some_and(|version| version != live_version) {
-            return Some(self.failed(item.clone(), "the object changed since it was read for the template"));
+            let outdated = self.failed(item.clone(), "the object changed since it was read for the template");
+            return Some(Done { retry_after: Some(self.retry_delay(item)), ..outdated });
         }
         // A permit would become the creator, and would delete the object at its expiry even if the owner has applied it again.
         let was_adopted = item.state.last_apply.is_some() && !item.state.created;
@@ -401,9 +400,10 @@ impl Work<'_> {
         if !item.identity.namespace.is_empty() {
             object.set_at(&["metadata", "namespace"], item.identity.namespace.clone().into());
         }
-        if let Some(live) = plan.live.filter(|_| plan.exact) {
+        let depends_on_live = desired.condition.is_some() || desired.rendered_from.is_some();
+        if let Some(live) = plan.live.filter(|_| depends_on_live || !plan.created) {
             object.set_at(&["metadata", "uid"], live.meta_str("uid").into());
-            if desired.condition.is_some() {
+            if depends_on_live {
                 object.set_at(&["metadata", "resourceVersion"], live.meta_str("resourceVersion").into());
             }
         }

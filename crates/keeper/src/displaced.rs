@@ -10,7 +10,7 @@ use object::{Map, Value, json, map};
 use crate::identity::Identity;
 use crate::names::{DISPLACED as PREFIX, Family, PERMIT_PREFIX, is_tracking_label, permit_uid};
 use crate::removal::scaling;
-use crate::tracking::{APPLICATION, Operations, operation};
+use crate::tracking::{APPLICATION, Operations, metadata, operation};
 use crate::{field_set, managed};
 
 /// One replaced value. Both values are null if the object already had the permit's, which a correction may replace later.
@@ -225,11 +225,6 @@ fn additions(object: &Value, live: &Value) -> Vec<Displaced> {
         }
     }
     added
-}
-
-/// Returns the `labels` or the `annotations` of an object.
-pub(crate) fn metadata<'a>(object: &'a Value, field: &str) -> impl Iterator<Item = (&'a str, &'a Value)> + use<'a> {
-    object.at(&["metadata", field]).and_then(Value::as_object).into_iter().flat_map(Map::iter)
 }
 
 fn annotation(manager: &str) -> Option<String> {

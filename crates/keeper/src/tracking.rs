@@ -133,14 +133,18 @@ fn forget_except(live: &Value, parent: &Parent, retained: Option<&str>) -> Opera
     let application = live.label(APPLICATION).filter(|value| Some(*value) == parent.family.application());
     let is_ours = |key: &str| is_tracking_label(key) || key == APPLICATION && application.is_some();
     remove_labels(live, |key| is_ours(key) && Some(key) != retained, &mut operations);
-    let annotations = live.at(&["metadata", "annotations"]).and_then(Value::as_object).into_iter().flat_map(Map::keys);
-    for key in annotations.filter(|key| is_tracking_annotation(key)) {
+    for (key, _) in metadata(live, "annotations").filter(|(key, _)| is_tracking_annotation(key)) {
         remove_at(live, "annotations", key, &mut operations);
     }
     if let Some(position) = owner_reference(live, parent) {
         operations.push(operation("remove", &["metadata", "ownerReferences", &position.to_string()], None));
     }
     guarded(live, operations)
+}
+
+/// Returns the `labels` or the `annotations` of an object.
+pub(crate) fn metadata<'a>(object: &'a Value, field: &str) -> impl Iterator<Item = (&'a str, &'a Value)> + use<'a> {
+    object.at(&["metadata", field]).and_then(Value::as_object).into_iter().flat_map(Map::iter)
 }
 
 /// The patch that takes the label of versions before server-side apply off an object.

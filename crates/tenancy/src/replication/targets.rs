@@ -398,8 +398,9 @@ impl<'a> Collector<'a> {
             place => tenancy.tenant_of(place).as_deref() == Some(tenant),
         };
         let mut rendered = render::raw_items(number, block, &names);
+        let mut context = Map::new();
         if !block.generators.is_empty() {
-            let mut context = self.loader.context(&block.context, &names, namespace, &may_read).await?;
+            context = self.loader.context(&block.context, &names, namespace, &may_read).await?;
             for (index, reference) in &block.context {
                 let loaded = context.get_mut(index).and_then(Value::as_array_mut);
                 loaded.into_iter().for_each(|loaded| loaded.retain(|source| self.is_source(reference, source, turn)));
@@ -454,10 +455,7 @@ impl<'a> Collector<'a> {
             }
             self.bytes += object::json::to_string(&target.object).len();
             check_size(self.desired.len() + 1 - self.start.0, self.bytes - self.start.1)?;
-            let rendered_from = match &block.condition {
-                Some(_) => self.loader.seen(&target.object).map(Into::into),
-                None => None,
-            };
+            let rendered_from = self.rendered_from(block, &context, &target.object).await?.map(Into::into);
             let mut desired = Desired {
                 object: target.object,
                 tenant: turn.tenant_name.into(),
@@ -473,6 +471,24 @@ impl<'a> Collector<'a> {
             self.desired.push(desired);
         }
         Ok(())
+    }
+
+    /// Returns the version of a target that its templates have seen, if it must not be applied to another. It is empty if they
+    /// have seen none. Other targets can be corrected by the next pass, and the parts of several tenants may write them in turn.
+    async fn rendered_from<'c>(
+        &self,
+        block: &Block,
+        context: &'c Map,
+        target: &Value,
+    ) -> Result<Option<&'c str>, String> {
+        let key = |object| Identity::of(object).map(|id| id.object());
+        let mut all = context.values().filter_map(Value::as_array).flatten();
+        let Some(seen) = all.find(|it| it.name() == target.name() && key(it) == key(target)) else {
+            return Ok((!block.context.is_empty() && self.loader.has_missed(target).await?).then_some(""));
+        };
+        let is_lasting =
+            block.condition.is_some() || [seen, target].iter().any(|it| it.annotation(GENERATED).is_some());
+        Ok(is_lasting.then(|| seen.meta_str("resourceVersion")))
     }
 
     fn data<'d>(&'d self, turn: &Turn<'d>, context: &'d Map) -> Data<'d> {

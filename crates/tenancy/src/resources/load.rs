@@ -5,6 +5,7 @@ use super::render::sanitise;
 use client::{Client, Error, ListParams};
 use keeper::internal::is_transient;
 use keeper::{Identity, Kind};
+use kinds::read::Read;
 use object::selector::{Condition, Labels};
 use object::{Map, Value};
 use runtime::internal::for_each_listed;
@@ -173,6 +174,30 @@ impl Loader {
     /// The version of an object that was looked at by its name; empty if it was not there, none if it was not looked at.
     pub fn seen(&self, object: &Value) -> Option<&str> {
         Some(self.seen.get(&Identity::of(object)?.object())?)
+    }
+
+    /// Returns whether an object was absent when a reference looked for it. One that a selector excludes was not looked for.
+    pub(crate) async fn has_missed(&self, object: &Value) -> Result<bool, String> {
+        if let Some(version) = self.seen(object) {
+            return Ok(version.is_empty());
+        }
+        let (namespace, name) = (object.namespace(), object.name());
+        for (query, listed) in &self.loaded {
+            let covers = query.name.is_empty()
+                && [&query.api_version, &query.kind] == ["apiVersion", "kind"].map(|key| object.text(key))
+                && ["", namespace].contains(&query.namespace.as_str());
+            if !covers || listed.iter().any(|it| it.name() == name && it.namespace() == namespace) {
+                continue;
+            }
+            let resource = self.client.resource_of(&query.api_version, &query.kind).await;
+            let Some(resource) = resource.map_err(|error| self.failed(&error))? else { continue };
+            let live = self.client.api(&resource).find(namespace, name).await.map_err(|error| self.failed(&error))?;
+            let selector = Labels::parse(&query.selector)?;
+            if live.is_none_or(|live| selector.matches_object(&live)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Whether objects of a kind live in namespaces; none if the kind is not served.
