@@ -11,13 +11,6 @@ use object::internal::version::Version;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-/// The result of applying one revision after another.
-struct Step {
-    /// The diagnostics of each validated entry. An entry that the step does not change has none.
-    judged: Vec<Judged>,
-    effects: Effects<'static>,
-}
-
 impl Check<'_> {
     /// Adds the deletions and the rejected updates that happen only by way of the interim state.
     pub(super) fn review_interim<E: Send>(
@@ -31,28 +24,27 @@ impl Check<'_> {
     ) -> Result<(), E> {
         let mut deployers = whole.new.deployers.to_vec();
         let mut entries = whole.new.entries.to_vec();
-        let mut exists = false;
         for (deployer, new) in deployers.iter_mut().zip(whole.new.deployers) {
             let Some((early, built)) = self.interim_of(whole, new, version) else { continue };
             entries.retain(|entry| !std::ptr::eq(entry.deployer, &**new));
             entries.extend(built);
             *deployer = early.clone();
-            exists = true;
         }
-        if !exists {
+        if deployers.iter().zip(whole.new.deployers).all(|(early, new)| Arc::ptr_eq(early, new)) {
             return Ok(());
         }
         entries.sort_by_key(|entry| entry.index);
         let deployers = &deployers;
-        let mut first = self.step(whole, edits, [whole.old, Revision { entries: &entries, deployers }], runner)?;
-        if let Some(applied) = without_failures(whole, &entries, &first.judged) {
+        let step = |old: Revision, new: Revision| self.step(whole, edits, [old, new], runner);
+        let (early, mut first) = step(whole.old, Revision { entries: &entries, deployers })?;
+        if let Some(applied) = without_failures(whole, &entries, &early) {
             entries = applied;
-            first = self.step(whole, edits, [whole.old, Revision { entries: &entries, deployers }], runner)?;
+            (_, first) = step(whole.old, Revision { entries: &entries, deployers })?;
         }
-        let second = self.step(whole, edits, [Revision { entries: &entries, deployers }, whole.new], runner)?;
-        effects.add_interim(first.effects, whole);
-        effects.add_interim(second.effects, whole);
-        for (known, mut found) in judged.iter_mut().zip(second.judged) {
+        let (late, second) = step(Revision { entries: &entries, deployers }, whole.new)?;
+        effects.add_interim(first, whole);
+        effects.add_interim(second, whole);
+        for (known, mut found) in judged.iter_mut().zip(late) {
             found.retain(|(new, _)| {
                 new.cause == Cause::RejectedUpdate && known.iter().all(|(old, _)| old.cause != new.cause)
             });
@@ -91,14 +83,14 @@ impl Check<'_> {
         (previous != entries.iter().map(object).collect()).then_some((deployer, entries))
     }
 
-    /// Validates and reviews a step like a change of its own.
+    /// Validates and reviews a step like a change of its own. An entry that it does not change has no diagnostics.
     fn step<E: Send>(
         &self,
         whole: &Review,
         edits: &Edits,
         [old, new]: [Revision; 2],
         runner: &Runner<E>,
-    ) -> Result<Step, E> {
+    ) -> Result<(Vec<Judged>, Effects<'static>), E> {
         let namespace = &self.settings.options.namespace;
         let pairing = &Pairing::new(old, new, namespace);
         let entries = self.current.validated(new.entries);
@@ -114,40 +106,44 @@ impl Check<'_> {
             }
         }
         let Effects { changes, warnings, .. } = review.effects(edits);
-        Ok(Step { judged, effects: Effects { changes, warnings, ..Effects::default() } })
+        Ok((judged, Effects { changes, warnings, ..Effects::default() }))
     }
 }
 
 /// Returns the interim entries that take effect, if any is rejected. The other objects go straight to their current form.
 fn without_failures<'a>(whole: &Review<'a>, entries: &[Entry<'a>], judged: &[Judged]) -> Option<Vec<Entry<'a>>> {
     let object = |entry: &Entry<'a>| (key(entry.deployer), whole.identity(entry));
-    let mut rejected = HashSet::new();
-    let mut recreated = HashSet::new();
-    let mut stopped = HashSet::new();
+    let mut errors = Vec::new();
     for (entry, diagnostics) in entries.iter().zip(judged) {
-        for (diagnostic, judgement) in diagnostics {
-            recreated.extend((diagnostic.cause == Cause::Recreated).then(|| object(entry)));
-            if judgement.severity == Severity::Error {
-                rejected.insert(object(entry));
-                // Argo CD can prune before the server rejects an object. Flux and Helm prune only after a success.
-                let stops = entry.deployer.tool != Tool::Argo || diagnostic.message.starts_with(NO_NAMESPACE);
-                stopped.extend(stops.then(|| key(entry.deployer)));
-            }
-        }
+        let own = diagnostics.iter().filter(|(_, judgement)| judgement.severity == Severity::Error);
+        errors.extend(own.map(|(error, _)| (entry, error.message.starts_with(NO_NAMESPACE))));
     }
-    if rejected.is_empty() {
-        return None;
+    errors.first()?;
+    let errors_beside = |entry: Entry<'a>| errors.iter().filter(move |(it, _)| key(it.deployer) == key(entry.deployer));
+    let mut applied = Vec::new();
+    for (entry, diagnostics) in entries.iter().zip(judged) {
+        let is_recreated = diagnostics.iter().any(|(it, _)| it.cause == Cause::Recreated);
+        let takes_effect = errors_beside(*entry).all(|(rejected, lacks_namespace)| match entry.deployer.tool {
+            // Each stage starts with a dry run, which already deletes the forced objects.
+            Tool::Flux => is_recreated && flux_stage(entry) <= flux_stage(rejected),
+            _ => !lacks_namespace && object(rejected) != object(entry),
+        });
+        applied.extend(takes_effect.then_some(*entry));
     }
-    let is_stopped = |entry: &Entry<'a>| stopped.contains(&key(entry.deployer));
-    let mut applied = entries.to_vec();
-    // Helm has no dry run, and Flux deletes a forced object during its dry run.
-    applied.retain(|entry| {
-        let is_sent = !is_stopped(entry) || entry.deployer.tool == Tool::Helm || recreated.contains(&object(entry));
-        is_sent && !rejected.contains(&object(entry))
-    });
     let present: HashSet<_> = applied.iter().map(object).collect();
-    let absent = whole.new.entries.iter().filter(|entry| !present.contains(&object(entry)));
-    applied.extend(absent.filter(|entry| is_stopped(entry) || rejected.contains(&object(entry))));
+    applied.extend(whole.new.entries.iter().filter(|entry| !present.contains(&object(entry))).filter(|entry| {
+        errors_beside(**entry).any(|(rejected, lacks_namespace)| {
+            // Argo CD prunes after a dry run on the client. Flux and Helm prune only after a success.
+            let has_pruned = entry.deployer.tool == Tool::Argo && !lacks_namespace;
+            !has_pruned || object(rejected) == object(entry)
+        })
+    }));
     applied.sort_by_key(|entry| entry.index);
     Some(applied)
+}
+
+/// Returns the rank of an object in `ApplyAllStaged` of fluxcd/pkg: definitions, then classes, then the rest.
+fn flux_stage(entry: &Entry) -> impl Ord {
+    let kind = entry.manifest.kind();
+    (!["CustomResourceDefinition", "Namespace", "ClusterRole"].contains(&kind), !kind.ends_with("Class"))
 }

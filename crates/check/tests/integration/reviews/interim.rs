@@ -62,9 +62,15 @@ fn a_previous_generator_deletes_the_applications_that_it_no_longer_finds() {
 fn the_default_of_a_new_variable_can_destroy_data() {
     let flux = FLUX.replace("substituteFrom: [{kind: Secret, name: vars}]", "substitute: {A: b}");
     let claim = claim_of_class("fast").replace("1Gi", "'${V}Gi'");
-    for (object, force, default, is_lost) in
-        [(STATEFUL_SET, false, 1, true), (&claim, true, 1, true), (&claim, true, 5, true), (&claim, false, 1, false)]
-    {
+    let role = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: a, labels: {a: '${V}x'}}";
+    for (object, force, default, is_lost) in [
+        (STATEFUL_SET, false, "1", true),
+        (&claim, true, "1", true),
+        (&claim, true, "5", true),
+        (&claim, true, "0", true),
+        (&format!("{claim}---\n{role}"), true, "+1", false),
+        (&claim, false, "1", false),
+    ] {
         let flux = flux.replace("prune: true", &format!("force: {force}"));
         let files = [("flux.yaml", &*flux), ("apps/a.yaml", &object.replace("${V}", "3"))];
         let object = object.replace("${V}", &format!("${{V:={default}}}"));
