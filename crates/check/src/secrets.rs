@@ -4,8 +4,9 @@ use crate::field;
 use crate::finding::Finding;
 use crate::input::origin::{Origin, scalar_text};
 use crate::input::{Manifest, is_crd, type_of};
+use crate::inventory::Entry;
 use crate::repository::data;
-use crate::repository::fields::{entries, list};
+use crate::repository::fields::{entries, nodes};
 use crate::review::Change;
 use crate::unknown::{is_encrypted, is_placeholder};
 use base64::Engine;
@@ -50,8 +51,10 @@ impl Secrets {
     pub fn of<'a>(manifests: impl Iterator<Item = &'a Manifest>, others: impl IntoIterator<Item = &'a Value>) -> Self {
         let mut values = HashSet::new();
         let mut keys = HashSet::new();
-        let deployed = manifests
-            .flat_map(|manifest| secrets_in(&manifest.value).into_iter().map(move |secret| (secret, Some(manifest))));
+        // A Secret can be at any depth of an object. The schema in a CRD only describes one.
+        let skips = |_: &str, part: &Value| !matches!(part, Value::Object(_) | Value::Array(_)) || is_crd(part);
+        let parts = manifests.flat_map(|it| nodes(&it.value, skips).map(move |(_, part)| (part, it)));
+        let deployed = parts.filter(|(part, _)| is_secret(part)).map(|(secret, manifest)| (secret, Some(manifest)));
         for (secret, manifest) in deployed.chain(others.into_iter().map(|secret| (secret, None))) {
             let origin = manifest.map(|it| &it.origin);
             let mut own = Vec::new();
@@ -114,7 +117,7 @@ impl Secrets {
             finding.message = finding.message.replace(&finding.field, &field);
             finding.field = field;
             // Outside its quotations, a message has ordinary words that a Secret can contain too.
-            finding.message = self.mask(&finding.message, &quoted_bytes(&finding.message));
+            finding.message = self.mask(&finding.message, &quoted_bytes(&finding.message, b'"'));
             finding.excerpt = self.mask(&finding.excerpt, &vec![true; finding.excerpt.len()]);
         }
     }
@@ -209,23 +212,40 @@ pub(crate) fn is_secret(value: &Value) -> bool {
         || value.str_at(&["target", "kind"]) == Some("Secret")
 }
 
-/// Returns the Secrets at any depth of an object. The schema in a CRD only describes them.
-fn secrets_in(object: &Value) -> Vec<&Value> {
-    let mut found = Vec::new();
-    let mut pending = vec![object];
-    while let Some(value) = pending.pop() {
-        if is_secret(value) {
-            found.push(value);
-        } else if !is_crd(value) {
-            let children = entries(value, &[]).map(|(_, child)| child).chain(list(value, &[]));
-            pending.extend(children.filter(|child| matches!(child, Value::Object(_) | Value::Array(_))));
+/// Returns a Secret with the credentials that deployers and Helm values contain. A build can copy them to any kind.
+pub(crate) fn credentials<'a>(deployed: impl Iterator<Item = &'a Entry<'a>>) -> Value {
+    const ENDINGS: &str = "pass password passwd passphrase pwd token secret apikey accesskey secretkey privatekey";
+    let mut inputs = Vec::new();
+    for entry in deployed {
+        inputs.push(&*entry.deployer.object);
+        if let Origin::Helm { layers } | Origin::Packed { layers } = &entry.manifest.origin {
+            inputs.extend(layers.settings.iter().map(|layer| &layer.value));
         }
     }
-    found
+    let mut seen = HashSet::new();
+    inputs.retain(|input| seen.insert(std::ptr::from_ref(*input)));
+    let mut found = Vec::new();
+    for (key, node) in inputs.into_iter().flat_map(|input| nodes(input, |_, _| false)) {
+        let Some(text) = scalar_text(node.get("value").unwrap_or(node)) else { continue };
+        let key = node.str_at(&["name"]).unwrap_or(key);
+        for (key, text) in text.lines().filter_map(|line| line.split_once([':', '='])).chain([(key, &*text)]) {
+            let key = key.to_lowercase().replace(is_separator, "");
+            // By convention, `existingSecret` and its like hold names.
+            if ENDINGS.split(' ').any(|ending| key.ends_with(ending)) && !key.contains("existing") {
+                found.push(Value::from(text.trim_matches([' ', '"', '\'', ','])));
+            }
+        }
+    }
+    secret_of(found.into())
 }
 
-/// Returns whether a field of a deploying object, or of a ConfigMap that it reads, may end in a Secret. Only the
-/// settings that are known not to are exempt.
+/// Returns a Secret that has the scalars of `values`.
+pub(crate) fn secret_of(values: Value) -> Value {
+    map! { "stringData" => map! { "key" => values } }.into()
+}
+
+/// Returns whether a field of a deploying object, or of a ConfigMap that it reads, may receive a credential. Only
+/// the settings that are known not to are exempt.
 pub(crate) fn may_receive(field: &str) -> bool {
     const PARENTS: [&str; 6] = ["metadata", "source", "sources", "spec", "template", "helm"];
     const SETTINGS: &str = "apiVersion chart chartRef deletionPolicy dependsOn destination directory driftDetection \
@@ -249,8 +269,7 @@ fn url_passwords(text: &str) -> impl Iterator<Item = Range<usize>> {
 
 /// Masks the scalars of `values` in a message, as if a Secret had them.
 pub(crate) fn mask_values(message: &str, values: Value) -> String {
-    let secret = map! { "stringData" => map! { "key" => values } }.into();
-    Secrets::of(std::iter::empty(), [&secret]).mask(message, &quoted_bytes(message))
+    Secrets::of(std::iter::empty(), [&secret_of(values)]).mask(message, &quoted_bytes(message, b'"'))
 }
 
 /// Returns a value in base64, for each of the three offsets that it can have in a longer text.
@@ -268,12 +287,12 @@ fn runs(text: &str) -> impl Iterator<Item = &[u8]> {
     text.lines().flat_map(|line| line.trim().as_bytes().windows(MIN_VALUE_LENGTH))
 }
 
-/// Returns for each byte of a message whether it is between double quotation marks.
-fn quoted_bytes(message: &str) -> Vec<bool> {
+/// Returns for each byte of a message whether it is between two quotation marks.
+pub(crate) fn quoted_bytes(message: &str, mark: u8) -> Vec<bool> {
     let mut is_open = false;
     let mut is_escaped = false;
     let is_quoted = |byte: u8| {
-        let is_mark = byte == b'"' && !is_escaped;
+        let is_mark = byte == mark && !is_escaped;
         is_escaped = byte == b'\\' && !is_escaped;
         is_open ^= is_mark;
         is_open && !is_mark

@@ -1,5 +1,6 @@
 //! Selects the files to read.
 
+use crate::repository::fields::nodes;
 use crate::{Finding, Severity};
 use object::{Value, yaml};
 use pattern::{MatchOptions, Pattern};
@@ -177,18 +178,10 @@ impl Walk<'_> {
     }
 
     fn collect_fragments(&mut self, value: &Value, directory: &Path) {
-        match value {
-            Value::Object(fields) => {
-                let others = fields.iter().filter(|(key, _)| !matches!(*key, "resources" | "bases" | "crds"));
-                others.for_each(|(_, field)| self.collect_fragments(field, directory));
-            }
-            Value::Array(items) => items.iter().for_each(|item| self.collect_fragments(item, directory)),
-            // Generators accept `KEY=PATH`.
-            Value::String(text) => {
-                self.fragments.extend(directory.join(text.rsplit('=').next().unwrap_or_default()).canonicalize());
-            }
-            _ => {}
-        }
+        let fields = nodes(value, |key, _| matches!(key, "resources" | "bases" | "crds"));
+        // Generators accept `KEY=PATH`.
+        let paths = fields.filter_map(|(_, field)| field.as_str()?.rsplit('=').next());
+        self.fragments.extend(paths.flat_map(|path| directory.join(path).canonicalize()));
     }
 }
 

@@ -354,6 +354,11 @@ impl Deployer {
         }
     }
 
+    /// Returns whether a sync of Argo CD, or at least its dry run, includes an object.
+    pub fn syncs(&self, object: &Value) -> bool {
+        self.hook(object).is_none_or(|hook| hook.runs_in_updates || hook.is_deleted_on_failure)
+    }
+
     /// Returns whether Argo CD never applies an object, because it knows none of its hook's phases.
     pub fn has_unknown_phase(&self, object: &Value) -> bool {
         self.hook(object).is_some_and(|hook| hook.has_unknown_phase)

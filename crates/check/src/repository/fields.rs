@@ -28,6 +28,16 @@ pub(crate) fn entries<'v>(value: &'v Value, path: &[&str]) -> impl Iterator<Item
     value.at(path).and_then(Value::as_object).into_iter().flat_map(Map::iter)
 }
 
+/// Returns a value and everything in it, each with its closest key, without the subtrees that `skips` selects.
+pub(crate) fn nodes(root: &Value, skips: fn(&str, &Value) -> bool) -> impl Iterator<Item = (&str, &Value)> {
+    let mut pending = vec![("", root)];
+    std::iter::from_fn(move || {
+        let (key, value) = std::iter::from_fn(|| pending.pop()).find(|(key, value)| !skips(key, value))?;
+        pending.extend(entries(value, &[]).chain(list(value, &[]).iter().map(|item| (key, item))));
+        Some((key, value))
+    })
+}
+
 /// Merges maps recursively. Any other value of `overlay` replaces that of `base`.
 pub(crate) fn merge(base: &mut Value, overlay: &Value) {
     match (base.as_object_mut(), overlay.as_object()) {

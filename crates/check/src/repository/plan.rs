@@ -61,10 +61,8 @@ impl Plan {
         }
         let texts = self.files.iter().flat_map(std::fs::read_to_string).filter(|text| secrets::declares_secret(text));
         let documents = texts.flat_map(|text| yaml::parse_all(text.as_bytes()).unwrap_or_default());
-        let mut found = Vec::from_iter(documents.map(|(document, _)| document).filter(|it| type_of(it).2 == "Secret"));
-        let generated = self.generated_values().into_iter();
-        found.extend(generated.map(|it| map! { "kind" => "Secret", "stringData" => map! { "key" => it } }.into()));
-        found
+        let written = documents.map(|(document, _)| document).filter(|it| type_of(it).2 == "Secret");
+        written.chain(self.generated_values().into_iter().map(|value| secrets::secret_of(value.into()))).collect()
     }
 
     /// Returns the text of the kustomizations and their files, and their paths, as one stream of documents.

@@ -5,7 +5,7 @@ use crate::input::type_of;
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::{Deployer, Entry, FileState, Site, Snapshot, Tool};
 use crate::references;
-use crate::repository::fields::{entries, given, list, text};
+use crate::repository::fields::{given, nodes, text};
 use object::Value;
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -161,9 +161,10 @@ impl<'a> Edits<'a> {
 
 /// Returns the kind, the namespace and the name of each input that some fields refer to, with the reference itself.
 pub(crate) fn references_in<'v>(fields: &'v Value, namespace: &'v str) -> Vec<([&'v str; 3], &'v Value)> {
+    // The references in these fields are those of the deployed objects, and no inputs of their build.
+    const PASSED_ON: &[&str] = &["decryption", "healthChecks", "ignoreDifferences", "target", "values", "valuesObject"];
     let mut found = Vec::new();
-    let mut pending = vec![("", fields)];
-    while let Some((key, value)) = pending.pop() {
+    for (key, value) in nodes(fields, |key, _| PASSED_ON.contains(&key)) {
         let implied =
             ["ConfigMap", "Secret"].into_iter().find(|kind| key.to_lowercase().contains(&kind.to_lowercase()));
         if let Some(kind) = given(value, &["kind"]).or(implied) {
@@ -173,12 +174,6 @@ pub(crate) fn references_in<'v>(fields: &'v Value, namespace: &'v str) -> Vec<([
                 found.push(([kind, namespace, text(value, &["name"])], value));
             }
         }
-        // The references in these fields are those of the deployed objects, and no inputs of their build.
-        let is_passed_on = |key: &str| {
-            ["decryption", "healthChecks", "ignoreDifferences", "target", "values", "valuesObject"].contains(&key)
-        };
-        pending.extend(entries(value, &[]).filter(|(key, _)| !is_passed_on(key)));
-        pending.extend(list(value, &[]).iter().map(|item| (key, item)));
     }
     found
 }

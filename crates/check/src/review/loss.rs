@@ -4,7 +4,7 @@ use super::Renderings;
 use crate::input::{is_namespaced, qualified_name, type_of};
 use crate::inventory::Entry;
 use crate::platform;
-use crate::repository::fields::{entries, list, text};
+use crate::repository::fields::{entries, list, nodes, text};
 use crate::repository::is_generator;
 use crate::unknown::has_placeholder;
 use keeper::ObjectKey;
@@ -105,10 +105,8 @@ fn has_unknown_controller(object: &Value) -> bool {
 
 /// Returns whether the spec of a custom resource names a chart or a repository, or contains the manifest of some data.
 fn describes_objects(spec: &Value, object: &Value) -> bool {
-    fn has_data(value: &Value) -> bool {
-        let mut children = entries(value, &[]).map(|(_, field)| field).chain(list(value, &[]));
-        value.get("apiVersion").is_some() && !value.name().is_empty() && is_data(value) || children.any(has_data)
-    }
+    let is_manifest = |value: &Value| value.get("apiVersion").is_some() && !value.name().is_empty();
+    let has_data = |spec| nodes(spec, |_, _| false).any(|(_, value)| is_manifest(value) && is_data(value));
     let is_source = |key: &str| {
         ["artifacts", "fetch", "git", "kustomize", "repo", "repoURL", "sourceRef", "valuesContent"].contains(&key)
             || ["chart", "helm"].iter().any(|start| key.starts_with(start))

@@ -402,16 +402,16 @@ impl<'a> Comparison<'a, '_> {
         }
     }
 
-    /// Returns the names of the deployers whose inputs may end in a Secret in any encoding, of their parents, and of the
-    /// ConfigMaps with their Helm values.
+    /// Returns the names of the deployers whose inputs are masked, and of the ConfigMaps with their Helm values. Those of
+    /// an ApplicationSet are shown unless they can reach a Secret, a chart or an unknown object.
     fn confidential_inputs(&self) -> HashSet<String> {
-        let review = self.review;
-        let entries = review.old.entries.iter().chain(review.new.entries);
-        let of_secrets = entries.filter(|entry| entry.manifest.kind() == "Secret");
-        let unknown = review.old.deployers.iter().chain(review.new.deployers).filter(|it| it.extent != Extent::Whole);
-        let direct = of_secrets.map(|entry| entry.deployer).chain(unknown.map(AsRef::as_ref));
+        let Review { old, new, .. } = self.review;
+        let entries = old.entries.iter().chain(new.entries);
+        let receivers = entries.filter(|entry| entry.manifest.kind() == "Secret" || entry.manifest.is_of_release);
+        let all = old.deployers.iter().chain(new.deployers).map(|deployer| &**deployer);
+        let direct = receivers.map(|entry| entry.deployer).chain(all.clone().filter(|it| it.extent != Extent::Whole));
         let mut names = HashSet::new();
-        for deployer in direct.flat_map(Deployer::lineage) {
+        for deployer in direct.flat_map(Deployer::lineage).chain(all.filter(|it| it.tool != Tool::ArgoSet)) {
             names.insert(deployer.name.clone());
             let sources = list(&deployer.object, &["spec", "valuesFrom"]).iter().map(|it| text(it, &["name"]));
             names.extend(sources.map(|name| format!("ConfigMap/{}/{name}", deployer.object.namespace())));

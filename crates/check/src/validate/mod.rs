@@ -16,7 +16,7 @@ use crate::repository::fields::given;
 use crate::review::{self, Edits, Effects, Renderings, Review};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
-use crate::secrets::Secrets;
+use crate::secrets::{self, Secrets};
 use crate::settings::Settings;
 use crate::versions::Report;
 use crate::{baseline, parallel, references, unknown};
@@ -162,7 +162,8 @@ impl<'a> Check<'a> {
         };
         let early = deployers.iter().flat_map(|deployer| deployer.interim.manifests());
         let manifests = all.iter().chain(&old_all).map(|entry| entry.manifest).chain(early);
-        let secrets = &Secrets::of(manifests, read.chain(renderings.secrets()));
+        let credentials = settings.reviews.then(|| secrets::credentials(all.iter().chain(&old_all)));
+        let secrets = &Secrets::of(manifests, read.chain(renderings.secrets()).chain(&credentials));
         let review = Review {
             old: whole_old,
             new: whole_new,
@@ -435,7 +436,7 @@ fn missing_namespace(
     let is_custom_namespaced = || group.ends_with(".toolkit.fluxcd.io") || namespaced.contains(&(group, kind));
     let remedy = match deployer.object.at(&["spec", "destination"]) {
         _ if deployer.tool == Tool::Flux => "Flux needs metadata.namespace, or the Kustomization's targetNamespace",
-        Some(destination) if given(destination, &["namespace"]).is_none() && !deployer.runs_as_hook(object) => {
+        Some(destination) if given(destination, &["namespace"]).is_none() && deployer.syncs(object) => {
             "Argo CD needs metadata.namespace, or the Application's destination.namespace"
         }
         _ => return None,

@@ -8,7 +8,7 @@ use crate::input::Manifest;
 use crate::inventory::has_flux_option;
 use crate::repository::Build;
 use crate::repository::envsubst::Variables;
-use crate::repository::fields::{entries, is_true, list};
+use crate::repository::fields::{add_metadata, entries, is_true, list};
 use crate::repository::helm::Owner;
 use crate::repository::references::{References, reference};
 use crate::repository::variables::{self, PostBuild, is_variable_name};
@@ -74,7 +74,7 @@ pub(in crate::repository) fn finish(
     });
     for manifest in &mut build.manifests {
         build.findings.extend(drop_malformed_labels(manifest, severity));
-        flux.add_metadata(&mut manifest.value);
+        add_metadata(flux.manifest.value.at(&["spec", "commonMetadata"]), &mut manifest.value);
     }
     unset
 }

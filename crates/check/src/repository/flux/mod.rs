@@ -196,9 +196,4 @@ impl Kustomization {
         let is_complete = sources.iter().all(|copies| copies.iter().any(|copy| !references::is_stub(&copy.value)));
         (is_certain || !sources.is_empty()).then_some(PostBuild { variables, is_complete, is_certain })
     }
-
-    /// Adds the labels and annotations of `spec.commonMetadata` to a built object.
-    pub fn add_metadata(&self, object: &mut Value) {
-        super::fields::add_metadata(self.manifest.value.at(&["spec", "commonMetadata"]), object);
-    }
 }

@@ -74,14 +74,9 @@ fn mask_rejected_values(cause: &str) -> String {
     const OPENING: &str = "': '";
     let (mut masked, mut rest) = (String::new(), cause);
     while let Some((before, value)) = rest.split_once(OPENING).filter(|(before, _)| before.contains("at '")) {
-        let mut is_escaped = false;
-        let is_end = |character: char| {
-            let was_escaped = is_escaped;
-            is_escaped = character == '\\' && !was_escaped;
-            character == '\'' && !was_escaped
-        };
+        let length = secrets::quoted_bytes(&format!("'{value}"), b'\'')[1..].iter().take_while(|is_in| **is_in).count();
         masked += &format!("{before}{OPENING}{}", secrets::MASK);
-        rest = value.find(is_end).map_or("", |end| &value[end..]);
+        rest = &value[length..];
     }
     masked + rest
 }

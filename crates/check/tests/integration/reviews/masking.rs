@@ -16,19 +16,16 @@ fn malformed_lines_of_an_env_file_are_masked() {
 
 #[test]
 #[ignore = "needs helm"]
-fn values_are_masked_if_they_may_end_in_a_secret() {
-    let [old, new] = ["swordfish", "barracuda"].map(|value| format!("{RELEASE}  values: {{a: {value}}}"));
-    for (kind, pipeline, is_shown) in [
-        ("ConfigMap", "quote", true),
-        ("Secret", "sha1sum", false),
-        ("Secret", "kindOf | b64enc", false),
-        ("ConfigMap", "fail", false),
-    ] {
-        let object =
-            format!("apiVersion: v1\nkind: {kind}\nmetadata: {{name: a}}\ndata:\n  a: {{{{ .Values.a | @ }}}}\n");
-        let template = object.replace('@', &pipeline.replace("fail", "len | toString | fail"));
-        let report = review(&[CHART, (TEMPLATE, &template), ("release.yaml", &old)], &[("release.yaml", &new)]);
-        expect(&report, "barracuda", is_shown);
+fn helm_values_and_the_copies_of_credentials_are_masked() {
+    let values =
+        "{a: swordfish, dbPassword: barracuda, env: [{name: API_KEY, value: mackerel}], args: [--token=sturgeon]}";
+    let data = "{{ range $k, $v := omit .Values `a` }}x{{ len $k }}: {{ toJson $v | quote }}, {{ end }}";
+    let template = format!("{CONFIG_MAP}data: {{ {data} size: 'is {{{{ len .Values }}}}' }}");
+    let edited = format!("{RELEASE}  values: {values}");
+    let report = review(&[CHART, (TEMPLATE, &template), ("release.yaml", RELEASE)], &[("release.yaml", &edited)]);
+    expect(&report, "is 4", true);
+    for value in ["swordfish", "barracuda", "mackerel", "sturgeon"] {
+        expect(&report, value, false);
     }
 }
 
@@ -62,27 +59,6 @@ fn a_secret_is_masked_even_if_the_build_only_copies_it() {
         let report = review(&files, &[("input", &new)]);
         expect(&report, "(masked)", true);
         expect(&report, shown, false);
-    }
-}
-
-#[test]
-#[ignore = "needs kubectl"]
-fn the_inputs_of_objects_that_were_not_rendered_are_masked() {
-    for objects in [
-        "{apiVersion: fluxcd.controlplane.io/v1, kind: ResourceSet, metadata: {name: a}, spec: {inputs: [{a: VALUE}]}}"
-            .to_owned(),
-        "{apiVersion: helm.cattle.io/v1, kind: HelmChart, metadata: {name: a}, spec: {valuesContent: 'a: VALUE'}}"
-            .to_owned(),
-        "{apiVersion: helm.cattle.io/v1, kind: HelmChartConfig, metadata: {name: a}, spec: {valuesContent: 'a: VALUE'}}"
-            .to_owned(),
-        format!(
-            "{CONFIG_MAP}data: {{values.yaml: 'a: VALUE'}}\n---\n{RELEASE}  valuesFrom: [{{kind: ConfigMap, name: settings}}]"
-        ),
-    ] {
-        let [old, new] = ["swordfish", "barracuda"].map(|value| objects.replace("VALUE", value));
-        let report = review(&with_variables(&old), &[("apps/a.yaml", &new)]);
-        expect(&report, "(masked)", true);
-        expect(&report, "barracuda", false);
     }
 }
 
@@ -144,7 +120,13 @@ fn a_variable_is_masked_even_if_it_is_short_or_its_secret_fails_to_build() {
 #[test]
 fn embedded_secrets_and_the_inputs_of_unknown_objects_are_masked() {
     let custom = "apiVersion: x.example/v1\nmetadata: {name: a}\nkind:";
+    let of_k3s = custom.replace("x.example", "helm.cattle.io");
+    let reader = format!("{RELEASE}  valuesFrom: [{{kind: ConfigMap, name: settings}}]");
     for objects in [
+        custom.replace("x.example", "fluxcd.controlplane.io") + " ResourceSet\nspec: {inputs: [{a: VALUE}]}",
+        format!("{of_k3s} HelmChart\nspec: {{valuesContent: 'a: VALUE'}}"),
+        format!("{of_k3s} HelmChartConfig\nspec: {{valuesContent: 'a: VALUE'}}"),
+        CONFIG_MAP.replace('}', ", namespace: shop}") + "data: {values.yaml: 'a: VALUE'}\n---\n" + &reader,
         format!(
             "{custom} Thing\nspec: {{templates: [{{stringData: {{a: VALUE}}}}]}}\n---\n{CONFIG_MAP}data: {{a: VALUE}}"
         ),

@@ -199,6 +199,8 @@ fn a_kustomization_cannot_wait_for_its_dependant() {
 #[test]
 fn argo_cd_needs_a_namespace() {
     let application = APPLICATION.replace(", namespace: default", "");
-    let report = review(&[("shop.yaml", &application), ("apps/a.yaml", WIDGETS)], &[("apps/b.yaml", CLAIM)]);
-    assert_eq!(severities(&report, "namespace not specified"), ["error"]);
+    let hook = |event| JOB.replace("migrate", &format!("{event}, annotations: {{helm.sh/hook: {event}}}"));
+    let added = [("apps/b.yaml", CLAIM), ("apps/c.yaml", &hook("pre-install")), ("apps/d.yaml", &hook("test"))];
+    let report = review(&[("shop.yaml", &application), ("apps/a.yaml", WIDGETS)], &added);
+    assert_eq!(severities(&report, "namespace not specified"), ["error"; 2]);
 }
