@@ -561,3 +561,30 @@ async fn a_password_that_is_restored_after_a_template_has_looked_for_it_is_kept(
         assert_eq!(new.find("Secret", "default", "pw").await.unwrap().get("data"), saved.get("data"), "{lookup}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_value_that_a_template_reads_back_is_data_although_it_was_not_drawn_at_random() {
+    let f = Fixture::new().await;
+    let spec = |name: &str, value: &str| {
+        let template =
+            format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}, data: {{value: {value} }} }}");
+        let context = format!("{{index: own, apiVersion: v1, kind: ConfigMap, name: {name}}}");
+        format!("resources: [{{generators: [{{template: '{template}'}}], context: {{resources: [{context}]}}}}]")
+    };
+    let lookup = r#"{{ getResourceByName "reused" .own | get "data" | default dict | get "value" | default "new" }}"#;
+    for (name, value, expected) in [("reused", lookup, Some("true")), ("declared", "first", None)] {
+        for value in ["first", value] {
+            replicate(&f, name, &spec(name, value)).await;
+        }
+        settle().await;
+        let live = f.there("solar-a", name).await;
+        assert_eq!((data(&live, "value"), live.annotation("prune.stanchion.dev/generated")), (Some("first"), expected));
+    }
+    let new = Fixture::new().await;
+    restore(&new, &f.find(GTR, "", "reused").await.unwrap()).await;
+    settle().await;
+    restore_with_managers(&new, &f.there("solar-a", "reused").await).await;
+    outwait().await;
+    assert_eq!(data(&new.there("solar-a", "reused").await, "value"), Some("first"));
+    assert_eq!(data(&new.there("solar-b", "reused").await, "value"), Some("new"));
+}

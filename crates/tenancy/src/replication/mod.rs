@@ -4,6 +4,7 @@ pub(crate) mod controller;
 pub(crate) mod departures;
 pub(crate) mod dependencies;
 pub(crate) mod failures;
+mod generators;
 mod held;
 pub(crate) mod inventory;
 mod pass;

@@ -45,12 +45,13 @@ impl Data {
         targets: &[Desired],
     ) -> Result<Self, Error> {
         let taken: HashSet<&str> = restore::records(parent, GENERATED_AS).collect();
-        let key_of_data = |Desired { object, condition, policy, .. }: &Desired| {
+        let key_of_data = |Desired { object, condition, policy, rendered_from, .. }: &Desired| {
             let key = Identity::of(object)?.object();
             let edits = match condition {
                 _ if taken.contains(key.name.as_str()) => Edits::Any,
                 _ if taken.len() >= MOST_TAKEN && policy.creation == Creation::Merge => Edits::Any,
                 Some(_) => Edits::Any,
+                None if rendered_from.is_some() => Edits::Any,
                 None if policy.creation == Creation::Merge || !policy.protect => Edits::Keys,
                 None => Edits::None,
             };

@@ -2,11 +2,12 @@
 
 use super::dependencies::{Gate, Wait, stamp};
 use super::failures::{Failures, Unrenderable};
+use super::generators::Rendering;
 use super::{Replication, Scope};
 use crate::api::labels::{ENDS_WITH_PERMIT, FORMER_TENANT};
 use crate::api::replication::Spec;
 use crate::index::{TENANT_LABEL, Tenancy, is_terminating};
-use crate::resources::block::{Block, Generator, Reference};
+use crate::resources::block::{Block, Reference};
 use crate::resources::load::{Loader, redactor_of};
 use crate::resources::principal::{client_of, principal_of};
 use crate::resources::render::{self, Moment, Names, Rendered, sanitise};
@@ -16,17 +17,16 @@ use crate::shared::rules::template_data;
 use crate::trust::Trust;
 use client::{Client, Clock};
 use keeper::internal::namespace_of;
-use keeper::internal::prune::{GENERATED, Rules, holds_values};
+use keeper::internal::prune::{GENERATED, Rules};
+use keeper::tracking::CREATED_BY;
 use keeper::{Deletion, Desired, Identity, Item};
 use kinds::read::Read;
 use object::selector::Labels;
 use object::{Map, Value};
 use runtime::internal::{Semantics, typed};
-use runtime::runner::compute;
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
-use template::Data;
 use tokio::time::Instant;
 
 /// The placeholder tenant name for blocks that are rendered only once.
@@ -38,10 +38,6 @@ pub(super) const MOST_BYTES: usize = 32 << 20;
 const MOST_BYTES_OF_TENANTS: usize = 64 << 20;
 /// The time that failed renderings may take before the remaining namespaces are given up.
 const FAILURE_BUDGET: Duration = Duration::from_secs(5);
-/// The fields of a Secret or ConfigMap that have its values.
-const VALUES: [&str; 3] = ["data", "stringData", "binaryData"];
-/// The label of objects that are copies themselves.
-const CREATED_BY: &str = "projectcapsule.dev/created-by";
 
 /// The collected targets.
 pub struct Collected {
@@ -326,35 +322,26 @@ impl<'a> Collector<'a> {
         Ok(())
     }
 
-    /// Renders a generator with a new seed. Otherwise all tenants would receive the same generated keys.
-    fn generate(&self, place: (usize, usize), generator: &Generator, data: &Data<'_>) -> Result<Vec<Rendered>, String> {
-        let mut moment = self.moment.clone();
-        getrandom::fill(&mut moment.seed).map_err(|error| format!("failed to get random data: {error}"))?;
-        compute(|| render::generator(place, generator, data, &moment))
-    }
-
-    /// Renders a generator, and marks the objects whose random values would be lost with them.
-    fn generate_marked(&self, place: (usize, usize), block: &Block, data: &Data<'_>) -> Result<Vec<Rendered>, String> {
-        let Some(generator) = block.generators.get(place.1) else { return Ok(Vec::new()) };
-        let mut made = self.generate(place, generator, data)?;
-        // A CRD without the field prunes the policy that would have preserved a generated key.
-        let stored = self.spec.and_then(|spec| spec.resources.get(place.0));
-        let lacks_policy = stored.is_some_and(|block| block.policy.is_none());
-        // Without a condition or a context, every rendering replaces the values anyway.
-        let can_preserve = block.condition.is_some() || !block.context.is_empty();
-        let has_values = |target: &Rendered| Identity::of(&target.object).is_some_and(|id| holds_values(&id.object()));
-        if !lacks_policy && !(can_preserve && made.iter().any(has_values)) {
-            return Ok(made);
+    /// Renders the generators of a block.
+    fn generate(&self, number: usize, block: &Block, turn: &Turn<'_>, context: &Map) -> Result<Vec<Rendered>, String> {
+        let variables =
+            [("tenant", turn.tenant), ("namespace", turn.namespace), ("replications", Some(&self.metadata))];
+        let variables = Vec::from_iter(variables.into_iter().filter_map(|(name, value)| Some((name, value?))));
+        let stored = self.spec.and_then(|spec| spec.resources.get(number));
+        let mut targets = Vec::new();
+        for (index, generator) in block.generators.iter().enumerate() {
+            let rendering = Rendering {
+                place: (number, index),
+                generator,
+                variables: &variables,
+                moment: &self.moment,
+                namespace: turn.namespace.map(Value::name),
+                can_preserve: block.condition.is_some() || !block.context.is_empty(),
+                lacks_policy: stored.is_some_and(|block| block.policy.is_none()),
+            };
+            targets.extend(rendering.targets(context).map_err(|error| redactor_of(context).redact(&error))?);
         }
-        for (target, again) in made.iter_mut().zip(self.generate(place, generator, data)?) {
-            if lacks_policy && *target != again {
-                target.origin += inventory::RANDOM;
-            }
-            if has_values(target) && VALUES.iter().any(|field| target.object.get(field) != again.object.get(field)) {
-                target.object.set_at(&["metadata", "annotations", GENERATED], "true".into());
-            }
-        }
-        Ok(made)
+        Ok(targets)
     }
 
     /// Returns whether a loaded object may be used. With the semantics of 0.5, a GlobalTenantResource passes an object from one
@@ -405,11 +392,7 @@ impl<'a> Collector<'a> {
                 let loaded = context.get_mut(index).and_then(Value::as_array_mut);
                 loaded.into_iter().for_each(|loaded| loaded.retain(|source| self.is_source(reference, source, turn)));
             }
-            let data = self.data(turn, &context);
-            for index in 0..block.generators.len() {
-                let made = self.generate_marked((number, index), block, &data);
-                rendered.extend(made.map_err(|error| redactor_of(&context).redact(&error))?);
-            }
+            rendered.extend(self.generate(number, block, turn, &context)?);
         }
         if turn.namespace.is_some() {
             for reference in &block.namespaced_items {
@@ -489,14 +472,6 @@ impl<'a> Collector<'a> {
         let is_lasting =
             block.condition.is_some() || [seen, target].iter().any(|it| it.annotation(GENERATED).is_some());
         Ok(is_lasting.then(|| seen.meta_str("resourceVersion")))
-    }
-
-    fn data<'d>(&'d self, turn: &Turn<'d>, context: &'d Map) -> Data<'d> {
-        let mut members: Vec<(&str, &Value)> = context.iter().collect();
-        members.extend(turn.tenant.map(|t| ("tenant", t)));
-        members.extend(turn.namespace.map(|n| ("namespace", n)));
-        members.push(("replications", &self.metadata));
-        Data::Members(members)
     }
 
     /// Puts an object into a namespace that its parent may write to.
