@@ -351,7 +351,13 @@ async fn a_raised_quota_returns_although_it_is_in_use() {
     for namespace in ["solar-a", "solar-b"] {
         f.apply(&CLAIM.replace("name: data", &format!("name: data, namespace: {namespace}"))).await;
     }
-    f.until(QUOTA, "", "solar-q", has(["status", "total", "used"], "2")).await;
+    let quota = f.until(QUOTA, "", "solar-q", has(["status", "total", "used"], "2")).await;
+    // Only the Tenant's own limits are exempt from the check.
+    let as_manager = f.client.acting_as(&manager::Options::default().user, &["system:masters"]);
+    let lowered = object::yaml::parse(b"spec: {quota: {hard: {persistentvolumeclaims: '1'}}}").unwrap();
+    let api = as_manager.api(&f.resource(&quota).await);
+    let rejection = api.patch("", "solar-q", &client::Patch::Merge(lowered), &Default::default()).await.unwrap_err();
+    assert!(rejection.to_string().contains("while 2 is allocated"), "{rejection}");
     move_to(&f, "p", "{phase: Expired}").await;
     f.until(QUOTA, "", "solar-q", has(["spec", "quota", "hard"], "1")).await;
     assert_eq!(f.find(TENANT, "", "solar").await.unwrap().get("spec"), before.get("spec"));

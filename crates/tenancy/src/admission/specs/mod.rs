@@ -13,7 +13,6 @@ use super::permit_records::may_end_permit;
 use super::rejection::Rejection;
 use crate::api::configuration::{Configuration, NodeMetadata};
 use crate::api::matching::{Selector, regex};
-use crate::api::objects::OwnerReference;
 use crate::api::subject::{Subject, split_account};
 use crate::api::tenant::{Spec, Tenant, TenantOwner, read_spec};
 use crate::api::{labels, unenforced};
@@ -91,9 +90,7 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
                 object.sub("spec").sub("quota"),
                 tolerated.map(|it| it.sub("spec").sub("quota")),
             )?;
-            // The limits of a generated quota were checked in its Tenant.
-            let is_generated =
-                shared.is_controller(request.user) && OwnerReference::of(object).any(|it| it.kind == "Tenant");
+            let is_generated = shared.is_controller(request.user) && quotas::is_declared(shared, object);
             let live = request.old.filter(|_| !is_generated && !may_end_permit(shared, request));
             quotas::validate("spec.quota", object.sub("spec"), live)
         }

@@ -5,6 +5,7 @@ use super::super::permit_records::may_end_permit;
 use super::super::quota::selection;
 use super::{check_selector, each, require};
 use crate::api::amounts::get;
+use crate::api::objects::OwnerReference;
 use crate::api::quota::{GlobalQuotaSpec, GlobalQuotaStatus, QuotaSpec};
 use crate::index::is_owned_by;
 use crate::limits::{Kind, Limit};
@@ -43,6 +44,15 @@ pub(super) fn validate_rules(shared: &Shared, request: &Request<'_>, tenant: &Va
         check_entries(&format!("spec.resourceQuotas.items[{i}]"), item, stored.get(i))?;
     }
     Ok(())
+}
+
+/// Returns whether a GlobalResourceQuota has the limits that its Tenant declares. They have been checked there.
+pub(super) fn is_declared(shared: &Shared, quota: &Value) -> bool {
+    let limits = QuotaSpec::stored(quota.sub("spec").sub("quota")).limits();
+    let owner = OwnerReference::of(quota).find(|owner| owner.kind == "Tenant");
+    owner.and_then(|owner| shared.tenancy.tenant(owner.name)).is_some_and(|tenant| {
+        of_rules(&tenant).iter().any(|rule| rule.object_name == quota.name() && rule.quota.limits() == limits)
+    })
 }
 
 /// Rejects the entries that a ResourceQuota cannot have, except those that were already invalid in the `stored` version.
